@@ -1,6 +1,9 @@
 /* Implements --cors: adds the CORS headers to responses, and responds to preflight requests. */
 #include "master/http/cors.h"
 
+#include <string.h>
+
+#include "common/base/text.h"
 #include "common/format/network/origin.h"
 #include "common/http/server/http_request.h"
 #include "common/protocol/headers.h"
@@ -67,4 +70,25 @@ bool cors_respond(const struct config *config, struct http_request *req)
     http_reply_header(req, "Access-Control-Max-Age", "600");
     http_reply(req, 200, NULL, 0);
     return true;
+}
+
+bool cors_is_foreign_change(const struct http_request *req)
+{
+    enum http_method method = http_request_method(req);
+    if (method == HTTP_GET || method == HTTP_HEAD || method == HTTP_OPTIONS)
+        return false;
+    const char *origin = http_request_header(req, "Origin");
+    if (!origin)
+        return false;
+
+    /* A page can add this header only after a preflight. A signature in a form or a URL does not
+     * count, because a store without access keys cannot check it. */
+    if (text_after_prefix(http_request_header(req, "Authorization"), "AWS"))
+        return false;
+
+    /* Ask the browser first, because a proxy may have replaced the Host header. */
+    const char *site = http_request_header(req, "Sec-Fetch-Site");
+    if (site && !strcmp(site, "same-origin"))
+        return false;
+    return origin_is_foreign(origin, http_request_header(req, "Host"));
 }

@@ -25,4 +25,11 @@ void cors_expose(const struct config *config, struct http_request *req, const ch
  * responds to it and returns true. */
 bool cors_respond(const struct config *config, struct http_request *req) MUST_CHECK;
 
+#define CORS_FOREIGN_CHANGE                                                                        \
+    "a web page of another site may not change a store that has no access keys. If the page is "   \
+    "yours, allow its origin with --cors"
+/* Returns whether a page of another site asks for a change. A browser sends a form without a
+ * preflight, so a store without access keys must itself refuse it, unless CORS allows that site. */
+bool cors_is_foreign_change(const struct http_request *req) MUST_CHECK;
+
 #endif

@@ -15,6 +15,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     }
     if (text && !origin_domain(text, normal))
         check(strlen(normal) <= strlen(text), "a domain does not grow");
+    if (text && origin_is_foreign(text, text))
+        check(origin_is_foreign(text, NULL), "a Host header makes no page foreign");
     free(text);
     return 0;
 }

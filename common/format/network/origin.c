@@ -94,3 +94,27 @@ const char *origin_domain(const char *text, char domain[ORIGIN_SIZE])
     (void)snprintf(domain, ORIGIN_SIZE, "%s", name);
     return normalize_name(domain);
 }
+
+static bool read_host(struct address *address, const char *text)
+{
+    if (!text || address_parse(address, text, strlen(text), ADDRESS_ANY_SCHEME))
+        return false;
+    return strchr(address->host, ':') || !normalize_name(address->host);
+}
+
+bool origin_is_foreign(const char *origin, const char *host)
+{
+    if (!origin)
+        return false;
+    /* Apps and extensions have their own schemes, but any page can make its origin "null". */
+    if (!is_web(origin))
+        return !strstr(origin, "://");
+
+    struct address page, server;
+    if (!read_host(&page, origin))
+        return true;
+    const char *top_level = strrchr(page.host, '.');
+    if (address_is_loopback(page.host) || (top_level && !strcmp(top_level, ".localhost")))
+        return false;
+    return !read_host(&server, host) || strcasecmp(page.host, server.host) != 0;
+}

@@ -6,6 +6,8 @@
 #ifndef LARDER_COMMON_ORIGIN_H
 #define LARDER_COMMON_ORIGIN_H
 
+#include <stdbool.h>
+
 #include "common/base/attr.h"
 
 enum { ORIGIN_SIZE = 320 };
@@ -16,5 +18,9 @@ const char *origin_normalize(const char *text, char origin[ORIGIN_SIZE]) MUST_CH
 
 /* Converts "[http[s]://][*.]DOMAIN[.][:PORT][/]" to DOMAIN in lower case. */
 const char *origin_domain(const char *text, char domain[ORIGIN_SIZE]) MUST_CHECK;
+
+/* Returns whether an Origin header belongs to a web page that comes neither from the browser's own
+ * machine nor from the host in the Host header. Either header may be NULL. */
+bool origin_is_foreign(const char *origin, const char *host) MUST_CHECK;
 
 #endif

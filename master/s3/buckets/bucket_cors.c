@@ -67,6 +67,15 @@ static void respond_to_preflight(struct s3 *s3, const struct bucket_settings *se
         s3_respond(s3, 200);
 }
 
+static bool allows_origin(const struct s3 *s3, const struct xml *rules)
+{
+    bool any_origin;
+    if (!rules)
+        return cors_origin(s3->worker->master->config, s3->req) != NULL;
+    return cors_rules_match(rules, s3_header(s3, "Origin"), s3->head->method_name, NULL,
+                            &any_origin) != NULL;
+}
+
 bool s3_cors_respond(struct s3 *s3)
 {
     const struct master *master = s3->worker->master;
@@ -83,6 +92,12 @@ bool s3_cors_respond(struct s3 *s3)
         respond_to_preflight(s3, settings);
         return true;
     }
+
+    if (!master->credentials && cors_is_foreign_change(s3->req) && !allows_origin(s3, rules)) {
+        s3_refuse(s3, S3_AccessDenied, CORS_FOREIGN_CHANGE);
+        return true;
+    }
+
     const char *origin = rules ? s3_header(s3, "Origin") : NULL;
     if (!origin)
         return false;
