@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "common/base/buf.h"
+#include "common/base/controls.h"
 #include "common/base/text.h"
 
 /* Returns the number of leading bytes that are printable ASCII and need no escaping. */
@@ -21,8 +22,8 @@ static size_t plain_length(const unsigned char *s, size_t len)
 }
 
 /* Listings consist almost entirely of strings, and most need no escaping, so runs of such bytes are
- * copied at once. JSON allows an unescaped 0x7f, but it is escaped because terminals interpret
- * it. */
+ * copied at once. More control characters are escaped than JSON requires, because terminals
+ * interpret them. */
 void json_add_string(struct buf *out, const void *bytes, size_t len)
 {
     const unsigned char *s = bytes;
@@ -35,8 +36,8 @@ void json_add_string(struct buf *out, const void *bytes, size_t len)
             n = 1;
         } else if (s[i] == '"' || s[i] == '\\') {
             buf_addf(out, "\\%c", s[i]);
-        } else if (s[i] < 0x20 || s[i] == 0x7f) {
-            buf_addf(out, "\\u%04x", s[i]);
+        } else if (control_code(s + i) >= 0) {
+            buf_addf(out, "\\u%04x", (unsigned)control_code(s + i));
         } else {
             buf_add(out, s + i, n);
         }

@@ -26,6 +26,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/controls.h"
 #include "common/base/log_notice.h"
 #include "common/base/text.h"
 #include "common/base/thread.h"
@@ -83,9 +84,9 @@ static void mask_controls(char *text, size_t len)
     for (size_t i = 0; i < len;) {
         const unsigned char *at = (unsigned char *)text + i;
         size_t n = *at < 0x80 ? 1 : text_utf8(at, len - i);
-        bool c1 = n ? *at == 0xc2 && at[1] < 0xa0 : *at < 0xa0;
+        bool is_control = n ? control_code(at) >= 0 : *at < 0xa0;
         n = n ? n : 1;
-        if (*at < 0x20 || *at == 0x7f || c1)
+        if (is_control)
             memset(text + i, '?', n);
         i += n;
     }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/controls.h"
 #include "common/base/table.h"
 #include "common/base/text.h"
 #include "common/format/objects/key.h"
@@ -122,8 +123,9 @@ static const char *copy_printable(struct wire_memory *memory, const char *text, 
 {
     char *copy = len ? wire_allocate(memory, len + 1, 1) : NULL;
     for (size_t at = 0; copy && at < len;) {
-        bool is_control = (unsigned char)text[at] < ' ' || text[at] == 0x7f;
-        size_t size = is_control ? 0 : text_utf8(text + at, len - at);
+        size_t size = text_utf8(text + at, len - at);
+        if (size && control_code(text + at) >= 0)
+            size = 0;
         memcpy(copy + at, size ? text + at : "?", size ? size : 1);
         at += size ? size : 1;
     }

@@ -6,6 +6,7 @@
 #include "tools/larder/terminal/control_filter.h"
 
 #include "common/base/buf.h"
+#include "common/base/controls.h"
 #include "common/base/text.h"
 
 enum { ESC = 0x1b, DEL = 0x7f, C1_LEAD = 0xc2, BIDI_LEAD = 0xe2, UTF8_MAX = 4 };
@@ -13,17 +14,6 @@ enum { ESC = 0x1b, DEL = 0x7f, C1_LEAD = 0xc2, BIDI_LEAD = 0xe2, UTF8_MAX = 4 };
 static bool is_c1(unsigned char byte)
 {
     return byte >= 0x80 && byte < 0xa0;
-}
-
-/* Returns the code point of the held character if it is a bidirectional embedding, override or
- * isolate, or ends one. Otherwise returns 0. */
-static unsigned held_bidi_control(const struct control_filter *filter)
-{
-    const unsigned char *held = filter->held;
-    if (held[0] != BIDI_LEAD)
-        return 0;
-    unsigned code = 0x2000 | (held[1] & 0x3fU) << 6 | (held[2] & 0x3fU);
-    return (code >= 0x202a && code <= 0x202e) || (code >= 0x2066 && code <= 0x2069) ? code : 0;
 }
 
 /* Appends a single byte, in a visible form if it is a control character. Bytes from 0xA0 up are
@@ -76,9 +66,8 @@ static void pass_if_complete(struct control_filter *filter, struct buf *out)
         return;
     if (first == ESC && last == 'm')
         filter->coloured = !is_reset(filter);
-    unsigned bidi = held_bidi_control(filter);
-    if (bidi)
-        buf_addf(out, "<U+%04X>", bidi);
+    if (first == BIDI_LEAD && control_code(filter->held) >= 0)
+        buf_addf(out, "<U+%04X>", (unsigned)control_code(filter->held));
     else if (first == C1_LEAD && is_c1(last))
         add_byte(last, out);
     else if (last != 'K')

@@ -15,6 +15,15 @@ static void check_string(const char *bytes, size_t len, const char *expected)
     buf_free(&out);
 }
 
+START_TEST(what_a_terminal_obeys_is_escaped)
+{
+    static const char text[] = "\x7f\xc2\x9b\xe2\x80\xae\xe2\x80\xac£€";
+    SCOPED_BUF out = BUF_INIT;
+    json_add_string(&out, text, sizeof text - 1);
+    ck_assert_str_eq(out.data, "\"\\u007f\\u009b\\u202e\\u202c£€\"");
+}
+END_TEST
+
 START_TEST(strings_are_quoted)
 {
     check_string("", 0, "\"\"");
@@ -183,7 +192,8 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {strings_are_quoted,
+    const TTest *const tests[] = {what_a_terminal_obeys_is_escaped,
+                                  strings_are_quoted,
                                   control_characters_are_escaped,
                                   bytes_that_are_no_utf8_survive,
                                   what_is_written_can_be_read,
