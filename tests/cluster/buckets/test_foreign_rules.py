@@ -192,8 +192,30 @@ class ForeignRuleTest(S3Test):
         self.assertEqual((self.nobody.get(self.b + "/b").status, self.shown("public")), (403, "off"))
         self.assertNotIn("public ACL of its own", text_of(self.page()))
 
-    def test_a_private_bucket_warns_of_the_acls_of_objects(self):
-        self.assertIn("public ACL of its own", self.bucket("--public", "off"))
+    def test_shared_objects_and_versions_of_a_private_bucket_are_closed(self):
+        key = self.b + "/a"
+        grants = {"x-amz-grant-read": "id=manager, uri=http://acs.amazonaws.com/groups/global/AllUsers"}
+        self.ok(self.s3.put(key, None, grants, acl=""))
+        self.bucket("--versioning", "on")
+        self.expect(self.s3.delete(key), 204)
+        self.ok(self.s3.put(self.b + "/pub/a", None, {"x-amz-acl": "public-read"}, acl=""))
+        self.ok(self.nobody.get(key, versionId="null"))
+
+        self.assertIn("Closed 2 objects", self.bucket("--public", "off"))
+        self.assertEqual(self.anonymous(), [403] * 3)
+        self.expect(self.nobody.get(key, versionId="null"), 403)
+        self.assertIn(b"manager", self.ok(self.s3.get(key, acl="", versionId="null")).body)
+
+    def test_an_object_that_cannot_be_closed_is_named(self):
+        for key in "/a", "/pub/a":
+            self.ok(self.s3.put(self.b + key, None, {"x-amz-acl": "public-read"}, acl=""))
+        self.policy(self.allow("PutObjectAcl", Effect="Deny", Resource=f"arn:aws:s3:::{self.name}/a"))
+
+        self.assertIn(f"the ACL of {self.b}/a could not", self.bucket("--public", "off", status=1))
+        self.assertEqual(self.anonymous(), [403, 200, 403])
+
+    def test_an_object_can_be_shared_after_its_bucket_was_closed(self):
+        self.assertNotIn("ACL", self.bucket("--public", "off"))
         self.ok(self.s3.put(self.b + "/a", None, {"x-amz-acl": "public-read"}, acl=""))
         self.assertEqual((self.anonymous(), self.shown("public")), ([403, 200, 403], "off"))
         self.assertIn("public ACL of its own", text_of(self.page()))

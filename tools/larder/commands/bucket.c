@@ -240,6 +240,9 @@ static bool show_bucket(struct job *job)
         add_json(&job->out, job->bucket, &settings, summary);
     } else {
         add_text(&job->out, &settings, summary, list.is_current);
+        if (summary && summary->is_public_known && !summary->public_by && output_is_terminal())
+            buf_adds(&job->note, "The ACLs of single objects were not examined. To close any that "
+                                 "are public, use '--public off'.");
     }
     buckets_free(&list);
     settings_free(&settings);

@@ -8,6 +8,7 @@
 #include "tools/larder/api/buckets/bucket_documents.h"
 #include "tools/larder/api/buckets/bucket_route.h"
 #include "tools/larder/api/buckets/buckets.h"
+#include "tools/larder/api/buckets/object_acls.h"
 #include "tools/larder/api/client.h"
 
 enum fetch_result { FETCHED, FETCH_DENIED, FETCH_TOO_OLD, FETCH_FAILED };
@@ -251,11 +252,11 @@ static bool ignore_public_acls(const struct change *change, const struct xml *bl
                                change->why);
 }
 
-/* Turns off public ACLs with the public access block, if the bucket uses ACLs. Any object may have
- * a public ACL, and only the block overrides all of them. The block is not set if the bucket's ACL
- * lets everyone upload, because it would end those uploads too, or if that ACL cannot be read.
- * confirm_private() then reports the ACL. */
-static bool close_acls(const struct change *change, struct buf *notes)
+/* Turns off public ACLs with the public access block, if the bucket uses ACLs. The block is not set
+ * if the bucket's ACL lets everyone upload, because it would end those uploads too, or if that ACL
+ * cannot be read. confirm_private() then reports the ACL. Any other bucket gets no block either, so
+ * that single objects can be shared later. Sets *objects_remain if their ACLs still apply. */
+static bool close_acls(const struct change *change, struct buf *notes, bool *objects_remain)
 {
     struct client *client = change->client;
     struct bucket_document acl = {0}, ownership = {0}, block = {0};
@@ -275,7 +276,7 @@ static bool close_acls(const struct change *change, struct buf *notes)
             notes,
             " The public access block now ignores the public ACLs of the bucket and its objects.");
     } else if (apply) {
-        buf_adds(notes, " " BUCKET_OBJECT_ACL_CAVEAT);
+        *objects_remain = true;
     }
     bucket_document_free(&acl);
     bucket_document_free(&ownership);
@@ -321,6 +322,27 @@ static bool confirm_private(const struct change *change, const struct bucket_doc
     return listed;
 }
 
+/* Closes what the policy does not cover. Returns false if a request for the bucket fails. */
+static bool close_bucket(const struct change *change, const struct bucket_document *policy,
+                         struct buf *notes)
+{
+    bool objects_remain = false;
+    if (!close_acls(change, notes, &objects_remain))
+        return false;
+    if (!confirm_private(change, policy))
+        return false;
+    if (!objects_remain)
+        return true;
+
+    SCOPED_BUF cause = BUF_INIT;
+    if (!object_acls_close(change->client, change->bucket, notes, &cause))
+        buf_addf(change->unmet,
+                 "%s bucket may still have public objects, because %s. Correct that and try again, "
+                 "or set IgnorePublicAcls with an S3 client (PutPublicAccessBlock)",
+                 change->unmet->len ? ". The" : ": the", buf_text(&cause));
+    return true;
+}
+
 /* --- Applying all fields --- */
 
 /* Changes one field. It fetches the field's document again, because an earlier field may have
@@ -334,7 +356,7 @@ static bool apply_field(const struct change *change, enum bucket_field field)
     bool stored = !fetch(change->client, change->bucket, bucket_document_name(field), &document,
                          change->why) &&
                   store(change, field, &document, &notes) &&
-                  (!closes || (close_acls(change, &notes) && confirm_private(change, &document)));
+                  (!closes || close_bucket(change, &document, &notes));
     if (stored && !closes && check_rules(change, field, &document, change->unmet) &&
         bucket_document_others(&document, field))
         buf_addf(&notes, " %s", bucket_document_others(&document, field));
