@@ -25,7 +25,9 @@ READ_KEYS = {"1K": 100, "4K": 10000, "1M": 16, "64M": 1}
 # copies. The warm-up reads each object this many times so that it almost certainly reaches them all.
 WARM_UP_READS = 20
 WRITES = ("put", "overwrite", "delete")
+DOWNLOADS = ("s3-get", "get-follow")
 TITLES = {"put": "PUT", "overwrite": "overwrite", "delete": "DELETE", "s3-get": "S3 GET",
+          "get-follow": "native GET",
           "redirect": "GET → 302", "signed-head": "signed S3 HEAD", "signed-get": "signed S3 GET"}
 # The clients of the signed- rows are divided among these accounts.
 ACCOUNTS = [{"LARDER_ACCESS_KEY": f"user{n}", "LARDER_SECRET_KEY": f"the-secret-of-user-{n}"}
@@ -67,6 +69,7 @@ WORKLOADS = [
     Workload("large-put-64M", "put", "64M", 1, 1, {"d0d497b": 1.1}),
     Workload("large-get-64M", "s3-get", "64M", 1, 4, {"d0d497b": 1.1}),
     Workload("redirect", "redirect", "1K", 64, 30000, {"d0d497b": 1.05}),
+    Workload("native-get", "get-follow", "1K", 16, 10000, {"d0d497b": None, "4fd1e56": 1.02}),
     Workload("signed-head", "signed-head", "4K", 32, 40000, {"d0d497b": None, "d51e1cb": 0.7}),
     Workload("signed-get", "signed-get", "4K", 32, 20000, {"d0d497b": None, "d51e1cb": 0.8}),
 ]
@@ -113,7 +116,7 @@ class MeasuredStore:
     def __init__(self, store, workload, count, turns):
         self.store, self.workload = store, workload
         # The first run is a warm-up, which opens connections and fills caches.
-        warm_up = WARM_UP_READS * READ_KEYS[workload.size] if workload.op == "s3-get" else count / 3
+        warm_up = WARM_UP_READS * READ_KEYS[workload.size] if workload.op in DOWNLOADS else count / 3
         self.counts = [math.ceil(warm_up)] + [count] * turns
         self.runs = 0
         self.filled = 0
@@ -183,13 +186,13 @@ class MeasuredStore:
         self.wait_until_idle()
         began = self.cpu_seconds()
         result = load(url, "get" if reads else op, self.workload.clients, env=env, count=count,
-                      keys=READ_KEYS[size] if reads else count, size=size, prefix=prefix)
+                      keys=READ_KEYS[size] if reads or op in DOWNLOADS else count, size=size, prefix=prefix)
         if self.workload.op == "overwrite":
             self.wait_for_background_work()
         used = self.wait_until_idle() - began
 
         # The load generator accepts both an object and a redirect as the response to a GET.
-        expected_bytes = count * SIZES[size] if op in ("put", "s3-get") else 0
+        expected_bytes = count * SIZES[size] if op in ("put", *DOWNLOADS) else 0
         if (result["operations"], result["bytes"]) != (count, expected_bytes):
             raise Failed(f"expected {count} operations and {expected_bytes} bytes, but there were "
                          f"{result['operations']} operations and {result['bytes']} bytes")

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/format/objects/download_name.h"
 #include "common/format/objects/version.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -86,6 +87,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     memcpy(copy, bytes, len);
     if (name_parse(copy, len, &key, &generation, &naming, &label) == ST_OK)
         check_path(&key, generation, naming, label);
+    char header[DOWNLOAD_NAME_HEADER];
+    if (download_name_header(header, copy, len))
+        check(!strpbrk(header + strlen(DOWNLOAD_NAME_PREFIX), "\r\n\"';, /"),
+              "a download's name is encoded");
     free(copy);
     return 0;
 }

@@ -1,0 +1,66 @@
+/* The name that a volume server gives a download. */
+#include "common/format/objects/download_name.h"
+
+#include <stdlib.h>
+
+#include "common/base/buf.h"
+#include "common/format/objects/name.h"
+#include "tests/unit/rows.h"
+
+START_TEST(which_name_a_path_has)
+{
+    static const struct {
+        const char *name, *path, *encoded;
+    } rows[] = {
+        {"a version", "/sv00/aa/bb/L2RvY3MvcmVwb3J0Lnhsc3g=.17v", "report.xlsx"},
+        {"escaped padding", "/aa/bb/L2E%3D", "a"},
+        {"a volume with a path", "/Larder/aa/bb/L2E=", "a"},
+        {"a line break and a quote", "/aa/bb/Lw0KIg==", "%0d%0a%22"},
+        {"UTF-8", "/aa/bb/L8Ok", "%c3%a4"},
+        {"Latin-1", "/aa/bb/L+Rh", "_a"},
+        {"a folder", "/aa/bb/L2Ev", NULL},
+        {"no leading slash", "/aa/bb/LmFi", NULL},
+        {"another file", "/aa/bb/LICENSE", NULL},
+        {"a bad escape", "/aa/bb/L2E%3", NULL},
+        {"no name", "/aa/bb/", NULL},
+    };
+    FOR_EACH (row, rows) {
+        char value[DOWNLOAD_NAME_HEADER];
+        ck_row(download_name_header(value, row->path, strlen(row->path)) == (row->encoded != NULL));
+        ck_row(!row->encoded || !strcmp(value + strlen(DOWNLOAD_NAME_PREFIX), row->encoded));
+    }
+}
+END_TEST
+
+START_TEST(every_naming_gives_the_end_of_the_key)
+{
+    unsigned seed = 1;
+    for (int round = 0; round < 1000; round++) {
+        struct key key = {.len = 2 + (size_t)rand_r(&seed) % (KEY_MAX - 2), .bytes = "/"};
+        for (size_t i = 1; i < key.len; i++)
+            key.bytes[i] = (char)(1 + rand_r(&seed) % 127);
+        key.bytes[key.len - 1] = 'x';
+        const char *expected = strrchr(key.bytes, '/') + 1;
+        if (strlen(expected) > DOWNLOAD_NAME_MAX)
+            expected = key.bytes + key.len - DOWNLOAD_NAME_MAX;
+
+        SCOPED_BUF path = BUF_INIT;
+        enum naming naming = (enum naming)(round % (NAMING_VERSION + 1));
+        ck_assert(!name_path(&path, &key, naming == NAMING_MKV ? 0 : 7, naming, REPLICA_LABEL));
+
+        char value[DOWNLOAD_NAME_HEADER];
+        ck_assert(download_name_header(value, path.data, path.len));
+        ck_assert(key_decode_in_place(value));
+        ck_assert_str_eq(value + strlen(DOWNLOAD_NAME_PREFIX), expected);
+    }
+}
+END_TEST
+
+int main(void)
+{
+    const TTest *const tests[] = {which_name_a_path_has, every_naming_gives_the_end_of_the_key,
+                                  NULL};
+    Suite *suite = suite_create("common/download_name");
+    (void)suite_case(suite, "download_name", tests);
+    return suite_run(suite);
+}
