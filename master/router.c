@@ -98,12 +98,20 @@ static void refuse_method(struct worker *worker UNUSED, struct http_request *req
                           const struct key *key UNUSED)
 {
     http_reply_header(req, "Allow", "GET, HEAD, PUT, DELETE, UNLINK, REBALANCE");
-    http_reply_status(req, ST_METHOD, NULL);
+    http_reply_status(req, ST_METHOD,
+                      "this method does not apply to a key. Use PUT to store an object, as in "
+                      "'curl -L -T FILE URL', GET to read it, and DELETE to delete it");
 }
 
+/* Unlike that of a missing key, this 404 has a body. */
 static void refuse_path(struct worker *worker UNUSED, struct http_request *req)
 {
-    http_reply_status(req, ST_NOT_FOUND, NULL);
+    static const char text[] =
+        "there is no such route, and no key can begin with /admin/. Routes are written in lower "
+        "case, with hyphens and without a final slash, as in " ROUTE_ADD_VOLUME
+        "; see larder-api(7)\n";
+    http_reply_header(req, "Content-Type", "text/plain");
+    http_reply(req, 404, text, sizeof text - 1);
 }
 
 /* The allow list of an /admin/ route that changes something. */

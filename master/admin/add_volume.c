@@ -200,6 +200,13 @@ static bool is_barred(const struct join *join)
            volumes_removed_id(join->worker->master->volumes, join->id);
 }
 
+/* Returns whether the host has a remnant of a form, a shell or a template, as in "volume=host" or
+ * "$HOST". Only a new volume is checked, so that one with such a name can still be removed. */
+static bool has_stray_punctuation(const char *address)
+{
+    return strcspn(address, "=&$;'`{}()*|") < strcspn(address, "/");
+}
+
 static bool requests_zoning(const struct join *join)
 {
     return join->clears_zone || join->requested.zone[0] || join->requested.weight;
@@ -356,6 +363,11 @@ static void add(struct join *join)
                     "%s is already the name of a volume, which has moved to %s. Use another "
                     "address or port for the new volume",
                     join->address, facts.address);
+    } else if (!join->id[0] && has_stray_punctuation(join->address)) {
+        join_finish(join, ST_BAD_REQUEST,
+                    "%s was not added, because its host is not a valid name. Give only HOST:PORT, "
+                    "without a field name or quotes, as in: curl -d localhost:3001",
+                    join->address);
     } else {
         submit(join, join->address, "added", decide_new);
     }

@@ -304,12 +304,14 @@ static void wait_for(const struct gate *read, uint64_t min_sequence, bool stale)
 
 /* ?avoid reports a missing replica, and only the leader can record that. Returns whether the read
  * was redirected there. An /admin/ route is not, because after a stale check of the account, the
- * ticket would open the leader's current data. */
+ * ticket would open the leader's current data. Nor is a listing, because a leader before 1.6.0
+ * would ignore the ?prefix for which it was authorized. */
 static bool redirect_report(struct worker *worker, struct http_request *req)
 {
     const struct http_head *head = http_request_head(req);
     struct key key;
-    return http_request_has(req, "avoid") && !cluster_may_write(worker->master->cluster) &&
+    return http_request_has(req, "avoid") && !input_is_listing(head) &&
+           !cluster_may_write(worker->master->cluster) &&
            !key_from_path(&key, head->path, head->path_len) && !key_is_admin(key.bytes, key.len) &&
            redirect(worker, req);
 }

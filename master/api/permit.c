@@ -360,7 +360,9 @@ static bool authenticate(struct permit *permit)
     enum status st = signature_check(permit->worker->master->credentials, head, &context, &signer);
     if (st != ST_UNSIGNED && check_later(permit, st))
         return false;
-    long len = key_decode(permit->path, sizeof permit->path, head->path, head->path_len);
+    long len = input_is_listing(head)
+                   ? input_listed_prefix(head, permit->path, sizeof permit->path)
+                   : key_decode(permit->path, sizeof permit->path, head->path, head->path_len);
     permit->account = st == ST_UNSIGNED ? account_nobody() : signer.account;
     permit->len = len < 0 ? 0 : (size_t)len;
     note_sender(permit->req, permit->account);

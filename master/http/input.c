@@ -75,12 +75,48 @@ bool input_version(const struct http_request *req, const char *name, struct vers
            (len > 0 && strlen(text) == (size_t)len && version_id_parse(id, text));
 }
 
+/* --- The prefix of a listing --- */
+
+bool input_is_listing(const struct http_head *head)
+{
+    if (head->method != HTTP_GET && head->method != HTTP_HEAD)
+        return false;
+    return head->query_len && !key_is_admin(head->path, head->path_len) &&
+           (key_query_has(head->query, head->query_len, "list") ||
+            key_query_has(head->query, head->query_len, "unlinked") ||
+            key_query_has(head->query, head->query_len, "watch"));
+}
+
+long input_listed_prefix(const struct http_head *head, char *to, size_t max)
+{
+    char parameter[KEY_CAPACITY + 1];
+    long path_len = key_decode(to, max, head->path, head->path_len);
+    long more = key_query(head->query, head->query_len, "prefix", parameter, sizeof parameter);
+    if (path_len <= 0 || more == -2)
+        return -1;
+    if (more <= 0)
+        return path_len;
+
+    /* A listing returns complete keys, so a client may well repeat the path in the parameter. */
+    size_t len = (size_t)path_len;
+    if (more >= path_len && memcmp(parameter, to, len) == 0)
+        len = 0;
+    else if (to[len - 1] == '/')
+        len--;
+
+    bool lacks_slash = parameter[0] != '/';
+    if (len + lacks_slash + (size_t)more > max)
+        return -1;
+    if (lacks_slash)
+        to[len++] = '/';
+    memcpy(to + len, parameter, (size_t)more);
+    return (long)len + more;
+}
+
 enum status input_prefix(const struct http_request *req, struct buf *out)
 {
     char text[KEY_CAPACITY];
-    size_t len;
-    const char *path = http_request_path(req, &len);
-    long n = key_decode(text, sizeof text, path, len);
+    long n = input_listed_prefix(http_request_head(req), text, sizeof text);
     if (n < 0 || memchr(text, 0, (size_t)n))
         return ST_BAD_REQUEST;
     buf_add(out, text, (size_t)n);

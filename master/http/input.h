@@ -12,6 +12,7 @@
 #include "common/base/status.h"
 
 struct buf;
+struct http_head;
 struct http_request;
 struct key;
 struct version_id;
@@ -37,8 +38,15 @@ bool input_key(const struct http_request *req, const char *name, struct key *key
  * or empty. Returns false if it is not a version ID. */
 bool input_version(const struct http_request *req, const char *name,
                    struct version_id *id) MUST_CHECK;
-/* Appends the decoded path to `out`, for use as a key prefix. Returns ST_BAD_REQUEST if the path is
- * too long or has a malformed escape or a NUL byte, or ST_NO_MEMORY. */
+
+/* Returns whether a native request lists or watches the keys with a prefix. */
+bool input_is_listing(const struct http_head *head) MUST_CHECK;
+/* Writes the prefix of such a request, without a NUL. That is the decoded path, narrowed by the
+ * parameter `prefix`: "/docs?prefix=a", "/docs/?prefix=a" and "/docs/?prefix=/docs/a" all mean
+ * "/docs/a". Returns the length, or -1 if the prefix exceeds `max` or has a malformed escape. */
+long input_listed_prefix(const struct http_head *head, char *to, size_t max) MUST_CHECK;
+/* Appends that prefix to `out`. Returns ST_BAD_REQUEST if it is invalid or has a NUL byte, or
+ * ST_NO_MEMORY. */
 enum status input_prefix(const struct http_request *req, struct buf *out) MUST_CHECK;
 
 /*

@@ -1,0 +1,78 @@
+/* Which prefix a native listing is authorized for, and lists. */
+#include <string.h>
+
+#include "common/base/text.h"
+#include "common/http/http_head.h"
+#include "master/http/input.h"
+#include "tests/unit/rows.h"
+
+static struct http_head head_of(enum http_method method, const char *url)
+{
+    const char *mark = strchr(url, '?');
+    return (struct http_head){.method = method,
+                              .path = url,
+                              .path_len = (size_t)(mark - url),
+                              .query = mark + 1,
+                              .query_len = strlen(mark + 1)};
+}
+
+START_TEST(the_parameter_narrows_the_path)
+{
+    static const struct {
+        const char *name, *prefix;
+    } rows[] = {
+        {"/do?list", "/do"},
+        {"/do?prefix=", "/do"},
+        {"/?prefix=dir", "/dir"},
+        {"/?prefix=/dir", "/dir"},
+        {"/b?prefix=a", "/b/a"},
+        {"/b/?prefix=a", "/b/a"},
+        {"/b/?prefix=/b/a", "/b/a"},
+        {"/b/?prefix=/c/", "/b/c/"},
+        {"/b/?prefix=/", "/b/"},
+        {"/b/?prefix=../c", "/b/../c"},
+        {"/%62/?prefix=a+%2F", "/b/a /"},
+        {"/b?prefix=12345", "/b/12345"},
+        {"/b?prefix=123456", NULL},
+        {"/?prefix=%", NULL},
+        {"/%?prefix=a", NULL},
+    };
+    FOR_EACH (row, rows) {
+        char text[8];
+        const struct http_head head = head_of(HTTP_GET, row->name);
+        long len = input_listed_prefix(&head, text, sizeof text);
+        ck_row(row->prefix ? text_equals(text, (size_t)len, row->prefix) : len == -1);
+    }
+}
+END_TEST
+
+START_TEST(only_a_listing_has_a_prefix)
+{
+    static const struct {
+        const char *name;
+        enum http_method method;
+        bool lists;
+    } rows[] = {
+        {"/?list", HTTP_GET, true},
+        {"/?unlinked", HTTP_HEAD, true},
+        {"/?watch", HTTP_GET, true},
+        {"/b?prefix=a", HTTP_GET, false},
+        {"/b?record", HTTP_GET, false},
+        {"/b?from=a&unlinked", HTTP_PUT, false},
+        {"/admin/accounts?list", HTTP_GET, false},
+    };
+    FOR_EACH (row, rows) {
+        const struct http_head head = head_of(row->method, row->name);
+        ck_row(input_is_listing(&head) == row->lists);
+    }
+}
+END_TEST
+
+int main(void)
+{
+    const TTest *const tests[] = {the_parameter_narrows_the_path, only_a_listing_has_a_prefix,
+                                  NULL};
+    Suite *suite = suite_create("master/listed_prefix");
+    (void)suite_case(suite, "listed_prefix", tests);
+    return suite_run(suite);
+}
