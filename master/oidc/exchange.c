@@ -3,14 +3,17 @@
  *
  * 1. exchange_start_eager() parses the token. For the console, a thread first redeems the code.
  * 2. verify() checks the issuer and the signature. If no cached key fits, it fetches the keys once.
- * 3. check() checks the other claims, and lets the index of a follower catch up.
+ * 3. check() checks the other claims, and lets the index of a follower catch up. In a new store,
+ *    await_secret() then waits for the leader to create the sign-in secret.
  * 4. grant() finds the policies, and issues the key. If they use a claim that the console's ID
  *    token lacks, a thread reads userinfo, and this step starts again.
  */
 #include "master/oidc/exchange.h"
 
 #include "common/access/credentials.h"
+#include "common/access/web_session.h"
 #include "common/base/json.h"
+#include "common/base/loop.h"
 #include "common/protocol/sign_on.h"
 #include "master/accounts/accounts.h"
 #include "master/config.h"
@@ -20,6 +23,8 @@
 #include "master/oidc/grant.h"
 #include "master/oidc/issuer_choice.h"
 #include "master/oidc/issuer_client.h"
+
+enum { SECRET_POLL_MS = 100, SECRET_WAIT_MS = 10000 };
 
 /* Completes `why`, to which `cause` is appended, and calls `done`. */
 static void fail(struct exchange *exchange, enum exchange_result result, const char *cause)
@@ -69,6 +74,26 @@ static void grant(void *arg)
 
 /* --- 3. Checking the claims --- */
 
+/* Grants once the store has a sign-in secret, or the wait has timed out. The store's readiness does
+ * not wait for that secret, because clients with access keys must not depend on it. */
+static void await_secret(void *arg)
+{
+    struct exchange *exchange = arg;
+    struct worker *worker = exchange->worker;
+    bool waits = !web_session_has_secret(worker->master->credentials) &&
+                 exchange->waited_ms < SECRET_WAIT_MS;
+
+    if (waits && !exchange->timer)
+        exchange->timer = loop_timer_new(worker->loop, await_secret, exchange);
+    if (!waits || !exchange->timer) {
+        grant(exchange);
+        return;
+    }
+
+    exchange->waited_ms += SECRET_POLL_MS;
+    loop_timer_set(exchange->timer, SECRET_POLL_MS);
+}
+
 static void check(struct exchange *exchange)
 {
     const struct token *token = &exchange->parsed;
@@ -84,8 +109,8 @@ static void check(struct exchange *exchange)
     else if (exchange->userinfo &&
              strcmp(string_member(exchange->userinfo, "sub"), exchange->subject) != 0)
         fail(exchange, EXCHANGE_REFUSED, "userinfo has another subject ('sub') than the token");
-    else if (!accounts_catch_up(exchange->worker, ST_NO_ACCOUNT, grant, exchange))
-        grant(exchange);
+    else if (!accounts_catch_up(exchange->worker, ST_NO_ACCOUNT, await_secret, exchange))
+        await_secret(exchange);
 }
 
 /* --- 2. Verifying the signature --- */
@@ -170,6 +195,7 @@ void exchange_clear(struct exchange *exchange)
     buf_free(&exchange->key.token);
     buf_free(&exchange->tools_key.token);
     account_release(exchange->identity);
+    loop_timer_free(exchange->timer);
     token_free(&exchange->parsed);
     json_free(exchange->userinfo);
     json_free(exchange->tokens);

@@ -52,6 +52,8 @@ struct exchange {
     struct json *tokens;  /* The token endpoint's response, while userinfo has not been asked. */
     struct json *profile; /* Userinfo that was read only for the claims that policies use. */
     struct issuer_wait wait;
+    struct loop_timer *timer; /* Polls for the sign-in secret. */
+    unsigned waited_ms;
     enum exchange_result redeemed;
     bool has_refreshed;
     bool lacks_claims; /* The policies use a claim that is not in the token. */

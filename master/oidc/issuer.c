@@ -136,6 +136,18 @@ static void tick(void *arg)
         set_timer(issuer);
 }
 
+/* Warns of a value that may be meant as a list. It is not split, because a space is valid there,
+ * and each part would admit further tokens. */
+static void warn_of_spaces(const char *option, const struct option_list *values)
+{
+    for (size_t i = 0; i < values->count; i++)
+        if (strpbrk(values->items[i], " \t"))
+            log_event(LOG_WARN, "oidc",
+                      "event=value-with-space option=%s advice=\"'%s' counts as one value. If you "
+                      "mean several, separate them with commas\"",
+                      option, values->items[i]);
+}
+
 static struct issuer *new_issuers(struct worker *worker, const struct oidc_options *options)
 {
     struct issuer *issuer = timed_job_new(sizeof *issuer, worker, tick, 0);
@@ -163,7 +175,10 @@ static struct issuer *new_issuers(struct worker *worker, const struct oidc_optio
 
 struct issuer *issuer_new(struct worker *worker)
 {
-    return new_issuers(worker, &worker->master->config->oidc);
+    const struct oidc_options *options = &worker->master->config->oidc;
+    warn_of_spaces("oidc-audience", &options->audiences);
+    warn_of_spaces("oidc-party", &options->parties);
+    return new_issuers(worker, options);
 }
 
 void issuer_stop(void *arg)

@@ -23,7 +23,6 @@ class Job(SsoPageTest):
         (self.store / "cat.jpg").write_text("meow")
         *setup, job, shown = blocks("Give a CI job access")
         self.follow(setup)
-        self.await_sign_in_secret()
 
         self.run_on("draft")
         refused = self.shell(job[1])

@@ -3,13 +3,10 @@ import os
 import pathlib
 import re
 import subprocess
-from urllib.parse import urlencode
 
 from harness import BIN, ROOT, SLOW, patience
 from issuer import CLIENT_SECRET, Issuer
 from namespaces import NetworkTest
-from sessions import FORM
-from supervised import Endpoint
 
 PAGE = "tools/manual/larder-sso.7.md"
 TEXT = pathlib.Path(ROOT, PAGE).read_text()
@@ -70,9 +67,3 @@ class SsoPageTest(NetworkTest):
             said = done.stdout
             if script != block:
                 self.store.restart("--config", self.config, "--oidc-ca", self.issuer.ca)
-
-    def await_sign_in_secret(self):
-        """Until the leader has stored that secret, a token without a grant gets 503 instead of 403."""
-        body = urlencode({"Action": "AssumeRoleWithWebIdentity", "WebIdentityToken": self.issuer.token()})
-        endpoint = Endpoint(self.store.settings["s3"], None)
-        self.patiently(lambda: endpoint.post("/", body.encode(), FORM), 403)

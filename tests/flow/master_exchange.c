@@ -39,7 +39,9 @@ struct row {
     const char *tools; /* The policies of the key for tools, if they differ. "" means no key. */
     char *claim_option;
     bool is_console, allows_any_policy;
-    int token_status; /* The token endpoint fails with this status. */
+    unsigned waits_ms; /* The exchange is still waiting just before this time. */
+    bool gets_secret;  /* The sign-in secret is created at that moment. */
+    int token_status;  /* The token endpoint fails with this status. */
     enum exchange_result result;
     const char *cause, *grants, *label; /* A session has "readonly" unless `grants` is set. */
 };
@@ -261,6 +263,12 @@ static void play(const struct row *row)
     exchange_start_eager(&exchange);
     for (int jobs = 0; jobs < 2 && fake_pool.job; jobs++)
         pool_runs();
+    if (row->waits_ms) {
+        time_passes(row->waits_ms - 1);
+        ck_assert_int_eq(count_words(trace, "done"), 0);
+        load_policies(row->gets_secret, NULL);
+        time_passes(1);
+    }
     ck_assert_msg(count_words(trace, "done") == 1 && result == row->result, "%s: %d, %s", row->name,
                   result, buf_text(&exchange.why));
     assert_cause(row->name, exchange.why.data, row->cause);
@@ -387,7 +395,9 @@ START_TEST(what_a_token_is_granted)
     load_policies(true, "policies may be missing");
     play(&(struct row){"incomplete", .result = EXCHANGE_NOT_READY, .cause = "may be missing"});
     load_policies(false, NULL);
-    play(&(struct row){"no secret", .result = EXCHANGE_NOT_READY, .cause = "no sign-in secret"});
+    play(&(struct row){"no secret", .waits_ms = 10000, .result = EXCHANGE_NOT_READY,
+                       .cause = "no sign-in secret"});
+    play(&(struct row){"a late secret", .waits_ms = 2000, .gets_secret = true});
 }
 END_TEST
 

@@ -1,13 +1,16 @@
 """The stored sign-in secret, and the credentials files that have or lack its line."""
 import base64
 import os
+from urllib.parse import urlencode
 
 from access import file_with
 from harness import SLOW, poll
+from issuer import exchange
 from mc_admin import TAG
-from s3 import b64
+from s3 import S3, b64
 from s3_stores import ROOT
-from sessions import policy, statement
+from sessions import FORM, policy, statement
+from timing import racing
 from web_identity import GRANTS, ConsoleClient, WebIdentityTest
 
 EDIT = "typed secret-of-typed read\n#revision=1000 1"  # A stamp with a digest marks the line as an edit.
@@ -37,6 +40,21 @@ class SignInSecret(WebIdentityTest):
                          *self.secret.options]
         self.serve(*GRANTS)
         return older
+
+    def test_the_first_sign_in_waits_for_the_secret(self):
+        store = self.serve(*GRANTS, start=False)
+        body = urlencode({"Action": "AssumeRoleWithWebIdentity", "WebIdentityToken": self.token()}).encode()
+        store.volumes[0].start()
+        with racing():
+            store.master.start()
+            store.wait_master_ready()
+            self.ok(S3(int(store.master.option("--s3"))).post("/", body, FORM))
+
+    def test_an_audience_with_a_space_is_one_audience(self):
+        self.serve(*GRANTS, "--oidc-audience", "jobs builds")
+        self.assertIn("'jobs builds' counts as one value", self.master.log_text())
+        self.ok(exchange(self.s3.port, self.token(aud="jobs builds")))
+        self.expect(exchange(self.s3.port, self.token(aud="jobs")), 400)
 
     def test_a_newer_mirror_replaces_restored_access_keys_but_not_the_secret(self):
         older = self.serve_restored()

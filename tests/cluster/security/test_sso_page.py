@@ -44,7 +44,6 @@ class Page(SsoPageTest):
     def test_sign_in_to_the_console(self):
         *setup, search, shown = blocks("Sign in to the console")
         self.follow(setup)
-        self.await_sign_in_secret()
         self.assertIn("Single sign-on failed", Person(self.issuer, "readwrite").arrival)
         editor, admin = (Person(self.issuer, group) for group in ("photo-editors", "storage-admins"))
         self.assertIn("`%s`" % editor.callback.partition("?")[0], self.localize(TEXT))
