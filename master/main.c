@@ -26,6 +26,7 @@
 #include "common/base/reload.h"
 #include "common/format/network/address.h"
 #include "common/format/network/scheme.h"
+#include "common/format/network/volumes_option.h"
 #include "common/http/client/http_client.h"
 #include "common/http/http_local.h"
 #include "master/access_log/access_log.h"
@@ -174,25 +175,6 @@ static void rewrite_ambiguous_options(int argc, char **argv)
             argv[i] = three;
 }
 
-/* Returns a copy of the arguments in which "-v URL URL" has become "-v URL -v URL", or NULL if
- * memory runs out. Updates `argc`. No command or option is mistaken for a URL, because commands
- * have no colon. */
-static char **repeat_volumes_option(int *argc, char **argv)
-{
-    static char option[] = "-v";
-    char **all = calloc(2 * (size_t)*argc + 1, sizeof *all);
-    int count = 0;
-    for (int i = 0; all && i < *argc; i++) {
-        const char *before = count > 2 ? all[count - 2] : "";
-        if ((!strcmp(before, option) || !strcmp(before, "--volumes")) && argv[i][0] != '-' &&
-            strchr(argv[i], ':'))
-            all[count++] = option;
-        all[count++] = argv[i];
-    }
-    *argc = count;
-    return all;
-}
-
 /* --- running --- */
 
 /* Waits for a signal to stop, or for `child` to exit if it is not 0, and returns the exit status.
@@ -270,7 +252,7 @@ int main(int argc, char **argv)
     int rest;
     int result = EXIT_USAGE;
     rewrite_ambiguous_options(argc, argv);
-    if (!(argv = repeat_volumes_option(&argc, argv))) {
+    if (!(argv = volumes_option_repeat(&argc, argv))) {
         (void)fputs("larder-master: out of memory\n", stderr);
         return EXIT_FAILURE;
     }

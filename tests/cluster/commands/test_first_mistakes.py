@@ -6,7 +6,7 @@ import subprocess
 import unittest
 
 from access import basic
-from harness import BIN, SLOW, fetch, file_path, patience
+from harness import BIN, SLOW, ClusterTest, fetch, file_path, patience
 from namespaces import NetworkTest
 from supervised import ServerTest
 from terminals import on_terminal
@@ -52,6 +52,17 @@ class UnknownCommands(unittest.TestCase):
         self.assertIn("'larder disk replace DIR'", self.refusal("replace /mnt/disk2"))
         self.assertRegex(self.refusal("erasure"), r"'larder server' .*--erasure .*larder-erasure\(7\)")
 
+    def test_a_verb_before_its_noun(self):
+        for line, advice in {"add disk /mnt/disk2": "disk add DIR", "add-disk": "disk add DIR",
+                             "remove disk": "disk remove DIR", "add machine": "join",
+                             "add volume": "add-volume HOST:PORT", "add user me": "key add NAME",
+                             "delete bucket docs": "bucket NAME --remove", "remove a/b": "rm KEY"}.items():
+            self.assertIn(f"'larder {advice}'", self.refusal(line))
+
+    def test_rebuild_mentions_the_way_of_larder_server(self):
+        for line in ("rebuild", "rebuild data", "rebuild --db data/index"):
+            self.assertRegex(self.refusal(line), "'larder server' .*--replace DIR")
+
     def test_the_verbs_of_key(self):
         for line, advice in {"create me": "add NAME", "ls": "list", "rm me": "remove NAME",
                              "policy attach readonly me": "add NAME --update --policy LIST",
@@ -72,6 +83,17 @@ class UnknownCommands(unittest.TestCase):
             self.assertEqual(re.findall(r"'larder (\S+)'", self.refusal(word).partition("mean")[2]), names)
         for word in ("xyzzy", "x" * 5000, "größe"):
             self.assertTrue(self.refusal(word).endswith(f"'{word}'; see 'larder help'\n"))
+
+
+class SeparateMaster(ClusterTest):
+    def test_rebuild_accepts_the_volumes_as_the_master_does(self):
+        store = self.new_cluster(volumes=2, replicas=2, subvolumes=1)
+        self.expect(store.put("/key", "content"), 201)
+        store.master.stop()
+        command = ["rebuild", "-v", *store.names(), "--db", store.path("index"), "-r", 2, "-s", 1]
+
+        self.assertIn("with commas", larder(*command, "--without", *store.names(), status=2)[1])
+        self.assertRegex(larder(*command)[0], r"files +2\b")
 
 
 class OpenStore(ServerTest):

@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <limits.h>
 #include <stdbool.h>
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
@@ -15,8 +16,10 @@
 static const struct {
     const char *words, *advice;
 } equivalents[] = {
-    {"mb|mkdir|create-bucket", "To create a bucket, run 'larder bucket NAME --create'"},
-    {"rb|rmdir|delete-bucket", "To remove an empty bucket, run 'larder bucket NAME --remove'"},
+    {"mb|mkdir|create-bucket|add-bucket|make-bucket",
+     "To create a bucket, run 'larder bucket NAME --create'"},
+    {"rb|rmdir|delete-bucket|remove-bucket",
+     "To remove an empty bucket, run 'larder bucket NAME --remove'"},
     {"buckets|list-buckets", "To list the buckets, run 'larder bucket'"},
     {"list|dir|find|tree|list-objects|list-objects-v2", "To list keys, run 'larder ls [PREFIX]'"},
     {"cat|head", "To print an object, run 'larder get KEY'"},
@@ -40,7 +43,7 @@ static const struct {
     {"versioning", "To keep old versions, run 'larder bucket NAME --versioning on'"},
     {"version", "To print larder's version, run 'larder --version'. To keep old versions of "
                 "objects, run 'larder bucket NAME --versioning on'"},
-    {"user|users|keys|accesskey|svcacct|iam",
+    {"user|users|keys|accesskey|svcacct|iam|add-user|add-key|create-user|create-key|list-users",
      "A user is an access key here: run 'larder key add NAME' or 'larder key list'"},
     {"policy|group", "To manage policies, run 'larder key policy list' or 'larder key policy set "
                      "NAME FILE'"},
@@ -48,7 +51,15 @@ static const struct {
     {"heal", "To check and repair every object, run 'larder scrub --wait'"},
     {"decommission|decom",
      "To empty a disk, use 'larder disk remove'; for a machine, 'larder retire'"},
-    {"replace",
+    {"add|add-disk|add-drive|add-machine|add-node|disks|expand|grow",
+     "To add a disk, run 'larder disk add DIR'; for a machine, use 'larder join'"},
+    {"remove-disk|remove-drive|remove-machine|remove-node",
+     "To remove a disk, run 'larder disk remove DIR'; for a machine, use 'larder retire'"},
+    {"add-volume", "To add a separately started volume server, run 'larder add-volume HOST:PORT'"},
+    {"remove-volume", "To remove a volume, run 'larder remove-volume HOST:PORT'"},
+    {"remove-shard", "To remove a shard, use 'larder remove-shard'"},
+    {"remove-key|remove-user|delete-user", "To remove an access key, run 'larder key remove NAME'"},
+    {"replace|replace-disk",
      "To replace a disk, run 'larder disk replace DIR'; for a machine, use 'larder join'"},
     {"erasure", "To turn on erasure coding, give 'larder server' an option such as --erasure 4+2, "
                 "as described in larder-erasure(7)"},
@@ -72,10 +83,19 @@ static const char *advice_for(const char *word)
     return NULL;
 }
 
-/* In `mc admin info` and `aws s3 mb`, the first word only names a group of commands. */
 const char *suggestions_equivalent(char *const *words)
 {
-    const char *advice = text_is_one_of("admin|s3|s3api", words[0]) ? advice_for(words[1]) : NULL;
+    char pair[32];
+    const char *advice = NULL;
+
+    if (text_is_one_of("admin|s3|s3api", words[0])) {
+        /* In `mc admin info` and `aws s3 mb`, the first word only names a group of commands. */
+        advice = advice_for(words[1]);
+    } else if (words[1]) {
+        /* In `add disk` and `remove bucket`, the noun decides. */
+        (void)snprintf(pair, sizeof pair, "%s-%s", words[0], words[1]);
+        advice = advice_for(pair);
+    }
     return advice ? advice : advice_for(words[0]);
 }
 

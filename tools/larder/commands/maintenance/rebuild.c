@@ -20,6 +20,7 @@
 #include "common/base/json.h"
 #include "common/base/options.h"
 #include "common/format/index_keys.h"
+#include "common/format/network/volumes_option.h"
 #include "common/format/objects/guard_keys.h"
 #include "common/format/objects/key.h"
 #include "common/format/objects/record.h"
@@ -467,21 +468,26 @@ static bool is_complete(const struct rebuild *rebuild)
 
 /* --- The command --- */
 
+#define BY_SERVER                                                                                  \
+    "'larder server' rebuilds its own index if you move the old one away and give it --replace "   \
+    "DIR; see larder-recovery(7), 'Rebuild the index from the objects'"
+
 /* Checks that the required options are present and that none conflict. Prints an error if not. */
-static bool check_usage(const struct rebuild *rebuild)
+static bool check_usage(const struct rebuild *rebuild, int arguments)
 {
     const char *why = NULL;
     if (!rebuild->db && local_config_disk())
-        why = "'larder server' rebuilds the index of this store itself; see larder-recovery(7), "
-              "'Rebuild the index from the objects'. For a separate master, give --db DIR";
+        why = BY_SERVER ". For a separate master, give --db DIR";
     else if (!rebuild->db)
-        why = "--db DIR is required; DIR is the master's index directory";
+        why = "--db DIR is required; DIR is the index directory of a separate master. " BY_SERVER;
+    else if (arguments)
+        why = "there are too many arguments. Separate the items of a list with commas";
     else if (rebuild->shard && !rebuild->join)
         why = "--shard requires --join URL, the master of another shard";
     else if (rebuild->join && rebuild->volumes.count)
         why = "--volumes cannot be used with --join, which gets the volumes from the store";
     else if (!rebuild->join && !rebuild->volumes.count)
-        why = "--volumes HOST:PORT,... or --join URL is required";
+        why = "--volumes HOST:PORT,... or --join URL is required for a separate master. " BY_SERVER;
     if (why)
         output_error("rebuild: %s", why);
     return !why;
@@ -489,10 +495,10 @@ static bool check_usage(const struct rebuild *rebuild)
 
 /* Runs the command and returns the exit status. Each step prints its own errors, except for
  * ST_NO_MEMORY and ST_INTERNAL. A signal has no effect once newindex_finish() has started. */
-static int rebuild_all(void *arg, char *const *none UNUSED, int count UNUSED)
+static int rebuild_all(void *arg, char *const *none UNUSED, int count)
 {
     struct rebuild *rebuild = arg;
-    if (!check_usage(rebuild))
+    if (!check_usage(rebuild, count))
         return EXIT_TROUBLE;
     interrupt_watch();
     enum status st = rebuild->join ? rebuild_join(rebuild) : rebuild_begin(rebuild);
@@ -533,6 +539,8 @@ static const char summary[] =
     "change until the new index is complete, so you can interrupt the command and run it again.\n"
     "The old index is kept as DIR.old-TIME. The file system that holds DIR needs space for the\n"
     "new index and for a scratch database, DIR.rebuild-scan.\n\n"
+    "This command is for a separate larder-master. 'larder server' rebuilds its own index, with\n"
+    "--replace DIR; see larder-recovery(7), 'Rebuild the index from the objects'.\n\n"
     "The rebuild stops if a volume of the store is offline or missing from --volumes. You can\n"
     "skip it with --without, but objects that exist only there will not be in the index. WebDAV\n"
     "volumes (nginx) do not record MD5s, unlinks or deletions; those cannot be recovered.\n\n"
@@ -573,5 +581,13 @@ int rebuild_run(int argc, char **argv)
     const struct option_program program = {"larder rebuild",
                                            "--db DIR --volumes HOST:PORT,... [OPTION]...", summary,
                                            options, sizeof options / sizeof options[0]};
-    return arguments_run(&program, argc, argv, 0, 0, rebuild_all, &rebuild);
+
+    char **words = volumes_option_repeat(&argc, argv);
+    if (!words) {
+        output_error("out of memory");
+        return EXIT_FAILED;
+    }
+    int result = arguments_run(&program, argc, words, 0, argc, rebuild_all, &rebuild);
+    free(words);
+    return result;
 }

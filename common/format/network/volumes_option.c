@@ -1,0 +1,22 @@
+/* Repeats -v before each further address. No command is mistaken for an address, because commands
+ * have no colon. */
+#include "common/format/network/volumes_option.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+char **volumes_option_repeat(int *argc, char **argv)
+{
+    static char option[] = "-v";
+    char **all = calloc(2 * (size_t)*argc + 1, sizeof *all);
+    int count = 0;
+    for (int i = 0; all && i < *argc; i++) {
+        const char *before = count > 2 ? all[count - 2] : "";
+        if ((!strcmp(before, option) || !strcmp(before, "--volumes")) && argv[i][0] != '-' &&
+            strchr(argv[i], ':'))
+            all[count++] = option;
+        all[count++] = argv[i];
+    }
+    *argc = count;
+    return all;
+}
