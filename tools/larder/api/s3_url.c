@@ -189,6 +189,11 @@ bool s3_url_bucket_is_missing(struct client *client, const char *name)
     return find_bucket(client, name) == ABSENT;
 }
 
+bool s3_url_bucket_exists(struct client *client, const char *name)
+{
+    return find_bucket(client, name) == PRESENT;
+}
+
 /* Sets `name` to the bucket of a URL, if that bucket is known not to exist. */
 static void find_missing_bucket(struct client *client, const char *url, struct buf *name)
 {

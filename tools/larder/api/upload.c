@@ -27,6 +27,16 @@ static bool upload_fail(struct upload *upload, const char *what, const char *why
     return false;
 }
 
+/* Returns the length of a regular file, or -1 if it must be read as a stream. The files in /proc
+ * and /sys have no blocks, and report a size of 0 or one page, whatever they contain. */
+static int64_t find_length(int fd, const struct stat *info)
+{
+    char byte;
+    if (info->st_size && (info->st_blocks || pread(fd, &byte, 1, info->st_size - 1) == 1))
+        return info->st_size;
+    return pread(fd, &byte, 1, 0) == 0 ? 0 : -1;
+}
+
 bool upload_open(struct upload *upload, int dir, const char *file, int flags)
 {
     struct stat info;
@@ -39,11 +49,20 @@ bool upload_open(struct upload *upload, int dir, const char *file, int flags)
                            "it is a directory; use 'larder put -r DIR PREFIX/'");
     /* Standard input counts as a stream even if it is a regular file, because another program may
      * already have read part of it. */
-    if (file && S_ISREG(info.st_mode))
-        upload->length = info.st_size;
+    upload->is_regular = file && S_ISREG(info.st_mode);
+    if (upload->is_regular)
+        upload->length = find_length(upload->fd, &info);
     upload->modified_ms =
         (uint64_t)info.st_mtim.tv_sec * 1000 + (uint64_t)info.st_mtim.tv_nsec / 1000000;
     return true;
+}
+
+bool upload_expect_empty(struct upload *upload)
+{
+    char byte;
+    if (upload->length < 0 && !isatty(upload->fd) && read(upload->fd, &byte, 1) == 0)
+        upload->length = 0;
+    return upload->length == 0;
 }
 
 void upload_close(struct upload *upload)
@@ -60,6 +79,8 @@ static size_t read_piece(void *arg, char *to, size_t max)
     bool stream = upload->length < 0;
     if (!stream && (uint64_t)(upload->length - upload->sent) < max)
         max = (size_t)(upload->length - upload->sent);
+    if (!max)
+        return 0;
     ssize_t n;
     do
         n = stream ? read(upload->fd, to, max) : pread(upload->fd, to, max, upload->sent);

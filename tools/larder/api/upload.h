@@ -18,7 +18,8 @@ struct key;
 struct upload {
     const char *file; /* The name to use in messages. */
     int fd;
-    int64_t length; /* The size in bytes, or -1 for a stream. */
+    int64_t length;  /* The size in bytes, or -1 for a stream. */
+    bool is_regular; /* Even a regular file is a stream if its size is wrong, as in /proc. */
     uint64_t modified_ms;
     char md5[MD5_HEX + 1];        /* The value for Content-MD5, or "" to send none. */
     bool failed;                  /* Whether the input could not be opened, read or hashed. */
@@ -30,6 +31,10 @@ struct upload {
  * standard input. Call upload_close() even if this fails. */
 bool upload_open(struct upload *upload, int dir, const char *file, int flags) MUST_CHECK;
 void upload_close(struct upload *upload);
+
+/* Returns whether the input is empty, and then sets its length to 0. Otherwise a stream has lost a
+ * byte, and must not be sent. A terminal is not read, and does not count as empty. */
+bool upload_expect_empty(struct upload *upload) MUST_CHECK;
 
 /* Computes the MD5, unless it is already set or the input is a stream. Returns false on an error or
  * a signal. `share` may be NULL. */

@@ -24,6 +24,8 @@
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/proxy.h"
 
+static bool has_raw_option; /* Whether a message may advise --raw. */
+
 /* The message omits "larder " from the command's name, because output_error() adds "larder: ". */
 bool arguments_check_count(const char *command, int count, int min, int max)
 {
@@ -58,8 +60,8 @@ bool arguments_prefix(const char *text, bool raw, struct buf *out)
     bool ok = raw || add_decoded(out, text, len);
     if (!ok)
         output_error("'%s' is not a valid key: a %% must be followed by two hex digits. Write %%25 "
-                     "for a literal %%, or use --raw",
-                     text);
+                     "for a literal %%%s",
+                     text, has_raw_option ? ", or use --raw" : "");
     return ok && buf_ok(out);
 }
 
@@ -99,17 +101,6 @@ bool arguments_chosen_folder(const char *text, bool raw, bool all, struct buf *o
 bool arguments_is_folder(const char *text)
 {
     return *text && !*tree_name(text);
-}
-
-bool arguments_check_destination(const char *text, bool raw)
-{
-    if (raw || tree_is_normalized(text + (*text == '/')))
-        return true;
-    output_file_error(
-        "cannot store objects at", text,
-        "'.', '..' or '//' would become part of the keys. Use a prefix such as photos/ or /, or "
-        "add --raw if you want such keys. To write local files, use 'larder get'");
-    return false;
 }
 
 const char *arguments_join(const struct buf *prefix, const char *rest, struct key *key)
@@ -366,6 +357,7 @@ int arguments_run(const struct option_program *program, int argc, char **argv, i
                   arguments_handler *run, void *arg)
 {
     int rest = 0;
+    has_raw_option = target_of(program, "raw", OPTION_FLAG) != NULL;
     enum options_result parsed = parse(program, argc, argv, &rest);
     int result = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
     if (parsed == OPTIONS_OK && arguments_check_count(program->name, argc - rest, min, max))

@@ -57,11 +57,6 @@ bool arguments_chosen_folder(const char *text, bool raw, bool all, struct buf *o
 /* Returns whether the text ends in '/'. */
 bool arguments_is_folder(const char *text);
 
-/* Checks a destination in the store. Unless `raw` is set, it rejects one that contains "//" or a
- * component "." or "..", as in "./photos" or a URL. Browsers, curl and `get -r` could not read the
- * resulting keys. */
-bool arguments_check_destination(const char *text, bool raw) MUST_CHECK;
-
 /* Joins `prefix` and `rest` into a key. Returns NULL on success, or the reason why no object can be
  * stored under that key. */
 const char *arguments_join(const struct buf *prefix, const char *rest, struct key *key) MUST_CHECK;

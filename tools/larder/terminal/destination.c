@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
+#include "common/base/text.h"
 #include "tools/larder/files/tree.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
@@ -54,6 +55,20 @@ static bool open_temp(struct destination *output)
     return true;
 }
 
+/* Returns the descriptor that a path such as /dev/stdout or /dev/fd/3 names, or -1. */
+static int named_descriptor(const char *file)
+{
+    uint64_t fd;
+    if (strcmp(file, "/dev/stdout") == 0)
+        return STDOUT_FILENO;
+    if (strcmp(file, "/dev/stderr") == 0)
+        return STDERR_FILENO;
+
+    bool has_number = decimal_parse(text_after_prefix(file, "/dev/fd/"), &fd) ||
+                      decimal_parse(text_after_prefix(file, "/proc/self/fd/"), &fd);
+    return has_number && fd <= INT_MAX ? (int)fd : -1;
+}
+
 bool destination_open(struct destination *output, const char *file, int dir, const char *name)
 {
     struct stat info;
@@ -68,6 +83,14 @@ bool destination_open(struct destination *output, const char *file, int dir, con
         output->shown = "standard output";
         return true;
     }
+
+    /* A rename would discard whatever else the shell writes to a file that it has opened. */
+    int inherited = named_descriptor(file);
+    if (inherited >= 0 && fstat(inherited, &info) == 0 && S_ISREG(info.st_mode)) {
+        output->fd = fcntl(inherited, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+        return output->fd >= 0 || destination_fail(output, "could not open");
+    }
+
     output->file = realpath(file, NULL);
     if (!output->file)
         output->file = strdup(file);

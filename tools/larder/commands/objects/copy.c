@@ -15,6 +15,7 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/s3_url.h"
 #include "tools/larder/api/versions.h"
+#include "tools/larder/commands/objects/target.h"
 #include "tools/larder/files/tree.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
@@ -246,6 +247,9 @@ static enum batch_result copy_item(void *arg, struct batch_job *job)
         result = check_present(job, &to);
     if (copy->moves && result == BATCH_DONE)
         result = delete_source(job, condition, md5);
+
+    if (result == BATCH_DONE && !copy->recursive && !copy->to_folder && !copy->options.raw)
+        target_warn_if_folder(job->client, &to);
     return result;
 }
 
@@ -311,7 +315,8 @@ static bool read_arguments(struct copy *copy, const char *last)
 {
     bool raw = copy->options.raw;
     struct key key;
-    if (!check_not_local(copy) || (!s3_url_is(last) && !arguments_check_destination(last, raw)))
+    const struct target target = {TARGET_COPY, copy->typed[copy->count], last, copy->keys[0], raw};
+    if (!check_not_local(copy) || !target_check(&target))
         return false;
     copy->to_folder = arguments_is_folder(last);
     if (copy->count > 1 && (copy->recursive || !copy->to_folder)) {

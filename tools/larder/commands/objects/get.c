@@ -18,6 +18,7 @@
 #include "tools/larder/api/salvage.h"
 #include "tools/larder/api/upload.h"
 #include "tools/larder/api/versions.h"
+#include "tools/larder/commands/objects/target.h"
 #include "tools/larder/files/tree.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
@@ -101,10 +102,14 @@ static int get_one(const struct get *get, const char *text, const char *file)
     } else if (download.client && download.fetcher && buf_ok(&path)) {
         share.progress = progress_for(&download);
         result = download_run(&download) == DOWNLOAD_DONE ? EXIT_OK : EXIT_FAILED;
-        if (client_status(download.client) == 404 &&
+        bool is_absent = client_status(download.client) == 404;
+        if (is_absent &&
             (arguments_is_folder(key.bytes) ||
              object_list_find_folder(download.client, key.bytes, key.len) == OBJECT_FOUND))
             output_error("downloading a folder needs -r");
+        else if (is_absent && target_is_url(text))
+            output_error("the whole URL was taken as the key. Write BUCKET/NAME, and give the "
+                         "store's address with --master");
         else if (result != EXIT_OK && file)
             explain_missing_directory(file);
     }

@@ -12,6 +12,7 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/s3_url.h"
 #include "tools/larder/api/upload.h"
+#include "tools/larder/commands/objects/target.h"
 #include "tools/larder/files/media_type.h"
 #include "tools/larder/files/tree.h"
 #include "tools/larder/terminal/arguments.h"
@@ -21,6 +22,7 @@ struct put {
     struct batch_options options;
     char *type;
     bool with_md5, recursive, syncs, dry_run;
+    const char *target; /* The key or the folder, as it was typed. */
     char *const *paths; /* The files to store, or a single directory. */
     size_t count;
     struct buf prefix;
@@ -38,7 +40,8 @@ static const char *type_of(const struct put *put, const struct key *key, const c
 static bool send_one(const struct put *put, struct upload *upload, struct client *client,
                      const struct key *key)
 {
-    if (upload->length == 0) { /* Refuse an empty file, which often comes from a failed program. */
+    /* Refuse an empty file, which often comes from a failed program, unless it marks a folder. */
+    if (upload->length == 0 && !arguments_is_folder(key->bytes)) {
         output_file_error("could not store", upload->file,
                           "it is empty; to store an empty file, use 'larder put FILE PREFIX/'");
         return false;
@@ -62,7 +65,7 @@ static bool send_one(const struct put *put, struct upload *upload, struct client
     unsigned tries = 0;
     do /* Retry if the key has just moved to another shard. */
         st = upload_send(upload, client, key, type_of(put, key, upload->file), &share);
-    while (!st && client_status(client) == 307 && upload->length > 0 &&
+    while (!st && client_status(client) == 307 && upload->length >= 0 &&
            client_should_retry(client, st, &tries));
     progress_free(share.progress);
     ok = !st && client_status(client) == 201;
@@ -76,9 +79,16 @@ static bool send_one(const struct put *put, struct upload *upload, struct client
 static void suggest_order(const char *first, const char *second)
 {
     struct stat info;
-    if (access(second, F_OK) == 0 || errno != ENOENT || stat(first, &info) != 0)
+    bool is_input = strcmp(first, "-") == 0;
+    if (access(second, F_OK) == 0 || errno != ENOENT || (!is_input && stat(first, &info) != 0))
         return;
-    if (S_ISDIR(info.st_mode))
+
+    if (target_is_url(second))
+        output_error("a key is not a URL. Use 'larder put BUCKET/NAME FILE', and give the store's "
+                     "address with --master");
+    else if (is_input)
+        output_error("the key comes first: to store standard input, run 'larder put %s'", second);
+    else if (S_ISDIR(info.st_mode))
         output_error("to store a directory, run 'larder put -r %s %s/'", first, second);
     else if (*second && !strchr(second + 1, '/'))
         output_error("to store the file in the bucket %s, run 'larder put %s %s/'. Otherwise the "
@@ -90,42 +100,90 @@ static void suggest_order(const char *first, const char *second)
                      second, first);
 }
 
+/* Refuses to store data under the name of a folder, where S3 clients would not see it, and where
+ * the next such command would replace it. */
+static bool check_not_folder(const struct put *put, const struct key *key, struct upload *upload)
+{
+    if (put->options.raw || !arguments_is_folder(key->bytes))
+        return true;
+    if (upload_expect_empty(upload))
+        return true;
+
+    output_file_error("cannot store an object as", put->target,
+                      "it is a folder. Add a name, or put the file first, as in 'larder put FILE "
+                      "PREFIX/'. Add --raw if you want a key that ends in '/'");
+    return false;
+}
+
+/* Stores an open file, and returns the exit status. */
+static int put_opened(const struct put *put, struct upload *upload, struct client *client,
+                      const struct key *key)
+{
+    if (!check_not_folder(put, key, upload))
+        return EXIT_TROUBLE;
+
+    if (!send_one(put, upload, client, key)) {
+        if (upload->fd == STDIN_FILENO && client_status(client) == 411)
+            output_error("standard input was empty. To store a file, run 'larder put KEY FILE'");
+        return EXIT_FAILED;
+    }
+
+    /* Only a bare name is looked up, so that an ordinary upload needs no further request. */
+    if (!put->options.raw && !strchr(put->target, '/'))
+        target_warn_if_folder(client, key);
+    return EXIT_OK;
+}
+
 /* Stores one object and returns the exit status. The client is created first, so that an invalid
  * master URL is reported before any of the file is read. */
 static int put_one(void *arg, char *const *args, int count)
 {
     const struct put *put = arg;
     const char *file = count == 2 ? args[1] : "-";
+    const struct target target = {TARGET_PUT_KEY, put->target, args[0], file, put->options.raw};
     struct key key;
-    struct upload upload;
     if (!arguments_key(args[0], put->options.raw, &key))
         return EXIT_TROUBLE;
     SCOPED_CLIENT *client = client_new(put->options.master);
     if (!client)
         return EXIT_TROUBLE;
-    bool ok = upload_open(&upload, AT_FDCWD, strcmp(file, "-") == 0 ? NULL : file, 0) &&
-              send_one(put, &upload, client, &key);
-    if (upload.fd < 0)
+
+    struct upload upload;
+    int result = EXIT_FAILED;
+    if (upload_open(&upload, AT_FDCWD, strcmp(file, "-") == 0 ? NULL : file, 0))
+        result = target_check(&target) ? put_opened(put, &upload, client, &key) : EXIT_TROUBLE;
+    else if (upload.fd < 0)
         suggest_order(args[0], file);
-    else if (!ok && count == 1 && client_status(client) == 411)
-        output_error("standard input was empty. To store a file, run 'larder put KEY FILE'");
     upload_close(&upload);
-    return ok ? EXIT_OK : EXIT_FAILED;
+    return result;
 }
 
 /* --- Storing several files --- */
+
+/* Returns why something other than a regular file is not stored under its own name. */
+static const char *describe_special(mode_t mode)
+{
+    if (S_ISDIR(mode))
+        return "it is a directory; use 'larder put -r DIR PREFIX/'";
+    if (S_ISLNK(mode))
+        return "it is a symbolic link, which is followed only if you name it in 'larder put'";
+    if (S_ISSOCK(mode))
+        return "it is a socket";
+    return "it is a pipe or a device, which only 'larder put KEY FILE' reads";
+}
 
 static bool add_file(void *arg, const struct tree_entry *entry)
 {
     const struct put *put = arg;
     mode_t mode = entry->stat.st_mode;
+    if (entry->error && strcmp(entry->path, "-") == 0)
+        return batch_omit(put->batch, BATCH_FAILED, "standard input",
+                          "it has no name; use 'larder put PREFIX/NAME'");
     if (entry->error)
         return batch_omit(put->batch, BATCH_FAILED, entry->path, strerror(entry->error));
     if (!S_ISREG(mode))
         return batch_omit(put->batch, put->recursive ? BATCH_SKIPPED : BATCH_FAILED, entry->path,
-                          S_ISDIR(mode)   ? "it is a directory; use 'larder put -r DIR PREFIX/'"
-                          : S_ISLNK(mode) ? "it is a symbolic link"
-                                          : "it is a socket, a pipe or a device");
+                          describe_special(mode));
     struct listed_object object = {.size = (uint64_t)entry->stat.st_size};
     const char *why = arguments_join(&put->prefix, entry->relative, &object.key);
     return why ? batch_omit(put->batch, BATCH_FAILED, entry->path, why)
@@ -197,10 +255,10 @@ static enum batch_result store(const struct put *put, struct batch_job *job, str
     if (put->with_md5 && !upload_digest(upload, NULL))
         return BATCH_FAILED;
     do {
-        if (tries)
+        if (tries || upload->length < 0)
             client_find_leader(job->client);
         st = upload_send(upload, job->client, key, type_of(put, key, ""), &job->share);
-    } while (client_should_retry(job->client, st, &tries));
+    } while (upload->length >= 0 && client_should_retry(job->client, st, &tries));
     if (!st && client_status(job->client) == 201)
         return BATCH_DONE;
     if (upload->failed || !upload_digest(upload, NULL))
@@ -218,7 +276,7 @@ static enum batch_result put_item(void *arg, struct batch_job *job)
     enum batch_result result = BATCH_DONE;
     if (!upload_open(&upload, AT_FDCWD, job->path, O_NONBLOCK | (put->recursive ? O_NOFOLLOW : 0)))
         result = BATCH_FAILED;
-    else if (upload.length < 0)
+    else if (!upload.is_regular)
         result = batch_fail(job, "store", "it is no longer a regular file");
     else if (put->syncs)
         result = compare(job, &upload);
@@ -245,8 +303,9 @@ static int put_many(void *arg, char *const *args, int count)
                                     .arg = put};
     put->paths = args;
     put->count = (size_t)count - 1;
-    bool ok = (s3_url_is(args[count - 1]) ||
-               arguments_check_destination(args[count - 1], put->options.raw)) &&
+    const struct target target = {put->syncs ? TARGET_SYNC : TARGET_PUT_FOLDER, put->target,
+                                  args[count - 1], args[0], put->options.raw};
+    bool ok = target_check(&target) &&
               arguments_folder(args[count - 1], put->options.raw, &put->prefix) &&
               arguments_names_differ(args, put->count, true);
     int result = ok ? batch_run(&plan) : EXIT_TROUBLE;
@@ -261,7 +320,7 @@ static const char use_get_or_cp[] =
 
 static int put_in_folder(void *arg, char *const *args, int count)
 {
-    const struct put *put = arg;
+    struct put *put = arg;
     const struct s3_url_plan plan = {
         .master = put->options.master,
         .raw = put->options.raw,
@@ -271,17 +330,8 @@ static int put_in_folder(void *arg, char *const *args, int count)
         .advice = put->recursive ? "use 'larder get -r PREFIX/ DIR' to download new and changed "
                                    "objects, or 'larder cp -r' to copy within the store"
                                  : use_get_or_cp};
+    put->target = args[count - 1];
     return s3_url_run(&plan, put_many, arg, args, count);
-}
-
-/* Refuses a URL that has turned out to mean a folder, and otherwise stores the object. */
-static int put_at_url(void *arg, char *const *args, int count)
-{
-    if (s3_url_is(args[0]) || !arguments_is_folder(args[0]))
-        return put_one(arg, args, count);
-    output_file_error("cannot store an object as", args[0],
-                      "it is a folder. Add a name, or use 'larder put FILE s3://BUCKET/PREFIX/'");
-    return EXIT_TROUBLE;
 }
 
 static int put_as_key(struct put *put, char *const *args, int count)
@@ -292,7 +342,8 @@ static int put_as_key(struct put *put, char *const *args, int count)
                                      .last = count == 2 ? S3_URL_PATH : S3_URL_KEY,
                                      .stores = true,
                                      .advice = use_get_or_cp};
-    return s3_url_run(&plan, s3_url_is(args[0]) ? put_at_url : put_one, put, args, count);
+    put->target = args[0];
+    return s3_url_run(&plan, put_one, put, args, count);
 }
 
 /* Checks the value of --type. A newline in it would start another header. */
@@ -324,7 +375,8 @@ static int put_objects(void *arg, char *const *args, int count)
         return put_as_key(put, (char *[]){last, args[0]}, count);
     if (count <= 2)
         return put_as_key(put, args, count);
-    output_error("put: there are too many arguments; with several files, PREFIX/ must end in '/'");
+    output_error("put: there are too many arguments; with several files, PREFIX/ must come last, "
+                 "and end in '/'");
     return EXIT_TROUBLE;
 }
 
@@ -346,9 +398,10 @@ int put_run(int argc, char **argv)
         "  or: larder put -r DIR PREFIX/",
         "Stores FILE, or standard input, as the object KEY. If the last argument ends in '/',\n"
         "stores each FILE under its own name in that folder.\n"
+        "With -r, symbolic links and special files are skipped with a message.\n"
         "An existing object is replaced without a question, unless the store refuses overwrites.\n"
         "'larder server' allows them by default; a separate larder-master needs --overwrite.\n"
-        "Exit status: 0 everything was stored, 1 something failed, 2 usage error.\n"
+        "Exit status: 0 success, 1 something failed, 2 usage error.\n"
         "\n"
         "Examples:\n"
         "  # Store a file as the object docs/report.pdf.\n"
@@ -372,10 +425,11 @@ int sync_run(int argc, char **argv)
         "larder sync", "DIR PREFIX/",
         "Stores the files under DIR that are missing from PREFIX/ or differ in size or MD5, and\n"
         "prints their keys. Nothing is deleted.\n"
+        "Symbolic links and special files are skipped with a message, which is not a failure.\n"
         "An object that is encrypted with a client's key is kept, and counts as a failure.\n"
         "A changed file replaces its object, unless the store refuses overwrites. 'larder server'\n"
         "allows them by default; a separate larder-master needs --overwrite.\n"
-        "Exit status: 0 all files are in the store, 1 something failed, 2 usage error.\n"
+        "Exit status: 0 all regular files are in the store, 1 something failed, 2 usage error.\n"
         "\n"
         "Examples:\n"
         "  # See which files are new or have changed.\n"

@@ -1,0 +1,163 @@
+"""put, get, cp, mv and sync move the bytes that the user means, to where the user means, or say why not."""
+import os
+import subprocess
+import tempfile
+from pathlib import Path
+from typing import NamedTuple
+
+from harness import BIN, SLOW, ClusterTest, patience
+
+FILES = {"file": b"local", "empty": b"", "dir/inner": b"inner"}
+OBJECTS = {"/docs/a": b"stored", "/docs/sub/b": b"deeper"}
+PROC, SYS = Path("/proc/version"), Path("/sys/class/net/lo/address")
+
+
+class Row(NamedTuple):
+    """A line of bash, which starts with FILES in its home directory and OBJECTS in the store."""
+
+    line: str
+    changes: dict  # Keys begin with a slash, and files do not. None stands for a deletion.
+    says: str = ""  # A part of standard error, which must otherwise be empty.
+    status: int = 0
+
+
+def refused(line, says, status=2):
+    return Row(line, {}, says, status)
+
+
+class Spellings(ClusterTest):
+    OPTIONS = {"volumes": 1, "subvolumes": 1, "volume_options": ["--sync", "none"],
+               "master_options": ["--overwrite", "--sync", "none"]}
+
+    def objects(self):
+        return {key: self.cluster.get(key).body for key in self.cluster.list()["keys"]}
+
+    def prepare(self):
+        """Resets the store, and returns a new home directory."""
+        found = self.objects()
+        for key in found.keys() - OBJECTS.keys():
+            self.soon(lambda key=key: self.cluster.delete(key), 204)
+        for key, content in OBJECTS.items() - found.items():
+            self.soon(lambda key=key, content=content: self.cluster.put(key, content), 201)
+
+        home = Path(tempfile.mkdtemp(dir=self.cluster.dir))
+        (home / "dir").mkdir()
+        for name, content in FILES.items():
+            (home / name).write_bytes(content)
+        return home
+
+    def play(self, row):
+        home = self.prepare()
+        env = dict(os.environ, HOME=str(home), LARDER_MASTER=self.cluster.url,
+                   PATH=f"{BIN}:{os.environ['PATH']}")
+        done = subprocess.run(["bash", "-ec", row.line], cwd=home, env=env, stdin=subprocess.DEVNULL,
+                              capture_output=True, text=True, timeout=120 * SLOW * patience())
+
+        after = {key.replace(str(home), "/HOME"): content for key, content in self.objects().items()}
+        after |= {str(path.relative_to(home)): path.read_bytes() for path in home.rglob("*")
+                  if path.is_file() and not path.is_symlink()}
+        expected = {name: content for name, content in (FILES | OBJECTS | row.changes).items()
+                    if content is not None}
+        self.assertEqual((done.returncode, after), (row.status, expected), done.stderr)
+        self.assertIn(row.says, done.stderr)
+        self.assertEqual(bool(row.says), bool(done.stderr), done.stderr)
+
+    def check(self, *rows):
+        for row in rows:
+            with self.subTest(row.line):
+                self.play(row)
+
+    def test_ordinary_destinations(self):
+        self.check(
+            Row("larder put docs/x file", {"/docs/x": b"local"}),
+            Row("larder put file file", {"/file": b"local"}),
+            Row("larder put ~/file ~/file", {"/HOME/file": b"local"}),
+            Row("larder put 'docs/a b+é:?#' file", {"/docs/a b+é:?#": b"local"}),
+            Row("larder put ./file empty docs/", {"/docs/file": b"local", "/docs/empty": b""}),
+            Row("larder put file s3://docs", {"/docs/file": b"local"}),
+            Row("larder put -r ./dir/. dir", {"/dir/inner": b"inner"}),
+            Row("larder sync dir/ /", {"/inner": b"inner"}),
+            Row("larder sync ~/dir ~/dir/", {"/HOME/dir/inner": b"inner"}),
+            Row("larder cp docs/a /new-bucket/", {"/new-bucket/a": b"stored"}),
+            Row("mkdir docs; larder mv docs/a docs/x", {"/docs/a": None, "/docs/x": b"stored"}),
+            Row("larder cp -r docs/sub new", {"/new/b": b"deeper"}))
+
+    def test_destinations_that_are_refused(self):
+        self.check(
+            refused("larder put backups/ file", "it is a folder"),
+            refused("larder put backups%2F file", "it is a folder"),
+            refused("larder put s3://backups/ file", "it is a folder"),
+            refused("echo x | larder put backups/", "it is a folder"),
+            refused("larder put backups/ file empty", "must come last"),
+            refused("larder put . file", "--raw"),
+            refused("larder put - file", "standard input"),
+            refused("larder put $LARDER_MASTER/docs/x file", "--master"),
+            refused("larder put file $LARDER_MASTER/docs/x", "--master", 1),
+            refused("larder put file $LARDER_MASTER/docs/", "--master"),
+            refused("larder get $LARDER_MASTER/docs/a", "--master", 1),
+            refused("larder put - docs/x <file", "'larder put docs/x'", 1),
+            refused("larder put - docs/ <file", "it has no name", 1),
+            refused("larder cp docs/a -", "'larder get KEY'"),
+            refused("larder mv docs/a -", "'larder get KEY'"),
+            refused("larder mv docs/a ./x", "'larder get'"),
+            refused("larder cp file docs/", "'larder put'", 1),
+            refused("larder sync dir -", "--raw"))
+
+    def test_destinations_that_get_a_warning(self):
+        self.check(
+            Row("larder mv docs/a ~/dir/", {"/docs/a": None, "/HOME/dir/a": b"stored"}, "'larder get'"),
+            Row("larder cp docs/a dir/", {"/dir/a": b"stored"}, "'larder get'"),
+            Row("larder cp docs/a a.txt", {"/a.txt": b"stored"}, "'larder get'"),
+            Row("larder sync dir ~/copy", {"/HOME/copy/inner": b"inner"}, "'larder get'"),
+            Row("larder sync dir ''", {"/inner": b"inner"}, "top of the store"),
+            Row("larder put docs file", {"/docs": b"local"}, "beside the bucket"),
+            Row("larder cp docs/a docs/sub", {"/docs/sub": b"stored"}, "beside the bucket or folder"),
+            Row("larder put docs/./x file", {"/docs/./x": b"local"}, "part of the key"),
+            Row("larder put cache/http://a/b file", {"/cache/http://a/b": b"local"}, "part of the key"),
+            Row("larder put store1:3000/x file", {"/store1:3000/x": b"local"}, "--master"))
+
+    def test_odd_keys_can_be_stored_read_moved_and_deleted(self):
+        self.check(*(Row(f"larder put --raw {key} file; larder get {key} out; larder mv {key} docs/x; "
+                         f"larder put --raw {key} file; larder rm {key}",
+                         {"out": b"local", "/docs/x": b"local"})
+                     for key in ("backups/", "http://store1/x", "/-", "a/../b")))
+
+    def test_an_empty_object_marks_a_folder(self):
+        self.check(*(Row("larder put " + arguments, {"/docs/new/": b""})
+                     for arguments in ("docs/new/", "docs/new/ empty", "s3://docs/new/ /dev/null")))
+
+    def test_sources(self):
+        self.check(
+            Row("cat file | larder put docs/x /dev/stdin", {"/docs/x": b"local"}),
+            Row("larder put docs/x <(cat file)", {"/docs/x": b"local"}),
+            Row("{ read -n 2; larder put docs/x -; } <file", {"/docs/x": b"cal"}),
+            Row("mkfifo pipe; cat file >pipe & larder put docs/x pipe", {"/docs/x": b"local"}),
+            Row("ln -s file link; larder put link docs/", {"/docs/link": b"local"}),
+            Row("ln -s dir link; larder sync link docs", {"/docs/inner": b"inner"}),
+            Row("ln -s inner dir/link; larder sync dir docs", {"/docs/inner": b"inner"}, "skipped dir/link"),
+            Row("truncate -s 9 holes; larder put holes docs/", {"holes": bytes(9), "/docs/holes": bytes(9)}),
+            refused("larder put <(cat file) docs/", "a pipe or a device", 1),
+            refused("larder put docs/a empty", "it is empty", 1),
+            refused("larder put docs/a /dev/null", "empty", 1),
+            refused("larder put docs/x dir", "put -r", 1),
+            refused("larder sync file docs/", "Not a directory", 1))
+
+    def test_files_that_report_a_wrong_size(self):
+        for path in filter(Path.exists, (PROC, SYS)):
+            self.check(Row(f"larder put docs/x {path}", {"/docs/x": path.read_bytes()}),
+                       Row(f"larder put {path} docs/", {"/docs/" + path.name: path.read_bytes()}))
+
+    def test_local_destinations(self):
+        self.check(
+            Row("larder get docs/a .", {"a": b"stored"}),
+            Row("larder get s3://docs/a ~/dir/", {"dir/a": b"stored"}),
+            Row("ln -s file link; larder get docs/a link", {"file": b"stored"}),
+            Row("larder get docs/a /dev/null", {}),
+            Row("larder get docs/a /dev/stdout | cat >out", {"out": b"stored"}),
+            Row("larder get -r docs/sub new/dir/", {"new/dir/b": b"deeper"}),
+            refused("larder get docs/a new/", "no local directory", 1),
+            refused("larder get docs/sub dir", "needs -r", 1))
+
+    def test_a_file_that_the_shell_has_opened_is_not_replaced(self):
+        self.check(*(Row(f"{{ larder get docs/a {name}; echo; }} >>file 3>&1", {"file": b"localstored\n"})
+                     for name in ("-", "/dev/stdout", "/dev/fd/3")))

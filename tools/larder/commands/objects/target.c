@@ -1,0 +1,143 @@
+/* Recognizes targets that are meant as something other than a key; see target.h. */
+#include "tools/larder/commands/objects/target.h"
+
+#include <ctype.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "common/base/text.h"
+#include "common/format/bucket_name.h"
+#include "common/format/objects/key.h"
+#include "tools/larder/api/object_list.h"
+#include "tools/larder/api/s3_url.h"
+#include "tools/larder/files/tree.h"
+#include "tools/larder/terminal/output.h"
+
+#define DOTS "'.', '..' or '//'"
+
+static const char *const explanations[] = {
+    [TARGET_DASH] =
+        "the destination must be a key or a prefix. To print an object, use 'larder get KEY'. To "
+        "store standard input, use 'larder put KEY'. Add --raw if you want the name '-'",
+    [TARGET_URL] = "the whole URL would become part of the key. Write BUCKET/NAME, and give the "
+                   "store's address with --master. Add --raw if you want such a key",
+    [TARGET_DOTS] = DOTS " would become part of the keys. Use a prefix such as photos/ or /, or "
+                         "add --raw if you want such keys. To write local files, use 'larder get'",
+    [TARGET_DOTS_IN_KEY] = DOTS " becomes part of the key, so browsers and 'larder get -r' may be "
+                                "unable to read it. Add --raw if you want such a key",
+    [TARGET_EMPTY] = "an empty destination means the top of the store. Write / if you want that",
+    [TARGET_HOST] = "its first part is taken as a folder in this store, and not as a host. Choose "
+                    "a store with --master, or begin the key with / if you want that folder",
+    [TARGET_LOCAL] = "this is taken as a name in the store, and not as a local path. To write "
+                     "local files, use 'larder get'. Add --raw if you want that name",
+};
+
+bool target_is_url(const char *text)
+{
+    const char *end = text;
+    while (isalnum((unsigned char)*end))
+        end++;
+    return end > text && text_after_prefix(end, "://");
+}
+
+static const char *skip_slash(const char *text)
+{
+    return text + (*text == '/');
+}
+
+static bool have_same_top(const char *a, const char *b)
+{
+    a = skip_slash(a);
+    b = skip_slash(b);
+    size_t len = strcspn(a, "/");
+    return len == strcspn(b, "/") && memcmp(a, b, len) == 0;
+}
+
+static bool is_directory(const char *path)
+{
+    struct stat info;
+    return stat(path, &info) == 0 && S_ISDIR(info.st_mode);
+}
+
+/* Returns whether the path names a local directory other than the root, or an entry of one. */
+static bool is_in_directory(const char *path)
+{
+    char parent[PATH_MAX];
+    size_t len = strlen(path) - arguments_is_folder(path);
+    (void)snprintf(parent, sizeof parent, "%.*s", (int)len, path);
+    if (is_directory(parent))
+        return true;
+
+    parent[tree_name(parent) - parent] = 0;
+    return strlen(parent) > 1 && is_directory(parent);
+}
+
+static bool may_be_local(const struct target *target)
+{
+    const char *text = target->typed, *source = target->source;
+    if (text_after_prefix(text, "~/"))
+        return true;
+
+    /* `sync /srv/www /srv/www/` keeps the files' paths as their keys. */
+    if (target->use == TARGET_SYNC)
+        return *text == '/' && !text_after_prefix(text, source) && is_in_directory(text);
+    if (target->use != TARGET_COPY || have_same_top(text, source))
+        return false;
+
+    /* In `cp docs/a.pdf a.pdf`, the object would leave its bucket for no other. */
+    bool is_file_name = !strchr(text, '/') && strchr(text, '.') && strchr(skip_slash(source), '/');
+    return is_file_name || is_in_directory(text);
+}
+
+enum target_fault target_judge(const struct target *target)
+{
+    const char *text = target->resolved;
+    if (target->raw || s3_url_is(text))
+        return TARGET_FINE;
+    if (strcmp(text, "-") == 0)
+        return TARGET_DASH;
+    if (target_is_url(text))
+        return TARGET_URL;
+
+    /* A script that runs `put "$dir/$file"` reads its objects back with the same spelling. */
+    if (!tree_is_normalized(skip_slash(text))) {
+        bool names_file = target->use == TARGET_PUT_KEY && tree_is_normalized(tree_name(text));
+        return names_file ? TARGET_DOTS_IN_KEY : TARGET_DOTS;
+    }
+
+    if (s3_url_is(target->typed))
+        return TARGET_FINE;
+    if (!*text)
+        return TARGET_EMPTY;
+    if (text[strcspn(text, ":/")] == ':' && strchr(text, '/'))
+        return TARGET_HOST;
+    return may_be_local(target) ? TARGET_LOCAL : TARGET_FINE;
+}
+
+bool target_check(const struct target *target)
+{
+    enum target_fault fault = target_judge(target);
+    if (fault == TARGET_FINE)
+        return true;
+
+    bool is_allowed = fault >= TARGET_DOTS_IN_KEY;
+    const char *shown = fault == TARGET_URL ? options_redact(target->typed) : target->typed;
+    output_file_error(is_allowed ? "warning about" : "cannot store objects at",
+                      *shown ? shown : "''", explanations[fault]);
+    return is_allowed;
+}
+
+void target_warn_if_folder(struct client *client, const struct key *key)
+{
+    const char *name = key->bytes + 1;
+    bool is_folder = strchr(name, '/')
+                         ? object_list_find_folder(client, key->bytes, key->len) == OBJECT_FOUND
+                         : !bucket_name_check(name) && s3_url_bucket_exists(client, name);
+    if (is_folder)
+        output_file_error(
+            "warning about", key->bytes,
+            "the object is now beside the bucket or folder of that name, and not in it. To store "
+            "objects in a folder, name it last, and end its name with '/'");
+}

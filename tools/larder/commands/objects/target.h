@@ -1,0 +1,57 @@
+/*
+ * Checks the target of `put`, `sync`, `cp` and `mv`, which is the key or the folder in the store at
+ * which they create objects. A target that cannot be what the user means is refused. If a script
+ * may really mean it, the command only warns. Neither happens with --raw.
+ */
+#ifndef LARDER_TOOLS_TARGET_H
+#define LARDER_TOOLS_TARGET_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct client;
+struct key;
+
+enum target_use {
+    TARGET_PUT_KEY,
+    TARGET_PUT_FOLDER,
+    TARGET_SYNC, /* Users of rsync and cp may expect the last two to write local files. */
+    TARGET_COPY
+};
+
+struct target {
+    enum target_use use;
+    const char *typed;    /* The argument on the command line. */
+    const char *resolved; /* That argument after s3_url_resolve(). */
+    const char *source;   /* The first file or key that goes there. */
+    bool raw;
+};
+
+enum target_fault {
+    TARGET_FINE,
+    /* These are refused. */
+    TARGET_DASH,
+    TARGET_URL,
+    TARGET_DOTS,
+    /* These get a warning. */
+    TARGET_DOTS_IN_KEY,
+    TARGET_EMPTY,
+    TARGET_HOST,
+    TARGET_LOCAL
+};
+
+/* Judges a target by its text, and by the directories on this machine. */
+enum target_fault target_judge(const struct target *target) MUST_CHECK;
+
+/* Prints the error or the warning for a target. Returns false if it is refused. */
+bool target_check(const struct target *target) MUST_CHECK;
+
+/* Warns if a new object has the name of a bucket or a folder, into which it was probably meant to
+ * go. This takes a request. */
+void target_warn_if_folder(struct client *client, const struct key *key);
+
+/* Returns whether the text begins with a scheme, such as "https://". */
+bool target_is_url(const char *text) MUST_CHECK;
+
+#endif
