@@ -399,7 +399,8 @@ static int run(bool moves, const char *synopsis, const char *summary, int argc, 
 int cp_run(int argc, char **argv)
 {
     return run(false, "KEY NEW\n   or: larder cp KEY... NEW/\n   or: larder cp -r PREFIX/ NEW/",
-               "Copies objects, with their stored headers, within the store.\n" OVERWRITING
+               "Copies objects, with their stored headers and tags, within the store. A copy does\n"
+               "not inherit the lock or the ACL.\n" OVERWRITING
                "Exit status: 0 everything was copied, 1 something failed, 2 usage error.\n"
                "\n"
                "Examples:\n"
@@ -412,16 +413,17 @@ int cp_run(int argc, char **argv)
 
 int mv_run(int argc, char **argv)
 {
-    return run(true, "KEY NEW\n   or: larder mv KEY... NEW/\n   or: larder mv -r PREFIX/ NEW/",
-               "Renames objects by copying them and then deleting the sources. A source that is\n"
-               "replaced during the copy is not deleted. In a bucket with versioning, the sources\n"
-               "remain as versions and still take up space.\n" OVERWRITING
-               "Exit status: 0 everything was moved, 1 something failed, 2 usage error.\n"
-               "\n"
-               "Examples:\n"
-               "  # Rename an object.\n"
-               "  larder mv docs/draft.pdf docs/final.pdf\n"
-               "  # Rename a folder.\n"
-               "  larder mv -r archive/photos/ archive/pictures/",
-               argc, argv);
+    return run(
+        true, "KEY NEW\n   or: larder mv KEY... NEW/\n   or: larder mv -r PREFIX/ NEW/",
+        "Renames objects by copying them and then deleting the sources. A source that is\n"
+        "replaced during the copy is not deleted. In a bucket with versioning, the sources\n"
+        "remain as versions and still take up space. Locks and ACLs do not move.\n" OVERWRITING
+        "Exit status: 0 everything was moved, 1 something failed, 2 usage error.\n"
+        "\n"
+        "Examples:\n"
+        "  # Rename an object.\n"
+        "  larder mv docs/draft.pdf docs/final.pdf\n"
+        "  # Rename a folder.\n"
+        "  larder mv -r archive/photos/ archive/pictures/",
+        argc, argv);
 }
