@@ -172,7 +172,7 @@ static const struct route routes[] = {
     {POST, PERMIT_ADMIN, ROUTE_CONFIRM_CLOCK, admin_confirm_clock, ON_ADMIN("")},
     {POST, PERMIT_ADMIN, ROUTE_FINDINGS, findings_start,
      ON_ADMIN("key generation fingerprint missing corrupt tombstone extra written label "
-              "arrival code files md5 size time ")},
+              "arrival code files md5 size time revival ")},
     {POST, PERMIT_ADMIN, ROUTE_ACKNOWLEDGE_LOSS, losses_acknowledge, ON_ADMIN("key ")},
     {POST, PERMIT_ADMIN, ROUTE_RECONCILE, reconcile_start, ON_ADMIN("begin? end? renew? leave? ")},
     {POST, PERMIT_ADMIN, ROUTE_SETTINGS, settings_rpc_change, ON_ADMIN("hops clear? ")},
