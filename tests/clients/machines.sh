@@ -131,7 +131,7 @@ systemctl()
         'restart larder-'*) systemctl stop "$unit" && start_unit "$unit" ;;
         'restart nginx') nginx ;;
         'restart haproxy') haproxy -D -f /etc/haproxy/haproxy.cfg ;;
-        'restart prometheus' | 'mask etcd' | *' --now' | *' --quiet') ;;
+        'restart prometheus' | 'mask etcd' | *' --now' | *' --quiet' | *' --no-block') ;;
         *) return 1 ;;
         esac
     done

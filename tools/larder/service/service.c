@@ -19,6 +19,7 @@
 
 #include "common/base/durable.h"
 #include "tools/larder/server/processes/child.h"
+#include "tools/larder/service/signals.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
@@ -62,6 +63,7 @@ static void execute(const struct service *user, const struct buf *words, int inp
     for (size_t at = 0, count = 0; at < words->len; at += strlen(words->data + at) + 1)
         argv[count++] = words->data + at;
     if (!user) {
+        (void)setsid(); /* Ctrl-C and a hangup must not reach systemctl. */
         (void)execvp(words->data, argv);
         _exit(NOT_EXECUTED);
     }
@@ -202,6 +204,9 @@ bool service_open(struct service *service, const char *by_hand)
 
 void service_close(struct service *service)
 {
+    if (service->owes_start)
+        (void)!service_start(service);
+
     service_unlock(service);
     buf_free(&service->config_dir);
     buf_free(&service->conf_path);
@@ -233,7 +238,8 @@ void service_unlock(struct service *service)
     service->lock_fd = 0;
 }
 
-static bool control(struct service *service, const char *verb)
+/* Runs `systemctl VERB OPTION`. The option may be NULL. */
+static bool control(struct service *service, const char *verb, const char *option)
 {
     SCOPED_BUF since = BUF_INIT, log = BUF_INIT;
     buf_addf(&since, "--since=@%lld", (long long)time(NULL));
@@ -241,7 +247,7 @@ static bool control(struct service *service, const char *verb)
     /* Reset systemd's limit of five starts in ten seconds. An inactive unit may not be loaded. */
     if (learn_state(service) || !service->is_stopped)
         (void)run_for_unit("systemctl", (const char *[]){"reset-failed", NULL}, NULL);
-    bool ok = run_for_unit("systemctl", (const char *[]){verb, "--quiet", NULL}, NULL);
+    bool ok = run_for_unit("systemctl", (const char *[]){verb, "--quiet", option, NULL}, NULL);
     if (!ok)
         (void)run_for_unit("journalctl",
                            (const char *[]){"-qn12", "-ocat", buf_text(&since), "-u", NULL}, &log);
@@ -258,23 +264,37 @@ static bool control(struct service *service, const char *verb)
 
 bool service_stop(struct service *service)
 {
-    return control(service, "stop");
+    if (!service->is_stopped) {
+        signals_hold();
+        service->owes_start = true;
+    }
+    return control(service, "stop", NULL);
 }
 
 bool service_start(struct service *service)
 {
     if (!service->is_active)
         output_note("Starting the service.");
-    return control(service, "start");
+
+    /* A start can take hours, so a signal need only wait until systemd has the order. */
+    bool ok = true;
+    if (service->owes_start) {
+        ok = control(service, "start", "--no-block");
+        service->owes_start = false;
+        signals_release();
+    }
+    if (!ok)
+        return false;
+    return control(service, "start", NULL);
 }
 
 bool service_restart(struct service *service)
 {
     output_note("Restarting the service.");
-    return control(service, "restart");
+    return control(service, "restart", NULL);
 }
 
 bool service_enable(struct service *service)
 {
-    return control(service, "enable");
+    return control(service, "enable", NULL);
 }

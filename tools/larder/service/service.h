@@ -30,12 +30,14 @@ struct service {
     /* The directories below which the unit may write, in the syntax of ReadWritePaths=. */
     struct buf writable;
     bool is_active, is_stopped; /* Neither is set while the unit starts or stops. */
+    bool owes_start;            /* This process has stopped the running service. */
     int lock_fd;                /* 0 unless the process holds the lock. */
 };
 
 /* Finds the service, and becomes its user. If there is no such service, the error ends with
  * `by_hand`, which says what to do instead. Call service_close() even after a failure. */
 bool service_open(struct service *service, const char *by_hand) MUST_CHECK;
+/* Starts the service if the process still owes that, and frees the struct's members. */
 void service_close(struct service *service);
 
 /* Makes the process root, or the service's user again. A failure ends the process. */
@@ -46,6 +48,7 @@ void service_become_user(const struct service *service);
 bool service_lock(struct service *service) MUST_CHECK;
 void service_unlock(struct service *service);
 
+/* If the service was running, this holds the signals (signals.h) until it is started again. */
 bool service_stop(struct service *service) MUST_CHECK;
 /* These wait until the service is ready. If it fails, they print the end of its log. */
 bool service_start(struct service *service) MUST_CHECK;

@@ -1,7 +1,6 @@
 /* Implements the steps that the jobs share on this machine; see job.h. */
 #include "tools/larder/commands/machine/job.h"
 
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +13,7 @@
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/service/conf_edit.h"
+#include "tools/larder/service/signals.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/question.h"
@@ -108,14 +108,6 @@ static bool begin(struct job *job, char *const *dirs, size_t count)
     return ok;
 }
 
-static void on_signal(int number UNUSED)
-{
-    static const char text[] = "\nlarder: interrupted, perhaps while the service was stopped. Run "
-                               "the same command again to continue.\n";
-    (void)!write(STDERR_FILENO, text, sizeof text - 1);
-    _exit(EXIT_FAILED);
-}
-
 int job_run(bool (*work)(struct job *job), const struct job_options *options, const char *by_hand,
             char *const *dirs, size_t count)
 {
@@ -127,9 +119,7 @@ int job_run(bool (*work)(struct job *job), const struct job_options *options, co
     job->options = *options;
     job->by_hand = by_hand;
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
-    (void)signal(SIGINT, on_signal);
-    (void)signal(SIGTERM, on_signal);
-    (void)signal(SIGPIPE, SIG_IGN); /* A closed pipe must not leave the service stopped. */
+    signals_catch();
     bool ok = begin(job, dirs, count) && work(job);
     client_free(job->client);
     departure_free(&job->store);
@@ -292,7 +282,7 @@ void job_undo(struct job *job, const struct buf *text)
         output_error("the change to %s was undone", buf_text(&job->service.conf_path));
 }
 
-bool job_restart_or_undo(struct job *job)
+static bool restart_or_undo(struct job *job)
 {
     SCOPED_BUF before = BUF_INIT;
     size_t disks = job->survey.members->disk_count;
@@ -307,4 +297,14 @@ bool job_restart_or_undo(struct job *job)
         job_undo(job, &before);
     (void)!service_start(&job->service);
     return false;
+}
+
+/* systemd completes a restart by itself, but only this process can undo a change that fails. */
+bool job_restart_or_undo(struct job *job)
+{
+    if (job->service.is_active)
+        signals_hold();
+    bool ok = restart_or_undo(job);
+    signals_release();
+    return ok;
 }

@@ -5,7 +5,8 @@
  *
  * 1. It checks the directories and the store (job_store.h), and changes nothing if a check fails.
  * 2. It says what will happen, and asks if objects would be lost.
- * 3. It makes its changes, in such an order that the service can start after each.
+ * 3. It makes its changes, in such an order that the service can start after each. If it has
+ *    stopped the service, it starts it again, even after a failure or a signal (signals.h).
  * 4. It waits for the store, and prints a verdict.
  *
  * From stage 3 until the verdict, a comment in server.conf marks a replacement or a removal as
