@@ -28,7 +28,7 @@ class Basics(JobsTest):
             refuses 'objects depend on that disk' larder disk replace /var/lib/larder/store
             refuses 'no working disk left' larder disk remove /var/lib/larder/store
             larder disk add /mnt/disk1/larder; larder repair --wait
-            says 'rebuilds its index.*You may erase' larder disk remove --replicas 1 /var/lib/larder/store
+            says 'moves its index.*You may erase' larder disk remove --replicas 1 /var/lib/larder/store
             rm -r /var/lib/larder/store; systemctl restart larder-server; {VERIFY}
             systemctl stop larder-server; plug new /mnt/disk1
             refuses 'mount the old disk again' larder disk replace /mnt/disk1/larder"""))
@@ -47,7 +47,7 @@ class Mistakes(JobsTest):
             refuses 'inside the other' larder disk add --allow-shared /mnt/disk2/larder/more
             refuses 'ReadWritePaths=-/data' larder disk add /data/larder
             refuses 'is a device' larder disk add /dev/null
-            refuses 'on /mnt/disk1/larder.*rebuilds' \\
+            refuses 'on /mnt/disk1/larder.*moves its index' \\
                 answers n 'larder disk remove --replicas 1 127.0.0.1:3001'
             refuses 'with spaces' larder disk add /mnt/disk3/a,/mnt/disk3/b
             runuser -u larder -- ln -s /mnt/disk3/private /var/lib/larder/planted

@@ -3,6 +3,7 @@
 
 #include "common/protocol/store_status.h"
 #include "common/protocol/volume_list.h"
+#include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
 #include "tools/larder/server/disks/membership.h"
 #include "tools/larder/service/disk_rules.h"
@@ -87,11 +88,41 @@ START_TEST(the_layout_decides_without_an_index)
 }
 END_TEST
 
+START_TEST(a_restart_interrupts_those_who_need_the_machine)
+{
+    static const struct {
+        const char *name, *address;
+        size_t machines;
+        bool ready;
+        enum restart_effect expected;
+    } rows[] = {
+        {"failover is ready", "spare:3000", 1, true, INTERRUPTS_MACHINE},
+        {"replicas are missing", "spare:3000", 1, false, INTERRUPTS_SOME},
+        {"another machine is critical", "spare:3000", 2, false, INTERRUPTS_SOME},
+        {"this machine is critical", "needed:3000", 2, false, INTERRUPTS_STORE},
+        {"the roster lacks the machine", "", 1, true, INTERRUPTS_UNKNOWN},
+        {"the store did not respond", "spare:3000", 0, false, INTERRUPTS_UNKNOWN},
+    };
+    struct status_machine machines[] = {{.address = "spare:3000"},
+                                        {.address = "needed:3000", .critical = true}};
+    FOR_EACH (row, rows) {
+        const struct store_status status = {.availability = {.ready = row->ready,
+                                                             .machines = machines,
+                                                             .machine_count = row->machines}};
+        ck_assert_msg(disk_rules_restart_effect(&status, row->address) == row->expected, "%s",
+                      row->name);
+    }
+}
+END_TEST
+
 int main(void)
 {
-    const TTest *const tests[] = {
-        the_unit_limits_the_paths, the_root_file_system_suggests_a_missing_mount,
-        any_missing_replica_is_a_refill, the_layout_decides_without_an_index, NULL};
+    const TTest *const tests[] = {the_unit_limits_the_paths,
+                                  the_root_file_system_suggests_a_missing_mount,
+                                  any_missing_replica_is_a_refill,
+                                  the_layout_decides_without_an_index,
+                                  a_restart_interrupts_those_who_need_the_machine,
+                                  NULL};
     Suite *suite = suite_create("disk_rules");
     (void)suite_case(suite, "disk_rules", tests);
     return suite_run(suite);

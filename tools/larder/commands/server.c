@@ -15,6 +15,7 @@
 #include "tools/larder/server/banner.h"
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/disks/giving_up.h"
+#include "tools/larder/server/disks/index_move.h"
 #include "tools/larder/server/disks/state_file.h"
 #include "tools/larder/server/failover/sole_master.h"
 #include "tools/larder/server/files.h"
@@ -186,9 +187,16 @@ static int check_start(struct machine *machine)
  * certificates to ask the other machines. */
 static int write_files(struct machine *machine)
 {
-    if (!directories_initialize(machine) || !provisions_prepare(machine) ||
-        !security_prepare(machine) || !webhook_file_prepare(machine) ||
-        !sso_options_prepare(machine) || !master_client_open(machine) ||
+    if (!index_move_copy(machine))
+        return EXIT_FAILED;
+    if (!directories_initialize(machine))
+        return EXIT_FAILED;
+    if (!index_move_finish(machine))
+        return EXIT_FAILED;
+
+    if (!provisions_prepare(machine) || !security_prepare(machine) ||
+        !webhook_file_prepare(machine) || !sso_options_prepare(machine) ||
+        !master_client_open(machine) ||
         (machine->options->sole_master && !sole_master_begin(machine)))
         return EXIT_FAILED;
     state_file_create(machine);

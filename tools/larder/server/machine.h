@@ -112,6 +112,7 @@ struct machine {
     /* The disks that this start gives up although they still work (giving_up.h). */
     struct disk *given_up;
     size_t given_up_count;
+    char old_index[FILE_PATH_SIZE]; /* The index that this start moves (index_move.h), or "". */
     /* Until security_prepare(), this is the token that the operator gave or that an earlier run
      * stored, if there is one. Afterwards, it is the token of a store that has credentials. */
     struct token token;

@@ -61,3 +61,17 @@ bool disk_rules_survives(const struct membership *members, size_t lost)
     bool is_coded = code_parse(members->erasure, strlen(members->erasure), &code);
     return lost < members->replicas && (!is_coded || lost <= code.parity);
 }
+
+enum restart_effect disk_rules_restart_effect(const struct store_status *status,
+                                              const char *address)
+{
+    const struct status_availability *availability = &status->availability;
+    for (size_t i = 0; i < availability->machine_count; i++) {
+        if (strcmp(availability->machines[i].address, address) != 0)
+            continue;
+        if (availability->machines[i].critical)
+            return INTERRUPTS_STORE;
+        return availability->ready ? INTERRUPTS_MACHINE : INTERRUPTS_SOME;
+    }
+    return INTERRUPTS_UNKNOWN;
+}

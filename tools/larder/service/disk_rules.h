@@ -26,4 +26,17 @@ bool disk_rules_is_refilling(const struct store_status *status,
  * a count of the objects if the only index is lost too. */
 bool disk_rules_survives(const struct membership *members, size_t lost) MUST_CHECK;
 
+/* Whom a restart of this machine's service interrupts, in ascending order. */
+enum restart_effect {
+    INTERRUPTS_NOBODY,  /* The service is not running. */
+    INTERRUPTS_MACHINE, /* The other machines serve every request. */
+    INTERRUPTS_SOME,    /* The store continues, but may need this machine for some objects. */
+    INTERRUPTS_UNKNOWN, /* The store has not said whether it needs this machine. */
+    INTERRUPTS_STORE
+};
+
+/* Judges the restart of a running machine. `address` is its address in the roster, or "". */
+enum restart_effect disk_rules_restart_effect(const struct store_status *status,
+                                              const char *address);
+
 #endif

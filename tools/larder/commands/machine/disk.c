@@ -27,8 +27,8 @@ static const char summary[] =
     "  replace  Refill the empty disk that you have mounted in place of the old disk.\n"
     "           Before the exchange, it says whether the store can do without the old disk.\n"
     "  remove   Move the objects off the disk if it still works, and give it up.\n\n"
-    "Without failover, the first disk has the only index. If you replace or remove that disk,\n"
-    "the store is unavailable while it rebuilds the index.\n"
+    "Without failover, the first disk has the only index. The store is unavailable while it\n"
+    "moves the index off that disk, or rebuilds the index if that disk is lost.\n"
     "If objects would be lost, the command asks on a terminal, and otherwise refuses.\n"
     "'larder status' lists the disks, and 'larder recover' checks an old disk.\n"
     "Exit status: 0 the job is done, 1 it was refused or is unfinished, 2 usage error.\n\n"
@@ -62,6 +62,8 @@ int disk_run(int argc, char **argv)
     struct job_options o = {0};
     const struct option_spec options[] = {
         JOB_OPTIONS(o),
+        {"yes", 'y', OPTION_FLAG, &o.yes, 0, 0, NULL, NULL,
+         "do not ask on a terminal before the whole store is interrupted"},
         {"replicas", 0, OPTION_UNSIGNED, &o.replicas, 1, PLACEMENT_BEST_MAX, NULL, "N",
          "with 'remove', keep only N replicas of each object from now on (default: unchanged)"},
     };

@@ -3,6 +3,7 @@
 
 #include "tools/larder/commands/machine/disk.h"
 #include "tools/larder/commands/machine/job_store.h"
+#include "tools/larder/server/failover/role.h"
 #include "tools/larder/service/conf_edit.h"
 #include "tools/larder/service/new_directory.h"
 #include "tools/larder/terminal/output.h"
@@ -69,10 +70,17 @@ static bool plan(struct job *job, unsigned *added)
                 first_port++);
         else
             say("%s is already a disk of the store.\n", job->paths[i]);
-    if (*added && !members->fixed_replicas && members->replicas < AUTOMATIC_REPLICAS_MAX)
+    if (!*added)
+        return true;
+
+    bool adds_replica = !members->fixed_replicas && members->replicas < AUTOMATIC_REPLICAS_MAX;
+    if (adds_replica)
         say("The store keeps one replica per disk, up to three, so its first three disks add no "
             "capacity.\n");
-    return true;
+    if (adds_replica && role_of(members) == ROLE_VOLUMES)
+        say("The master will restart for that, which briefly interrupts the whole store.\n");
+    job_store_examine_others(job);
+    return job_announce_restart(job);
 }
 
 static bool apply(struct job *job)
@@ -88,8 +96,6 @@ bool disk_add(struct job *job)
     unsigned added = 0;
     if (!job_require_store(job) || !check_none_missing(job) || !plan(job, &added))
         return false;
-    if (added)
-        job_say_restart(job, false);
     if (job_is_dry(job))
         return true;
     if (!(added ? apply(job) : service_start(&job->service)) || !job_store_await_disks(job) ||

@@ -15,7 +15,6 @@
 #include "tools/larder/server/files.h"
 #include "tools/larder/service/conf_edit.h"
 #include "tools/larder/terminal/output.h"
-#include "tools/larder/terminal/question.h"
 
 /* What the checks have found. The arrays have an entry for each of the job's directories. */
 struct removal {
@@ -27,12 +26,24 @@ struct removal {
 
 /* --- Checks --- */
 
-static bool needs_rebuild(const struct job *job)
+static bool needs_new_index(const struct job *job)
 {
     for (size_t i = 0; i < job->count; i++)
         if (job_has_only_index(job, disk_survey_find_disk(&job->survey, job->paths[i])))
             return true;
     return job->survey.members->needs_rebuild;
+}
+
+static bool moves_index(const struct job *job)
+{
+    for (size_t i = 0; i < job->count; i++) {
+        const struct disk *disk = disk_survey_find_disk(&job->survey, job->paths[i]);
+        if (job_has_only_index(job, disk))
+            return !job->survey.members->needs_rebuild &&
+                   disk_survey_condition(&job->survey, disk) == DISK_WORKS &&
+                   !disk_survey_lacks_index(&job->survey, disk);
+    }
+    return false;
 }
 
 static bool check_directories(const struct job *job)
@@ -52,7 +63,7 @@ static bool check_directories(const struct job *job)
     for (size_t i = 0; i < members->disk_count; i++)
         if (!job_names(job, members->disks[i].path) &&
             disk_survey_condition(&job->survey, &members->disks[i]) == DISK_WORKS)
-            return job_check_other_disks(job, needs_rebuild(job));
+            return job_check_other_disks(job, needs_new_index(job));
     output_error("this machine would have no working disk left. Add another disk first, with "
                  "'larder disk add'. To take the machine out of a larger store, run 'larder retire "
                  "%s'",
@@ -173,13 +184,15 @@ static bool plan(struct job *job, struct removal *removal)
                 ? "The objects on %s will move to the other disks, and the disk will be given up.\n"
                 : "%s is not in use, so it will be given up without a drain.\n",
             job->paths[i]);
-    job_say_restart(job, needs_rebuild(job));
-    /* A rebuild can take hours, which nobody expects while the store works. */
-    if (!removal->drains || !needs_rebuild(job) || job->options.dry_run || !question_can_ask() ||
-        question_ask("Continue?"))
-        return true;
-    output_error("nothing was changed");
-    return false;
+
+    if (!needs_new_index(job))
+        return job_announce_restart(job);
+    if (moves_index(job))
+        say("The store will then be unavailable while it moves its index to another disk.\n");
+    else
+        job_say_rebuild();
+    /* Either can take long, which nobody expects while the store works. */
+    return removal->drains ? job_confirm_outage(job) : true;
 }
 
 /* --- Changes --- */
@@ -229,8 +242,16 @@ static bool drain(struct job *job, struct removal *removal)
     /* A drain does not move what is left of a lost object, and a rebuild may forget that object. */
     removal->has_no_losses =
         ok && job_store_command(job, (const char *[]){"lost", NULL}, &losses) && !losses.len;
-    return ok && service_lock(&job->service) && server_conf_check(&job->service) &&
-           job_reload(job) && job_require_store(job) && check_directories(job);
+    if (!ok || !service_lock(&job->service) || !server_conf_check(&job->service) ||
+        !job_reload(job) || !job_require_store(job) || !check_directories(job))
+        return false;
+
+    /* Another machine may have failed during the drain. */
+    enum restart_effect announced = job->announced;
+    job_store_examine_others(job);
+    if (needs_new_index(job) || job_restart_effect(job) <= announced)
+        return true;
+    return job_announce_restart(job);
 }
 
 static bool forget(struct job *job)

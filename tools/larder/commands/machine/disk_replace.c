@@ -96,7 +96,9 @@ static bool plan(struct job *job, bool rebuilds)
     for (size_t i = 0; i < job->count; i++)
         say("The old disk of %s will be given up, and the new disk will be filled.\n",
             job->paths[i]);
-    job_say_restart(job, rebuilds);
+    if (!rebuilds)
+        return job_announce_restart(job);
+    job_say_rebuild();
     return true;
 }
 

@@ -216,15 +216,61 @@ bool job_check_other_disks(const struct job *job, bool rebuilds)
 
 /* --- Consent --- */
 
-void job_say_restart(const struct job *job, bool rebuilds)
+enum restart_effect job_restart_effect(const struct job *job)
 {
-    if (rebuilds)
-        say("The store will be unavailable while it rebuilds its index from the other disks.\n"
-            "'journalctl -fu " SERVICE_UNIT "' shows the progress. For the limits, see\n"
-            "larder-recovery(7), 'What a rebuild cannot recover'.\n");
-    else
-        say("The service will restart, so %s will be unavailable for a few seconds.\n",
-            role_of(job->survey.members) == ROLE_SOLE ? "the store" : "this machine");
+    const struct membership *members = job->survey.members;
+    if (job->service.is_stopped)
+        return INTERRUPTS_NOBODY;
+    if (role_of(members) == ROLE_SOLE)
+        return INTERRUPTS_STORE;
+
+    const struct roster_machine *self =
+        job->store.roster ? roster_find(job->store.roster, members->machine) : NULL;
+    return disk_rules_restart_effect(&job->store.status, self ? self->address : "");
+}
+
+bool job_announce_restart(struct job *job)
+{
+    static const char *const victims[] = {
+        [INTERRUPTS_MACHINE] = "this machine",
+        [INTERRUPTS_SOME] = "this machine, and any object that depends on it,",
+        [INTERRUPTS_UNKNOWN] = "this machine, and perhaps the whole store,",
+        [INTERRUPTS_STORE] = "the whole store"};
+    job->announced = job_restart_effect(job);
+    if (job->announced == INTERRUPTS_NOBODY) {
+        say("The service will be started.\n");
+        return true;
+    }
+
+    say("The service will restart, and %s will be unavailable meanwhile.\n",
+        victims[job->announced]);
+    if (job->announced < INTERRUPTS_UNKNOWN || role_of(job->survey.members) == ROLE_SOLE)
+        return true;
+
+    say("The other machines %s without this machine now; 'larder status' shows why.\n",
+        job->announced == INTERRUPTS_STORE ? "cannot continue" : "may be unable to continue");
+    return job_confirm_outage(job);
+}
+
+void job_say_rebuild(void)
+{
+    say("The store will be unavailable while it rebuilds its index from the other disks.\n"
+        "'journalctl -fu " SERVICE_UNIT "' shows the progress. For the limits, see\n"
+        "larder-recovery(7), 'What a rebuild cannot recover'.\n");
+}
+
+bool job_confirm_outage(const struct job *job)
+{
+    /* The standard input of `larder join` is the token, even on a terminal. */
+    bool is_in_foreground = tcgetpgrp(STDERR_FILENO) == getpgrp();
+    bool is_attended = is_in_foreground && (question_can_ask() || job->options.token);
+    if (!is_attended || job->options.yes || job->options.dry_run)
+        return true;
+
+    bool agrees = question_ask_tty("Continue?");
+    if (!agrees)
+        output_error("the service was not restarted. To continue without a question, add --yes");
+    return agrees;
 }
 
 bool job_accept_loss(struct job *job)

@@ -4,7 +4,7 @@
  * and other commands of larder. Each job has the same stages:
  *
  * 1. It checks the directories and the store (job_store.h), and changes nothing if a check fails.
- * 2. It says what will happen, and asks if objects would be lost.
+ * 2. It says what will happen, and asks before a loss or an unexpected outage.
  * 3. It makes its changes, in such an order that the service can start after each. If it has
  *    stopped the service, it starts it again, even after a failure or a signal (signals.h).
  * 4. It waits for the store, and prints a verdict.
@@ -20,6 +20,7 @@
 #include <stdbool.h>
 
 #include "tools/larder/commands/maintenance/departure.h"
+#include "tools/larder/service/disk_rules.h"
 #include "tools/larder/service/disk_survey.h"
 #include "tools/larder/service/server_conf.h"
 
@@ -48,6 +49,8 @@ struct job {
     /* What the store's leader has last reported. */
     struct client *client;
     struct departure store;
+
+    enum restart_effect announced; /* What job_announce_restart() has last said. */
 };
 
 /* Builds the text for `by_hand`. */
@@ -89,8 +92,14 @@ bool job_check_other_machines(const struct member_volumes *volumes, const char *
 
 /* --- Consent --- */
 
-/* Says what the restart of the service will mean for clients. */
-void job_say_restart(const struct job *job, bool rebuilds);
+/* Unless this machine has the only master, the store must have been examined. */
+enum restart_effect job_restart_effect(const struct job *job);
+/* Says whom the restart will interrupt. If that may be a store that would normally continue
+ * without this machine, it calls job_confirm_outage(). */
+bool job_announce_restart(struct job *job) MUST_CHECK;
+void job_say_rebuild(void);
+/* Asks whether to continue, if there is a terminal. Without a terminal, it returns true. */
+bool job_confirm_outage(const struct job *job) MUST_CHECK;
 /* Asks whether to accept the loss that has just been described, unless the options decide. */
 bool job_accept_loss(struct job *job) MUST_CHECK;
 /* Returns true, after saying so, if the job ends here because of --dry-run. */

@@ -94,6 +94,12 @@ bool job_store_examine(struct job *job, const char *masters)
     return fetch(job, masters);
 }
 
+void job_store_examine_others(struct job *job)
+{
+    if (!job->service.is_stopped && role_of(job->survey.members) != ROLE_SOLE)
+        (void)job_store_examine(job, NULL);
+}
+
 void job_store_choose(const struct job *job, const char *name, struct volume_choice *choice)
 {
     const struct listed_volume *entry = volume_list_by_name(&job->store.volumes, name);

@@ -17,6 +17,8 @@ bool job_store_start(struct job *job) MUST_CHECK;
 /* Fetches the store's state after a new check of its volumes. If `masters` is NULL, this machine's
  * disks name the masters. Returns whether the store has responded, and prints nothing. */
 bool job_store_examine(struct job *job, const char *masters);
+/* Examines the store if job_restart_effect() needs to know about the other machines. */
+void job_store_examine_others(struct job *job);
 /* Adds the named volume to `choice`, which has space for DISKS_MAX, if the store lists it. */
 void job_store_choose(const struct job *job, const char *name, struct volume_choice *choice);
 /* Counts the objects that depend on these volumes, and calls job_accept_loss() if there may be any.

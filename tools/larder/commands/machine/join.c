@@ -132,6 +132,8 @@ static bool plan(struct job *job, struct contact *contact)
         options->port - ETCD_CLIENT_PORT, options->port, options->volume_port);
     if (contact->old_host[0])
         return plan_replacement(job, contact);
+    if (!job->store.status.availability.is_cluster)
+        say("The store's only master may restart, which briefly interrupts the whole store.\n");
     if (access(SERVICE_STATE_FILE, F_OK))
         return true;
     say("This machine has been part of a store, but the token's store does not know it. If its "
@@ -324,11 +326,18 @@ static bool join_store(struct job *job, struct contact *contact, const struct bu
         return false;
     if (is_member)
         say("These directories already belong to the store, so the service will run with them.\n");
-    if (job_is_dry(job))
-        return true;
+
     bool is_set_up = is_member && is_configured(job) &&
                      !needs_secret(job, &contact->machine.token) &&
                      !needs_token(job->survey.members, &contact->machine.token);
+    if (is_member && !is_set_up) {
+        job_store_examine_others(job);
+        if (!job_announce_restart(job))
+            return false;
+    }
+    if (job_is_dry(job))
+        return true;
+
     if ((!is_set_up && !set_up(job, contact, token)) || !service_enable(&job->service))
         return false;
     if (job_is_unfinished(job, "replace", job->paths[0]))
@@ -417,7 +426,7 @@ int join_run(int argc, char **argv)
         {"token", 0, OPTION_TEXT, (void *)&path, 0, 0, NULL, "FILE",
          "read the token from this file (default: standard input)"},
         {"yes", 'y', OPTION_FLAG, &o.yes, 0, 0, NULL, NULL,
-         "give up this machine's old disks without asking, if no object is lost"},
+         "continue without asking, unless objects would be lost"},
         JOB_OPTIONS(o),
     };
     const struct option_program program = {"larder join", "[OPTION]... DIR...", summary, options,

@@ -22,7 +22,8 @@ static void explain_change(const struct job *job)
     const struct membership *members = job->survey.members;
     const char *home = disk_survey_find_file(&job->survey, "security");
     SCOPED_BUF text = BUF_INIT;
-    buf_adds(&text, "To serve other machines, the service must restart and listen on the network.");
+    buf_adds(&text, "To serve other machines, the service must restart and listen on the network.\n"
+                    "The store is unavailable during that restart.");
     if (!members->tls && !members->tls_declined)
         buf_addf(&text,
                  "\nAll clients, including those on this machine, must then use https://, and "

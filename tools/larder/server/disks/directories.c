@@ -177,6 +177,7 @@ static bool forget_disk(struct matching *matching, const char *typed)
         return true;
     if (!giving_up_note(matching->machine, disk))
         return false;
+    giving_up_note_index(matching->machine, disk);
     give_up_volume(members, disk);
     give_up_index(members, disk);
     size_t at = (size_t)(disk - members->disks), after = --members->disk_count - at;

@@ -68,6 +68,15 @@ bool giving_up_note(struct machine *machine, const struct disk *disk)
     return true;
 }
 
+void giving_up_note_index(struct machine *machine, const struct disk *disk)
+{
+    const struct membership *members = machine->members;
+    bool is_only_index =
+        disk->has_index && role_of(members) == ROLE_SOLE && !members->needs_rebuild;
+    if (is_only_index && still_works(disk) && files_exist_at_path(disk, INDEX_EVIDENCE))
+        (void)snprintf(machine->old_index, sizeof machine->old_index, "%s/index", disk->path);
+}
+
 /* --- Counting in this machine's index --- */
 
 static const struct disk *find_disk(const struct disk *disks, size_t count, const char *name)

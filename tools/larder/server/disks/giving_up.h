@@ -12,6 +12,9 @@
 
 /* Adds the disk to `machine->given_up` if it still works. Call it before the record changes. */
 bool giving_up_note(struct machine *machine, const struct disk *disk) MUST_CHECK;
+/* Sets `machine->old_index` if the disk still works, and has the store's only index. Call it before
+ * the record changes. */
+void giving_up_note_index(struct machine *machine, const struct disk *disk);
 /* Returns true if the store can do without those disks, or if --allow-loss was given. Call it after
  * the addresses have been chosen, and before the record is saved. It may read the whole index. */
 bool giving_up_check(struct machine *machine) MUST_CHECK;
