@@ -16,6 +16,7 @@
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/disks/giving_up.h"
 #include "tools/larder/server/disks/index_move.h"
+#include "tools/larder/server/disks/private_tmp.h"
 #include "tools/larder/server/disks/state_file.h"
 #include "tools/larder/server/failover/sole_master.h"
 #include "tools/larder/server/files.h"
@@ -136,7 +137,8 @@ static int load_directories(struct machine *machine)
     unset_begin(machine);
     if (!security_keep_dropped_secret(machine))
         return EXIT_FAILED;
-    if (!shared_options_read(machine) || !erasure_option_check(machine) || !parse_settings(machine))
+    if (!shared_options_read(machine) || !erasure_option_check(machine) ||
+        !parse_settings(machine) || !private_tmp_check(machine->members))
         return EXIT_TROUBLE;
     return NEXT_PHASE;
 }

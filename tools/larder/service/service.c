@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <grp.h>
 #include <pwd.h>
 #include <signal.h>
@@ -19,6 +20,7 @@
 
 #include "common/base/durable.h"
 #include "tools/larder/server/processes/child.h"
+#include "tools/larder/service/disk_rules.h"
 #include "tools/larder/service/signals.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/local_config.h"
@@ -212,6 +214,30 @@ void service_close(struct service *service)
     buf_free(&service->conf_path);
     buf_free(&service->token_path);
     buf_free(&service->writable);
+}
+
+enum lifetime service_lifetime_of(const struct service *service, const char *path)
+{
+    SCOPED_BUF value = BUF_INIT, pattern = BUF_INIT;
+    const char *top = disk_rules_is_below(path, "/tmp") ? "/tmp" : "/var/tmp";
+    if (!disk_rules_is_below(path, top))
+        return PATH_LASTS;
+
+    /* Find the place where systemd keeps the service's own copy of that directory. */
+    buf_addf(&pattern, "%s/systemd-private-*-" SERVICE_UNIT ".service-*/tmp", top);
+    for (const char *at = path + strlen(top); *at; at++)
+        buf_addf(&pattern, "%s%c", strchr("*?[\\", *at) ? "\\" : "", *at);
+
+    glob_t found = {0};
+    service_become_root();
+    bool is_private = strcmp(show("PrivateTmp", &value), "yes") == 0;
+    bool exists = glob(buf_text(&pattern), 0, NULL, &found) == 0;
+    service_become_user(service);
+    globfree(&found);
+
+    if (exists && !service->is_stopped)
+        return PATH_IS_AT_RISK;
+    return is_private ? PATH_IS_TEMPORARY : PATH_LASTS;
 }
 
 /* --- Changing the service --- */

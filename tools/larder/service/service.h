@@ -40,6 +40,13 @@ bool service_open(struct service *service, const char *by_hand) MUST_CHECK;
 /* Starts the service if the process still owes that, and frees the struct's members. */
 void service_close(struct service *service);
 
+enum lifetime {
+    PATH_LASTS,
+    PATH_IS_TEMPORARY, /* systemd deletes this path whenever the service stops. */
+    PATH_IS_AT_RISK    /* It does, and the running service has a directory there. */
+};
+enum lifetime service_lifetime_of(const struct service *service, const char *path);
+
 /* Makes the process root, or the service's user again. A failure ends the process. */
 void service_become_root(void);
 void service_become_user(const struct service *service);

@@ -9,6 +9,7 @@
 #include "common/format/network/address.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/files/tree.h"
+#include "tools/larder/server/disks/private_tmp.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/network/addresses.h"
@@ -105,6 +106,8 @@ static bool begin(struct job *job, char *const *dirs, size_t count)
         if (!job_names(job, job->paths[i]))
             memmove(job->paths[job->count++], job->paths[i], DISK_PATH_SIZE);
     }
+    if (ok && count)
+        ok = job_check_temporary(job);
     return ok;
 }
 
@@ -146,6 +149,43 @@ bool job_require_store(const struct job *job)
                      "'. To add this machine to a store, use 'larder join'. %s",
                      buf_text(&job->service.conf_path), job->by_hand);
     return false;
+}
+
+/* `is_new` says that the next start would have to accept the directory. */
+static bool check_lifetime(struct job *job, const char *path, bool is_new)
+{
+    enum lifetime lifetime = service_lifetime_of(&job->service, path);
+    if (lifetime == PATH_IS_AT_RISK) {
+        private_tmp_warn(path);
+        return job->count ? job_accept_loss(job) : false; /* `larder token` has no --allow-loss. */
+    }
+    if (lifetime == PATH_IS_TEMPORARY && is_new) {
+        private_tmp_refuse(path);
+        return false;
+    }
+    return true;
+}
+
+bool job_check_temporary(struct job *job)
+{
+    const struct membership *members = job->survey.members;
+    for (size_t i = 0; i < job->survey.count; i++) {
+        const char *path = job->survey.dirs[i].path;
+        bool is_new =
+            members && !disk_survey_find_disk(&job->survey, path) && !job_names(job, path);
+        if (!check_lifetime(job, path, is_new))
+            return false;
+    }
+
+    const char *present = members ? members->secrets_at : "";
+    if (!check_lifetime(job, present, false))
+        return false;
+
+    char wanted[DISK_PATH_SIZE];
+    const char *line = job->conf.options.settings[SETTING_SECRETS_DIR];
+    if (!line || files_make_absolute(line, true, wanted) || strcmp(wanted, present) == 0)
+        return true;
+    return check_lifetime(job, wanted, true);
 }
 
 bool job_names(const struct job *job, const char *path)

@@ -77,6 +77,9 @@ bool job_reload(struct job *job) MUST_CHECK;
 /* --- Checks --- */
 
 bool job_require_store(const struct job *job) MUST_CHECK;
+/* Checks that a restart neither deletes nor refuses a directory in /tmp or /var/tmp. job_run() does
+ * that if there are directories on the command line. */
+bool job_check_temporary(struct job *job) MUST_CHECK;
 /* Returns whether the command line has this directory. It prints nothing. */
 bool job_names(const struct job *job, const char *path) MUST_CHECK;
 /* Returns whether server.conf or the record has this directory. It prints nothing. */

@@ -50,7 +50,8 @@ static bool expose(struct job *job)
                      options_redact(listen));
         return false;
     }
-    if (!service_lock(&job->service) || !server_conf_check(&job->service))
+    if (!service_lock(&job->service) || !server_conf_check(&job->service) ||
+        !job_check_temporary(job) || !job_check_other_disks(job, false))
         return false;
     explain_change(job);
     conf_edit_set(&job->conf.text, "listen", listen);

@@ -1,0 +1,19 @@
+/* Keeps a store out of /tmp and /var/tmp if systemd deletes those at every stop (PrivateTmp=). */
+#ifndef LARDER_TOOLS_PRIVATE_TMP_H
+#define LARDER_TOOLS_PRIVATE_TMP_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct membership;
+
+/* Prints an error and returns false if a new disk or a new secrets directory is there. A directory
+ * that the store already has gets a warning. */
+bool private_tmp_check(const struct membership *members) MUST_CHECK;
+
+/* These print that error and that warning. */
+void private_tmp_refuse(const char *path);
+void private_tmp_warn(const char *path);
+
+#endif
