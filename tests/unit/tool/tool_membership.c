@@ -170,6 +170,14 @@ START_TEST(tokens_survive_and_truncated_ones_are_refused)
         token_free(&parsed);
         ck_assert_ptr_nonnull(token_parse(&parsed, text.data, below((unsigned)text.len - 1)));
         token_free(&parsed);
+
+        SCOPED_BUF noisy = BUF_INIT;
+        char greeting[DISK_PATH_SIZE];
+        random_text(greeting);
+        buf_addf(&noisy, "Hello %s\n%slogout\n", greeting, buf_text(&text));
+        ck_assert_pstr_eq(token_parse(&parsed, noisy.data, noisy.len), NULL);
+        ck_assert(buf_equal(&token.secret, &parsed.secret));
+        token_free(&parsed);
         token_free(&token);
         buf_free(&text);
     }
@@ -182,6 +190,7 @@ START_TEST(incomplete_and_newer_tokens_are_refused)
         const char *name, *from, *to, *cause;
     } rows[] = {
         {"a byte order mark", "{", "\xef\xbb\xbf{", NULL},
+        {"a greeting", "{", "Welcome to {store1}, caf\xe9!\r\n{", NULL},
         {"a newer format", "\"larder_token\"", "\"larder_token\":2,\"x\"", "newer release"},
         {"no format", "\"larder_token\"", "\"x\"", "not a complete"},
         {"no store", "\"store\"", "\"x\"", "not a complete"},

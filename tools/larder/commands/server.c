@@ -558,6 +558,8 @@ static int parse_and_run(int argc, char **argv, bool only_parses)
 
 int server_run(int argc, char **argv)
 {
+    if (!token_check_arguments(argc, argv))
+        return EXIT_TROUBLE;
     return parse_and_run(argc, argv, false);
 }
 

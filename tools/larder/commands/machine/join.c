@@ -385,17 +385,19 @@ static bool join(struct job *job)
 static bool read_token(const char *path, struct buf *token)
 {
     bool is_input = !path || strcmp(path, "-") == 0;
+    const char *shown = is_input ? "standard input" : token_redact_path(path);
     int fd = is_input ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
     ssize_t len = fd < 0 ? -1 : path || !isatty(fd);
     for (char chunk[4096]; len > 0 && token->len <= TOKEN_MAX && buf_ok(token);)
         if ((len = read(fd, chunk, sizeof chunk)) > 0)
             buf_add(token, chunk, (size_t)len);
     if (len)
-        output_file_error("cannot read the token from", is_input ? "standard input" : path,
+        output_file_error("cannot read the token from", shown,
                           len < 0 ? strerror(errno) : "it is larger than 1 MiB");
     else if (!token->len)
         output_error("join: no token was given. Run " EXAMPLE
-                     ", where OTHER is a machine of the store, or add '--token FILE'");
+                     ", where OTHER is a machine of the store, or add '--token FILE'. If ssh does "
+                     "not log in as root, write 'ssh OTHER sudo larder token'");
     if (fd >= 0 && !is_input)
         (void)close(fd);
     return !len && token->len;
@@ -419,6 +421,9 @@ static const char summary[] =
 
 int join_run(int argc, char **argv)
 {
+    if (!token_check_arguments(argc, argv))
+        return EXIT_TROUBLE;
+
     SCOPED_BUF token = BUF_INIT;
     struct job_options o = {.token = &token};
     char *path = NULL;

@@ -1,9 +1,11 @@
 /* Converts the join token to and from JSON. */
 #include "tools/larder/server/joining/token.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/base/file_advice.h"
 #include "common/base/json.h"
@@ -12,7 +14,9 @@
 #include "common/format/network/address.h"
 #include "tools/larder/terminal/output.h"
 
-enum { FORMAT = 1 };
+#define MARK "\"larder_token\""
+
+enum { FORMAT = 1, SECRET_RUN = 32 };
 
 static const char not_a_token[] = "it is not a complete token. Use the output of 'larder token', "
                                   "or the file security/token from a machine of the store";
@@ -53,15 +57,51 @@ static bool read_members(struct token *token, const struct json *json)
            buf_ok(&token->ca) && buf_ok(&token->ca_key);
 }
 
+/* Ignores any text around the token, such as the greeting of a remote shell. */
+static struct json *parse_json(const char *text, size_t len)
+{
+    struct json *json = json_parse(text, len, NULL);
+    const char *mark = memmem(text, len, MARK, strlen(MARK));
+    if (json || !mark)
+        return json;
+
+    const char *first = memrchr(text, '{', (size_t)(mark - text));
+    const char *last = memrchr(mark, '}', len - (size_t)(mark - text));
+    return first && last ? json_parse(first, (size_t)(last - first) + 1, NULL) : NULL;
+}
+
 const char *token_parse(struct token *token, const char *text, size_t len)
 {
     SCOPED_BUF decoded = BUF_INIT;
     SCOPED_JSON *json =
-        text_decode(&decoded, text, len) ? json_parse(buf_text(&decoded), decoded.len, NULL) : NULL;
+        text_decode(&decoded, text, len) ? parse_json(buf_text(&decoded), decoded.len) : NULL;
     int64_t format = json_int(json_member(json, "larder_token"), 0);
     if (format > FORMAT)
         return "a newer release of larder made it. Upgrade larder on this machine";
     return format == FORMAT && read_members(token, json) ? NULL : not_a_token;
+}
+
+bool token_check_arguments(int argc, char *const *argv)
+{
+    for (int i = 1; i < argc; i++) {
+        if (!strstr(argv[i], "larder_token\":") && !strstr(argv[i], "larder_token:"))
+            continue;
+        output_error("the token itself cannot be an argument, because other users can see the "
+                     "command line. Pipe it into 'larder join', or save it in a file, and give "
+                     "'--token FILE'");
+        return false;
+    }
+    return true;
+}
+
+const char *token_redact_path(const char *path)
+{
+    bool may_be_secret = strstr(path, MARK) != NULL;
+    for (size_t i = 0, run = 0; path[i] && !may_be_secret; i++) {
+        run = isalnum((unsigned char)path[i]) ? run + 1 : 0;
+        may_be_secret = run == SECRET_RUN;
+    }
+    return may_be_secret && access(path, F_OK) ? "*** (--token takes the name of a file)" : path;
 }
 
 bool token_read(struct token *token, const char *path)
@@ -74,7 +114,7 @@ bool token_read(struct token *token, const char *path)
     else if (st != ST_CORRUPT)
         why = file_advice_unreadable(path, errno);
     if (why)
-        output_file_error("cannot use the token", path, why);
+        output_file_error("cannot use the token", token_redact_path(path), why);
     return !why;
 }
 

@@ -31,6 +31,11 @@ struct token {
 /* Parses a token into a zeroed struct. Returns NULL on success, and otherwise the reason. Call
  * token_free() in both cases. */
 const char *token_parse(struct token *token, const char *text, size_t len) MUST_CHECK;
+/* Prints an error and returns false if the command line contains a token. Call it before the
+ * options are parsed, because the shell may have split the token into words that errors repeat. */
+bool token_check_arguments(int argc, char *const *argv) MUST_CHECK;
+/* Returns the value of --token for a message, or a substitute if that looks like a secret. */
+const char *token_redact_path(const char *path);
 /* Reads and parses the file. On failure, it prints an error and returns false. */
 bool token_read(struct token *token, const char *path) MUST_CHECK;
 /* Works like token_read(), but prints nothing. */
