@@ -187,7 +187,12 @@ static void say_security(const struct machine *machine)
         say("  CA          %s (give this certificate to clients)\n", paths->ca);
     if (machine->is_exposed) {
         say("  Token       %s/security/token (grants full access)\n", home);
-        say("To add a machine, copy the token to it and run: larder server --token FILE DIR...\n");
+        if (machine->options->state_file) /* The package's service gives that option. */
+            say("To add a machine, run this there: ssh %s larder token | larder join DIR...\n",
+                machine->members->host);
+        else
+            say("To add a machine, copy the token to it and run: larder server --token FILE "
+                "DIR...\n");
     }
     say("\n");
     say_sign_in(machine);

@@ -164,6 +164,30 @@ static bool report_contents(const char *path, int error)
     return !error;
 }
 
+/* Refuses the mount point of a disk that has a store's directory. The advice for other directories
+ * that are not empty would lead the operator to give that disk up. */
+static bool check_no_disk_inside(const struct service *service, const char *path)
+{
+    SCOPED_BUF inner = BUF_INIT;
+    bool has_disk = false;
+    DIR *listing = opendir(path);
+    for (const struct dirent *entry; listing && !has_disk && (entry = readdir(listing));) {
+        dev_t device;
+        buf_clear(&inner);
+        buf_addf(&inner, "%s/%s", path, entry->d_name);
+        has_disk = !inspection_ignores(entry->d_name) &&
+                   examine(service, buf_text(&inner), &device) == EEXIST;
+    }
+    if (listing)
+        (void)closedir(listing);
+
+    if (has_disk)
+        output_error("cannot use %s, because %s has the files of a store. To keep using that disk, "
+                     "give that directory instead",
+                     path, buf_text(&inner));
+    return !has_disk;
+}
+
 static bool check_neighbors(const struct service *service, const struct disk_survey *survey,
                             const char *path, dev_t device, bool may_share)
 {
@@ -204,6 +228,7 @@ bool new_directory_check(const struct service *service, const struct disk_survey
     dev_t device;
     if (dir && probe_is_disk_failure(dir->error))
         return report_contents(path, dir->error);
-    return check_path(service, path) && report_contents(path, examine(service, path, &device)) &&
+    return check_path(service, path) && check_no_disk_inside(service, path) &&
+           report_contents(path, examine(service, path, &device)) &&
            check_neighbors(service, survey, path, device, may_share);
 }

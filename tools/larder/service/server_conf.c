@@ -10,7 +10,7 @@
 #include "tools/larder/server/processes/child.h"
 #include "tools/larder/terminal/output.h"
 
-enum { DEFAULT_PORT = 3000, PORT_MAX = 65535, LISTED = 7, SPECS = LISTED + SETTINGS };
+enum { DEFAULT_PORT = 3000, PORT_MAX = 65535, LISTED = 9, SPECS = LISTED + SETTINGS };
 
 /* --- Files --- */
 
@@ -100,6 +100,8 @@ static struct option_program describe(struct server_conf *conf, struct option_sp
          .kind = OPTION_UNSIGNED,
          .target = &o->volume_port,
          .max = PORT_MAX},
+        {.name = "s3", .kind = OPTION_TEXT, .target = (void *)&conf->s3},
+        {.name = "console", .kind = OPTION_TEXT, .target = (void *)&conf->console},
         {.name = "tls", .kind = OPTION_SWITCH, .target = &o->tls}};
     memcpy(specs, listed, sizeof listed);
     for (size_t i = 0; i < SETTINGS; i++)
@@ -132,6 +134,18 @@ bool server_conf_load(struct server_conf *conf, const struct service *service)
     buf_adds(&conf->text, buf_text(&conf->saved));
     options->volume_port = options->volume_port ? options->volume_port : options->port + 1;
     return peers_parse(&options->peers, &conf->machines, options->port);
+}
+
+void server_conf_describe_ports(const struct server_conf *conf, struct buf *text)
+{
+    uint64_t port;
+    buf_addf(text, "In a firewall, open the ports %u to %u, ",
+             conf->options.port - ETCD_CLIENT_PORT, conf->options.port);
+    if (decimal_parse(conf->s3 ? conf->s3 : "9000", &port))
+        buf_addf(text, "%u for S3, ", (unsigned)port);
+    if (decimal_parse(conf->console ? conf->console : "3080", &port))
+        buf_addf(text, "%u for the console, ", (unsigned)port);
+    buf_addf(text, "and one port for each disk from %u on.", conf->options.volume_port);
 }
 
 /* The option parser reads the file before it reaches --version. */

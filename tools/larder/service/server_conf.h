@@ -19,6 +19,7 @@ struct server_conf {
     /* The options in `saved` that concern directories, addresses and TLS. The others are zero. */
     struct server_options options;
     struct option_list machines;
+    char *s3, *console; /* The values of those lines, or NULL. */
 };
 
 /* Loads the file into a struct that is zeroed or holds an earlier result. */
@@ -27,6 +28,8 @@ bool server_conf_load(struct server_conf *conf, const struct service *service) M
 bool server_conf_check(const struct service *service) MUST_CHECK;
 /* Replaces the file atomically with `text`. It fails if someone else has changed the file. */
 bool server_conf_save(struct server_conf *conf, const struct service *service) MUST_CHECK;
+/* Appends a sentence that names the ports that a firewall must open. */
+void server_conf_describe_ports(const struct server_conf *conf, struct buf *text);
 void server_conf_free(struct server_conf *conf);
 
 /* Appends the token that the service gives to `larder server`, or nothing if there is none. */

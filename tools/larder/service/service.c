@@ -179,6 +179,7 @@ bool service_open(struct service *service, const char *by_hand)
 {
     SCOPED_BUF value = BUF_INIT;
     *service = (struct service){0};
+    network_host_name(service->host_name);
     local_config_find_dir(&service->config_dir);
     buf_addf(&service->conf_path, "%s/server.conf", buf_text(&service->config_dir));
     buf_addf(&service->token_path, "%s/token", buf_text(&service->config_dir));
@@ -193,7 +194,8 @@ bool service_open(struct service *service, const char *by_hand)
     service->gid = user->pw_gid;
     if (geteuid() != 0 || initgroups(buf_text(&value), service->gid)) {
         output_error("only root can manage the service " SERVICE_UNIT
-                     ". Run the command with sudo");
+                     " on %s. Run the command with sudo on that machine",
+                     service->host_name);
         return false;
     }
     bool is_confined = strcmp(show("ProtectSystem", &value), "strict") == 0;

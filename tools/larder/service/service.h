@@ -15,6 +15,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/buf.h"
+#include "tools/larder/server/network/network.h"
 
 #define SERVICE_UNIT        "larder-server"
 #define SERVICE_STATE_DIR   "/var/lib/larder"
@@ -24,6 +25,7 @@
 struct child;
 
 struct service {
+    char host_name[NETWORK_HOST_SIZE];
     uid_t uid;
     gid_t gid;
     struct buf config_dir, conf_path, token_path;

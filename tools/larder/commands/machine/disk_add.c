@@ -16,6 +16,8 @@ static bool check_none_missing(const struct job *job)
         if (!members->disks[i].initialized ||
             disk_survey_condition(&job->survey, &members->disks[i]) == DISK_WORKS)
             continue;
+        if (!job_check_listed(job, &members->disks[i]))
+            return false;
         output_error("cannot add a disk, because the disk of %s is missing or has failed. Mount "
                      "that disk again, or mount the new disk in its place and run 'larder disk "
                      "replace %s', or run 'larder disk remove %s'",
@@ -91,6 +93,22 @@ static bool apply(struct job *job)
     return job_restart_or_undo(job);
 }
 
+static bool check_none_draining(const struct job *job)
+{
+    for (size_t i = 0; i < job->count; i++) {
+        const struct disk *disk = disk_survey_find_disk(&job->survey, job->paths[i]);
+        const struct listed_volume *entry =
+            disk ? volume_list_by_name(&job->store.volumes, disk->name) : NULL;
+        if (!entry || entry->now.state != VOLUME_DRAINING)
+            continue;
+        output_error("%s receives no objects, because it is being drained. To keep the disk, run "
+                     "'larder drain --stop %s'. To finish its removal, run 'larder disk remove %s'",
+                     disk->path, entry->address, disk->path);
+        return false;
+    }
+    return true;
+}
+
 bool disk_add(struct job *job)
 {
     unsigned added = 0;
@@ -99,7 +117,7 @@ bool disk_add(struct job *job)
     if (job_is_dry(job))
         return true;
     if (!(added ? apply(job) : service_start(&job->service)) || !job_store_await_disks(job) ||
-        !job_store_await_failover(job))
+        !check_none_draining(job) || !job_store_await_failover(job))
         return false;
     job_store_say_state(job);
     return true;

@@ -14,6 +14,7 @@
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/service/conf_edit.h"
+#include "tools/larder/service/signals.h"
 #include "tools/larder/terminal/output.h"
 
 /* What the checks have found. The arrays have an entry for each of the job's directories. */
@@ -176,6 +177,8 @@ static bool plan(struct job *job, struct removal *removal)
     if (!check_drains(job, removal) || !check_remaining(job) || !check_space(job, removal) ||
         !job_store_check_lost_disks(job))
         return false;
+
+    say("This machine is %s.\n", job->service.host_name);
     if (job->options.replicas)
         say("The store will keep %u replica%s of each object from now on.\n", job->options.replicas,
             job->options.replicas == 1 ? "" : "s");
@@ -225,7 +228,7 @@ static bool run_drains(const struct job *job, const struct removal *removal, con
  * the service's lock is released meanwhile, and the checks are repeated afterwards. */
 static bool drain(struct job *job, struct removal *removal)
 {
-    SCOPED_BUF losses = BUF_INIT;
+    SCOPED_BUF losses = BUF_INIT, advice = BUF_INIT;
     bool ok = true;
     if (job->options.replicas && job->options.replicas != job->store.status.replicas) {
         set_replicas(job);
@@ -235,7 +238,13 @@ static bool drain(struct job *job, struct removal *removal)
     service_unlock(&job->service);
     if (ok)
         output_note("Moving the objects. The store continues if you press Ctrl-C.");
+    for (size_t i = 0; i < job->count; i++)
+        if (removal->drained[i][0])
+            buf_addf(&advice, "To keep %s instead, run 'larder drain --stop %s'.\n", job->paths[i],
+                     removal->drained[i]);
+    signals_set_advice(buf_text(&advice));
     ok = ok && run_drains(job, removal, "--no-wait") && run_drains(job, removal, "--wait");
+    signals_set_advice("");
     if (!ok)
         output_error("the disk was not removed, and must stay. Correct the cause above, and run "
                      "the same command again");
@@ -277,9 +286,9 @@ static void say_verdict(const struct job *job, const struct removal *removal)
         may_erase = may_erase && removal->drained[i][0];
     }
     if (may_erase)
-        say("You may erase %s. Do so before the disk leaves your control, because it has the "
+        say("You may erase %s on %s. Do so before the disk leaves your control, because it has the "
             "store's %s.\n",
-            job->count == 1 ? "that directory" : "those directories",
+            job->count == 1 ? "that directory" : "those directories", job->service.host_name,
             job->survey.members && job->survey.members->secrets_at[0] ? "data" : "secrets");
     else
         job_store_say_keep();

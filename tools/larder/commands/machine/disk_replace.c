@@ -43,21 +43,24 @@ static bool refuse_working(struct job *job, const struct disk *disk)
         return false;
     }
     (void)job_store_examine(job, NULL);
-    output_error("nothing was changed, because %s still holds a working disk of the store",
-                 disk->path);
+    output_error("nothing was changed, because %s holds a working disk of the store", disk->path);
     if (!job_store_check_complete(job, disk->path))
         return false;
+    output_note("If that is already the new disk, its replacement is finished. Leave it mounted.");
+
     job_store_choose(job, disk->name, &choice);
     if (choice.count)
         last = departure_count_last(&choice, job->client);
     if (!last.is_known || last.readable || last.unreadable)
-        output_error("objects depend on that disk. Mount the new disk at another path, add it with "
+        output_error("objects depend on that disk. If it is still the old disk, mount the new disk "
+                     "at another path, add it with "
                      "'larder disk add', and then run 'larder disk remove %s'",
                      disk->path);
     else
         output_error(
             "the store can do without that disk if the other disks are intact, which 'larder scrub "
-            "--wait' checks. Unmount the old disk with 'umount --lazy', and keep it as it is. Then "
+            "--wait' checks. If it is still the old disk, unmount it with 'umount --lazy', and "
+            "keep it as it is. Then "
             "mount the new disk in its place, and run this command again");
     return false;
 }
@@ -67,8 +70,10 @@ static bool check_directories(struct job *job)
     for (size_t i = 0; i < job->count; i++) {
         const char *path = job->paths[i];
         const struct disk *disk = disk_survey_find_disk(&job->survey, path);
-        if (!disk || !disk_survey_find_dir(&job->survey, path))
+        if (!disk)
             return job_refuse_unknown(job, path);
+        if (!job_check_listed(job, disk))
+            return false;
         enum disk_condition condition = disk_survey_condition(&job->survey, disk);
         if (condition == DISK_WORKS && !job_is_unfinished(job, "replace", path))
             return refuse_working(job, disk);

@@ -9,6 +9,7 @@
 #include "common/format/network/address.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/files/tree.h"
+#include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/disks/private_tmp.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/files.h"
@@ -46,6 +47,13 @@ static bool is_in_conf(const struct job *job, const char *path)
     return dir && strcmp(dir->listed, path) == 0;
 }
 
+static bool has_record(const char *dir)
+{
+    SCOPED_BUF path = BUF_INIT;
+    buf_addf(&path, "%s/" RECORD_FILE, dir);
+    return access(buf_text(&path), F_OK) == 0;
+}
+
 /* Lets a known disk be named by its mount point, or by its volume's directory or name, as `larder
  * status` shows them. */
 static void normalize(const struct job *job, const char *typed, char path[DISK_PATH_SIZE])
@@ -63,7 +71,9 @@ static void normalize(const struct job *job, const char *typed, char path[DISK_P
         buf_truncate(&other, other.len - strlen("/volume"));
     else
         buf_adds(&other, "/larder");
-    if (!job_knows(job, path) && job_knows(job, buf_text(&other)))
+    /* After a reinstallation, only the disks themselves show which directories the machine had. */
+    if (!job_knows(job, path) &&
+        (job_knows(job, buf_text(&other)) || (!members && has_record(buf_text(&other)))))
         (void)snprintf(path, DISK_PATH_SIZE, "%s", buf_text(&other));
     /* A link is followed only if it leads to a disk of the store, which root leaves alone. */
     const struct surveyed *dir = disk_survey_find_dir(&job->survey, path);
@@ -140,8 +150,10 @@ bool job_require_store(const struct job *job)
     if (job->survey.members)
         return true;
     if (access(SERVICE_STATE_FILE, F_OK) == 0)
-        output_error("all disks of this machine are missing. Mount them, or mount new disks in "
-                     "their place and run 'larder disk replace DIR...'");
+        output_error("all disks of this machine are missing, or the line 'dir' of %s does not list "
+                     "them. Mount and list them, or mount new disks in "
+                     "their place and run 'larder disk replace DIR...'",
+                     buf_text(&job->service.conf_path));
     else
         output_error("the service has no store yet. To create a store, make a directory on each "
                      "disk with 'install -d -o larder -g larder DIR...', list them in the line "
@@ -230,6 +242,16 @@ bool job_check_other_machines(const struct member_volumes *volumes, const char *
     return true;
 }
 
+bool job_check_listed(const struct job *job, const struct disk *disk)
+{
+    if (disk_survey_find_dir(&job->survey, disk->path))
+        return true;
+    output_error("the store has the disk %s, but %s does not list it. Add the line 'dir = %s' to "
+                 "that file, or give the disk up with 'larder disk remove %s'",
+                 disk->path, buf_text(&job->service.conf_path), disk->path, disk->path);
+    return false;
+}
+
 bool job_check_other_disks(const struct job *job, bool rebuilds)
 {
     const struct membership *members = job->survey.members;
@@ -238,18 +260,17 @@ bool job_check_other_disks(const struct job *job, bool rebuilds)
         enum disk_condition condition = disk_survey_condition(&job->survey, disk);
         if (job_names(job, disk->path) || !disk->initialized)
             continue;
-        if (!disk_survey_find_dir(&job->survey, disk->path))
-            output_error("the store has the disk %s, but %s does not list it. Add it to the line "
-                         "'dir' again, or run 'larder disk remove %s'",
-                         disk->path, buf_text(&job->service.conf_path), disk->path);
-        else if (condition == DISK_WIPED ||
-                 (condition != DISK_WORKS && (rebuilds || job_has_only_index(job, disk))))
-            output_error("the disk of %s is missing or has failed too, and the service could not "
-                         "start without it. Mount that disk, or add its directory to this command",
-                         disk->path);
-        else
-            continue;
-        return false;
+        if (!job_check_listed(job, disk))
+            return false;
+
+        bool is_needed = rebuilds || job_has_only_index(job, disk);
+        if (condition == DISK_WIPED || (condition != DISK_WORKS && is_needed)) {
+            output_error("the disk of %s is missing or has failed%s, and the service could not "
+                         "start without it. Mount that disk, or %s",
+                         disk->path, job->count ? " too" : "",
+                         job->count ? "add its directory to this command" : "replace it first");
+            return false;
+        }
     }
     return !rebuilds || job_check_other_machines(&members->volumes, members->host);
 }

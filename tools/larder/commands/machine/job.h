@@ -88,6 +88,8 @@ bool job_knows(const struct job *job, const char *path) MUST_CHECK;
 bool job_refuse_unknown(const struct job *job, const char *path);
 /* Returns whether the disk holds the store's only index. It prints nothing. */
 bool job_has_only_index(const struct job *job, const struct disk *disk) MUST_CHECK;
+/* Checks that server.conf has this disk of the record. */
+bool job_check_listed(const struct job *job, const struct disk *disk) MUST_CHECK;
 /* Checks that the service can start without the job's disks, and rebuild its index if it must. */
 bool job_check_other_disks(const struct job *job, bool rebuilds) MUST_CHECK;
 /* Checks that the volumes on hosts other than `host` are running, which a rebuild requires. */

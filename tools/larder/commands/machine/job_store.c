@@ -7,7 +7,10 @@
 
 #include "common/base/loop.h"
 #include "common/format/network/address.h"
+#include "common/protocol/headers.h"
+#include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/processes/child.h"
@@ -303,17 +306,68 @@ static bool refuses_disks(const struct job *job)
     return false;
 }
 
-static bool has_decided(const struct job *job)
+/* Repeats the registration that the disk's volume server sends, to learn the master's response.
+ * Returns false, and appends the reason, if the master refuses the volume. */
+static bool try_registration(const struct job *job, const struct disk *disk, struct buf *why)
 {
-    return has_disks(job) || refuses_disks(job);
+    SCOPED_BUF path = BUF_INIT, id = BUF_INIT, header = BUF_INIT;
+    char address[VOLUME_NAME_MAX + 1];
+    buf_addf(&path, "%s/" VOLUME_EVIDENCE, disk->path);
+    if (durable_read(AT_FDCWD, buf_text(&path), &id))
+        return true;
+    buf_addf(&header, HEADER_IDENTITY ": %.*s", IDENTITY_SIZE, buf_text(&id));
+    (void)address_format(address, sizeof address, job->survey.members->host,
+                         job->conf.options.volume_port + disk->slot);
+
+    client_set_post_header(job->client, buf_text(&header));
+    enum status st = client_post(job->client, ROUTE_ADD_VOLUME, address);
+    client_set_post_header(job->client, NULL);
+    if (st || client_status(job->client) != 409)
+        return true;
+
+    buf_addf(why, "\n  %s: ", disk->path);
+    (void)client_reason(job->client, why);
+    return false;
+}
+
+/* Does that for each of the job's disks that the store once had, but no longer lists. */
+static bool try_former_disks(const struct job *job, struct buf *why)
+{
+    bool ok = true;
+    for (size_t i = 0; i < job->count; i++) {
+        const struct disk *disk = disk_survey_find_disk(&job->survey, job->paths[i]);
+        if (disk && disk->name[0] && !volume_list_by_name(&job->store.volumes, disk->name))
+            ok &= try_registration(job, disk, why);
+    }
+    return ok;
+}
+
+static bool poll_decision(const struct job *job)
+{
+    SCOPED_BUF why = BUF_INIT;
+    if (has_disks(job) || refuses_disks(job))
+        return true;
+    return !try_former_disks(job, &why);
 }
 
 bool job_store_await_disks(struct job *job)
 {
     service_unlock(&job->service);
-    return job_reload(job) && job_require_store(job) &&
-           job_store_await(job, has_decided, "the store has accepted the change") &&
-           (has_disks(job) || job_store_check_encryption(job));
+    if (!job_reload(job) || !job_require_store(job) ||
+        !job_store_await(job, poll_decision, "the store has accepted the change"))
+        return false;
+    if (has_disks(job))
+        return true;
+    if (refuses_disks(job))
+        return job_store_check_encryption(job);
+
+    SCOPED_BUF why = BUF_INIT;
+    (void)try_former_disks(job, &why);
+    output_error(
+        "the store refuses disks that have left it, as they do when a machine is retired.%s\n"
+        "Correct that, and run this command again",
+        buf_text(&why));
+    return false;
 }
 
 static bool has_offline_volume(const struct job *job)

@@ -94,6 +94,18 @@ static bool confirm(const struct job *job)
     return false;
 }
 
+/* Points out an old disk that is still mounted here, and need not be given up. */
+static void warn_if_mounted(const struct listed_volume *volume)
+{
+    SCOPED_BUF path = BUF_INIT, id = BUF_INIT;
+    buf_addf(&path, "%s/.larder/id", volume->dir);
+    if (!durable_read(AT_FDCWD, buf_text(&path), &id) &&
+        strncmp(buf_text(&id), volume->id, IDENTITY_SIZE) == 0)
+        output_error("warning: the volume %s is still in %s. To keep its objects, give the "
+                     "directories that this machine had before",
+                     volume->address, volume->dir);
+}
+
 static bool plan_replacement(struct job *job, const struct contact *contact)
 {
     struct chosen_volume items[DISKS_MAX];
@@ -109,6 +121,9 @@ static bool plan_replacement(struct job *job, const struct contact *contact)
                          items[i].entry->address);
             return false;
         }
+
+    for (size_t i = 0; i < choice.count; i++)
+        warn_if_mounted(items[i].entry);
     say("The store knows this machine as %s. Its old disks will be given up, and the new disks "
         "will be filled.\n",
         contact->old_host);
@@ -122,14 +137,15 @@ static bool plan_replacement(struct job *job, const struct contact *contact)
 
 static bool plan(struct job *job, struct contact *contact)
 {
-    const struct server_options *options = &job->conf.options;
+    SCOPED_BUF ports = BUF_INIT;
     if (!check_token(job, &contact->machine.token) || !contact_identify(contact, job) ||
         !job_store_check_encryption(job))
         return false;
     say("This machine will join the store at %s%s%s.\n", contact->machine.token.master,
         *contact->advertise ? ", as " : "", contact->advertise);
-    say("In a firewall, open the ports %u to %u, and one port for each disk from %u on.\n",
-        options->port - ETCD_CLIENT_PORT, options->port, options->volume_port);
+    server_conf_describe_ports(&job->conf, &ports);
+    say("%s\n", buf_text(&ports));
+
     if (contact->old_host[0])
         return plan_replacement(job, contact);
     if (!job->store.status.availability.is_cluster)
@@ -179,6 +195,15 @@ static bool is_configured(const struct job *job)
     return is_same;
 }
 
+/* Writes a member's remembered address into a server.conf that is new after a reinstallation. */
+static void restore_address(struct job *job, enum setting setting)
+{
+    const char *host = job->survey.members->settings[setting];
+    bool is_given = job->conf.options.settings[setting] || job->conf.machines.count;
+    if (!is_given && network_is_valid_host(host))
+        conf_edit_set(&job->conf.text, setting_names[setting], host);
+}
+
 static void edit_conf(struct job *job, const struct contact *contact)
 {
     const struct token *token = &contact->machine.token;
@@ -192,8 +217,13 @@ static void edit_conf(struct job *job, const struct contact *contact)
                              : token->has_secrets_dir;
     if (has_usual_dir && !job->conf.options.settings[SETTING_SECRETS_DIR])
         conf_edit_set(text, "secrets-dir", SERVICE_SECRETS_DIR);
+    if (job->survey.members && lists_directories) {
+        restore_address(job, SETTING_LISTEN);
+        restore_address(job, SETTING_ADVERTISE);
+    }
     if (job->survey.members)
         return;
+
     conf_edit_remove(text, "without", NULL);
     conf_edit_remove(text, "forget", NULL);
     if (!has_same_secret(job, token)) {

@@ -31,6 +31,8 @@ static void explain_change(const struct job *job)
                  home ? home : "DIR");
     if (!members->secured)
         buf_adds(&text, "\nEvery client then needs an access key, from 'larder key add NAME'.");
+    buf_addc(&text, '\n');
+    server_conf_describe_ports(&job->conf, &text);
     output_note(buf_text(&text));
 }
 

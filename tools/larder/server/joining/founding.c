@@ -261,7 +261,8 @@ static bool is_empty(struct search *search, const struct peer *peer, struct rost
                advise(machine));
     else if (runs_only_volumes(machine, peer))
         report(search, peer, "it has a store, but runs no master",
-               "If this machine had the only master, add --token and --replace; see 'Replace a "
+               "If this machine had the only master, use 'larder join', or add --token and "
+               "--replace; see 'Replace a "
                "machine' in larder-disks(7)");
     else if (!*roster)
         report(search, peer, master_client_why(machine), advise(machine));
@@ -364,10 +365,11 @@ static void report_store(struct search *search, size_t at)
             buf_addf(&why, "%s%s", before, peers[i].address);
             before = ", ";
         }
-    report(search, &peers[at], buf_text(&why),
-           "Start 'larder server' on every listed machine, and remove retired ones from "
-           "--machines. To join a store without waiting, add '--token FILE' with the file "
-           "security/token from one of its machines");
+    report(
+        search, &peers[at], buf_text(&why),
+        "Start 'larder server' on every listed machine, and remove retired ones from "
+        "--machines. To join a store without waiting, add '--token FILE' with the file "
+        "security/token from one of its machines, or use 'larder join' for the package's service");
 }
 
 /* Returns true if the machine can join a store or create one. */

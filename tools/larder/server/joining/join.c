@@ -36,7 +36,8 @@ static bool read_stored_token(struct machine *machine)
     if (machine->options->peers.count && was_interrupted)
         return founding_make_token(machine, roster_copy(members->roster));
     output_error("these directories have joined a store, but its token is missing from them. Add "
-                 "'--token FILE' with the file security/token from the first machine");
+                 "'--token FILE' with the file security/token from the first machine. For the "
+                 "package's service, use 'larder join' instead");
     return false;
 }
 
