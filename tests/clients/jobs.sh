@@ -75,6 +75,32 @@ assert command.wait() == -signal.SIGKILL, f"the command did not reach '{sys.argv
 END
 }
 
+# signalled POINT COMMAND...: sends a hangup and Ctrl-C to the command's process group, as a terminal does,
+# before or after a verb of systemctl. The command must say that it was interrupted.
+signalled()
+{
+    local dir
+    dir=$(mktemp -d "$TOP/signal.XXXX")
+    install /dev/stdin "$dir/systemctl" <<END
+#!/bin/sh
+[ "$1" != "before \$1" ] || { kill -HUP -\$PPID; kill -INT -\$PPID; true; }
+$(type -P systemctl) "\$@" || exit
+[ "$1" != "after \$1" ] || { kill -HUP -\$PPID; kill -INT -\$PPID; true; }
+END
+    PATH=$dir:$PATH expect 1 'larder: interrupted' setsid --wait env --default-signal "${@:2}"
+}
+
+# unread COMMAND...: runs the command with its output in a pipe that has no reader. It must exit with 1.
+unread()
+{
+    local pipe status=0
+    exec {pipe}> >(true)
+    wait $!
+    env --default-signal "$@" 1>&$pipe 2>&1 || status=$?
+    exec {pipe}>&-
+    [ $status = 1 ]
+}
+
 # answers TEXT COMMAND: runs a shell command on a terminal, on which TEXT is typed.
 answers()
 {

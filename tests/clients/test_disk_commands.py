@@ -12,14 +12,16 @@ class Basics(JobsTest):
             says 'port, 3002.*Done: /mnt/a is up' larder disk add --allow-shared /mnt/a
             larder repair --wait; mv /mnt/a /mnt/old
             says 'Done: /mnt/a is up.*{KEEP}' larder disk replace --allow-shared /mnt/a
-            refuses 'only on loopback.*https.*access key.*--listen' larder token
-            larder token --listen 0.0.0.0 >$TOP/token
+            refuses 'only on loopback.*https.*access key.*9000 for S3.*--listen' larder token
+            (echo Welcome; larder token --listen 0.0.0.0) >$TOP/token
+            grep 'larder token | larder join' $TOP/clone/store1-larder-server.log
             """), self.installed("store2", 0), on("store2", """
-            says 'as the volume store2:3001' larder join /var/lib/larder/store <$TOP/token
+            says '3080 for the console.*whole store.*as the volume store2:3001' \
+                larder join /var/lib/larder/store <$TOP/token
             test -e /etc/larder-server.enabled; larder repair --wait
             """), on("store1", f"""
             refuses "add '--replicas 2'" larder disk remove /mnt/a
-            says 'You may erase' larder disk remove --replicas 2 /mnt/a
+            says 'is store1.*You may erase that directory on store1' larder disk remove --replicas 2 /mnt/a
             printf 'listen = 0.0.0.0\\nreplicas = 2\\n' | cat before - | diff - {CONF}; {VERIFY}"""))
 
     def test_a_store_moves_off_the_system_disk(self):
@@ -28,8 +30,12 @@ class Basics(JobsTest):
             refuses 'objects depend on that disk' larder disk replace /var/lib/larder/store
             refuses 'no working disk left' larder disk remove /var/lib/larder/store
             larder disk add /mnt/disk1/larder; larder repair --wait
+            export RCLONE_CONFIG_STORE_{{TYPE=s3,PROVIDER=Other,ENDPOINT=http://127.0.0.1:9000}}
+            follow='larder follow --once -m 127.0.0.1:3000 store:objects ./copy'; $follow
             says 'moves its index.*You may erase' larder disk remove --replicas 1 /var/lib/larder/store
             rm -r /var/lib/larder/store; systemctl restart larder-server; {VERIFY}
+            echo new | tee $TOP/objects/1 | larder put objects/1; larder rm objects/2; rm $TOP/objects/2
+            $follow; diff -r copy $TOP/objects
             systemctl stop larder-server; plug new /mnt/disk1
             refuses 'mount the old disk again' larder disk replace /mnt/disk1/larder"""))
 
@@ -55,12 +61,19 @@ class Mistakes(JobsTest):
             refuses 'follows no links' larder disk add /var/lib/larder/planted/larder
             refuses 'not a disk of this machine' larder disk replace /mnt/disk3/larder
             refuses 'not a disk of this machine' larder disk remove /mnt/disk3/larder
-            refuses 'working disk.*can do without' larder disk replace /mnt/disk2/larder/volume
-            refuses sudo runuser -u nobody -- larder disk add /mnt/disk3/larder
+            refuses 'working disk.*is finished.*can do without' larder disk replace /mnt/disk2/larder/volume
+            refuses 'on store1.*sudo' runuser -u nobody -- larder disk add /mnt/disk3/larder
             refuses 'by hand.*--replace DIR' env LARDER_CONFIG_DIR= larder disk replace /mnt/disk2/larder
             refuses 'by hand.*--forget DIR' larder --store /mnt/other disk remove /mnt/disk2/larder
             harmless 0 'port, 3003.*--dry-run' larder disk add --dry-run /mnt/disk3/larder/
             harmless 0 'will move.*--dry-run' larder disk remove --dry-run --replicas 1 /mnt/disk2
+            sed -i 's|,/mnt/disk2/larder||' {CONF}
+            for job in 'disk add /mnt/disk3/larder' 'disk replace /mnt/disk2' 'token --listen 0.0.0.0'; do
+                refuses "Add the line 'dir = /mnt/disk2/larder'" larder $job
+            done
+            echo 'dir = /mnt/disk2/larder' >>{CONF}; echo 'secrets-dir = /var/tmp/secrets' >>{CONF}
+            refuses 'systemd would delete it' larder disk add /mnt/disk3/larder
+            sed -i '$d' {CONF}
             echo 'replica = 2' >>{CONF}
             refuses 'unknown option' larder disk add /mnt/disk3/larder
             sed -i '$s/.*/console = 3003/' {CONF}; cp {CONF} before
@@ -119,6 +132,40 @@ class Mistakes(JobsTest):
             systemctl stop larder-server; plug early /mnt/disk1
             refuses 'may be lost' larder disk replace /mnt/disk1
             plug boot1-1 /mnt/disk1; says Done larder disk remove /mnt/disk3; {VERIFY}"""))
+
+
+class Interruptions(JobsTest):
+    """release/test_apt_upgrade.py sends the signals at every step."""
+
+    def test_a_hangup_leaves_the_service_running(self):
+        self.check(self.alone("store1", 2), on("store1", f"""
+            fill; plug new /mnt/disk2
+            signalled 'after stop' larder disk replace /mnt/disk2
+            is_running larder-server; intact
+            says 'continued.*Done' larder disk replace /mnt/disk2; {VERIFY}"""))
+
+    def test_a_removal_is_called_off(self):
+        """The test takes the service's lock, so that the job cannot get past its drain."""
+        self.check(self.alone("store1", 2, "replicas=1"), on("store1", f"""
+            fill; larder drain --no-wait /mnt/disk2/larder
+            touch said; larder disk remove /mnt/disk2 2>said &
+            job=$!; await 'grep Checking said'
+            flock /run/larder-command.lock bash -c "await 'grep Moving said'; kill -INT $job"
+            wait $job || true
+            advice=$(grep -o 'larder drain --stop [0-9.:]*' said)
+            refuses "being drained.*$advice" larder disk add /mnt/disk2
+            $advice; says 'Done: /mnt/disk2/larder is up' larder disk add /mnt/disk2; {VERIFY}"""))
+
+    def test_jobs_that_release_1_5_0_left_unfinished(self):
+        comment = "# Unfinished, so run it again: larder disk"
+        self.check(self.alone("store1", 3, "replicas=2"), on("store1", f"""
+            fill; echo '{comment} replace /mnt/disk2/larder' >>{CONF}
+            says 'continued.*Done' larder disk replace /mnt/disk2/larder
+            larder drain --wait /mnt/disk3/larder; sed -i 's|,/mnt/disk3/larder||' {CONF}; cp {CONF} after
+            echo 'forget = /mnt/disk3/larder' >>{CONF}; echo '{comment} remove /mnt/disk3/larder' >>{CONF}
+            systemctl restart larder-server
+            says 'continued.*Done' larder disk remove /mnt/disk3/larder
+            cmp after {CONF}; expect 1 '' grep Unfinished {CONF}; {VERIFY}"""))
 
 
 class Kills(JobsTest):

@@ -58,6 +58,28 @@ class Grown(JobsTest):
             ssh store1 larder token | says 'already belong.*volume store3:3001' larder join {ONE}
             {VERIFY}"""))
 
+    def test_a_restart_that_stops_the_store_is_announced(self):
+        add = "larder disk add /mnt/disk2/larder"
+        self.check(self.first(), self.joined("store2"), self.joined("store3"), on("store2", f"""
+            plug new /mnt/disk2; await 'larder status | grep "any one machine fails"'
+            harmless 0 'and this machine will be unavailable' {add} --dry-run
+            ssh store3 systemctl stop larder-server; await 'grep "stops if.*store2" <(larder status)'
+            refuses 'and the whole store will be unavailable.*Continue.*--yes' answers n '{add}'
+            says 'and the whole store will be unavailable.*Done' {add}; intact"""))
+
+    def test_a_machine_returns_with_its_disks(self):
+        self.check(self.first("replicas=1"), self.joined("store2"), on("store2", f"""
+            larder rebalance; ssh store1 larder token >token
+            systemctl stop larder-server; rm /etc/larder/*; apt install larder_.deb; chown -R nobody {ONE}
+            chgrp nogroup {ONE}; refuses '{ONE} has the files of a store' larder join /mnt/disk1 <token
+            chown -R larder: {ONE}
+            refuses 'is still in {ONE}' larder join /mnt/disk1/new <token
+            says 'already belong.*Done' larder join /mnt/disk1 <token
+            grep -x 'advertise = store2' {CONF}; intact
+            larder retire store2; systemctl stop larder-server
+            expect 1 'is retired.*larder add-volume store2:3001' larder join {ONE} <token
+            larder add-volume store2:3001; says Done larder join {ONE} <token; {VERIFY}"""))
+
     def test_no_new_disk_has_the_port_of_an_old_disk(self):
         self.check(self.alone("store1", 2), on("store1", """
             fill; larder disk remove --replicas 1 /mnt/disk1

@@ -1,8 +1,9 @@
-"""`apt install` upgrades a store that the package of 86706ca runs, in a container that boots systemd."""
+"""The package in a container that boots systemd: upgrades from 86706ca, and jobs that are interrupted."""
 import os
 import platform
 import shlex
 
+import procedures
 from containers import ContainerTest
 from harness import poll
 
@@ -23,13 +24,14 @@ CMD ["/lib/systemd/systemd"]
 """
 S3 = ("curl -fsS --aws-sigv4 aws:amz:us-east-1:s3 -H x-amz-content-sha256:UNSIGNED-PAYLOAD"
       " -u app:$(cat secret)")
+UPGRADE = "echo | timeout 300 apt install -y /new/larder_*.deb"
 
 
 class AptUpgradeTest(ContainerTest):
     def inside(self, script):
         return self.shell(f"podman exec -w /root {NAME} bash -eo pipefail -c {shlex.quote(script)}")
 
-    def boot(self):
+    def boot(self, flags=""):
         (self.dir / "Containerfile").write_text(CONTAINERFILE)
         self.shell(f"""
             here=$PWD programs=$("$ROOT/tools/internal/build-commit.sh" 86706ca quick)
@@ -41,9 +43,14 @@ class AptUpgradeTest(ContainerTest):
         self.addCleanup(self.shell, f"podman rm --force --ignore --time 0 {NAME}")
         self.addCleanup(self.show, f"podman exec {NAME} journalctl -n 60 -u larder-server")
         self.shell(f"""podman run "${{podman_flags[@]}}" -d --name {NAME} --hostname store1 --network none \\
-                           --systemd always localhost/larder-apt-upgrade""")
+                           --systemd always {flags} localhost/larder-apt-upgrade""")
         poll("systemd has booted", 60, every=0.2,
              condition=lambda: self.succeeds(f"podman exec {NAME} systemctl is-active multi-user.target"))
+        self.shell(f'podman exec -i {NAME} tee /opt/jobs.sh <"$ROOT/tests/clients/jobs.sh"')
+
+    def job(self, script):
+        """Runs a script with the functions of jobs.sh."""
+        return self.inside("TOP=/opt; . /opt/jobs.sh\n" + script)
 
     def served_version(self):
         return self.inside("curl -sI localhost:9000 | sed -n 's|^Server: .*/||p'").strip()
@@ -64,7 +71,7 @@ class AptUpgradeTest(ContainerTest):
         before = self.inside(listing)
 
         # dpkg asks about the edited server.conf. The empty line accepts the default, which keeps it.
-        self.assertIn("1 upgraded", self.inside("echo | timeout 300 apt install -y /new/larder_*.deb"))
+        self.assertIn("1 upgraded", self.inside(UPGRADE))
 
         self.assertEqual(self.inside("dpkg-query -W -f '${Version}\n' larder"),
                          self.shell('"$ROOT/tools/package/version.sh" --package'))
@@ -111,3 +118,71 @@ class AptUpgradeTest(ContainerTest):
             larder config | grep '^replicas .*server.conf'
             larder get photos/large | cmp large; larder verify --deep"""),
                          r"(?s)store is removed.*You may erase.*Done: /srv/a is up.*all is well")
+
+    def test_a_store_in_var_tmp_is_rescued(self):
+        self.boot("--cap-add SYS_ADMIN")  # Without that capability, systemd ignores PrivateTmp=.
+        self.job("""
+            sed -i 's|^dir = .*|dir = /var/tmp/old|' /etc/larder/server.conf
+            systemctl start larder-server; test ! -e /var/tmp/old
+            LARDER_MASTER=127.0.0.1:3000 fill""")
+
+        self.assertIn("Rescue a temporary directory", self.inside(UPGRADE + " 2>&1"))
+        self.job("refuses 'will delete /var/tmp/old' larder disk add --allow-shared /srv/a")
+        self.assertEqual(self.served_version(), "0.1.0")
+
+        steps = procedures.steps("tools/manual/larder-disks.7.md", "Rescue a temporary directory")
+        self.inside("\n".join(line for step in steps for line in step).replace("NAME", "old"))
+        self.job("""
+            intact
+            for option in dir secrets-dir; do
+                echo "$option = /var/tmp/$option" >>/etc/larder/server.conf
+                expect 1 '' systemctl restart larder-server
+                await "journalctl -u larder-server | grep 'cannot use /var/tmp/$option, because systemd'"
+                sed -i '$d' /etc/larder/server.conf
+            done
+            systemctl reset-failed; systemctl start larder-server; intact""")
+
+    def interrupt(self, how, command):
+        """Checks that the service runs after the interruption, without any further command."""
+        self.job(f"{how} {command}")
+        poll(f"the service runs after: {how} {command}", 120, every=0.5,
+             condition=lambda: self.succeeds(f"podman exec {NAME} systemctl is-active larder-server"))
+        self.job("intact")
+
+    def interrupt_and_finish(self, how, command):
+        self.interrupt(how, command)
+        if how != "unread":  # A closed pipe does not end the job.
+            self.job(f"says Done {command}")
+
+    def test_an_interrupted_job_leaves_the_service_running(self):
+        def interruptions(*verbs):
+            return ["unread"] + [f"signalled '{side} {verb}'" for verb in verbs
+                                 for side in ("before", "after")]
+
+        self.boot()
+        self.inside(UPGRADE)
+        self.job("""
+            install -d -o larder /srv/a /srv/b
+            echo for-this-test | install -m 640 -g larder /dev/stdin /etc/larder/password
+            printf '%s\\n' 'root-user = owner' 'root-password-file = /etc/larder/password' \\
+                'replicas = 2' 'dir = /srv/a' 'dir = /srv/b' >/etc/larder/server.conf
+            systemctl start larder-server; fill""")
+
+        # The new disk's port is taken, so the job must undo its change before it ends.
+        self.inside("echo 'console = 3003' >>/etc/larder/server.conf")
+        self.interrupt("signalled 'before restart'", "larder disk add --allow-shared /srv/c")
+        self.inside("sed -i /^console/d /etc/larder/server.conf; systemctl restart larder-server")
+
+        for number, how in enumerate(interruptions("restart")):
+            self.interrupt_and_finish(how, f"larder disk add --allow-shared /srv/c{number}")
+            self.inside("larder rebalance; larder repair --wait")
+            self.interrupt_and_finish(how, f"larder disk remove /srv/c{number}")
+        for number, how in enumerate(interruptions("stop", "start")):
+            self.inside(f"mv /srv/b /srv/b{number}")
+            self.interrupt_and_finish(how, "larder disk replace --allow-shared /srv/b")
+
+        # `larder join` stops a running member if it has to correct the list of directories.
+        for how in interruptions("stop", "enable", "start"):
+            self.inside("sed -i '/srv.b$/d' /etc/larder/server.conf; cp /srv/a/security/token token")
+            self.interrupt_and_finish(how, "larder join --token token /srv/a /srv/b")
+        self.job("says 'all is well' larder verify --deep")

@@ -228,7 +228,7 @@ static bool run_drains(const struct job *job, const struct removal *removal, con
  * the service's lock is released meanwhile, and the checks are repeated afterwards. */
 static bool drain(struct job *job, struct removal *removal)
 {
-    SCOPED_BUF losses = BUF_INIT, advice = BUF_INIT;
+    SCOPED_BUF losses = BUF_INIT;
     bool ok = true;
     if (job->options.replicas && job->options.replicas != job->store.status.replicas) {
         set_replicas(job);
@@ -238,13 +238,7 @@ static bool drain(struct job *job, struct removal *removal)
     service_unlock(&job->service);
     if (ok)
         output_note("Moving the objects. The store continues if you press Ctrl-C.");
-    for (size_t i = 0; i < job->count; i++)
-        if (removal->drained[i][0])
-            buf_addf(&advice, "To keep %s instead, run 'larder drain --stop %s'.\n", job->paths[i],
-                     removal->drained[i]);
-    signals_set_advice(buf_text(&advice));
     ok = ok && run_drains(job, removal, "--no-wait") && run_drains(job, removal, "--wait");
-    signals_set_advice("");
     if (!ok)
         output_error("the disk was not removed, and must stay. Correct the cause above, and run "
                      "the same command again");
@@ -261,6 +255,21 @@ static bool drain(struct job *job, struct removal *removal)
     if (needs_new_index(job) || job_restart_effect(job) <= announced)
         return true;
     return job_announce_restart(job);
+}
+
+/* An interrupted job leaves its drains running, so its last message says how to stop them. */
+static bool drain_with_advice(struct job *job, struct removal *removal)
+{
+    SCOPED_BUF advice = BUF_INIT;
+    for (size_t i = 0; i < job->count; i++)
+        if (removal->drained[i][0])
+            buf_addf(&advice, "To keep %s instead, run 'larder drain --stop %s'.\n", job->paths[i],
+                     removal->drained[i]);
+
+    signals_set_advice(buf_text(&advice));
+    bool ok = drain(job, removal);
+    signals_set_advice("");
+    return ok;
 }
 
 static bool forget(struct job *job)
@@ -321,7 +330,7 @@ bool disk_remove(struct job *job)
         return false;
     if (job_is_dry(job))
         return true;
-    if ((removal.drains && !drain(job, &removal)) ||
+    if ((removal.drains && !drain_with_advice(job, &removal)) ||
         !(continues ? service_start(&job->service) : forget(job)))
         return false;
     job_unlist(job, "forget");

@@ -1,0 +1,45 @@
+"""`larder server --forget` moves the only index off a disk that still works."""
+import json
+import shutil
+
+from supervised import ServerTest, objects
+
+FORGET = ["b", "--forget", "a", "--replicas", "1"]
+
+
+class IndexMove(ServerTest):
+    def setUp(self):
+        super().setUp()
+        self.store = self.local_machine()
+        self.store.env = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=a-long-password"]
+        self.store.start(*"ab")
+        self.stored = self.fill(self.store, objects(5))
+        self.store.settle()
+        self.first_index = self.index_id()
+        self.store.stop()
+
+    def index_id(self):
+        response = self.expect(self.store.request("GET", "/?list&limit=1&lineage"), 200)
+        return json.loads(response.body)["lineage"][0]["index"]
+
+    def test_the_old_disk_can_be_erased(self):
+        self.store.run(*FORGET, "--setup-only")
+        shutil.rmtree(self.store / "a")
+
+        self.store.start("b")
+        self.assertEqual(self.index_id(), self.first_index)
+        self.assert_readable(self.store, self.stored)
+
+    def test_a_failed_copy_leaves_the_store_as_it_was(self):
+        (self.store / "b/index.checkpoint-new").touch()
+        self.assertIn("cannot move the index", self.store.run(*FORGET, status=1))
+
+        self.store.start(*"ab")
+        self.assertEqual(self.index_id(), self.first_index)
+        self.assert_readable(self.store, self.stored)
+
+    def test_a_corrupt_index_is_rebuilt(self):
+        (self.store / "a/index/CURRENT").write_text("corrupt")
+
+        self.assertIn("rebuilt instead", self.store.start(*FORGET, "--allow-loss"))
+        self.assert_readable(self.store, self.stored)
