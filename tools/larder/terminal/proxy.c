@@ -30,8 +30,8 @@ static void note_ignored_variable(void)
         const char *value = getenv(names[i]);
         if (value && *value)
             (void)snprintf(advice, sizeof advice,
-                           ". larder ignores %s; to connect through a proxy, use --proxy URL or "
-                           "LARDER_PROXY",
+                           ". larder ignores %s; to connect through a proxy, put --proxy URL "
+                           "before the command's name, or set LARDER_PROXY",
                            names[i]);
     }
 }

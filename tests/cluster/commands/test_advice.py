@@ -1,0 +1,153 @@
+"""Every command and option that a message advises exists.
+
+The messages are the string literals of the source, and the options come from each command's --help.
+"""
+import functools
+import re
+import subprocess
+import unittest
+from pathlib import Path
+
+from harness import BIN, ROOT
+
+STRING = r'"(?:[^"\\\n]|\\.)*"'
+TOKEN = re.compile(rf"/\*.*?\*/|'(?:[^'\\]|\\.)+'|((?:{STRING}[\s\\]*)+)", re.S)
+OPTION = re.compile(r"(?<![\w-])--(?:no-)?([a-z][a-z0-9-]*[a-z0-9])(?![\w%*-])")
+# A command line, with a quote, a colon, an indentation or sudo before it.
+CALL = re.compile(r"(?:['`]|  |<code>|sudo |[Rr]un:? )larder ([a-z][a-z-]*)([^'`\n|<;]*)")
+# A macro, a function or a static variable, as clang-format lays it out.
+DEFINITION = re.compile(r"(?ms)^#define (\w+)(?:[^\n]*\\\n)*[^\n]*"
+                        r"|^[a-z][^\n(=;{]*?(\w+)\([^;{]*\)\n\{.*?^\}"
+                        r"|^static [^\n(=;{]*?(\w+)(?:\[\w*\])* =.*?;$")
+SERVERS = ("larder-master", "larder-volume")
+
+# These are options of aws, curl, mc, rclone, rsync, systemctl and umount. "oidc" stands for --oidc-*.
+FOREIGN = {"aws-sigv4", "ca-bundle", "ca-cert", "data", "endpoint-url", "event", "files-from", "lazy",
+           "metadata", "now", "oidc", "sse", "sse-c"}
+# The code of these commands mentions options that they do not have, for the reason above each row.
+EXCUSED = [
+    # The command shares code with another one, and never takes the branch with the message.
+    ("bucket decrypt", "raw"),
+    ("mv unlink", "version-id"),
+    ("unlink", "versions old-versions yes"),
+    ("repair", "master-only volumes-only"),
+    ("stat rebalance scrub repair", "without"),
+    ("verify recover", "volumes"),
+    # The command skips unavailable volumes itself.
+    ("recover", "without"),
+    # The literal is a part of another command's line.
+    ("undo", "create versioning"),
+    ("import", "group import-secret policy status"),
+    ("recover", "deep"),
+    # The message is about a setting of the store.
+    ("status", "audit-days encrypted-disks webhooks"),
+    ("share", "s3-url"),
+    ("console import", "oidc-policies oidc-redirect-uri oidc-scopes oidc-subject trusted-proxy"),
+    ("disk token join", "machines"),
+]
+
+
+def run(program, *args):
+    return subprocess.run([f"{BIN}/{program}", *args], stdin=subprocess.DEVNULL, capture_output=True,
+                          text=True, timeout=300)
+
+
+@functools.cache
+def helps():
+    names = re.findall(r"(?m)^  ([a-z][a-z-]*) +\S", run("larder", "help").stdout)
+    return ({name: run("larder", "help", name).stdout for name in names}
+            | {name: run(name, "--help").stdout for name in SERVERS})
+
+
+@functools.cache
+def options_of(command):
+    """Returns the names and the letters of a command's options."""
+    rows = re.findall(r"(?m)^  (?:-(\w), |    )--(?:no-)?([\w-]+)", helps()[command])
+    return {name for row in rows for name in row if name}
+
+
+@functools.cache
+def sources():
+    return {str(path.relative_to(ROOT)): path.read_text()
+            for top in ("common", "master", "volume", "tools/larder") for path in Path(ROOT, top).rglob("*.[ch]")}
+
+
+@functools.cache
+def messages(code):
+    """Returns the string literals that have several words. Adjacent literals are joined."""
+    joined = ("".join(part[1:-1] for part in re.findall(STRING, parts)) for parts in TOKEN.findall(code) if parts)
+    return [text.replace("\\n", "\n") for text in joined if " " in text]
+
+
+@functools.cache
+def definitions():
+    """Returns the file and the code of each name in the command's source. A private name has its file."""
+    found = {}
+    for file, code in sources().items():
+        for match in DEFINITION.finditer(code if file.startswith("tools/") else ""):
+            is_private = file.endswith(".c") and match[0].startswith(("static", "#"))
+            found[file if is_private else "", match[match.lastindex]] = file, match[0]
+    return found
+
+
+@functools.cache
+def used_by(name):
+    file, code = definitions()[name]
+    words = set(re.findall(r"(?<![.>\w])\w+", TOKEN.sub(" ", code)))
+    return {(file if (file, word) in definitions() else "", word) for word in words} & definitions().keys()
+
+
+def messages_of(command):
+    """Returns the file and the text of each message in the code that a command can reach."""
+    reached, new = set(), {("", command.replace("-", "_") + "_run")}
+    while new:
+        reached |= new
+        new = set().union(*map(used_by, new)) - reached
+    return [(file, text) for file, code in map(definitions().get, reached) for text in messages(code)]
+
+
+@functools.cache
+def own_options(text):
+    """Returns the options in a message, except those of the other programs that it names."""
+    named = set(re.findall(r"larder ([a-z-]+)", text)) & helps().keys()
+    named |= {"larder-" + server for server in re.findall("master|volume", text)}
+    return set(OPTION.findall(text)).difference(FOREIGN, *map(options_of, named))
+
+
+class Advice(unittest.TestCase):
+    def assert_none(self, faults):
+        self.assertFalse(bool(faults), "\n" + "\n".join(sorted(faults)))
+
+    def test_every_quoted_command_line_exists(self):
+        calls = [(file, *call) for file, code in sources().items() for text in messages(code)
+                 for call in CALL.findall(text)]
+        self.assertGreater(len(calls), 300)
+        self.assert_none({f"{file}: larder {command}{rest}" for file, command, rest in calls
+                          if command not in helps()
+                          or {*OPTION.findall(rest), *re.findall(r" -(\w)\b", rest)} - options_of(command)})
+
+    def test_every_quoted_verb_exists(self):
+        self.assert_none({f"{file}: larder {command} {verb}" for file, code in sources().items()
+                          for text in messages(code)
+                          for command, verb in re.findall(r"'larder (disk|key) ([a-z][a-z-]*)", text)
+                          if not re.search(rf"\b{verb}\b", helps()[command])})
+
+    def test_some_program_has_every_option(self):
+        known = FOREIGN.union(*map(options_of, helps()))
+        self.assert_none({f"{file}: --{option}" for file, code in sources().items() for text in messages(code)
+                          for option in set(OPTION.findall(text)) - known})
+
+    def test_a_command_has_the_options_that_its_messages_advise(self):
+        faults = set()
+        # `config` runs the code of `server`, whose settings it shows.
+        for command in helps().keys() - {"help", "config", *SERVERS}:
+            # `larder help` lists the options that may precede any command.
+            known = options_of(command).union(options_of("help"), *(
+                options.split() for commands, options in EXCUSED if command in commands.split()))
+            faults |= {f"larder {command} has no --{option}; {file}: {text[:150]!r}"
+                       for file, text in messages_of(command) for option in own_options(text) - known}
+        self.assert_none(faults)
+
+    def test_raw_is_advised_only_where_it_exists(self):
+        self.assertIn("or use --raw", run("larder", "get", "100%").stderr)
+        self.assertRegex(run("larder", "decrypt", "--name", "100%", "key", "file").stderr, "a literal %$")
