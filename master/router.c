@@ -347,6 +347,8 @@ void router_handle(struct http_request *req, void *arg)
         permit_start_eager(
             worker, req, route->permission,
             &(struct permit_next){pass_gate, dispatch, route, stays_here(req, route)});
+    else if (cors_is_foreign_change(req) && !cors_origin(worker->master->config, req))
+        http_reply_status(req, ST_FORBIDDEN, CORS_FOREIGN_CHANGE);
     else
         pass_gate(worker, req, route);
 }
