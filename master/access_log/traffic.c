@@ -144,17 +144,17 @@ static const char *copy_encoded(struct wire_memory *memory, const char *name, si
 
 static struct kept_refusal describe_refusal(const struct access_entry *entry, uint64_t now_ms)
 {
-    struct kept_refusal kept = {.refusal = {now_ms,
-                                            1,
-                                            {[REFUSED_ACCESS_KEY] = entry->access_key,
-                                             [REFUSED_CLAIM] = entry->claim,
-                                             [REFUSED_CLIENT] = entry->client,
-                                             [REFUSED_OPERATION] = entry->operation,
-                                             [REFUSED_ERROR] = entry->error,
-                                             [REFUSED_REASON] = entry->reason,
-                                             [REFUSED_ACTION] = entry->action,
-                                             [REFUSED_POLICY] = entry->policy,
-                                             [REFUSED_STATEMENT] = entry->statement}}};
+    struct kept_refusal kept = {.refusal = {.time_ms = now_ms,
+                                            .count = 1,
+                                            .texts = {[REFUSED_ACCESS_KEY] = entry->access_key,
+                                                      [REFUSED_CLAIM] = entry->claim,
+                                                      [REFUSED_CLIENT] = entry->client,
+                                                      [REFUSED_OPERATION] = entry->operation,
+                                                      [REFUSED_ERROR] = entry->error,
+                                                      [REFUSED_REASON] = entry->reason,
+                                                      [REFUSED_ACTION] = entry->action,
+                                                      [REFUSED_POLICY] = entry->policy,
+                                                      [REFUSED_STATEMENT] = entry->statement}}};
     const char **texts = kept.refusal.texts;
     for (size_t i = 0; i < REFUSED_TEXTS; i++) {
         size_t len = texts[i] ? strnlen(texts[i], TEXT_MAX) : 0;
@@ -177,7 +177,7 @@ void traffic_note_refusal(const struct access_entry *entry, uint64_t now_ms)
     (void)pthread_mutex_lock(&refusals_lock);
     for (size_t i = 0; i <= at && refusals[i].refusal.count; i++)
         if (traffic_refusals_alike(&refusals[i].refusal, &newest.refusal)) {
-            newest.refusal.count += refusals[i].refusal.count;
+            traffic_refusal_add(&newest.refusal, &refusals[i].refusal);
             at = i;
         }
     struct wire_memory replaced = refusals[at].memory;
