@@ -102,11 +102,17 @@ static bool could_matter(const struct s3_operation *op, const struct http_header
     return is_amz || allow_list_has_header(CONDITIONS RANGES, header);
 }
 
-enum header_verdict s3_judge_header(const struct s3_operation *op, const struct http_header *header)
+enum header_verdict s3_judge_header(const struct s3_operation *op, const struct http_head *head,
+                                    const struct http_header *header)
 {
     if (!could_matter(op, header) || allow_header(op->headers, header) ||
         allow_list_has_header(repeated_headers, header))
         return HEADER_KEPT;
+
+    /* If a request has an encryption key of its own, that of a source was not sent in its place. */
+    const char *own_key = http_head_header(head, S3_CLIENT_KEY "key");
+    if (own_key && *own_key && allow_list_has_header(SOURCE_KEYED, header))
+        return HEADER_DROPPED;
 
     for (size_t i = 0; i < sizeof known / sizeof *known; i++)
         if (allow_list_has_header(known[i].headers, header))
