@@ -47,6 +47,7 @@ static void wire_refusal(struct wire *wire, struct traffic_refusal *refusal)
     wire_uint(wire, "count", &refusal->count);
     for (size_t i = 0; i < REFUSED_TEXTS; i++)
         wire_text_if_any(wire, names[i], &refusal->texts[i]);
+    wire_flag(wire, "other_objects", &refusal->has_other_objects);
     wire_close(wire);
 }
 
@@ -137,6 +138,9 @@ bool traffic_refusals_alike(const struct traffic_refusal *a, const struct traffi
 void traffic_refusal_add(struct traffic_refusal *latest, const struct traffic_refusal *earlier)
 {
     latest->count += earlier->count;
+    if (earlier->has_other_objects ||
+        strcmp(latest->texts[REFUSED_OBJECT], earlier->texts[REFUSED_OBJECT]) != 0)
+        latest->has_other_objects = true;
 }
 
 static int newest_first(const void *left, const void *right)

@@ -53,6 +53,7 @@ enum refused_text {
 struct traffic_refusal {
     uint64_t time_ms, count;
     const char *texts[REFUSED_TEXTS];
+    bool has_other_objects; /* Some of the refusals were not for REFUSED_OBJECT. */
 };
 
 /* A master whose requests the report lacks. */

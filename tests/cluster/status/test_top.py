@@ -116,6 +116,19 @@ class OneMaster(S3Test):
                       "  Statement KeepOriginals of the bucket's policy denies s3:DeleteObject", shown)
         self.assertIn("No statement of the policies guarding,viewing allows s3:DeleteObject", shown)
 
+    def test_invalid_and_unsupported_requests(self):
+        key = self.b + "/k"
+        for response, status, reason in (
+                (self.s3.get(key, partNumber=0), 400, "partNumber"),
+                (self.s3.get(self.b, inventory=""), 501, "'inventory'"),
+                (fetch("DELETE", self.c.master.url + key + "?unlnk", None, basic(ROOT)), 400, "unlnk")):
+            self.assertIn(reason, self.line_of(response, status=status)["reason"])
+            self.assertIn(reason, self.tool("top"))
+
+        for name in "abb":
+            self.line_of(self.s3.delete(f"{self.b}/{name}", {"x-amz-invented": "1"}), status=501)
+        self.assertIn("/b and other objects (3 refusals in all)\n  NotImplemented: ", self.tool("top"))
+
     def test_counts(self):
         url, bucket, reader = self.c.master.url, self.b[1:], self.client(READER)
         self.ok(self.s3.put(self.b + "/k", bytes(5000)))

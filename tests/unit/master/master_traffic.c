@@ -133,7 +133,7 @@ END_TEST
 
 START_TEST(a_persistent_client_hides_no_other_refusal)
 {
-    refuse("é\n\033\xff", NULL, "/\xff/\n");
+    refuse("é\n\033\xff\xc2\x9b", NULL, "/\xff/\n");
     for (int i = 0; i < 1000; i++)
         refuse("ann", i % 2 ? "[::1]:1" : "[::1]:2", i % 2 ? "/b/last" : "/b/other");
     read_report(5);
@@ -141,7 +141,8 @@ START_TEST(a_persistent_client_hides_no_other_refusal)
     ck_assert_uint_eq(report.refusals[0].count, 1000);
     ck_assert_str_eq(report.refusals[0].texts[REFUSED_CLIENT], "[::1]");
     ck_assert_str_eq(report.refusals[0].texts[REFUSED_OBJECT], "last");
-    ck_assert_str_eq(report.refusals[1].texts[REFUSED_CLAIM], "é???");
+    ck_assert(report.refusals[0].has_other_objects && !report.refusals[1].has_other_objects);
+    ck_assert_str_eq(report.refusals[1].texts[REFUSED_CLAIM], "é?????");
     ck_assert_str_eq(report.refusals[1].texts[REFUSED_BUCKET], "%FF");
 }
 END_TEST

@@ -20,7 +20,9 @@ void refused_describe_request(struct buf *out, const struct traffic_refusal *ref
     buf_addf(out, ": %s", texts[REFUSED_OPERATION]);
     if (*bucket || *object)
         buf_addf(out, " %s%s%s", bucket, *bucket ? "/" : "", object);
-    if (refusal->count > 1)
+    if (refusal->has_other_objects)
+        progress_counts(out, " and other objects (# refusals in all)", &refusal->count);
+    else if (refusal->count > 1)
         progress_counts(out, " (# times)", &refusal->count);
 }
 
