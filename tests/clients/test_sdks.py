@@ -4,6 +4,10 @@ Each program in sdks/ is given only the endpoint, the region and the access key.
 and "large" in its working directory. It uploads and downloads objects, reads a range, copies, lists in pages,
 deletes, and uses presigned URLs and the SDK's transfer manager. It fails if any result is wrong.
 
+With the further arguments KEY and KEY_MD5, a program tests only its transfer managers, with that encryption
+key (SSE-C). Each manager uploads, downloads and, if it can, copies "large". It also sends conditions that
+hold, and one that fails.
+
 The programs and the store run in a network namespace that has only loopback, so no default can lead an SDK to
 another host. cluster/s3_api/test_sdk_requests.py replays their requests in the first tier.
 """
@@ -14,7 +18,8 @@ import subprocess
 import tempfile
 from urllib.parse import quote
 
-from harness import SLOW, patience
+from client_keys import keyed
+from harness import SLOW, patience, poll
 from namespaces import NetworkTest, ip
 from s3 import texts
 from s3_stores import ROOT, credentials
@@ -32,6 +37,7 @@ class SdkCases:
     """A subclass has LANGUAGE, the TOOLCHAIN to install, and the objects that only its program stores."""
 
     MORE = {}
+    ENCRYPTED = ["keyed"]
 
     def setUp(self):
         self.sdk = INSTALLED / self.LANGUAGE
@@ -80,10 +86,30 @@ class SdkCases:
         self.trust(machine.settings["tls-ca"])
         self.run_against(machine)
 
+    def test_an_encryption_key_and_conditions(self):
+        machine = self.machine()
+        machine.start("data", "--tls", "--client-keys", *credentials(self))
+        self.trust(machine.settings["tls-ca"])
+        s3, data = machine.s3(), LARGE[:17 * MIB]
+        self.expect(s3.put("/bucket"), 200)
+        poll("the store accepts keys", 30 * SLOW, lambda: s3.put("/bucket/probe", b"", keyed()).status == 200)
+        (self.home / "small").write_bytes(SMALL)
+        (self.home / "large").write_bytes(data)
+
+        _, key, key_md5 = keyed().values()
+        self.program(*self.command, machine.settings["s3"], REGION, *ROOT, key, key_md5)
+
+        for name in self.ENCRYPTED:
+            response = self.expect(s3.get("/bucket/" + name, keyed()), 200)
+            self.assertTrue(response.body == data, name + " differs")
+            self.assertIn("-", response.headers["etag"], name + " was not a multipart upload")
+
 
 class Java(SdkCases, NetworkTest):
     LANGUAGE, TOOLCHAIN = "java", "a JDK 17 or later and Maven"
-    MORE = {"large-copy": LARGE, "async": SMALL, "iceberg/small": SMALL, "iceberg/large": LARGE}
+    MORE = {"large-copy": LARGE, "async": SMALL, "iceberg/small": SMALL, "iceberg/large": LARGE,
+            "crt": LARGE, "crt-copy": LARGE}
+    ENCRYPTED = ["keyed", "keyed-copy", "crt", "crt-copy"]
 
     def build(self):
         classes = ["-cp", f"{self.home}:{self.sdk}/lib/*"]
@@ -131,6 +157,7 @@ class JavaScript(SdkCases, NetworkTest):
 class Python(SdkCases, NetworkTest):
     LANGUAGE, TOOLCHAIN = "python", "python3-venv"
     MORE = {"large-copy": LARGE}
+    ENCRYPTED = ["keyed", "keyed-copy"]
 
     def build(self):
         return [self.sdk / "bin/python", PROGRAMS / "sdk.py"]

@@ -21,6 +21,7 @@ install_java()
             <version>RELEASE</version></dependency>\n' \
             software.amazon.awssdk s3 \
             software.amazon.awssdk s3-transfer-manager \
+            software.amazon.awssdk.crt aws-crt \
             software.amazon.awssdk sts \
             software.amazon.awssdk kms \
             org.apache.iceberg iceberg-aws
@@ -28,7 +29,7 @@ install_java()
     } >pom.xml &&
         timeout 900 mvn --batch-mode --quiet --update-snapshots dependency:copy-dependencies \
             -DoutputDirectory=lib &&
-        (cd lib && ls s3-*.jar iceberg-aws-*.jar) >versions
+        (cd lib && ls s3-*.jar aws-crt-*.jar iceberg-aws-*.jar) >versions
 }
 
 # The test compiles the program again, which is quick because Go has cached the compiled SDK.

@@ -11,6 +11,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.concurrent.CompletionException;
 import org.apache.iceberg.aws.s3.S3FileIO;
 import software.amazon.awssdk.auth.credentials.AwsBasicCredentials;
 import software.amazon.awssdk.auth.credentials.StaticCredentialsProvider;
@@ -21,8 +22,11 @@ import software.amazon.awssdk.regions.Region;
 import software.amazon.awssdk.services.s3.S3AsyncClient;
 import software.amazon.awssdk.services.s3.S3BaseClientBuilder;
 import software.amazon.awssdk.services.s3.S3Client;
+import software.amazon.awssdk.services.s3.model.GetObjectRequest;
 import software.amazon.awssdk.services.s3.model.NoSuchKeyException;
 import software.amazon.awssdk.services.s3.model.ObjectIdentifier;
+import software.amazon.awssdk.services.s3.model.PutObjectRequest;
+import software.amazon.awssdk.services.s3.model.S3Exception;
 import software.amazon.awssdk.services.s3.presigner.S3Presigner;
 import software.amazon.awssdk.transfer.s3.S3TransferManager;
 
@@ -104,20 +108,65 @@ public class Sdk {
         }
     }
 
-    static void transfers() throws Exception {
-        // S3TransferManager.create() builds such a client too, but it accepts no endpoint.
-        try (var s3 = configured(S3AsyncClient.builder()).multipartEnabled(true).build();
-                var manager = S3TransferManager.builder().s3Client(s3).build()) {
-            manager.uploadFile(t -> t.source(LARGE).putObjectRequest(r -> r.bucket(BUCKET).key("large")))
-                    .completionFuture().join();
-            manager.copy(t -> t.copyObjectRequest(r -> r.sourceBucket(BUCKET).sourceKey("large")
-                    .destinationBucket(BUCKET).destinationKey("large-copy"))).completionFuture().join();
-            for (var key : List.of("large", "small")) {
-                var file = Path.of(key + ".downloaded");
-                manager.downloadFile(t -> t.destination(file)
-                        .getObjectRequest(r -> r.bucket(BUCKET).key(key))).completionFuture().join();
-                expect("the download of " + key, Files.mismatch(file, Path.of(key)), -1L);
+    // S3TransferManager.create() builds one of these two clients too, but it accepts no endpoint.
+    static S3AsyncClient multipartClient() {
+        return configured(S3AsyncClient.builder()).multipartEnabled(true).build();
+    }
+
+    // The CRT client has no option for the test's CA.
+    static S3AsyncClient crtClient() {
+        return S3AsyncClient.crtBuilder().endpointOverride(endpoint).region(region)
+                .credentialsProvider(credentials).httpConfiguration(h -> h.trustAllCertificatesEnabled(true))
+                .build();
+    }
+
+    static void expectDownload(S3TransferManager manager, GetObjectRequest.Builder request, byte[] expected)
+            throws Exception {
+        var file = Path.of("downloaded");
+        var get = request.bucket(BUCKET).build();
+        manager.downloadFile(t -> t.destination(file).getObjectRequest(get)).completionFuture().join();
+        expect("the download of " + get.key(), Files.readAllBytes(file), expected);
+        Files.delete(file);
+    }
+
+    // Returns the ETag.
+    static String upload(S3TransferManager manager, PutObjectRequest.Builder request) {
+        return manager.uploadFile(t -> t.source(LARGE).putObjectRequest(request.bucket(BUCKET).build()))
+                .completionFuture().join().response().eTag();
+    }
+
+    static void transfers(S3AsyncClient s3, String name) throws Exception {
+        try (s3; var manager = S3TransferManager.builder().s3Client(s3).build()) {
+            upload(manager, PutObjectRequest.builder().key(name));
+            manager.copy(t -> t.copyObjectRequest(r -> r.sourceBucket(BUCKET).sourceKey(name)
+                    .destinationBucket(BUCKET).destinationKey(name + "-copy"))).completionFuture().join();
+            for (var object : Map.of(name, large, "small", small, "empty", new byte[0]).entrySet()) {
+                expectDownload(manager, GetObjectRequest.builder().key(object.getKey()), object.getValue());
             }
+        }
+    }
+
+    static void keyedTransfers(S3AsyncClient s3, String name, String key, String md5) throws Exception {
+        try (s3; var manager = S3TransferManager.builder().s3Client(s3).build()) {
+            var put = PutObjectRequest.builder().key(name)
+                    .sseCustomerAlgorithm("AES256").sseCustomerKey(key).sseCustomerKeyMD5(md5).build();
+            var first = upload(manager, put.toBuilder().ifNoneMatch("*"));
+            try {
+                upload(manager, put.toBuilder().ifNoneMatch("*"));
+                throw new AssertionError("If-None-Match was ignored");
+            } catch (CompletionException expected) {
+                expect("the status", ((S3Exception) expected.getCause()).statusCode(), 412);
+            }
+            var etag = upload(manager, put.toBuilder().ifMatch(first));
+
+            expectDownload(manager, GetObjectRequest.builder().key(name).ifMatch(etag)
+                    .sseCustomerAlgorithm("AES256").sseCustomerKey(key).sseCustomerKeyMD5(md5), large);
+            manager.copy(t -> t.copyObjectRequest(r -> r.sourceBucket(BUCKET).sourceKey(name)
+                    .copySourceIfMatch(etag).copySourceSSECustomerAlgorithm("AES256")
+                    .copySourceSSECustomerKey(key).copySourceSSECustomerKeyMD5(md5)
+                    .destinationBucket(BUCKET).destinationKey(name + "-copy")
+                    .sseCustomerAlgorithm("AES256").sseCustomerKey(key).sseCustomerKeyMD5(md5)))
+                    .completionFuture().join();
         }
     }
 
@@ -154,13 +203,20 @@ public class Sdk {
         credentials = StaticCredentialsProvider.create(AwsBasicCredentials.create(args[2], args[3]));
         small = Files.readAllBytes(SMALL);
         large = Files.readAllBytes(LARGE);
+        if (args.length > 4) {
+            keyedTransfers(multipartClient(), "keyed", args[4], args[5]);
+            keyedTransfers(crtClient(), "crt", args[4], args[5]);
+            return;
+        }
+
         try (var s3 = configured(S3Client.builder()).build()) {
             objects(s3);
             copiesAndListings(s3);
             deletes(s3);
         }
         presignedUrls();
-        transfers();
+        transfers(multipartClient(), "large");
+        transfers(crtClient(), "crt");
         asynchronousClient();
         iceberg(args[2], args[3]);
     }

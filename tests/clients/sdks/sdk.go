@@ -119,11 +119,37 @@ func transfers(client *s3.Client) {
 	}
 }
 
+func keyedTransfers(client *s3.Client, key, md5 *string) {
+	manager := transfermanager.New(client)
+	upload := func(ifMatch, ifNoneMatch *string) (*transfermanager.UploadObjectOutput, error) {
+		return manager.UploadObject(ctx, &transfermanager.UploadObjectInput{Bucket: bucket, Key: to("keyed"),
+			Body: must(os.Open("large")), IfMatch: ifMatch, IfNoneMatch: ifNoneMatch,
+			SSECustomerAlgorithm: to("AES256"), SSECustomerKey: key, SSECustomerKeyMD5: md5})
+	}
+
+	etag := must(upload(nil, to("*"))).ETag
+	_, err := upload(nil, to("*"))
+	var refusal interface{ HTTPStatusCode() int }
+	expect("the second upload", errors.As(err, &refusal) && refusal.HTTPStatusCode() == 412, true)
+	etag = must(upload(etag, nil)).ETag
+
+	file := must(os.Create("downloaded"))
+	must(manager.DownloadObject(ctx, &transfermanager.DownloadObjectInput{Bucket: bucket, Key: to("keyed"),
+		WriterAt: file, IfMatch: etag,
+		SSECustomerAlgorithm: to("AES256"), SSECustomerKey: key, SSECustomerKeyMD5: md5}))
+	expect("the download", must(os.ReadFile(file.Name())), must(os.ReadFile("large")))
+}
+
 func main() {
 	endpoint, region, accessKey, secretKey := os.Args[1], os.Args[2], os.Args[3], os.Args[4]
 	client := s3.NewFromConfig(must(config.LoadDefaultConfig(ctx,
 		config.WithBaseEndpoint(endpoint), config.WithRegion(region),
 		config.WithCredentialsProvider(credentials.NewStaticCredentialsProvider(accessKey, secretKey, "")))))
+	if len(os.Args) > 5 {
+		keyedTransfers(client, &os.Args[5], &os.Args[6])
+		return
+	}
+
 	objects(client)
 	copiesAndListings(client)
 	deletes(client)

@@ -67,8 +67,26 @@ async function transfers(s3) {
   expectBytes("the download of large", await read(s3, "large"), fs.readFileSync("large"));
 }
 
-async function main(endpoint, region, accessKeyId, secretAccessKey) {
+async function keyedTransfers(s3, SSECustomerKey) {
+  const object = { Bucket, Key: "keyed", SSECustomerAlgorithm: "AES256", SSECustomerKey };
+  const Body = fs.readFileSync("large");
+  const upload = (condition) => new Upload({ client: s3, params: { ...object, ...condition, Body } }).done();
+
+  const first = await upload({ IfNoneMatch: "*" });
+  await assert.rejects(upload({ IfNoneMatch: "*" }), { name: "PreconditionFailed" });
+  const second = await upload({ IfMatch: first.ETag });
+
+  const response = await s3.getObject({ ...object, IfMatch: second.ETag });
+  expectBytes("the download", await response.Body.transformToByteArray(), Body);
+}
+
+async function main(endpoint, region, accessKeyId, secretAccessKey, encryptionKey) {
   const s3 = new S3({ endpoint, region, credentials: { accessKeyId, secretAccessKey } });
+  if (encryptionKey) {
+    await keyedTransfers(s3, encryptionKey);
+    return;
+  }
+
   await objects(s3);
   await copiesAndListings(s3);
   await deletes(s3);

@@ -70,15 +70,38 @@ def presigned_urls(s3):
 
 def transfers(s3):
     s3.upload_file("large", BUCKET, "large")
-    s3.copy({"Bucket": BUCKET, "Key": "large"}, BUCKET, "large-copy")
+    s3.copy({"Bucket": BUCKET, "Key": "large"}, BUCKET, "large-copy", {"AnnotationDirective": "COPY"})
     for key in "large", "small":
         s3.download_file(BUCKET, key, key + ".downloaded")
         assert filecmp.cmp(key + ".downloaded", key, shallow=False), key
 
 
-def main(endpoint, region, access_key, secret_key):
+def keyed_transfers(s3, key, key_md5):
+    """boto3's transfer manager accepts a condition only for the source of a copy."""
+    keyed = {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": key, "SSECustomerKeyMD5": key_md5}
+    source = {"Bucket": BUCKET, "Key": "keyed"}
+    s3.upload_file("large", BUCKET, "keyed", keyed)
+    s3.download_file(BUCKET, "keyed", "downloaded", keyed)
+    assert filecmp.cmp("downloaded", "large", shallow=False)
+
+    both_keys = keyed | {"CopySource" + name: value for name, value in keyed.items()}
+    etag = s3.head_object(**source, **keyed)["ETag"]
+    s3.copy(source, BUCKET, "keyed-copy", both_keys | {"CopySourceIfMatch": etag})
+    try:
+        s3.copy(source, BUCKET, "keyed-copy", both_keys | {"CopySourceIfMatch": '"0"'})
+    except s3.exceptions.ClientError as error:
+        assert error.response["ResponseMetadata"]["HTTPStatusCode"] == 412, error
+        return
+    raise AssertionError("the condition was ignored")
+
+
+def main(endpoint, region, access_key, secret_key, *encryption):
     s3 = boto3.client("s3", endpoint_url=endpoint, region_name=region, aws_access_key_id=access_key,
                       aws_secret_access_key=secret_key)
+    if encryption:
+        keyed_transfers(s3, *encryption)
+        return
+
     objects(s3)
     copies_and_listings(s3)
     deletes(s3)
