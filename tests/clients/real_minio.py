@@ -1,5 +1,6 @@
 """A real MinIO on loopback, and its client mc."""
 import os
+import shutil
 import subprocess
 import tempfile
 
@@ -44,6 +45,15 @@ class Minio(Server):
         self.s3 = S3(port, (ROOT_USER, ROOT_PASSWORD))
         test.addCleanup(self.kill)
         self.start()
+
+    def restart_with_tls(self, authority):
+        """MinIO accepts an encryption key only over TLS."""
+        self.kill()
+        for path, name in zip(authority.issue(), ("public.crt", "private.key")):
+            shutil.copy(path, f"{self.dir}/.minio/certs/{name}")
+        self.url = "https://" + self.address
+        self.start(wait=False)
+        self.mc("--insecure", "ready", "store")
 
     def mc(self, *args):
         """Runs mc in `self.dir`, with the alias `store`, and returns its output."""

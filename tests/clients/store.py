@@ -69,6 +69,12 @@ class Store(Cluster):
                             config=botocore.config.Config(retries={"total_max_attempts": 1}, **config))
 
 
+class KeyedStore(Store):
+    def start(self):
+        self.master.argv.append("--client-keys")
+        super().start()
+
+
 class ClientTest(ClusterTest):
     """A store for each class; for each test the name of a bucket, and a working directory."""
 

@@ -1,7 +1,6 @@
 """`larder import` recognizes the objects that a real MinIO has encrypted with a client's key."""
 import os
 import pathlib
-import shutil
 from unittest import mock
 
 from certificates import Authority
@@ -16,12 +15,7 @@ class ClientKeys(ImportTest):
         self.source, self.master_url = minio.s3, self.store(volumes=1).url
         self.give("/data")
         self.give("/data/plain", b"plain")
-        minio.kill()  # MinIO accepts a key only over TLS.
-        for path, name in zip(authority.issue(), ("public.crt", "private.key")):
-            shutil.copy(path, f"{minio.dir}/.minio/certs/{name}")
-        minio.url = "https://" + minio.address
-        minio.start(wait=False)
-        minio.mc("--insecure", "ready", "store")
+        minio.restart_with_tls(authority)
         sizes = {"empty": 0, "small": 100, "large": 20 << 20}
         for name, size in sizes.items():
             pathlib.Path(minio.dir, name).write_bytes(bytes(size))

@@ -6,7 +6,7 @@ import re
 
 from client_keys import KEY, OTHER_KEY, keyed
 from harness import ROOT, SLOW, poll
-from store import CA, MIB, ClientTest, Store, value
+from store import CA, MIB, ClientTest, KeyedStore, value
 
 # The large file is above the thresholds at which boto3, aws and mc use multipart uploads.
 FILES = {"empty": b"", "a small+one": b"text", "large": value(17 * MIB)}
@@ -18,12 +18,6 @@ def arguments(key=KEY, prefix=""):
 
 def curl_headers():
     return [word for header in keyed().items() for word in ("-H", "%s: %s" % header)]
-
-
-class KeyedStore(Store):
-    def start(self):
-        self.master.argv.append("--client-keys")
-        super().start()
 
 
 class Clients(ClientTest):
