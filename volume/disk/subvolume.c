@@ -13,11 +13,12 @@
  * Only one thread at a time checks a subvolume. It publishes all its results at once, so other
  * threads keep using the previous results if a check hangs. After CHECK_STUCK_MS, the disk counts
  * as missing. If the disk may sleep, that limit and the one for stalled syncs allow for a spin-up.
+ * A disk also counts as missing while it fails its read test (read_test.h).
  *
  * Locks:
  * - `lock` may be taken while any other lock is held, and is never held during disk I/O.
- * - `check_lock` is held during a check. `id`, `device`, `inode` and `no_attributes` change only
- *   with both `check_lock` and `lock` held, so either lock is enough to read them.
+ * - `check_lock` is held during a check. `id`, `device`, `inode`, `unreadable` and `no_attributes`
+ * change only with both `check_lock` and `lock` held, so either lock is enough to read them.
  * - `small_files` is the lock of subvolume_lock(). It is never held together with `check_lock`.
  */
 #include "volume/disk/subvolume.h"
@@ -45,13 +46,14 @@
 #include "volume/disk/identity.h"
 #include "volume/disk/letter_case.h"
 #include "volume/disk/owner.h"
+#include "volume/disk/read_test.h"
 
 enum {
     CHECK_SLOW_MS = 1000,   /* a check that takes longer may be hung */
     CHECK_STUCK_MS = 10000, /* a check that takes longer is considered hung */
     TEST_READ_MS = 500,     /* minimum time between test reads of one disk */
     REST_AFTER_MS = 10000,  /* see subvolume_is_resting() */
-    BLOCK = 4096            /* a multiple of the alignment that O_DIRECT needs on any disk */
+    BLOCK = 4096            /* the unit in which files take up space */
 };
 
 struct subvolume {
@@ -68,7 +70,8 @@ struct subvolume {
     atomic_bool saves_inodes; /* likewise */
     _Atomic unsigned sweep_position;
     pthread_mutex_t small_files;
-    pthread_mutex_t check_lock; /* guards the next three members */
+    pthread_mutex_t check_lock; /* guards the next four members */
+    struct buf substitute;      /* see read_test_run() */
     uint64_t id_version;        /* read_id_version() when the identity last matched */
     bool xattrs_logged;         /* The lack of extended attributes has been logged. */
     bool problem_logged;        /* The last check found a problem and logged it. */
@@ -78,6 +81,7 @@ struct subvolume {
     bool was_present;           /* an earlier check found the disk */
     bool refused;               /* the last check found a wrong disk or an unusable path */
     bool failed;                /* an I/O error or a failed sync occurred; never cleared */
+    bool unreadable;            /* the last conclusive read test failed */
     bool mounted_read_only;     /* found by a check, or after EROFS */
     bool full;                  /* too little free space, or after ENOSPC or EDQUOT */
     bool no_attributes;         /* the file system has no extended attributes */
@@ -91,6 +95,7 @@ struct subvolume {
     bool stamping;     /* a thread is updating the stamp */
     bool stamp_failed; /* a failed stamp update was logged; cleared when the stamp next changes */
     uint64_t checking_since; /* loop_now_ms() when the current check began, or 0 */
+    uint64_t tested_ms;      /* see struct subvolume_report */
     enum subvolume_state state;
     struct buf leftovers; /* the paths of temporary files to remove, each followed by a NUL */
 };
@@ -121,6 +126,7 @@ void subvolume_free(struct subvolume *sub)
         return;
     disk_owner_destroy(&sub->owner);
     buf_free(&sub->leftovers);
+    buf_free(&sub->substitute);
     (void)pthread_mutex_destroy(&sub->lock);
     (void)pthread_mutex_destroy(&sub->check_lock);
     (void)pthread_mutex_destroy(&sub->small_files);
@@ -250,7 +256,7 @@ static void evaluate(struct subvolume *sub)
 {
     enum subvolume_state state = SUBVOLUME_UP;
     bool never_seen = !sub->was_present && !sub->id[0];
-    if (!sub->present && !(never_seen && sub->failed))
+    if (sub->unreadable || (!sub->present && !(never_seen && sub->failed)))
         state = SUBVOLUME_MISSING;
     else if (sub->failed || sub->mounted_read_only)
         state = SUBVOLUME_READ_ONLY;
@@ -308,6 +314,7 @@ void subvolume_report(struct subvolume *sub, struct subvolume_report *report)
         .quarantined = sub->quarantined,
         .slow = sub->device && disk_queue_is_slow(subvolume_queue(sub)),
         .stalled_ms = sub->device ? stalled_ms(sub) : 0,
+        .tested_ms = sub->tested_ms,
         .stamp = sub->stamp,
         .device = sub->device,
         .present = sub->was_present || sub->id[0] || sub->failed || sub->refused,
@@ -477,14 +484,6 @@ static enum status admit_again(struct subvolume *sub, enum subvolume_use use)
 
 /* --- Errors --- */
 
-/* Returns true if `err` is a fault of the disk or the file system, rather than of the request. ext4
- * and XFS return EUCLEAN for corrupt metadata. EBADMSG and EILSEQ report checksum errors. */
-static bool is_disk_error(int err)
-{
-    return err == EIO || err == EUCLEAN || err == EBADMSG || err == ENXIO || err == ENODEV ||
-           err == EREMOTEIO || err == ESHUTDOWN || err == EILSEQ || err == ENOTRECOVERABLE;
-}
-
 /* Logs an error and updates the state. `failed` makes the disk read-only until a restart. Running
  * out of space is not counted as an error unless `failed` is set. */
 static void note_error(struct subvolume *sub, const char *request, const char *doing,
@@ -624,8 +623,29 @@ static uint64_t read_id_version(int root)
     return info.st_ino + nanoseconds(info.st_ctim);
 }
 
-/* Reads the file system's statistics, and then checks the disk's identity. */
-static void examine(const struct subvolume *sub, struct check *check, int fd)
+/* Runs a read test, and reports a bad sector that it has had to avoid. The caller holds check_lock.
+ */
+static enum read_result run_read_test(struct subvolume *sub)
+{
+    bool had_substitute = sub->substitute.len > 0;
+    enum read_result result =
+        read_test_run(sub->home->dir_fd, directory_name(sub), &sub->substitute);
+    if (sub->substitute.len && !had_substitute)
+        note_error(sub, "probe", "read", ".larder/id", EIO, false);
+    return result;
+}
+
+/* Takes the disk for the one that the last check found, without reading its identity. */
+static void keep_identity(const struct subvolume *sub, struct check *check)
+{
+    check->result = IDENTITY_MATCH;
+    check->no_attributes = sub->no_attributes;
+    memcpy(check->id, sub->id, sizeof check->id);
+}
+
+/* Reads the file system's statistics, and then checks the disk's identity. An unchanged identity
+ * file is not read if the disk rests, or if that file is on a bad sector. */
+static void examine(struct subvolume *sub, struct check *check, int fd)
 {
     if (fstat(fd, &check->directory) || fstatvfs(fd, &check->fs)) {
         log_event(check->level, "subvolume", "subvolume=\"%s\" doing=statvfs error=\"%s\"",
@@ -634,16 +654,22 @@ static void examine(const struct subvolume *sub, struct check *check, int fd)
         return;
     }
     check->first = check->directory.st_dev != sub->device || check->directory.st_ino != sub->inode;
-    check->id_version = sub->home->spin_up_ms ? read_id_version(fd) : 0;
-    if (check->rests && !check->first && check->id_version == sub->id_version) {
-        check->result = IDENTITY_MATCH;
-        check->no_attributes = sub->no_attributes;
-        memcpy(check->id, sub->id, sizeof check->id);
+    check->id_version = read_id_version(fd);
+    bool is_unchanged = !check->first && check->id_version == sub->id_version;
+    if (is_unchanged && (check->rests || sub->substitute.len)) {
+        keep_identity(sub, check);
         return;
     }
+
     check->no_attributes =
         fgetxattr(fd, "user.larder.md5", NULL, 0) < 0 && (errno == EOPNOTSUPP || errno == ENOSYS);
     check->result = identity_check(fd, sub->home, sub->name, sub->id, check->level, check->id);
+    if (is_unchanged && check->result == IDENTITY_UNREADABLE) {
+        (void)run_read_test(sub);
+        if (sub->substitute.len)
+            keep_identity(sub, check);
+    }
+
     check->ignores_case = letter_case_is_ignored(fd);
     if (check->ignores_case && check->result == IDENTITY_MATCH && !check->id[0] &&
         refuse_if_ignores_case(sub, fd, check->level))
@@ -711,7 +737,7 @@ static void publish_absent(struct subvolume *sub, const struct check *check)
 {
     bool unreadable = check->result == IDENTITY_UNREADABLE;
     (void)pthread_mutex_lock(&sub->lock);
-    sub->present = false;
+    sub->present = sub->unreadable = false;
     sub->refused = check->refused;
     sub->problem_logged = check->refused || sub->id[0] || sub->was_present;
     sub->failed = sub->failed || unreadable;
@@ -782,6 +808,7 @@ static void publish(struct subvolume *sub, const struct check *check)
     memcpy(sub->id, check->id, sizeof sub->id);
     sub->present = sub->was_present = true;
     sub->refused = sub->problem_logged = false;
+    sub->unreadable = sub->unreadable && !check->first;
     sub->device = check->directory.st_dev;
     sub->inode = check->directory.st_ino;
     /* f_bavail is the space available to this process; f_bfree includes the space reserved for
@@ -834,6 +861,7 @@ static void check_disk(struct subvolume *sub, bool rests)
     if (check.result == IDENTITY_MATCH) {
         if (check.first) {
             subvolume_note_use(sub);
+            buf_free(&sub->substitute);
             clear_temp(sub, fd);
             sub->marks = identity_marks(fd);
             check.quarantined = count_quarantined(fd, 0);
@@ -867,22 +895,6 @@ static void warn_if_no_xattrs(struct subvolume *sub)
               "stored without their MD5 and corruption is neither detected nor repaired\" "
               "advice=\"use ext4, XFS, or NFS 4.2 or later\"",
               sub->name);
-}
-
-/* Reads a block with direct I/O, so that the check hangs if the disk does. The rest of a check can
- * be served from the kernel's caches. The data and any error are ignored, because the operations
- * that need the file report errors. */
-static void test_read(const struct subvolume *sub)
-{
-    _Alignas(BLOCK) char block[BLOCK];
-    char path[PATH_SUBVOLUME_NAME + sizeof "/.larder/id"];
-    (void)snprintf(path, sizeof path, "%s/.larder/id", directory_name(sub));
-    int fd = openat(sub->home->dir_fd, path, O_RDONLY | O_DIRECT | O_CLOEXEC);
-    if (fd < 0)
-        return;
-    ssize_t got = pread(fd, block, sizeof block, 0);
-    (void)got;
-    (void)close(fd);
 }
 
 /* Syncs a temporary file to find out whether a stalled disk has recovered. Such a disk gets no new
@@ -976,6 +988,50 @@ static void set_checking(struct subvolume *sub, struct disk_queue *queue, uint64
                   sub->name, (unsigned long long)took / 1000);
 }
 
+static void publish_read_test(struct subvolume *sub, const struct shared_read_test *test)
+{
+    (void)pthread_mutex_lock(&sub->lock);
+    if (test->failed && !sub->unreadable) {
+        log_event(LOG_ERROR, "subvolume",
+                  "subvolume=\"%s\" error=\"the disk fails every read\" advice=\"check the kernel "
+                  "log and the cables, or replace the disk\"",
+                  sub->name);
+        sub->failed = true;
+        sub->errors++;
+    }
+    sub->unreadable = test->failed;
+    sub->tested_ms = test->began_ms;
+    evaluate(sub);
+    (void)pthread_mutex_unlock(&sub->lock);
+}
+
+/* Tests the disk, unless another subvolume on it has just done so. The caller holds check_lock. */
+static void test_reads(struct subvolume *sub, struct disk_queue *queue)
+{
+    struct shared_read_test test = disk_queue_read_test(queue);
+    uint64_t now = loop_now_ms();
+    if (test.device != sub->device || now - test.ended_ms >= TEST_READ_MS) {
+        warn_if_no_xattrs(sub);
+        set_checking(sub, queue, now);
+        enum read_result result = run_read_test(sub);
+        set_checking(sub, queue, 0);
+
+        test = (struct shared_read_test){.device = sub->device,
+                                         .began_ms = now,
+                                         .ended_ms = loop_now_ms(),
+                                         .failed = sub->unreadable};
+        if (result != READ_UNKNOWN) {
+            test.failed = result == READ_FAILED;
+            disk_queue_set_read_test(queue, test);
+        }
+    }
+    publish_read_test(sub, &test);
+
+    /* A failed disk does not rest, because no request would wake it to notice its recovery. */
+    if (test.failed)
+        subvolume_note_use(sub);
+}
+
 /* Without `wait`, a disk whose check is already slow is skipped, so that a second thread does not
  * get stuck on it. */
 bool subvolume_check(struct subvolume *sub, bool wait)
@@ -992,13 +1048,8 @@ bool subvolume_check(struct subvolume *sub, bool wait)
     check_disk(sub, !wait && subvolume_is_resting(sub));
     set_checking(sub, queue, 0);
     queue = subvolume_queue(sub);
-    if (!wait && subvolume_device(sub) && !subvolume_is_resting(sub) &&
-        disk_queue_test_read_due(queue, TEST_READ_MS)) {
-        warn_if_no_xattrs(sub);
-        set_checking(sub, queue, loop_now_ms());
-        test_read(sub);
-        set_checking(sub, queue, 0);
-    }
+    if (!wait && subvolume_device(sub) && !subvolume_is_resting(sub))
+        test_reads(sub, queue);
     (void)pthread_mutex_unlock(&sub->check_lock);
     if (!wait && subvolume_device(sub) && disk_queue_needs_probe(queue))
         probe_sync(sub);

@@ -49,6 +49,7 @@ struct subvolume_report {
     uint64_t errors;            /* errors since the process started */
     uint64_t quarantined;       /* corrupt replicas in the quarantine */
     uint64_t stalled_ms;        /* see disk_queue_stalled_ms() */
+    uint64_t tested_ms;         /* loop_now_ms() when the last completed read test began, or 0 */
     bool slow;                  /* See disk_queue_is_slow(). */
     char id[IDENTITY_SIZE + 1]; /* the expected identity; empty if there is none yet */
     struct write_stamp stamp;
@@ -89,15 +90,15 @@ void subvolume_free(struct subvolume *sub);
  * With `wait`, the function first waits for any other thread that is checking the subvolume.
  *
  * Without `wait`, it returns false at once if another thread is checking the subvolume or the disk
- * hangs. Otherwise, after the check, it tests the disk with an uncached read, and saves the write
- * stamp (write_stamp.h) and the owners' epoch numbers (owner.h). It also removes the files that
- * were passed to subvolume_remove_temp_later().
+ * hangs. Otherwise, after the check, it tests the disk with a read (read_test.h), and saves the
+ * write stamp (write_stamp.h) and the owners' epoch numbers (owner.h). It also removes the files
+ * that were passed to subvolume_remove_temp_later().
  */
 bool subvolume_check(struct subvolume *sub, bool wait);
 
 /* If the disks may sleep, a disk is *resting* once it has not been used for ten seconds. A check
  * without `wait` then does only what the kernel can answer from memory, so it notices an unmounted
- * disk, but not one that hangs. Neither function waits for the disk. */
+ * disk, but not one that hangs or fails. Neither function waits for the disk. */
 bool subvolume_is_resting(const struct subvolume *sub);
 /* Ends the rest. subvolume_enter() does that too. */
 void subvolume_note_use(struct subvolume *sub);

@@ -1,0 +1,154 @@
+/* Reads a block of a disk, and searches for a readable file if that fails; see read_test.h. */
+#include "volume/disk/read_test.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "volume/disk/disk.h"
+#include "volume/disk/path.h"
+
+enum {
+    BLOCK = 4096, /* A multiple of the alignment that O_DIRECT needs on any disk. */
+    /* A disk fails the test if at least FAILURES_MIN reads fail, and none succeeds. */
+    FAILURES_MIN = 2,
+    FAILURES_MAX = 8,
+    /* The files of one directory tend to be neighbours on the disk, and can fail together. */
+    FAILURES_PER_DIRECTORY = 3,
+    ENTRIES_MAX = 10000,
+    DEPTH_MAX = 4
+};
+
+/* ext4 and XFS return EUCLEAN for corrupt metadata. EBADMSG and EILSEQ report checksum errors. */
+bool is_disk_error(int err)
+{
+    return err == EIO || err == EUCLEAN || err == EBADMSG || err == ENXIO || err == ENODEV ||
+           err == EREMOTEIO || err == ESHUTDOWN || err == EILSEQ || err == ENOTRECOVERABLE;
+}
+
+/* Direct I/O passes on the block layer's own codes for a bad medium, a timeout and a broken link.
+ */
+static enum read_result result_of_error(int err)
+{
+    bool is_from_device = err == ENODATA || err == ETIMEDOUT || err == ENOLINK;
+    return is_from_device || is_disk_error(err) ? READ_FAILED : READ_UNKNOWN;
+}
+
+static enum read_result read_first_block(int dir_fd, const char *path)
+{
+    _Alignas(BLOCK) char block[BLOCK];
+    int fd = openat(dir_fd, path, O_RDONLY | O_DIRECT | O_CLOEXEC);
+    if (fd < 0)
+        return result_of_error(errno);
+
+    ssize_t got = pread(fd, block, sizeof block, 0);
+    int err = got < 0 ? errno : 0;
+    (void)close(fd);
+    return got > 0 ? READ_PASSED : result_of_error(err);
+}
+
+/* --- The search for another file --- */
+
+struct search {
+    int dir_fd;
+    dev_t device;
+    const char *bad_file;
+    struct buf path; /* The current entry, and in the end the file that was read. */
+    unsigned entries, failures;
+};
+
+static enum read_result try_directory(struct search *search, unsigned depth);
+
+/* Skips what would prove nothing: another disk that is mounted here, and a file without blocks. */
+/* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX limits the recursion. */
+static enum read_result try_entry(struct search *search, unsigned depth)
+{
+    const char *path = buf_text(&search->path);
+    struct stat info;
+    if (!buf_ok(&search->path) || strcmp(path, search->bad_file) == 0)
+        return READ_UNKNOWN;
+    if (fstatat(search->dir_fd, path, &info, AT_SYMLINK_NOFOLLOW))
+        return result_of_error(errno);
+    if (info.st_dev != search->device)
+        return READ_UNKNOWN;
+
+    if (S_ISDIR(info.st_mode) && depth < DEPTH_MAX)
+        return try_directory(search, depth + 1);
+    if (S_ISREG(info.st_mode) && info.st_blocks)
+        return read_first_block(search->dir_fd, path);
+    return READ_UNKNOWN;
+}
+
+/* Returns READ_PASSED if a file below the directory was read, and READ_FAILED if the directory
+ * itself cannot be read. It counts the failures of the directory's entries. */
+/* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX limits the recursion. */
+static enum read_result try_directory(struct search *search, unsigned depth)
+{
+    DIR *dir = disk_list(search->dir_fd, buf_text(&search->path), 0);
+    if (!dir)
+        return result_of_error(errno);
+
+    size_t len = search->path.len;
+    unsigned failures = 0;
+    enum read_result result = READ_UNKNOWN;
+    while (result != READ_PASSED && failures < FAILURES_PER_DIRECTORY &&
+           search->failures < FAILURES_MAX && search->entries < ENTRIES_MAX) {
+        errno = 0;
+        const struct dirent *entry = readdir(dir);
+        if (!entry) {
+            result = result_of_error(errno);
+            break;
+        }
+        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
+            continue;
+
+        search->entries++;
+        buf_truncate(&search->path, len);
+        buf_addf(&search->path, "/%s", entry->d_name);
+        result = try_entry(search, depth);
+        if (result == READ_FAILED) {
+            failures++;
+            search->failures++;
+            result = READ_UNKNOWN;
+        }
+    }
+    (void)closedir(dir);
+    return result;
+}
+
+static enum read_result find_substitute(int dir_fd, const char *directory, const char *bad_file,
+                                        struct buf *substitute)
+{
+    struct stat top;
+    if (fstatat(dir_fd, directory, &top, 0))
+        return result_of_error(errno);
+
+    struct search search = {
+        .dir_fd = dir_fd, .device = top.st_dev, .bad_file = bad_file, .failures = 1};
+    buf_adds(&search.path, directory);
+    enum read_result result = try_directory(&search, 0);
+    if (result == READ_PASSED) {
+        *substitute = search.path;
+        return result;
+    }
+
+    buf_free(&search.path);
+    return search.failures >= FAILURES_MIN ? READ_FAILED : result;
+}
+
+enum read_result read_test_run(int dir_fd, const char *directory, struct buf *substitute)
+{
+    if (substitute->len && read_first_block(dir_fd, buf_text(substitute)) == READ_PASSED)
+        return READ_PASSED;
+    buf_free(substitute);
+
+    char identity[PATH_SUBVOLUME_NAME + sizeof "/.larder/id"];
+    (void)snprintf(identity, sizeof identity, "%s/.larder/id", directory);
+    enum read_result result = read_first_block(dir_fd, identity);
+    if (result != READ_FAILED)
+        return result;
+    return find_substitute(dir_fd, directory, identity, substitute);
+}
