@@ -142,6 +142,7 @@ static bool wire_health(struct wire *wire, struct volume_health *health)
         wire_text(wire, "host", &health->host);
         wire_text(wire, "dir", &health->dir);
         wire_uint_if_any(wire, "certificate_expires", &health->certificate_expires);
+        wire_uint_if_any(wire, "read_age_ms", &health->read_age_ms);
     }
     wire_text(wire, "version", &health->version);
     health->disks = wire_open_map(wire, "subvolumes", health->disks, &health->disk_count,

@@ -29,7 +29,7 @@ enum subvolume_state {
     SUBVOLUME_UP,
     SUBVOLUME_FULL,      /* It accepts no new objects, but still serves reads and deletes. */
     SUBVOLUME_READ_ONLY, /* It is mounted read-only, or has had an I/O error since the start. */
-    SUBVOLUME_MISSING,   /* It is unmounted, has been replaced by another disk, or hangs. */
+    SUBVOLUME_MISSING,   /* It is unmounted, is the wrong disk, fails every read, or hangs. */
     SUBVOLUME_UNKNOWN    /* A newer release has reported a state that this one does not know. */
 };
 
@@ -96,6 +96,9 @@ struct volume_health {
     const char *dir;  /* The absolute path of --dir. */
     /* The result of tls_expiry_announced(). It is left out if it is 0. */
     uint64_t certificate_expires;
+    /* Every disk that is not missing has completed a read test that began less than this long ago.
+     * It is 0 for a server before 1.6.0. `?wake` makes the server test its sleeping disks too. */
+    uint64_t read_age_ms;
     uint64_t shard;   /* The shard that the report is for. */
     uint64_t *shards; /* All shards that own a disk, in ascending order. */
     size_t shard_count;

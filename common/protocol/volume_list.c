@@ -122,6 +122,7 @@ static void wire_volume(struct wire *wire, struct listed_volume *volume)
     wire_bool(wire, "encrypted", &volume->encrypted);
     wire_downtime(wire, &volume->now);
     wire_check_age(wire, volume);
+    wire_uint_if_any(wire, "read_age_ms", &volume->read_age_ms);
     wire_flag(wire, "stale", &volume->stale);
     wire_flag(wire, "displaced", &volume->displaced);
     if (wire_optional(wire, "unswept", &volume->has_unswept))

@@ -55,10 +55,11 @@ struct listed_volume {
     bool has_check_age, has_unswept;
     uint64_t
         check_age_ms; /* Since the start of its last completed health check, or NEVER_CHECKED. */
-    bool stale;       /* It is foreign because it has changes from another history of the store. */
-    bool displaced;   /* Another volume of the store responds at its address. */
-    bool unswept;     /* A disk was replaced, and not all keys on that disk are flagged yet. */
-    const char *why;  /* Its problem, for operators, or "". */
+    uint64_t read_age_ms; /* As in struct volume_health, or 0 if the volume does not report it. */
+    bool stale;      /* It is foreign because it has changes from another history of the store. */
+    bool displaced;  /* Another volume of the store responds at its address. */
+    bool unswept;    /* A disk was replaced, and not all keys on that disk are flagged yet. */
+    const char *why; /* Its problem, for operators, or "". */
 };
 
 #define NEVER_CHECKED UINT64_MAX

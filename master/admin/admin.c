@@ -46,6 +46,7 @@
 #include "master/shards/route.h"
 #include "master/shards/shard_requests.h"
 #include "master/shards/view.h"
+#include "master/volumes/checks/probe.h"
 #include "master/volumes/undeclared.h"
 #include "master/volumes/volumes.h"
 #include "master/webhooks/webhooks.h"
@@ -100,6 +101,8 @@ void admin_volumes(struct worker *worker, struct http_request *req)
     if (shards_should_broadcast(worker, req) && shards_view(worker->master->shards, &view) &&
         view.removed && route_to_first(worker, req))
         return;
+    if (http_request_has(req, "wake"))
+        probe_wake_disks();
     volumes_json(worker->master->volumes, undeclared_are_refused(worker->master), &text);
     http_text_reply(req, 200, HTTP_TEXT_JSON, &text);
 }

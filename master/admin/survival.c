@@ -13,6 +13,7 @@
 #include "master/repair/census/census.h"
 #include "master/volumes/placement/machine_layout.h"
 #include "master/volumes/placement/redundancy.h"
+#include "master/volumes/volumes.h"
 
 /* --- The numbers --- */
 
@@ -50,6 +51,7 @@ struct survival survival_assess(struct master *master, const struct census_repor
                                 .machines = outlook.machines,
                                 .one_zone = outlook.one_zone,
                                 .zone_closed = outlook.zone_closed,
+                                .sleeps = volumes_wake_hours(master->volumes).minutes > 0,
                                 .single_master = !cluster_has_other_masters(master->cluster)};
     survival.confined =
         machine_layout_get(master->volumes, config->replicas).spreads ? census_confined(census) : 0;
@@ -197,6 +199,9 @@ static void add_notes(struct store_status *status, const struct survival *surviv
                                        : "is moving them");
         add_composed(status, &note);
     }
+    if (survival->volumes > 0 && survival->sleeps)
+        add_note(status, "That assumes that the sleeping disks still work. 'larder ok-to-stop "
+                         "MACHINE' tests them.");
     if (survival->volumes > 0 && config->min_replicas > 1) {
         buf_addf(&note, "Surviving means losing no data; writes need %u available volumes.",
                  config->min_replicas);

@@ -25,6 +25,7 @@ struct survival {
     bool one_zone;      /* All volumes are in the same zone. */
     bool zone_closed;   /* Some zone cannot accept the replicas of crowded keys now. */
     bool single_master; /* The store, or one of its shards, has only one master running. */
+    bool sleeps;        /* Disks may sleep, and are not tested meanwhile. */
     bool sharded;       /* The statement covers several shards. */
 };
 

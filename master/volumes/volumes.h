@@ -94,6 +94,7 @@ struct volume_report {
     char dir[VOLUME_DIR_SIZE];           /* The path of the volume's directory, or "". */
     uint64_t scrub_objects, scrub_bytes; /* What the current or last scrub has read. */
     bool scrub_is_behind;                /* See struct scrub_report. */
+    uint64_t read_age_ms;                /* See struct volume_health. */
     struct wake_hours wake_hours;        /* The volume's --wake-hours, in UTC. */
     struct subvolume_report *subvolumes; /* The disks. volumes_checked() takes over this array. */
     size_t subvolume_count;

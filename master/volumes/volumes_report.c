@@ -109,6 +109,8 @@ static struct listed_volume list_volume(const struct volume *volume, unsigned su
         .encrypted = volume->encrypted,
         .has_check_age = true,
         .check_age_ms = volume->completed_ms ? loop_now_ms() - volume->completed_ms : NEVER_CHECKED,
+        .read_age_ms =
+            volume->read_age_ms ? volume->read_age_ms + (loop_now_ms() - volume->reported_ms) : 0,
         .stale = volume->stale,
         .displaced = volume->displaced,
         .has_unswept = true,

@@ -47,6 +47,8 @@ struct volume {
     uint64_t up_since_ms;      /* When the volume came up (loop_now_ms()), or 0 if it is not up. */
     uint64_t check_started_ms; /* When the check in progress started (loop_now_ms()), or 0. */
     uint64_t completed_ms;     /* The start of the last completed check, or 0. */
+    uint64_t read_age_ms;      /* From the last report; see struct volume_health. */
+    uint64_t reported_ms;      /* The start of the check that got that report. */
     uint64_t errors;           /* The number of failed requests and checks since startup. */
     uint64_t free, total;      /* The free and total space in bytes. */
     uint64_t used, usable;     /* As in struct subvolume_report. */

@@ -682,6 +682,7 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
     volume->scrub_objects = report->scrub_objects;
     volume->scrub_bytes = report->scrub_bytes;
     volume->scrub_is_behind = report->scrub_is_behind;
+    volume->read_age_ms = report->read_age_ms;
     volume->wake_hours = report->wake_hours;
     if (report->wake_hours.minutes || volumes_wake_hours(volumes).minutes)
         update_wake_hours(volumes);
@@ -755,6 +756,8 @@ bool volumes_checked(struct volumes *volumes, size_t i, struct volume_report *re
     bool first = false;
     (void)pthread_rwlock_wrlock(&volumes->lock);
     struct volume *volume = volumes->list[i];
+    if (report->responded)
+        volume->reported_ms = volume->check_started_ms;
     volume->check_started_ms = 0;
     if (strcmp(report->address, volume->facts.address) == 0) {
         if (report->responded)

@@ -257,6 +257,11 @@ static void add_disk(struct health_check *health, struct subvolume *sub)
                                  .stalled_ms = found.stalled_ms};
     if (report->has_shards)
         add_ownership(health, disk, &found);
+
+    uint64_t read_age_ms = found.state == SUBVOLUME_MISSING ? 0 : loop_now_ms() - found.tested_ms;
+    if (read_age_ms >= report->read_age_ms)
+        report->read_age_ms = read_age_ms + 1;
+
     if (found.name[0] && found.state != SUBVOLUME_MISSING && !is_counted(health, found.device)) {
         report->free += found.free;
         report->total += found.total;
@@ -286,6 +291,11 @@ static void add_disks(struct volume_health *report, struct subvolumes *disks)
     }
 }
 
+static void wake_disk(void *arg UNUSED, struct subvolume *sub)
+{
+    subvolume_note_use(sub);
+}
+
 /* The features that this volume server has. */
 enum {
     FEATURES = FEATURE_BATCHED_HEAD | FEATURE_TRAILERS | FEATURE_COPIES | FEATURE_LATE_MD5 |
@@ -308,6 +318,8 @@ void admin_health_start(struct service *service, struct http_request *req)
         access_list_note_check(service->masters, http_request_peer(req), sender);
     if (http_request_header(req, HEADER_SPIN_UP))
         service->spin_up_noted_ms = loop_coarse_ms();
+    if (http_request_has(req, "wake"))
+        subvolumes_each(service->disks, wake_disk, NULL);
     if (!access_list_live_master(service->masters, master))
         master[0] = '\0';
     store_name_get(service->name, name);

@@ -15,6 +15,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/base/loop.h"
 #include "common/http/client/http_client.h"
 #include "common/http/server/http_server.h"
 #include "common/protocol/headers.h"
@@ -144,6 +145,7 @@ void probe_parse(struct volume_report *report, const char *text, size_t len)
     report->scrub_objects = health.scrub.objects;
     report->scrub_bytes = health.scrub.bytes;
     report->scrub_is_behind = health.scrub.behind;
+    report->read_age_ms = health.read_age_ms;
     report->wake_hours = health.scrub.hours;
     copy_disks(report, &health);
     report->takes_batches = health.takes_batches && report->address &&
@@ -183,6 +185,14 @@ void probe_read(struct volume_report *report, struct http_call *call, enum statu
 
 /* --- Sending the request --- */
 
+enum { WAKE_MS = 2000 };
+static _Atomic uint64_t wakes_until_ms;
+
+void probe_wake_disks(void)
+{
+    wakes_until_ms = loop_now_ms() + WAKE_MS;
+}
+
 /* The term and the epoch are sent only together with the identity of the intended volume. The
  * address may now belong to a volume of another store, which has its own terms. Larder-Master gives
  * the volume an address to which it can redirect readers. */
@@ -216,6 +226,7 @@ struct http_call *probe_start(struct worker *worker, const char *address, const 
                                         .awaits_lost_packets = true,
                                         .connect_timeout_ms = config->voltimeout_ms,
                                         .timeout_ms = config->voltimeout_ms};
-    return reach_address(worker, address, ROUTE_HEALTH "?owners",
-                         id ? REACH_AS_OWNER : REACH_AS_SHARD, &spec);
+    const char *path =
+        loop_now_ms() < wakes_until_ms ? ROUTE_HEALTH "?owners&wake" : ROUTE_HEALTH "?owners";
+    return reach_address(worker, address, path, id ? REACH_AS_OWNER : REACH_AS_SHARD, &spec);
 }

@@ -26,6 +26,10 @@ struct http_call *probe_start(struct worker *worker, const char *address, const 
                               void (*done)(void *arg, struct http_call *call, enum status st),
                               void *arg) MUST_CHECK;
 
+/* Makes the health checks of the next few seconds wake the disks that sleep, so that the volume
+ * servers test them. May be called from any thread. */
+void probe_wake_disks(void);
+
 /* Reads the response into a zeroed report. Call it from `done`. If there is no usable response, at
  * most `why` is set. The caller frees `subvolumes` and `owners` with free(). */
 void probe_read(struct volume_report *report, struct http_call *call, enum status st);

@@ -24,7 +24,8 @@ enum {
     PAUSE_MS = 500,       /* The pause between polls of the roster. */
     CHECK_PAUSE_MS = 200, /* The pause between polls of the volumes. */
     CHECK_MS = 1000,      /* A master checks each volume twice in this time. */
-    CHECK_WAIT_MS = 30 * 1000
+    CHECK_WAIT_MS = 30 * 1000,
+    READ_WAIT_MS = 60 * 1000 /* A sleeping disk that hangs is down after half of this time. */
 };
 
 /* --- Fetching --- */
@@ -189,17 +190,50 @@ static bool awaits_check(const struct volume_list *volumes, uint64_t elapsed_ms)
     return false;
 }
 
-void departure_await_checks(struct client *client)
+/* Returns a running volume with a disk that has not been read in the last `elapsed_ms`, or NULL. */
+static const struct listed_volume *find_untested(const struct volume_list *volumes,
+                                                 uint64_t elapsed_ms)
 {
-    uint64_t began_ms = loop_now_ms();
-    for (bool waits = true; waits;) {
-        uint64_t elapsed_ms = loop_now_ms() - began_ms;
-        SCOPED_VOLUME_LIST list = {0};
-        waits = volume_list_read(&list, client_get_json(client, ROUTE_VOLUMES, NULL)) &&
-                elapsed_ms < CHECK_WAIT_MS && !interrupt_seen() && awaits_check(&list, elapsed_ms);
-        if (waits)
-            interrupt_sleep(CHECK_PAUSE_MS);
+    for (size_t i = 0; i < volumes->count; i++) {
+        const struct listed_volume *volume = &volumes->items[i];
+        if (volume_readable(volume->now.state) && volume->read_age_ms > elapsed_ms)
+            return volume;
     }
+    return NULL;
+}
+
+bool departure_await_checks(struct client *client)
+{
+    SCOPED_VOLUME_LIST list = {0};
+    for (uint64_t began_ms = loop_now_ms(); !interrupt_seen(); interrupt_sleep(CHECK_PAUSE_MS)) {
+        uint64_t elapsed_ms = loop_now_ms() - began_ms;
+        bool is_listed =
+            volume_list_read(&list, client_get_json(client, ROUTE_VOLUMES "?wake", NULL));
+        const struct listed_volume *untested = find_untested(&list, elapsed_ms);
+        bool is_checked = elapsed_ms >= CHECK_WAIT_MS || !awaits_check(&list, elapsed_ms);
+
+        if (is_listed && is_checked && !untested) {
+            if (client_map_number(client)) /* The other shards make their own checks. */
+                interrupt_sleep(CHECK_MS);
+            return true;
+        }
+        if (elapsed_ms >= READ_WAIT_MS) {
+            output_error("the disks could not be tested, because %s is too slow to respond. See "
+                         "'larder status', and try again",
+                         untested ? untested->address : "the master");
+            break;
+        }
+    }
+    return false;
+}
+
+bool departure_wake_disks(struct client *client)
+{
+    SCOPED_STATUS status = {0};
+    bool has_status = store_status_take(&status, client_get_json(client, ROUTE_STATUS, NULL));
+    if (!has_status || !status.audit.wake_minutes)
+        return true;
+    return departure_await_checks(client);
 }
 
 struct last_keys departure_count_last(const struct volume_choice *choice, struct client *client)

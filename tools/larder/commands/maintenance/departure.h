@@ -42,9 +42,13 @@ bool departure_fetch_rest(struct departure *departure, struct client *client,
                           enum status *st) MUST_CHECK;
 void departure_free(struct departure *departure);
 
-/* A volume that has just died counts as running until the master has checked it again. This waits
- * for a new check of every volume, but for at most half a minute. */
-void departure_await_checks(struct client *client);
+/* A volume or disk that has died counts as running until it has been checked again. This wakes the
+ * disks that sleep, and waits until every volume has been checked, and every disk has been read or
+ * is down. It prints an error and returns false if a disk is still untested after a minute. */
+bool departure_await_checks(struct client *client);
+/* Does that only if disks may sleep. This is enough before work in which the master confirms the
+ * other replicas, because it then needs only to know which disks have been dead for a while. */
+bool departure_wake_disks(struct client *client) MUST_CHECK;
 /* Makes the master scan its index. It prints nothing. */
 struct last_keys departure_count_last(const struct volume_choice *choice, struct client *client);
 /* Returns whether this is a whole volume from which the store can read. */

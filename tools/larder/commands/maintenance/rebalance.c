@@ -27,6 +27,7 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/api/wait.h"
+#include "tools/larder/commands/maintenance/departure.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
@@ -407,6 +408,8 @@ static int rebalance_all(void *arg, char *const *none UNUSED, int count UNUSED)
     interrupt_watch();
     SCOPED_CLIENT *client = client_new(rebalance->master);
     if (!client || !volumes_agree(rebalance, client))
+        return EXIT_TROUBLE;
+    if (!rebalance->dry_run && !departure_wake_disks(client))
         return EXIT_TROUBLE;
     rebalance->throttle = throttle_new(rebalance->rate);
     enum status st = rebalance->throttle ? count_keys(rebalance, client) : ST_NO_MEMORY;

@@ -657,15 +657,26 @@ static bool check_argument(const struct change *change)
     return false;
 }
 
+/* Finds out which disks still work, and fetches the list of volumes again. */
+static bool check_disks(struct change *change)
+{
+    bool is_checked = change->lost ? departure_await_checks(change->client)
+                                   : departure_wake_disks(change->client);
+    if (!is_checked) {
+        output_error("nothing was changed");
+        return false;
+    }
+    return fetch_volumes(change);
+}
+
 static int choose_and_run(struct change *change)
 {
-    bool needs_list = !volume_choice_is_address(change->argument) ||
-                      (change->run != add_volume && !change->stops);
+    bool gives_up_replicas = change->run != add_volume && !change->stops;
+    bool needs_list = !volume_choice_is_address(change->argument) || gives_up_replicas;
     if (needs_list && !fetch_volumes(change))
         return EXIT_FAILED;
-    if (change->lost && change->store.has_volumes) {
-        departure_await_checks(change->client);
-        if (!fetch_volumes(change))
+    if (gives_up_replicas && change->store.has_volumes) {
+        if (!check_disks(change))
             return EXIT_FAILED;
     }
     /* A machine that is being retired may have no volumes left to choose. */
