@@ -49,6 +49,7 @@ static const struct command commands[] = {
     {"disk", "add, replace or remove a disk of this machine", disk_run},
     {"token", "print the token with which a machine joins the store", token_run},
     {"join", "add this machine to a store, or replace a lost machine", join_run},
+    {"ok-to-stop", "check whether a machine may be stopped or replaced now", ok_to_stop_run},
     {"add-volume", "add a separately started volume server", add_volume_run},
     {"drain", "move all replicas off a volume", drain_run},
     {"remove-volume", "remove an empty or lost volume from the store", remove_volume_run},

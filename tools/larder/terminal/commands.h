@@ -39,6 +39,7 @@ int token_run(int argc, char **argv);
 int join_run(int argc, char **argv);
 int drain_run(int argc, char **argv);
 int remove_volume_run(int argc, char **argv);
+int ok_to_stop_run(int argc, char **argv);
 int retire_run(int argc, char **argv);
 int remove_shard_run(int argc, char **argv);
 int repair_run(int argc, char **argv);

@@ -547,6 +547,12 @@ static enum wait_result scrub(struct repair_task *scrub)
     return WAIT_FAILED;
 }
 
+enum wait_result scrub_and_wait(struct client *client)
+{
+    return scrub(&(struct repair_task){
+        .client = client, .scrubs = true, .waits = true, .patience_ms = PATIENCE_MS});
+}
+
 /* --- The commands --- */
 
 static int run_work(void *arg, char *const *none UNUSED, int count UNUSED)

@@ -1,4 +1,4 @@
-/* Lets `larder recover` run a repair. */
+/* Lets other commands run a repair or a scrub. */
 #ifndef LARDER_TOOLS_REPAIR_H
 #define LARDER_TOOLS_REPAIR_H
 
@@ -6,5 +6,7 @@
 
 /* Does the same as `larder repair --wait`. */
 enum wait_result repair_and_wait(struct client *client);
+/* Does the same as `larder scrub --wait`. */
+enum wait_result scrub_and_wait(struct client *client);
 
 #endif
