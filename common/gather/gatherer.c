@@ -498,10 +498,12 @@ static void allow_sources(struct gatherer *gatherer)
         if (plan->goal == GATHER_PROOF && plan->sources[i].number <= plan->manifest.code.parity)
             continue;
         const char *why = host->refuse ? host->refuse(host->arg, plan->sources[i].address) : NULL;
-        if (why)
+        if (why) {
             (void)snprintf(context->failures[i], sizeof *context->failures, "%s", why);
-        else
+            context->unavailable |= 1U << i;
+        } else {
             gatherer->allowed |= 1U << i;
+        }
     }
 }
 
@@ -598,6 +600,11 @@ void gatherer_explain(const struct gatherer *gatherer, enum status st, struct bu
 const char *gatherer_unreachable(const struct gatherer *gatherer)
 {
     return gatherer->context.unreachable;
+}
+
+bool gatherer_missed_source(const struct gatherer *gatherer)
+{
+    return gatherer->context.unavailable != 0;
 }
 
 bool gatherer_found_missing(const struct gatherer *gatherer)

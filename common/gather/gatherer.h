@@ -48,5 +48,8 @@ void gatherer_explain(const struct gatherer *gatherer, enum status st, struct bu
 const char *gatherer_unreachable(const struct gatherer *gatherer);
 /* Returns true if a source has responded that it lacks its fragment. */
 bool gatherer_found_missing(const struct gatherer *gatherer);
+/* Returns true if a source was busy, unresponsive or not allowed. The same read may then have a
+ * better result later, although no file has changed. */
+bool gatherer_missed_source(const struct gatherer *gatherer);
 
 #endif

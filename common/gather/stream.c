@@ -271,6 +271,15 @@ static bool source_data(void *arg, const char *data, size_t len)
     return stream->expected || add_padding(stream);
 }
 
+/* Returns true if the source has served its file, or has refused it for a reason that lasts. A
+ * source breaks off its response at a corrupt block, and is then asked again for that block. */
+static bool is_conclusive(enum status st, int status)
+{
+    if (st && st != ST_CLOSED && st != ST_PEER)
+        return false;
+    return status != 0 && status != 401 && status != 403 && status < 502;
+}
+
 static void source_ended(void *arg, struct http_call *call, enum status st)
 {
     struct stream *stream = arg;
@@ -279,6 +288,11 @@ static void source_ended(void *arg, struct http_call *call, enum status st)
     if (stream->expected && fragment_size(stream) > CHECKSUMS_ABOVE &&
         (status == 404 || status == 500 || (status == 206 && st != ST_CLOSED)))
         context->may_be_corrupt |= 1U << stream->source;
+    if (is_conclusive(st, status))
+        context->unavailable &= ~(1U << stream->source);
+    else
+        context->unavailable |= 1U << stream->source;
+
     if (st == ST_UNAVAILABLE) {
         const char *why = http_call_why(call);
         (void)fail(stream, why[0] ? why : "its server cannot be reached");

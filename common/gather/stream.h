@@ -41,6 +41,8 @@ struct stream_context {
      * file or has broken off the response. Streams ask a source in `salvaged` only for its intact
      * blocks. */
     unsigned may_be_corrupt, salvaged;
+    /* The sources whose last failure says nothing about their files, such as a timeout. */
+    unsigned unavailable;
     bool found_missing; /* A source has responded that it lacks its fragment. */
 };
 

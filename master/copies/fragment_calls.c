@@ -125,7 +125,7 @@ static void refused(struct fragment_call *call, int status, const char *body)
         {ST_DIGEST, FRAGMENT_WRONG, "the data does not have the expected MD5"},
         {ST_PEER, FRAGMENT_NO_SOURCE, "a source is missing or corrupt"},
         {ST_RANGE, FRAGMENT_NO_SOURCE, "the replica is too short"},
-        {ST_PEER_TIMEOUT, FRAGMENT_NO_SOURCE, "a source did not respond in time"},
+        {ST_PEER_TIMEOUT, FRAGMENT_NO_SOURCE, "a source is unavailable or too slow"},
         {ST_METADATA_TOO_LARGE, FRAGMENT_NO_ROOM, "the file's attributes would be too large"},
         {ST_NOT_IMPLEMENTED, FRAGMENT_NO_ROOM, "its disk has no extended attributes"},
         {ST_NO_SPACE, FRAGMENT_FULL, "its disk is full; delete objects, or add a volume"},

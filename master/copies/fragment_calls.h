@@ -101,6 +101,12 @@ static inline bool fragment_lacks_blocks(const struct fragment_result *result)
            (result->outcome == FRAGMENT_NO_SOURCE && result->st != ST_PEER_TIMEOUT);
 }
 
+/* Returns whether a call has failed because a source could not be asked for its file. */
+static inline bool fragment_missed_source(const struct fragment_result *result)
+{
+    return result->outcome == FRAGMENT_UNREACHABLE || result->st == ST_PEER_TIMEOUT;
+}
+
 /* After a failed attempt to salvage a file, returns the number of the vote (gather_plan.h) to try
  * next, or 0 if no further attempt can succeed. `vote` is the number of the vote that failed, or 0
  * if the failed attempt was not a vote. */

@@ -78,6 +78,7 @@ struct place_copies {
     size_t target_count;
     const char *last_source; /* The source to blame if the copy fails with ST_CORRUPT. */
     bool check_all;          /* Replicas that do not count are checked too. */
+    bool missed_source;      /* A salvage has lacked a source, and may succeed later. */
     unsigned vote;           /* The number of the vote, while salvage() is repeated. */
     uint64_t length;         /* The object's length, as reported by a replica. */
     size_t copied;           /* The number of targets that have stored a replica. */
@@ -542,6 +543,7 @@ static void salvaged(void *arg, const struct fragment_result *result)
     struct place_copies *job = arg;
     const bool stored[PLACEMENT_BEST_MAX] = {true};
     enum status st = fragment_lacks_blocks(result) ? ST_CORRUPT : result->st;
+    job->missed_source |= fragment_missed_source(result);
     job->vote = fragment_next_vote(result, job->vote);
     if (st)
         st = job->vote ? salvage(job) : copy_instead(job, st);
@@ -643,6 +645,8 @@ static void place_copies_free(struct place_copies *job)
 /* Calls the caller back and frees the job. Unlocking the key is up to the caller. */
 static void place_copies_finish(struct place_copies *job, enum status st)
 {
+    if (st == ST_CORRUPT && job->missed_source)
+        st = ST_PEER_TIMEOUT;
     if (st && !record_is_acknowledged_loss(job->rec))
         log_event(LOG_WARN, "spread", "request=%s error=\"%s\"", job->request, status_text(st));
     job->done(job->arg, st, job->copied, job->moved);

@@ -51,6 +51,7 @@ struct place_fragments {
     struct fragment_layout layout;
     size_t target;      /* The index of the current item of `layout.targets`. */
     enum method method; /* The next method to try for that target. */
+    bool missed_source; /* A salvage has lacked a source, and may succeed later. */
     unsigned vote;      /* The number of the vote, while SALVAGE is repeated. */
     enum status error;  /* Why the last failed attempt failed. */
     size_t stored;
@@ -193,7 +194,8 @@ static void restored(void *arg, const struct fragment_result *result)
     struct place_fragments *job = arg;
     enum status st = result->st ? result->st : add_stored(job, target_file(job, job->target));
     bool has_salvaged = job->method == SALVAGE + 1;
-    bool is_beyond_salvage = has_salvaged && fragment_lacks_blocks(result);
+    job->missed_source |= has_salvaged && fragment_missed_source(result);
+    bool is_beyond_salvage = has_salvaged && !job->missed_source && fragment_lacks_blocks(result);
     if (st)
         job->error = is_beyond_salvage ? ST_CORRUPT : st;
     /* Vote only with more than K fragments, because a corrupt byte cannot be outvoted otherwise. */

@@ -105,10 +105,7 @@ bool attempts_begin(struct attempts *attempts, const struct key *key, enum attem
         attempt->is_probe =
             attempt->failures == ATTEMPTS_MAX && takes_turn(&attempts->probes[last->result]);
         bool is_news = last->successes != attempt->successes;
-        attempt->probes = is_news ? 0 : (uint16_t)MIN(last->probes + attempt->is_probe, UINT16_MAX);
-        bool reads_again =
-            is_news || (attempt->is_probe && (attempt->probes == 1 || attempt->probes == 3));
-        attempt->corrupt_files = reads_again ? 0 : last->corrupt_files;
+        attempt->corrupt_files = is_news ? 0 : last->corrupt_files;
     }
     (void)pthread_mutex_unlock(&attempts->lock);
     return attempt->failures < ATTEMPTS_MAX || attempt->is_probe;

@@ -41,11 +41,8 @@ struct attempt {
     uint64_t id;
     uint32_t circumstances;
     /* A hash of the files that a repair has read in vain, or 0. The caller maintains it. It
-     * outlives a change of circumstances, but not an operator's request or a successful probe. A
-     * passing failure can look like corruption, so the key's first and third probes forget it too.
-     */
+     * outlives a change of circumstances, but not an operator's request or a successful probe. */
     uint32_t corrupt_files;
-    uint16_t probes; /* The number of this key's probes since the last successful one of any key. */
     uint8_t successes; /* The low bits of the number of successful probes. */
     uint8_t failures;  /* The number of failures in these circumstances, up to ATTEMPTS_MAX. */
     uint8_t result;    /* The last enum attempt_result. */

@@ -92,6 +92,9 @@ static void fail(struct gather *gather, enum status st)
     const char *unreachable = gatherer_unreachable(gather->gatherer);
     SCOPED_BUF why = BUF_INIT;
     record_failure(gather, st, &why);
+    bool lasts = st == ST_UNAVAILABLE && !gatherer_missed_source(gather->gatherer);
+    pull_note_trouble(&gather->flow, lasts ? GATHER_LASTING : GATHER_PASSING);
+
     if (gather->started) {
         http_reply_end(req, false);
     } else if (gather->goal != GATHER_OBJECT || !redirect_to_replica(&gather->flow)) {
@@ -169,6 +172,10 @@ static void send_rest(void *arg, bool alive)
 static bool send_data(void *arg, const char *data, size_t len)
 {
     struct gather *gather = arg;
+    /* A vote that lacks a source does not fail, but may yield the wrong bytes. */
+    if (gather->votes && gatherer_missed_source(gather->gatherer))
+        pull_note_trouble(&gather->flow, GATHER_PASSING);
+
     size_t sent = http_reply_piece_now(gather->flow.req, data, len, send_rest, gather);
     if (sent == len)
         return true;

@@ -49,7 +49,8 @@
  * therefore still convert the replicas that it holds.
  *
  * If a pull fails because one server cannot connect to another, the response has
- * HEADER_UNREACHABLE.
+ * HEADER_UNREACHABLE. Otherwise, a pull with a plan gets 502 or 422 only if the sources' files are
+ * to blame, and 504 if the cause may pass. A master does not read the same corrupt files again.
  */
 #include <assert.h>
 #include <inttypes.h>
@@ -143,6 +144,9 @@ struct pull {
     uint64_t first, last; /* The first and last byte of the range. */
     bool authorized;      /* If false, pull_work() must still check that the sender is a master. */
     struct loop_timer *watch; /* Notices that the master has abandoned a conversion. */
+    /* The query of `url`, or NULL, and what its gather has reported on another thread. */
+    _Atomic(const char *) plan;
+    _Atomic enum gather_trouble trouble;
     /* These members are used by the pull's thread. */
     struct fetcher *fetcher;
     uint64_t deadline_ms; /* The loop_now_ms() by which the transfer must have ended. */
@@ -234,6 +238,24 @@ bool pull_cancel(const struct flow *flow)
     }
     (void)pthread_mutex_unlock(&pulls->lock);
     return cancelled;
+}
+
+void pull_note_trouble(const struct flow *gather, enum gather_trouble trouble)
+{
+    struct pulls *pulls = gather->service->pulls;
+    size_t len;
+    const char *query = http_request_query(gather->req, &len);
+    const char *name = gather->path->file;
+
+    (void)pthread_mutex_lock(&pulls->lock);
+    for (struct pull *pull = pulls->first; pull; pull = pull->next) {
+        const char *plan = pull->plan;
+        bool has_plan = plan && strlen(plan) == len && memcmp(plan, query, len) == 0;
+        /* Objects with the same content can have the same plan, but rarely the same directory. */
+        if (has_plan && strncmp(pull->flow.op.file, name, strlen("aa/bb/")) == 0)
+            pull->trouble = trouble;
+    }
+    (void)pthread_mutex_unlock(&pulls->lock);
 }
 
 static void watch_master(void *arg)
@@ -790,6 +812,9 @@ static void pull_work(void *arg)
         *st = ST_FORBIDDEN;
         return;
     }
+
+    const char *query = pull->url ? strchr(pull->url, '?') : NULL;
+    pull->plan = query ? query + 1 : NULL;
     pull->chunk = aligned_alloc(WRITING_BLOCK, CHUNK_BYTES);
     *st = pull->chunk ? advance(pull, PULL_RUNNING) : ST_NO_MEMORY;
     if (!*st && !pull->url)
@@ -813,6 +838,15 @@ static void pull_work(void *arg)
 
 /* --- The response --- */
 
+static bool has_passing_failure(const struct pull *pull)
+{
+    if (!pull->plan || pull->unreachable[0])
+        return false;
+    if (pull->flow.result == ST_DIGEST)
+        return pull->trouble == GATHER_PASSING;
+    return pull->flow.result == ST_PEER && pull->trouble != GATHER_LASTING;
+}
+
 static void refuse(const struct pull *pull)
 {
     struct http_request *req = pull->flow.req;
@@ -820,6 +854,8 @@ static void refuse(const struct pull *pull)
         http_reply_header(req, HEADER_UNREACHABLE, pull->unreachable);
     if (pull->flow.result == ST_CONFLICT && pull->flow.op.converts)
         http_reply_status(req, ST_CONFLICT, "a different file has this name");
+    else if (has_passing_failure(pull))
+        http_reply_status(req, ST_PEER_TIMEOUT, "a source is unavailable; try again later");
     else
         flow_refuse(req, pull->flow.result);
 }
@@ -830,6 +866,15 @@ static void pull_finish(void *arg)
     struct http_request *req = pull->flow.req;
     struct service *service = pull->flow.service;
     struct pull **link = &service->pulls->first;
+
+    /* Leave the list first, because `plan` points into the request, which ends with the response.
+     */
+    (void)pthread_mutex_lock(&service->pulls->lock);
+    while (*link != pull)
+        link = &(*link)->next;
+    *link = pull->next;
+    (void)pthread_mutex_unlock(&service->pulls->lock);
+
     if (pull->claimed_disk)
         subvolume_release(pull->claimed_disk, pull->claimed);
     if (pull->flow.result == ST_FORBIDDEN && !pull->authorized) {
@@ -850,11 +895,6 @@ static void pull_finish(void *arg)
         http_reply_header(req, HEADER_DIGEST, pull->end.digest);
         http_reply(req, pull->end.replaced ? 204 : 201, NULL, 0);
     }
-    (void)pthread_mutex_lock(&service->pulls->lock);
-    while (*link != pull)
-        link = &(*link)->next;
-    *link = pull->next;
-    (void)pthread_mutex_unlock(&service->pulls->lock);
     loop_timer_free(pull->watch);
     buf_free(&pull->headers);
     free(pull->chunk);

@@ -188,6 +188,21 @@ class Files(FragmentTest):
         self.replica = "http://" + closed + self.name
         self.assertEqual(self.expect(self.cut(1), 502).headers["larder-unreachable"], closed)
 
+    def test_a_passing_failure_of_a_gather_differs_from_corruption(self):
+        def compute(plan):
+            return self.pull(self.fragment(2), f"- {plan}&fragment=2", RESTORING)
+
+        self.store_all()
+        self.expect(self.ask("DELETE", self.fragment(2)), 204)
+        # The server does not connect to a source that its member list lacks so far.
+        newcomer = f"&from=2-{md5(PIECES[2])}-127.0.0.1:{free_port()}/sv00"
+        self.expect(compute(self.plan(1) + newcomer), 504)
+        self.expect(compute(self.plan(1, 2)), 502)
+
+        flip_in_file(self.on_disk(1), MIB)  # The gather now fails after its response has begun.
+        self.expect(compute(self.plan(1, 3) + newcomer), 504)
+        self.expect(compute(self.plan(1, 3)), 502)
+
     def test_only_a_plan_may_be_a_query_or_lack_an_md5(self):
         for source in ("- " + self.replica, "%s %s?meta" % (md5(OBJECT), self.replica),
                        "- " + self.plan(1, 2).replace(self.name, "/admin/health"),

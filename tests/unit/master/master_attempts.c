@@ -107,11 +107,11 @@ static unsigned count_reads(unsigned rounds)
     return reads;
 }
 
-START_TEST(corrupt_files_are_read_again_twice_at_most)
+START_TEST(corrupt_files_are_read_only_once)
 {
     attempts = attempts_new();
     ck_assert_uint_eq(count_reads(ATTEMPTS_MAX), 1);
-    ck_assert_uint_eq(count_reads(MINUTE), 2);
+    ck_assert_uint_eq(count_reads(MINUTE), 0);
     ck_assert_uint_eq(count_reads(24 * 60 * MINUTE), 0);
     attempts_free(attempts);
 }
@@ -121,7 +121,7 @@ int main(void)
 {
     const TTest *const tests[] = {each_kind_of_failure_gets_one_probe_a_minute,
                                   a_successful_probe_ends_all_waits,
-                                  corrupt_files_are_read_again_twice_at_most, NULL};
+                                  corrupt_files_are_read_only_once, NULL};
     Suite *suite = suite_create("master_attempts");
     tcase_add_loop_test(suite_case(suite, "attempts", tests), a_change_ends_the_wait, 0, 5);
     return suite_run(suite);
