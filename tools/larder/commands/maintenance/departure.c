@@ -7,6 +7,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
+#include "common/format/erasure/code_option.h"
 #include "common/format/erasure/zone_sizes.h"
 #include "common/format/network/address.h"
 #include "common/format/network/scheme.h"
@@ -132,6 +133,17 @@ static struct zone_sizes measure_zones(const struct volume_list *volumes,
     return sizes;
 }
 
+/* Returns the store's --erasure if the master still runs with another value, and otherwise NULL. */
+static const char *pending_code(const struct departure *departure)
+{
+    const char *chosen = departure->roster ? departure->roster->options[SHARED_ERASURE] : NULL;
+    char text[CODE_TEXT];
+    struct code code;
+    if (!chosen || code_option_parse(chosen, &code))
+        return NULL;
+    return strcmp(code_text(code, text), departure->status.erasure.code) != 0 ? chosen : NULL;
+}
+
 static bool lacks_volumes_for_code(const struct departure *departure,
                                    const struct volume_choice *choice, struct code code)
 {
@@ -140,8 +152,18 @@ static bool lacks_volumes_for_code(const struct departure *departure,
     SCOPED_BUF text = BUF_INIT;
     if (!zone_sizes_lack(&left, &all, code, &text))
         return false;
-    buf_adds(&text, ". Start or add a volume, or restart the store and ");
-    zone_sizes_advise(&left, &all, code, (unsigned)departure->replicas, &text);
+
+    const char *pending = pending_code(departure);
+    if (pending) {
+        buf_addf(&text,
+                 ". The change to 'erasure = %s' has not reached every master yet. Wait until "
+                 "'larder status' shows it, and run the command again",
+                 pending);
+    } else {
+        buf_adds(&text, ". Start or add a volume, or restart the store and ");
+        zone_sizes_advise(&left, &all, code, (unsigned)departure->replicas, &text);
+        buf_adds(&text, ". If you have just done that, wait until 'larder status' shows it");
+    }
     output_error("the fragments cannot be recreated elsewhere: %s", buf_text(&text));
     return true;
 }
