@@ -214,6 +214,18 @@ const struct listed_disk *volume_list_disk(const struct listed_volume *volume, c
     return NULL;
 }
 
+static bool is_on_loopback(const char *text)
+{
+    struct address address;
+    return !address_parse(&address, text, strlen(text), ADDRESS_PATH) &&
+           address_is_loopback(address.host);
+}
+
+const char *volume_shown_name(const char *name, const char *address)
+{
+    return is_on_loopback(name) && !is_on_loopback(address) ? address : name;
+}
+
 bool volume_can_scrub(const struct listed_volume *volume)
 {
     return volume->kind == VOLUME_LARDER && volume_readable(volume->now.state);

@@ -92,6 +92,10 @@ const struct listed_volume *volume_list_by_address(const struct volume_list *lis
 /* Returns the volume's disk with this name, or NULL. */
 const struct listed_disk *volume_list_disk(const struct listed_volume *volume, const char *name);
 
+/* Returns what to call a volume for people. That is its name, unless the name dates from a time
+ * when the store listened only on loopback. Commands accept both the name and the address. */
+const char *volume_shown_name(const char *name, const char *address);
+
 /* Returns true if the volume is a larder-volume whose disks the store can read. The server at a
  * foreign volume's address would respond too, but its scrub says nothing about this store. */
 bool volume_can_scrub(const struct listed_volume *volume);

@@ -19,6 +19,7 @@
 #include "common/format/iso_time.h"
 #include "common/http/http_tls.h"
 #include "common/protocol/store_status.h"
+#include "common/protocol/volume_list.h"
 #include "master/accounts/accounts.h"
 #include "master/cluster/cluster.h"
 #include "master/cluster/etcd.h"
@@ -489,6 +490,11 @@ static void add_name(struct group *group, const char *volume, const char *disk)
         append(group->names, ", ...");
 }
 
+static const char *shown_name(const struct volume *volume)
+{
+    return volume_shown_name(volume->name, volume->facts.address);
+}
+
 /* A volume's name is its first address, which need not lead to its machine any more. The directory
  * is given as the operator of `larder server` types it. */
 static void add_place(struct volume_summary *summary, const struct volume *volume)
@@ -498,10 +504,10 @@ static void add_place(struct volume_summary *summary, const struct volume *volum
     if (summary->place_count == NAMES_MAX)
         return;
     if (*dir && *volume->host)
-        append(summary->places[summary->place_count++], ". %s is %.*s on %s", volume->name,
+        append(summary->places[summary->place_count++], ". %s is %.*s on %s", shown_name(volume),
                is_below ? (int)(last - dir) : (int)strlen(dir), dir, volume->host);
-    else if (strcmp(volume->name, volume->facts.address) != 0)
-        append(summary->places[summary->place_count++], ". %s is at %s", volume->name,
+    else if (strcmp(shown_name(volume), volume->facts.address) != 0)
+        append(summary->places[summary->place_count++], ". %s is at %s", shown_name(volume),
                volume->facts.address);
 }
 
@@ -548,19 +554,19 @@ static void summarize_disks(struct volume_summary *summary, const struct volumes
     /* This volume responds, so it is not called down even if all of its disks are. */
     bool all_unwritable = unwritable >= volumes->subvolumes;
     if (!stalled && all_unwritable && root == VOLUME_DOWN) {
-        add_name(&summary->disks[ROOT_DOWN], volume->name, "");
+        add_name(&summary->disks[ROOT_DOWN], shown_name(volume), "");
         add_place(summary, volume);
         return;
     }
     if (stalled || (all_unwritable && worst != VOLUME_DOWN)) {
-        add_name(&summary->volumes[stalled ? STALLED : (int)worst], volume->name, "");
+        add_name(&summary->volumes[stalled ? STALLED : (int)worst], shown_name(volume), "");
         return;
     }
     for (size_t i = 0; i < volume->subvolume_count; i++) {
         const struct subvolume_report *disk = &volume->subvolumes[i];
         if ((!volume_writable(disk->state) || disk->stalled_ms) &&
             layout_uses(volumes->subvolumes, disk->name))
-            add_name(&summary->disks[group_of(volume, disk)], volume->name, disk->name);
+            add_name(&summary->disks[group_of(volume, disk)], shown_name(volume), disk->name);
     }
 }
 
@@ -577,17 +583,17 @@ static void summarize_warnings(struct volume_summary *summary, const struct volu
         char disk[DISK_NAME];
         if (!disks_is_unswept(volume, i))
             continue;
-        add_name(&summary->replaced, volume->name, disks_name(i, disk));
+        add_name(&summary->replaced, shown_name(volume), disks_name(i, disk));
         if (i == 0) /* Disk 0 represents the whole volume. */
             break;
     }
     if (volumes_holds_up_repair(volume))
-        add_name(&summary->too_small, volume->name, "");
+        add_name(&summary->too_small, shown_name(volume), "");
     summary->quarantined += quarantined;
     if (quarantined)
-        add_name(&summary->quarantines, volume->name, "");
+        add_name(&summary->quarantines, shown_name(volume), "");
     if (no_xattrs)
-        add_name(&summary->no_xattrs, volume->name, "");
+        add_name(&summary->no_xattrs, shown_name(volume), "");
 }
 
 /* Appends the explanation of a volume's state, prefixed with its name unless it contains the
@@ -620,9 +626,9 @@ static void summarize_volumes(struct volume_summary *summary, struct volumes *vo
             summarize_disks(summary, volumes, volume);
         else if (state == VOLUME_READ_ONLY && volume->subvolume_count &&
                  volume->subvolumes[0].stalled_ms) /* A new leader cannot claim it. */
-            add_name(&summary->volumes[STALLED], volume->name, "");
+            add_name(&summary->volumes[STALLED], shown_name(volume), "");
         else
-            add_name(&summary->volumes[state], volume->name, "");
+            add_name(&summary->volumes[state], shown_name(volume), "");
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
 }

@@ -100,7 +100,8 @@ static void print_candidate(void *arg, const char *machine, bool first UNUSED,
     const struct search *search = arg;
     const char *dir = volume->dir;
     SCOPED_BUF line = BUF_INIT;
-    buf_addf(&line, "  %s%s%s  %s", machine, *dir ? ":" : "", dir, volume->name);
+    buf_addf(&line, "  %s%s%s  %s", machine, *dir ? ":" : "", dir,
+             volume_shown_name(volume->name, volume->address));
     if (!search->is_ambiguous || matches(search, machine, volume) || may_match(search, volume))
         output_note(buf_text(&line));
 }

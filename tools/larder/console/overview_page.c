@@ -388,7 +388,7 @@ static void add_disk(struct buf *out, const struct listed_disk *disk)
 static void add_volume_summary(struct buf *out, const struct listed_volume *volume)
 {
     const char *dir = volume->dir, *zone = volume->zoning.zone;
-    const char *name = volume->name;
+    const char *name = volume_shown_name(volume->name, volume->address);
     html(out, "<summary><b>$t <small class=volume>$t", *dir ? dir : name, *dir ? name : "");
     if (*zone)
         html(out, "$t zone $t", *dir ? "," : "", zone);

@@ -30,7 +30,7 @@ static void add_directory(struct buf *out, const struct writer *writer, const st
     const char *dir = cause->volume->dir, *last = strrchr(dir, '/');
     bool is_part = cause->disk && *cause->disk->name;
     if (!*dir)
-        buf_addf(out, "volume %s", cause->volume->name);
+        buf_addf(out, "volume %s", volume_shown_name(cause->volume->name, cause->volume->address));
     else if (writer->supervised && !is_part && last && last > dir && strcmp(last, "/volume") == 0)
         buf_add(out, dir, (size_t)(last - dir));
     else

@@ -146,7 +146,7 @@ void layout_for_pipe(const struct store_status *status, const struct volume_list
     if (*status->verdict)
         say("\n");
     print_volumes(volumes);
-    section_tables(status);
+    section_tables(status, NULL);
     figures_print(status);
     print_remarks(status, volumes);
     say("\n");

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/format/network/address.h"
 #include "common/protocol/store_status.h"
 #include "tools/larder/api/report.h"
 #include "tools/larder/diagnosis/story.h"
@@ -125,14 +126,31 @@ void section_story(const struct store_status *status, const struct story *story,
 
 /* --- Machines --- */
 
-static void print_machines(const struct status_availability *availability)
+/* Appends "NAME (ADDRESS)", or only the address if it has the name in it. */
+static void add_machine(struct buf *out, const char *address, const struct volume_list *volumes)
+{
+    char name[ADDRESS_HOST_SIZE] = "";
+    for (size_t i = 0; volumes && !*name && i < volumes->count; i++)
+        if (address_same_host(volumes->items[i].address, address))
+            report_find_machine(volumes, &volumes->items[i], name);
+
+    if (*name && !address_has_host(address, name))
+        buf_addf(out, "%s (%s)", name, address);
+    else
+        buf_adds(out, address);
+}
+
+static void print_machines(const struct status_availability *availability,
+                           const struct volume_list *volumes)
 {
     if (!availability->machine_count)
         return;
     say("%-33s %-10s %s\n", "MACHINE", "MASTER", "ETCD");
     for (size_t i = 0; i < availability->machine_count; i++) {
         const struct status_machine *machine = &availability->machines[i];
-        say("%-33s %-10s %s\n", machine->address, machine->master_text, machine->etcd_text);
+        SCOPED_BUF name = BUF_INIT;
+        add_machine(&name, machine->address, volumes);
+        say("%-33s %-10s %s\n", buf_text(&name), machine->master_text, machine->etcd_text);
     }
     say("\n");
 }
@@ -250,9 +268,9 @@ static void print_buckets(const struct totals_report *totals)
     say("\n");
 }
 
-void section_tables(const struct store_status *status)
+void section_tables(const struct store_status *status, const struct volume_list *volumes)
 {
-    print_machines(&status->availability);
+    print_machines(&status->availability, volumes);
     print_shards(status);
     print_buckets(&status->buckets);
     webhook_table_print(status);

@@ -9,6 +9,7 @@
 struct buf;
 struct store_status;
 struct story;
+struct volume_list;
 
 /* Prints a line. If `columns` is not 0, the line is wrapped between words, but not within a
  * 'quoted command'. Further lines are indented. */
@@ -23,7 +24,8 @@ void section_health(const struct store_status *status, unsigned columns, bool ve
 /* Prints the story of an outage, which replaces that summary on a terminal. */
 void section_story(const struct store_status *status, const struct story *story, unsigned columns);
 
-/* Prints the tables of machines, shards, buckets and webhook targets, if the store has any. */
-void section_tables(const struct store_status *status);
+/* Prints the tables of machines, shards, buckets and webhook targets, if the store has any.
+ * Unless `volumes` is NULL, the machines get their names as well as their addresses. */
+void section_tables(const struct store_status *status, const struct volume_list *volumes);
 
 #endif

@@ -92,7 +92,8 @@ static void measure(void *arg, const char *machine, bool first UNUSED,
     struct table *table = arg;
     const char *zone = volume->zoning.zone;
     widen(&table->place_width, 2 + (int)text_characters(directory_of(volume)));
-    widen(&table->name_width, (int)text_characters(volume->name));
+    widen(&table->name_width,
+          (int)text_characters(volume_shown_name(volume->name, volume->address)));
     if (*zone && strcasecmp(zone, machine) != 0)
         widen(&table->zone_width,
               2 + ((int)text_characters(zone) > 4 ? (int)text_characters(zone) : 4));
@@ -137,6 +138,8 @@ static void print_details(const struct table *table, const struct listed_volume 
     progress_counts(&text, "# request~ without a response since the master started",
                     (uint64_t[]){volume->now.errors});
     section_remark(table->columns, "    ", &text);
+    if (strcmp(volume_shown_name(volume->name, volume->address), volume->name) != 0)
+        section_line(table->columns, "    called %s in the index, logs and metrics", volume->name);
     figures_print_scrub(&table->scrubs, volume, "    ");
 }
 
@@ -145,7 +148,7 @@ static void print_remarks(const struct table *table, const struct listed_volume 
     struct buf text = BUF_INIT;
     const char *why = volume->why;
     uint64_t errors = 0;
-    if (strcmp(volume->address, volume->name) != 0)
+    if (strcmp(volume->address, volume_shown_name(volume->name, volume->address)) != 0)
         section_line(table->columns, "    now at %s", volume->address);
     if (!problems_quote(table->problems, why))
         section_line(table->columns, "    %s", why);
@@ -165,8 +168,8 @@ static void print_volume(void *arg, const char *machine, bool first,
     const char *zone = volume->zoning.zone;
     if (first)
         say("%s\n", machine);
-    print_row(table, 2, directory_of(volume), volume->name, report_volume_state(volume).text,
-              &volume->now);
+    print_row(table, 2, directory_of(volume), volume_shown_name(volume->name, volume->address),
+              report_volume_state(volume).text, &volume->now);
     if (table->zone_width)
         say("  %s", *zone ? zone : "-");
     say("\n");
@@ -210,7 +213,7 @@ void layout_for_terminal(const struct store_status *status, const struct volume_
     }
     if (volumes->count)
         print_volumes(&table, volumes);
-    section_tables(status);
+    section_tables(status, volumes);
     if (!summary_first)
         print_summary(status, volumes, columns);
     if (!verbose)

@@ -68,6 +68,12 @@ struct change {
     bool cannot_finish;     /* Too few volumes remain, so the progress predicts no end. */
 };
 
+static const char *shown_name(const struct change *change, const char *name)
+{
+    const struct listed_volume *volume = volume_list_by_name(&change->store.volumes, name);
+    return volume ? volume_shown_name(name, volume->address) : name;
+}
+
 /* Prints the error for a failed request. 404 and 409 are handled here, because the general advice
  * of client_explain() does not apply to volumes. */
 static void explain(const struct change *change, enum status st, const char *name)
@@ -102,7 +108,7 @@ static void print_response(const struct change *change, const char *name)
     size_t len;
     const char *text = client_body(change->client, &len);
     if (!volume_choice_is_address(change->argument))
-        say("%s: ", name);
+        say("%s: ", shown_name(change, name));
     output_bytes(text, len);
     if (len && text[len - 1] != '\n')
         say("\n");
@@ -206,7 +212,7 @@ static bool remove_lost(struct change *change)
         if (!post(change, ROUTE_REMOVE_VOLUME "?lost", name))
             return false;
         if (i + 1 < change->choice.count)
-            say("%s: the volume is removed\n", name);
+            say("%s: the volume is removed\n", shown_name(change, name));
         else
             print_response(change, name);
     }
