@@ -47,6 +47,7 @@ struct control {
     _Atomic uint64_t cuts;         /* Incrementing this cuts the power. */
     _Atomic uint64_t hold;         /* An enum hold. */
     _Atomic uint64_t reads, writes, flushes, lost_blocks;
+    _Atomic uint64_t bad_start, bad_end; /* Reads of this range of bytes fail. */
 };
 
 /* What an unflushed write has replaced, within one block. */
@@ -133,7 +134,8 @@ static void serve_read(const struct fuse_in_header *in, const struct fuse_read_i
     control->reads++;
     sleep_us(atomic_exchange(&control->spin_up_us, 0));
     uint64_t left = io->offset < disk_size ? disk_size - io->offset : 0;
-    if (has_power(io->fh))
+    bool is_bad = io->offset < control->bad_end && io->offset + io->size > control->bad_start;
+    if (has_power(io->fh) && !is_bad)
         reply(in, disk + disk_size - left, io->size < left ? io->size : left);
     else
         reply_error(in, EIO);

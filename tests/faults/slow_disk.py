@@ -30,7 +30,7 @@ class Control(ctypes.Structure):
     """`struct control` of slow_disk.c."""
     _fields_ = [(name, ctypes.c_uint64) for name in (
         "flush_us", "spin_up_us", "keep_percent", "cuts", "hold", "reads", "writes", "flushes",
-        "lost_blocks")]
+        "lost_blocks", "bad_start", "bad_end")]
 
 
 def run(*argv):
@@ -133,6 +133,10 @@ class SlowDisk:
     def spin_up(self, seconds):
         """Makes the next read or write wait that long."""
         self._control.spin_up_us = round(seconds * 1e6)
+
+    def fail_reads(self, start=0, end=1 << 62):
+        """Makes the reads of this range of bytes fail, and those of all other bytes succeed."""
+        self._control.bad_start, self._control.bad_end = start, end
 
     def hold_next_flush(self):
         """Makes the next flush last until cut(), so that the cut finds unflushed blocks."""

@@ -1,0 +1,106 @@
+"""A disk that fails every read is down without a client's request, and no verdict counts on it."""
+import fcntl
+import os
+import shutil
+import struct
+import tempfile
+import time
+import unittest
+
+import means  # first: it says where the harness is
+from failover import FailoverTest, status
+from supervised import objects
+from timing import has_speed_limit, speed_limit
+
+import slow_disk
+
+FIBMAP, BLOCK = 1, 4096
+
+
+@unittest.skipIf(slow_disk.missing("ext4"), slow_disk.missing("ext4"))
+class UnreadableDisks(FailoverTest):
+    def start_store(self, *options):
+        """Three machines with equal disks keep two replicas. The second disk will fail."""
+        folder = tempfile.mkdtemp(prefix="larder-unreadable.")
+        self.addCleanup(shutil.rmtree, folder)
+        disks = []
+        for name in "abc":
+            disks.append(slow_disk.SlowDisk(folder, name, "ext4", 256))
+            self.addCleanup(disks[-1].close)
+        self.disk = disks[1]
+
+        self.first, self.second, self.third = self.new_hosts(3)
+        self.first.start(disks[0].path + "/larder", "--listen", "0.0.0.0", "--replicas", "2",
+                         "--no-failover", *options)
+        for machine, disk in (self.second, disks[1]), (self.third, disks[2]):
+            self.copy_token(self.first, machine)
+            machine.start("--token", "token", disk.path + "/larder", *options)
+        self.stored = self.fill(self.first, objects(40))
+        self.assertNotEqual(self.first.holds(disks[0].path + "/larder", self.stored), set(self.stored))
+        self.first.until("a machine may fail", lambda: self.spare_machines() == 1)
+
+    def spare_machines(self):
+        return status(self.first)["survives"]["zones"]
+
+    def volume(self):
+        return next(volume for volume in self.first.volumes() if volume["host"] == "store2")
+
+    def states(self):
+        return {disk["state"] for disk in self.volume()["subvolumes"].values()}
+
+    def start_sleeping_store(self):
+        hour = time.localtime().tm_hour
+        self.start_store(f"--wake-hours={(hour + 6) % 24}-{(hour + 10) % 24}")
+
+        def is_resting():
+            before = self.disk.counts()["reads"]
+            time.sleep(3)
+            return self.disk.counts()["reads"] == before
+        self.first.until("the disk rests", is_resting)
+
+    def assert_third_must_stay(self):
+        self.assertRegex(self.first.larder("ok-to-stop", "store3", status=1),
+                         r"Do not stop or replace store3: \d+ objects? cannot be read without it")
+
+    def test_a_bad_sector_and_then_a_dead_disk(self):
+        self.start_store()
+        means.run("sync", "--file-system", self.disk.path)
+        with open(self.disk.path + "/larder/volume/.larder/id") as identity:
+            block, = struct.unpack("i", fcntl.ioctl(identity, FIBMAP, struct.pack("i", 0)))
+            self.disk.fail_reads(block * BLOCK, block * BLOCK + 512)
+            os.posix_fadvise(identity.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        self.first.until("the error is counted", lambda: self.volume()["subvolumes"][""]["errors"])
+        self.assertIn("store3 may be stopped or replaced", self.first.larder("ok-to-stop", "store3"))
+        self.assertEqual(self.states(), {"up"})
+
+        self.disk.fail_reads()
+        self.first.until("the disk is down", lambda: self.states() == {"down"})
+
+    @has_speed_limit
+    def test_an_idle_disk_dies(self):
+        self.start_store()
+        began = time.monotonic()
+        self.disk.fail_reads()
+        self.first.until("the disk is down", lambda: self.states() == {"down"})
+        self.first.until("no machine may fail", lambda: self.spare_machines() == 0)
+        speed_limit("seconds until a dead disk is down", time.monotonic() - began, 30)
+        self.assert_third_must_stay()
+
+        self.assertIn("store2 may be stopped or replaced", self.first.larder("ok-to-stop", "store2"))
+        self.assert_readable(self.first, self.stored)
+        self.disk.fail_reads(0, 0)
+        self.first.until("the disk is back", lambda: self.states() == {"read-only"})
+
+    def test_a_sleeping_disk_is_read_before_a_machine_is_given_up(self):
+        self.start_sleeping_store()
+        self.assertIn("assumes that the sleeping disks still work", self.first.larder("status"))
+        self.disk.fail_reads()
+        self.third.stop()
+        self.assertRegex(self.first.larder("remove-volume", "--lost", "store3", status=1),
+                         r"\d+ objects? will be lost")
+
+    def test_a_sleeping_disk_hangs(self):
+        self.start_sleeping_store()
+        self.disk.spin_up(50)
+        self.assert_third_must_stay()
+        self.first.until("the disk is back", lambda: self.states() == {"up"})

@@ -1,0 +1,94 @@
+/* A disk fails its read test only if several files fail, and none can be read. */
+#include "volume/disk/read_test.h"
+
+#include <errno.h>
+#include <fcntl.h>
+
+#include "tests/unit/rows.h"
+#include "tests/unit/volume/volume_dir.h"
+
+static const char *bad_paths; /* Opening a file fails if its path contains this text. */
+static int error;
+static unsigned failures;
+
+/* Drops O_DIRECT, which the file system of the test may lack. */
+int __real_openat(int dir_fd, const char *path, int flags, ...);
+int __wrap_openat(int dir_fd, const char *path, int flags, ...);
+int __wrap_openat(int dir_fd, const char *path, int flags, ...)
+{
+    if (!(flags & O_DIRECT) || !strstr(path, bad_paths))
+        return __real_openat(dir_fd, path, flags & ~O_DIRECT, 0);
+    failures++;
+    errno = error;
+    return -1;
+}
+
+/* _FORTIFY_SOURCE may call this instead. */
+int __wrap___openat_2(int dir_fd, const char *path, int flags);
+int __wrap___openat_2(int dir_fd, const char *path, int flags)
+{
+    return __wrap_openat(dir_fd, path, flags);
+}
+
+static const struct {
+    const char *name, *bad_paths;
+    int error;
+    unsigned objects;
+    enum read_result expected;
+} rows[] = {
+    {"a healthy disk", "nothing", EIO, 1, READ_PASSED},
+    {"one bad sector", "/id", EIO, 1, READ_PASSED},
+    {"a bad directory", ".larder", EIO, 20, READ_PASSED},
+    {"a dead disk", "", EIO, 1, READ_FAILED},
+    {"a dead disk with many files", "", EIO, 20, READ_FAILED},
+    {"a bad medium", "", ENODATA, 1, READ_FAILED},
+    {"no second file", "", EIO, 0, READ_UNKNOWN},
+    {"no direct I/O", "", EINVAL, 1, READ_UNKNOWN},
+    {"no descriptors", "", EMFILE, 1, READ_UNKNOWN},
+};
+
+/* Gives each object a file beside the identity too. The empty file must never count as read. */
+static void fill(unsigned objects)
+{
+    char path[32];
+    write_file(".larder/id", "identity");
+    write_file(".larder/lock", "");
+    for (unsigned i = 0; i < objects; i++) {
+        (void)snprintf(path, sizeof path, "%02x/00/object", i);
+        write_file(path, "content");
+        (void)snprintf(path, sizeof path, ".larder/%u", i);
+        write_file(path, "content");
+    }
+}
+
+START_TEST(only_a_disk_that_reads_nothing_fails)
+{
+    FOR_EACH (row, rows) {
+        SCOPED_BUF substitute = BUF_INIT;
+        dir_make();
+        fill(row->objects);
+        int fd = open(dir, O_RDONLY | O_DIRECTORY);
+        bad_paths = row->bad_paths;
+        error = row->error;
+
+        failures = 0;
+        ck_row(read_test_run(fd, ".", &substitute) == row->expected);
+        ck_row(failures <= 8);
+
+        /* The next test avoids the bad sectors. */
+        failures = 0;
+        ck_row(read_test_run(fd, ".", &substitute) == row->expected);
+        ck_row(row->expected != READ_PASSED || failures == 0);
+        (void)close(fd);
+        dir_remove();
+    }
+}
+END_TEST
+
+int main(void)
+{
+    const TTest *const tests[] = {only_a_disk_that_reads_nothing_fails, NULL};
+    Suite *suite = suite_create("volume_read_test");
+    (void)suite_case(suite, "read_test", tests);
+    return suite_run(suite);
+}
