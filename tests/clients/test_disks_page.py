@@ -76,8 +76,10 @@ class DisksPageTest(MachinesTest):
             + self.mount_disk("store2", "/mnt/disk1")
             + follow("store2", "Replace a disk", [3], MOUNT="/mnt/disk1")
             + follow("store2", "Remove a disk", MOUNT="/mnt/disk2")
+            + follow("store1", "Replace a machine", [1],
+                     **{"larder ok-to-stop MACHINE": "until larder ok-to-stop store3; do sleep 1; done"})
             + self.unplug("store3") + self.boot(["store3"]) + follow("store3", "Add a machine", [1])
-            + follow("store3", "Replace a machine", join="join --yes") + on("store3", COMPARE_FILES))
+            + follow("store3", "Replace a machine", [3], join="join --yes") + on("store3", COMPARE_FILES))
         for heading in (GROW, "Add a machine", "Replace a machine", "Add a disk", "Replace a disk",
                         "Remove a disk"):
             procedures.assert_shown(DISKS, heading, said)

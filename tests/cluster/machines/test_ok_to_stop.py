@@ -51,6 +51,7 @@ class OkToStop(FailoverTest):
         self.assertIn("only if a scrub", first.larder("ok-to-stop", "--no-scrub", "store3"))
         self.assertRegex(first.larder("ok-to-stop", "store3"), "(?s)1 corrupt.*may be stopped or replaced")
         third.stop(signal.SIGKILL)
+        first.catch_up()
         self.assert_readable(first, stored)
 
     def test_the_first_machine_of_a_grown_store(self):
