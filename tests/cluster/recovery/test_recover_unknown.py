@@ -8,10 +8,12 @@ from client_keys import keyed
 from coding import files_of
 from corruption import flip_in_file
 from harness import SLOW, fetch, file_path, poll
+from late_md5 import WHOLE, LateTest
 from locks import HOLD, LATE, MODE, UNTIL, configuration, versioning
+from masters import MastersTest
 from old_disks import OldDiskTest, snapshot
 from rebuilds import tagging
-from s3 import text, texts
+from s3 import S3Test, text, texts
 from shards import ShardsTest
 
 PAGE = "tools/manual/larder-recovery.7.md"
@@ -48,7 +50,8 @@ class Objects(UnknownTest):
         upload = text(self.ok(self.s3.post(key, None, keyed(), uploads="")), "UploadId")
         listed = ""
         for number, part in enumerate(parts, 1):
-            etag = self.ok(self.s3.put(key, part, keyed(), uploadId=upload, partNumber=number)).headers["etag"]
+            response = self.ok(self.s3.put(key, part, keyed(), uploadId=upload, partNumber=number))
+            etag = response.headers["etag"]
             listed += f"<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>"
         self.ok(self.s3.post(key, f"<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>".encode(),
                              uploadId=upload))
@@ -66,7 +69,8 @@ class Objects(UnknownTest):
         self.ok(self.s3.put("/plain/headers", tagging("later"), tagging=""))
         self.put_encrypted_parts("/plain/parts", [os.urandom(5 << 20), b"end"])
         self.expect(c.request("UNLINK", "/plain/unlinked"), 204)
-        reads = {**dict.fromkeys([*sent, "/plain/folder/"]), "/plain/secret": keyed(), "/plain/parts": keyed()}
+        reads = {**dict.fromkeys([*sent, "/plain/folder/"]),
+                 "/plain/secret": keyed(), "/plain/parts": keyed()}
 
         retained, held = self.put({MODE: "COMPLIANCE", UNTIL: LATE}), self.put()
         self.ok(self.hold("ON"))
@@ -163,7 +167,8 @@ class Objects(UnknownTest):
             return ('{"version":{"value":"HASH%s%s","meta":"I1 0 1 1 00000000%%0A"}}' % ("0" * 32, location))
         good = body(c.volumes[0].address)
         for key, sent, status in (("/k", "{}", 400), ("/k", body("nowhere:1"), 400),
-                                  ("/admin/s3/h/k%01" + "0" * 17, good, 400), ("/admin/s3/c/admin", good, 412),
+                                  ("/admin/s3/h/k%01" + "0" * 17, good, 400),
+                                  ("/admin/s3/c/admin", good, 412),
                                   ("/k", good, 204), ("/k", good, 200)):
             self.expect(fetch("POST", f"{c.url}/admin/findings?revival&key={key}", sent.encode()), status)
 
@@ -172,7 +177,7 @@ class Versions(UnknownTest):
     def test_versions_return_below_what_the_store_has(self):
         self.one_replica()
         bucket = self.plain_bucket("/mixed")
-        keys = hidden, suspended, corrupt = [f"{bucket}/{name}" for name in ("hidden", "suspended", "corrupt")]
+        keys = hidden, suspended, corrupt = "/mixed/hidden", "/mixed/suspended", "/mixed/corrupt"
         self.ok(self.s3.put(hidden, b"null"))
         self.ok(self.s3.put(bucket, versioning("Enabled"), versioning=""))
         for key in *keys, corrupt:
@@ -216,11 +221,41 @@ class Versions(UnknownTest):
         self.erase(self.recovers(0, "--unknown", self.k, old))
         self.is_locked(version)
 
+    def test_later_tags_do_not_hide_a_lost_lock(self):
+        c = self.one_replica()
+        version = self.put()
+        self.ok(self.hold("ON"))
+        old = self.lose(*(key for key, _ in self.keys_in(c.volumes[0].dir) if "\1" in key))
+        self.patiently(lambda: self.s3.put(self.k, tagging("later"), tagging=""), 200)
+        self.assertIn("weaker lock", self.recovers(1, old))
+
+        self.ok(self.hold("ON"))
+        self.erase(self.recovers(0, old))
+        self.is_locked(version)
+
+    def test_a_corrupt_sidecar_still_locks_and_a_replaced_one_stays_out(self):
+        c = self.one_replica()
+        version, replaced = self.put(), self.plain_bucket("/plain") + "/k"
+        self.ok(self.hold("ON"))
+        self.upload(replaced)
+        self.ok(self.s3.put(replaced, tagging("earlier"), tagging=""))
+        old = self.lose(self.k, replaced)
+        self.upload(replaced)
+        for key, path in self.keys_in(f"{old}/{c.volumes[0].name}"):
+            if self.k + "\1" in key:
+                flip_in_file(str(path), 1)
+
+        self.erase(self.recovers(0, "--all-unknown", old))
+        self.survives_a_rebuild()
+        self.is_locked(version)
+        self.assertEqual(self.tags(replaced), [])
+
     def test_settings_must_be_set_again(self):
         self.one_replica()
         version = self.put({HOLD: "ON"})
         old = self.lose(self.k, "/admin/s3/c" + self.b, "/admin/s3/b" + self.b)
-        self.assertRegex(self.recovers(1, "--all-unknown", old), "(?s)settings never return.*has no versioning")
+        self.assertRegex(self.recovers(1, "--all-unknown", old),
+                         "(?s)settings never return.*has no versioning")
         self.expect(self.s3.get(self.k), 404)
 
         self.ok(self.s3.put(self.b, versioning("Enabled"), versioning=""))
@@ -264,6 +299,47 @@ class Deletions(UnknownTest):
         self.upload("/later")
         while_stopped(roll_back)
         self.assertRegex(self.recovers(1, volume.dir + ".old"), "unknown +/later")
+
+
+class PendingMd5(UnknownTest, LateTest):
+    upload = S3Test.upload
+
+    def test_the_block_digest_verifies_the_file(self):
+        c = self.one_replica()
+        self.b = self.plain_bucket("/plain")
+        busy = self.keep_busy(c.master)
+        key = self.pending(c)
+        for name in "good", "bad":
+            os.makedirs(os.path.dirname(c.path(name) + file_path(key)))
+            copy = shutil.copy2(files_of(c, key)[0].path, c.path(name) + file_path(key))
+            self.assertNotIn("user.larder.md5", os.listxattr(copy))
+        flip_in_file(copy, 7)
+        busy.set()
+        self.values[key] = WHOLE
+        self.forget(key)
+
+        self.assertIn("no attribute confirms", self.recovers(1, "--all-unknown", c.path("bad")))
+        self.erase(self.recovers(0, "--all-unknown", c.path("good")))
+        self.values[key] = WHOLE
+        self.survives_a_rebuild()
+
+
+class Followers(UnknownTest, MastersTest):
+    def test_the_command_may_ask_a_follower(self):
+        c = self.c = self.new_masters(masters=2)
+        self.values = {}
+        self.upload("/key")
+        self.wait_for_owners()
+        old, value = self.copy_of(c.volumes[0]), self.values["/key"]
+        self.forget("/key")
+        (follower,) = c.followers()
+        self.assertIn("were deleted", self.recovers(0, "-m", follower.url, old))
+
+        os.unlink(old + "/.larder/owner")
+        self.erase(self.recovers(0, "-m", follower.url, "--unknown", "key", old))
+        self.assertEqual(self.expect(c.get_at(follower, "/key"), 200).body, value)
+        self.assertEqual(len(files_of(c, "/key")), 3)
+        self.wait_same(c)
 
 
 class Shards(UnknownTest, ShardsTest):

@@ -18,11 +18,16 @@ class Secrets(ServerTest):
         store.stop()
         shutil.copytree(store / "a/volume", store / "home", dirs_exist_ok=True)
         store.start(*args)
-        self.assertRegex(store.larder("recover", store / "home", status=1), r"not objects, such as\s.*/secrets/")
+        self.assertRegex(store.larder("recover", store / "home", status=1),
+                         r"not objects, such as\s.*/secrets/")
 
         for entry in [*(store / "home").glob("??"), store / "home/.larder"]:
             os.renames(entry, store / "home/store/volume" / entry.name)
-        named = re.search(r"You may erase (.*)\. The store", store.larder("recover", store / "home"))[1]
+        store.larder("rm", "/key")
+        (store / "home/store/volume/.larder/owner").unlink()
+        store.settle()
+        said = store.larder("recover", "--unknown", "key", store / "home")
+        named = re.search(r"You may erase (.*)\. The store", said)[1]
         self.assertEqual(named, str(store / "home/store/volume"))
         shutil.rmtree(named)
 

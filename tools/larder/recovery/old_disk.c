@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "common/format/objects/guard_keys.h"
+#include "common/format/objects/properties.h"
 #include "common/format/placement/placement.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/recovery/examine.h"
@@ -115,6 +116,21 @@ static void search_headers(void *arg, const struct scan_file *file)
         search->are_safe = true;
 }
 
+/* A sidecar passes its lock on to its successor, unless the index had lost it. */
+static void search_lock(void *arg, const struct scan_file *file)
+{
+    struct header_search *search = arg;
+    struct object_lock ours, theirs;
+    if (!object_lock_read(&theirs, search->old->headers) ||
+        !object_lock_read(&ours, file->headers ? file->headers : ""))
+        return;
+
+    bool lacks_hold = theirs.hold == LEGAL_HOLD_ON && ours.hold == LEGAL_HOLD_UNSET;
+    bool lacks_retention = theirs.retention.until_ms > ours.retention.until_ms;
+    if (!lacks_hold && !lacks_retention)
+        search->are_safe = true;
+}
+
 /* Finds out whether the old file of a known object is still needed for its headers. It is, if the
  * store's disks were copied without their attributes, or if someone has uploaded the bare file. */
 static enum status compare_headers(struct comparison *comparison, const struct scan_file *old,
@@ -122,8 +138,10 @@ static enum status compare_headers(struct comparison *comparison, const struct s
 {
     const struct scan_group *store = &comparison->group;
     struct header_search search = {.old = old};
-    if (!old->headers[0] || old->generation != store->record.generation ||
-        !key_is_client_object(&store->key) || naming_is_marker(old->naming))
+    bool is_sidecar = key_is_sidecar(&store->key);
+    bool is_same_version = key_is_client_object(&store->key) && !naming_is_marker(old->naming) &&
+                           old->generation == store->record.generation;
+    if (!old->headers[0] || !(is_sidecar || is_same_version))
         return ST_OK;
 
     /* If both namings give the same path, a decoded record has minikeyvalue's, but a scan does not.
@@ -131,8 +149,8 @@ static enum status compare_headers(struct comparison *comparison, const struct s
     struct record listed = store->record;
     if (listed.naming == NAMING_MKV && name_is_same_in_both(&store->key))
         listed.naming = NAMING_LARDER;
-    enum status st =
-        scan_each_replica(comparison->store, &store->key, &listed, search_headers, &search);
+    enum status st = scan_each_replica(comparison->store, &store->key, &listed,
+                                       is_sidecar ? search_lock : search_headers, &search);
     *is_needed = !search.are_safe;
     return st;
 }
@@ -345,6 +363,8 @@ static bool is_replaced_sidecar(struct comparison *comparison, struct scan_reade
 
 static const char *describe(const struct scan_group *store, const struct scan_file *file)
 {
+    if (is_known(store, file) && key_is_sidecar(&store->key))
+        return "the store has a weaker lock for this version, so set the lock in this file again";
     if (is_known(store, file))
         return "the store has this object, but lacks some of its headers";
     if (key_is_settings(&store->key))
