@@ -51,7 +51,8 @@ void account_text_free(struct account_text *account)
 
 const char *account_text_time(uint64_t ms, char text[ISO_TIME_TEXT])
 {
-    char *point = strchr(iso_time_text(ms, text), '.');
+    (void)iso_time_text(ms, text);
+    char *point = strchr(text, '.');
     if (point)
         memcpy(point, "Z", 2);
     return text;

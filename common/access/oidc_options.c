@@ -117,9 +117,9 @@ bool oidc_is_same_issuer(const char *a, const char *b)
 
 void oidc_normalize_issuer(char *url)
 {
-    char *discovery = strstr(after_scheme(url), OIDC_DISCOVERY);
+    const char *discovery = strstr(after_scheme(url), OIDC_DISCOVERY);
     if (discovery)
-        *discovery = 0;
+        url[discovery - url] = 0;
     for (; *url != ':'; url++)
         *url = (char)tolower((unsigned char)*url);
 }

@@ -109,6 +109,17 @@ static bool set_server_dates(X509 *certificate)
            X509_time_adj_ex(X509_getm_notAfter(certificate), SERVER_DAYS, 0, NULL);
 }
 
+static bool set_subject(X509 *certificate, const char *name)
+{
+    X509_NAME *subject = X509_NAME_new();
+    bool ok = subject &&
+              X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_ASC, (const unsigned char *)name,
+                                         -1, -1, 0) &&
+              X509_set_subject_name(certificate, subject);
+    X509_NAME_free(subject);
+    return ok;
+}
+
 /* Appends a certificate for `key`, and the key, which it frees. If `issuer` is NULL, the
  * certificate is that of a CA, and signs itself. */
 static bool create(const char *name, EVP_PKEY *key, bool expires,
@@ -117,9 +128,7 @@ static bool create(const char *name, EVP_PKEY *key, bool expires,
 {
     X509 *made = X509_new();
     bool ok = key && made && X509_set_version(made, X509_VERSION_3) && set_new_serial(made) &&
-              (expires ? set_server_dates(made) : set_ca_dates(made)) &&
-              X509_NAME_add_entry_by_txt(X509_get_subject_name(made), "CN", MBSTRING_ASC,
-                                         (const unsigned char *)name, -1, -1, 0) &&
+              (expires ? set_server_dates(made) : set_ca_dates(made)) && set_subject(made, name) &&
               X509_set_issuer_name(made, X509_get_subject_name(issuer ? issuer : made)) &&
               X509_set_pubkey(made, key) &&
               add_extensions(made, issuer ? issuer : made, extensions) &&
@@ -149,10 +158,7 @@ bool certificates_create_ca(const char *store, struct buf *ca, struct buf *ca_ke
 
 static bool has_own_name(const X509 *certificate)
 {
-    char name[32];
-    return X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), NID_commonName, name,
-                                     sizeof name) > 0 &&
-           strncmp(name, HTTP_TLS_STORE_CA, strlen(HTTP_TLS_STORE_CA)) == 0;
+    return http_tls_is_store_ca(X509_get_subject_name(certificate));
 }
 
 /* Any further certificates in the text are kept. */
@@ -309,8 +315,9 @@ bool certificates_are_fresh(const struct buf *pem)
 {
     time_t renewal = time(NULL) + (time_t)RENEW_DAYS * DAY_S;
     X509 *certificate = read_certificate(pem);
-    bool fresh = certificate && X509_cmp_time(X509_get0_notBefore(certificate), NULL) < 0 &&
-                 X509_cmp_time(X509_get0_notAfter(certificate), &renewal) > 0;
+    bool fresh = certificate &&
+                 ASN1_TIME_cmp_time_t(X509_get0_notBefore(certificate), time(NULL)) == -1 &&
+                 ASN1_TIME_cmp_time_t(X509_get0_notAfter(certificate), renewal) == 1;
     X509_free(certificate);
     return fresh;
 }
