@@ -27,7 +27,8 @@ class FieldsTest(ClusterTest):
         self.check(c.get(key, Range="bytes=1-2"))
         self.assertEqual(curl("-L", "--compressed", c.key_url(key)).body, b"<p>")
         self.expect(c.put(key, "another"), 201)  # they were the old value's
-        self.check(c.get(key), {"Content-Type": "application/octet-stream"})
+        self.check(c.get(key), {"Content-Type": "application/octet-stream",
+                                "Content-Disposition": "inline; filename*=UTF-8''" + key.split("/")[-1]})
 
     def test_type_of_a_form(self):
         c, key = self.cluster, self.key()

@@ -26,11 +26,11 @@ class FieldsTest(ClusterTest):
     def setUp(self):
         self.volume, self.other = self.cluster.volumes
 
-    def expect_fields(self, answer, status, names=frozenset(FIELDS)):
+    def expect_fields(self, answer, status, names=frozenset(FIELDS), others=()):
         self.expect(answer, status)
         found = {name: answer.headers[name.lower()] for name in FIELDS
                  if name.lower() in answer.headers}
-        self.assertEqual(found, {name: FIELDS[name] for name in names})
+        self.assertEqual(found, {name: FIELDS[name] for name in names} | dict(others))
 
     def put(self, name, value, headers, volume=None, status=201):
         url = (volume or self.volume).url + path_of(name)
@@ -52,7 +52,8 @@ class FieldsTest(ClusterTest):
             self.expect_fields(fetch("GET", url, headers={"If-None-Match": tag}), 304, CACHED)
             # They belong to the value, and not to its name.
             self.put("S%d" % size, value, {"Content-Type": FIELDS["Content-Type"]}, status=204)
-            self.expect_fields(fetch("GET", url), 200, {"Content-Type"})
+            self.expect_fields(fetch("GET", url), 200, {"Content-Type"},
+                               {"Content-Disposition": "inline; filename*=UTF-8''S%d" % size})
 
     def test_carried_along(self):
         for size in SIZES:
