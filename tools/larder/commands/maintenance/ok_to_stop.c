@@ -73,12 +73,13 @@ static void say_obstacle(const struct stop_check *check, enum stop_obstacle obst
         break;
     case STOP_SINGLE_WRITES:
         say("it may get the only replica of an upload at any time, because --min-replicas is 1.\n");
+        say("Raise that option, or empty the machine with 'larder retire'.\n");
         break;
     case STOP_NO_MARGIN:
         say("the store may not survive its loss.\n");
         break;
     case STOP_CRITICAL:
-        say("no object depends on it, but the store would stop.\n");
+        say("no object depends on it, but the store would stop until it returns.\n");
         break;
     case STOP_TOO_FEW_VOLUMES:
         say("no object depends on it, but too few volumes would remain for uploads.\n");
