@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/file_advice.h"
 #include "common/format/network/address.h"
 #include "tools/larder/commands/machine/contact.h"
 #include "tools/larder/commands/machine/job_store.h"
@@ -415,7 +416,7 @@ static bool join(struct job *job)
 static bool read_token(const char *path, struct buf *token)
 {
     bool is_input = !path || strcmp(path, "-") == 0;
-    const char *shown = is_input ? "standard input" : token_redact_path(path);
+    const char *shown = is_input ? "standard input" : file_advice_secret_name(path);
     int fd = is_input ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
     ssize_t len = fd < 0 ? -1 : path || !isatty(fd);
     for (char chunk[4096]; len > 0 && token->len <= TOKEN_MAX && buf_ok(token);)

@@ -1,11 +1,9 @@
 /* Converts the join token to and from JSON. */
 #include "tools/larder/server/joining/token.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "common/base/file_advice.h"
 #include "common/base/json.h"
@@ -16,7 +14,7 @@
 
 #define MARK "\"larder_token\""
 
-enum { FORMAT = 1, SECRET_RUN = 32 };
+enum { FORMAT = 1 };
 
 static const char not_a_token[] = "it is not a complete token. Use the output of 'larder token', "
                                   "or the file security/token from a machine of the store";
@@ -94,16 +92,6 @@ bool token_check_arguments(int argc, char *const *argv)
     return true;
 }
 
-const char *token_redact_path(const char *path)
-{
-    bool may_be_secret = strstr(path, MARK) != NULL;
-    for (size_t i = 0, run = 0; path[i] && !may_be_secret; i++) {
-        run = isalnum((unsigned char)path[i]) ? run + 1 : 0;
-        may_be_secret = run == SECRET_RUN;
-    }
-    return may_be_secret && access(path, F_OK) ? "*** (--token takes the name of a file)" : path;
-}
-
 bool token_read(struct token *token, const char *path)
 {
     SCOPED_BUF text = BUF_INIT;
@@ -114,7 +102,7 @@ bool token_read(struct token *token, const char *path)
     else if (st != ST_CORRUPT)
         why = file_advice_unreadable(path, errno);
     if (why)
-        output_file_error("cannot use the token", token_redact_path(path), why);
+        output_file_error("cannot use the token", file_advice_secret_name(path), why);
     return !why;
 }
 

@@ -34,8 +34,6 @@ const char *token_parse(struct token *token, const char *text, size_t len) MUST_
 /* Prints an error and returns false if the command line contains a token. Call it before the
  * options are parsed, because the shell may have split the token into words that errors repeat. */
 bool token_check_arguments(int argc, char *const *argv) MUST_CHECK;
-/* Returns the value of --token for a message, or a substitute if that looks like a secret. */
-const char *token_redact_path(const char *path);
 /* Reads and parses the file. On failure, it prints an error and returns false. */
 bool token_read(struct token *token, const char *path) MUST_CHECK;
 /* Works like token_read(), but prints nothing. */
