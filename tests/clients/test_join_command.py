@@ -80,6 +80,18 @@ class Grown(JobsTest):
             expect 1 'is retired.*larder add-volume store2:3001' larder join {ONE} <token
             larder add-volume store2:3001; says Done larder join {ONE} <token; {VERIFY}"""))
 
+    def test_a_moved_index_founds_the_cluster(self):
+        self.check(self.alone("store1", 2, "replicas=2"), on("store1", f"""
+            fill; echo 'ann a-long-secret-key read' | install -o larder -m 600 /dev/stdin {ONE}/users
+            echo 'credentials = {ONE}/users' >>{CONF}; larder token --listen 0.0.0.0 >token
+            """), self.joined("store2"), on("store1", f"""
+            larder rebalance; larder repair --wait
+            says 'moves its index.*Keep {ONE}.*credentials' larder disk remove {ONE} | tee said
+            expect 1 '' grep -E 'You may erase|Rebuilding' said $TOP/clone/*.log
+            mv {ONE}/users /var/lib/larder; sed -i 's|{ONE}/users|/var/lib/larder/users|' {CONF}
+            systemctl restart larder-server; rm -r {ONE}
+            """), self.joined("store3"), on("store3", f"test -e {ONE}/index/CURRENT; {VERIFY}"))
+
     def test_no_new_disk_has_the_port_of_an_old_disk(self):
         self.check(self.alone("store1", 2), on("store1", """
             fill; larder disk remove --replicas 1 /mnt/disk1

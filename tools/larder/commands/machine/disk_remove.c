@@ -285,6 +285,25 @@ static bool forget(struct job *job)
     return job_restart_or_undo(job);
 }
 
+/* Names each file in the directory that a setting still refers to, and returns their number. */
+static size_t say_needed_files(const struct job *job, const char *dir)
+{
+    size_t count = 0;
+    for (enum setting setting = 0; setting < SETTINGS; setting++) {
+        char resolved[DISK_PATH_SIZE];
+        const char *value = job->survey.members->settings[setting];
+        if (*value != '/' || files_make_absolute(value, true, resolved))
+            continue;
+        if (!disk_rules_is_below(value, dir) && !disk_rules_is_below(resolved, dir))
+            continue;
+        say("Keep %s, because the option '%s' needs %s. Move that file, change the option, and "
+            "restart the service first.\n",
+            dir, setting_names[setting], value);
+        count++;
+    }
+    return count;
+}
+
 static void say_verdict(const struct job *job, const struct removal *removal)
 {
     bool may_erase = removal->has_no_losses;
@@ -292,13 +311,14 @@ static void say_verdict(const struct job *job, const struct removal *removal)
         say("Done: %s is removed, and every object has its replicas.\n", job->paths[i]);
         if (removal->has_log[i])
             say("If you need the access log, copy %s/access-log.\n", job->paths[i]);
-        may_erase = may_erase && removal->drained[i][0];
+        size_t needed = say_needed_files(job, job->paths[i]);
+        may_erase = may_erase && removal->drained[i][0] && !needed;
     }
     if (may_erase)
         say("You may erase %s on %s. Do so before the disk leaves your control, because it has the "
             "store's %s.\n",
             job->count == 1 ? "that directory" : "those directories", job->service.host_name,
-            job->survey.members && job->survey.members->secrets_at[0] ? "data" : "secrets");
+            job->survey.members->secrets_at[0] ? "data" : "secrets");
     else
         job_store_say_keep();
 }
