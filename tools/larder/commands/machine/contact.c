@@ -238,7 +238,7 @@ bool contact_identify(struct contact *contact, struct job *job)
     if (!await_masters(contact))
         return identify_without_master(contact, job);
     if (!job_store_examine(job, buf_text(&contact->masters))) {
-        output_error("the store at %s does not list its volumes. Run 'larder status' there",
+        output_error("cannot check the volumes of the store at %s. Run 'larder status' there",
                      buf_text(&contact->masters));
         return false;
     }

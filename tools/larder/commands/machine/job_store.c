@@ -93,8 +93,13 @@ bool job_store_examine(struct job *job, const char *masters)
     /* A master whose disk was unmounted may still respond, but will not become ready. */
     if (!(lacks_only_index(job) ? fetch(job, masters) : fetch_when_ready(job, masters)))
         return false;
-    departure_await_checks(job->client);
-    return fetch(job, masters);
+    if (departure_await_checks(job->client))
+        return fetch(job, masters);
+
+    /* No count of losses may rely on a disk that is untested. */
+    departure_free(&job->store);
+    job->store = (struct departure){0};
+    return false;
 }
 
 void job_store_examine_others(struct job *job)

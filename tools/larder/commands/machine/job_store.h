@@ -15,7 +15,8 @@
  * machine's remaining disks. It reloads the job, and returns false only if that fails. */
 bool job_store_start(struct job *job) MUST_CHECK;
 /* Fetches the store's state after a new check of its volumes. If `masters` is NULL, this machine's
- * disks name the masters. Returns whether the store has responded, and prints nothing. */
+ * disks name the masters. Returns false if the store has not responded, for which it prints no
+ * error, or if a disk could not be tested. */
 bool job_store_examine(struct job *job, const char *masters);
 /* Examines the store if job_restart_effect() needs to know about the other machines. */
 void job_store_examine_others(struct job *job);
