@@ -7,7 +7,7 @@
 #define HEADER_ENCRYPTED_SIZE "Larder-Encrypted-Size"
 
 /* Marks a volume server's response to another server's HEAD, if the file has lost its attributes
- * and begins like ciphertext; see common/encryption/lost_label.h. */
+ * and begins like ciphertext; see common/format/objects/lost_label.h. */
 #define HEADER_LOST_LABEL "Larder-Lost-Label"
 
 /* A master repeats this parameter of a request in its redirect. It shows the volume server that the

@@ -18,7 +18,7 @@
 #include "common/base/table.h"
 #include "common/base/text.h"
 #include "common/encryption/cipher_label.h"
-#include "common/encryption/lost_label.h"
+#include "common/format/objects/lost_label.h"
 #include "common/format/objects/meta_vote.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/http/client/http_client.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/base/planted.h"
-#include "common/encryption/lost_label.h"
+#include "common/format/objects/lost_label.h"
 #include "common/format/objects/properties.h"
 
 void meta_votes_add(struct meta_votes *votes, const struct meta *meta, bool has_attributes)

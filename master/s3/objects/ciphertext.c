@@ -8,7 +8,7 @@
 
 #include "common/access/credentials.h"
 #include "common/encryption/frames.h"
-#include "common/encryption/lost_label.h"
+#include "common/format/objects/lost_label.h"
 #include "common/format/objects/meta.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/protocol/ciphertext.h"

@@ -50,7 +50,7 @@ struct listing_item {
     /* The Content-Type and the stored headers as percent-encoded lines, or NULL if the server did
      * not report them. Owned by the listing. */
     const char *headers;
-    bool lost_label;  /* See common/encryption/lost_label.h. */
+    bool lost_label;  /* See common/format/objects/lost_label.h. */
     bool bad_headers; /* The server has left out malformed headers. */
     /* A directory's listing if the server included it, or NULL. The parent listing owns it. */
     const struct listing *below;

@@ -5,8 +5,8 @@
 #include <sys/xattr.h>
 
 #include "common/base/text.h"
-#include "common/encryption/lost_label.h"
 #include "common/format/erasure/fragment.h"
+#include "common/format/objects/lost_label.h"
 #include "tools/larder/terminal/output.h"
 
 /* Unlike name_parse(), this needs no "aa/bb/", so a file may have been copied elsewhere. */

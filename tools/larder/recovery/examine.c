@@ -25,8 +25,8 @@
 
 #include "common/base/buf.h"
 #include "common/base/table.h"
-#include "common/encryption/lost_label.h"
 #include "common/format/network/url.h"
+#include "common/format/objects/lost_label.h"
 #include "common/http/client/http_fetch.h"
 #include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"

@@ -6,8 +6,8 @@
 
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
-#include "common/encryption/lost_label.h"
 #include "common/format/objects/guard_keys.h"
+#include "common/format/objects/lost_label.h"
 #include "common/format/objects/meta_vote.h"
 #include "common/format/objects/version.h"
 #include "tools/larder/api/info.h"
