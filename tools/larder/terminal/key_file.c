@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "common/base/buf.h"
+#include "common/base/file_advice.h"
 #include "common/base/text.h"
 #include "tools/larder/terminal/output.h"
 
@@ -50,10 +51,10 @@ bool key_file_read(struct client_key *key, const char *path)
     FILE *file = fopen(path, "rbe");
     size_t len = file ? fread(content, 1, sizeof content, file) : 0;
     key->is_set = false;
-    if (!file) /* The message omits the path, which may be the key itself. */
-        output_error("could not open the key file: %s. KEYFILE must be the path of a file that "
+    if (!file)
+        output_error("could not open the key file %s: %s. KEYFILE must be the path of a file that "
                      "contains the key, and not the key itself",
-                     strerror(errno));
+                     file_advice_secret_name(path), strerror(errno));
     else if (ferror(file))
         output_file_error("could not read the key file", path, strerror(errno));
     else if (!key_file_parse(key, content, len))
