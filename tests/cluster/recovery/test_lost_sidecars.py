@@ -93,7 +93,8 @@ class LostSidecars(RebuildTest):
         self.rebuild(c, 1)
 
         secret = {"StringEquals": {"s3:ExistingObjectTag/t": "secret"}}
-        rules = policy(statement("s3:*", "*"), statement("s3:GetObject", "*", Effect="Deny", Condition=secret))
+        rules = policy(statement("s3:*", "*"),
+                       statement("s3:GetObject", "*", Effect="Deny", Condition=secret))
         c.master.stop()
         c.master.argv += ["--credentials", file_with(
             "root pw admin\nann pw download #+iam policies=p\n"

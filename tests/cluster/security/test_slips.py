@@ -58,7 +58,7 @@ class SecretsAsFileNames(unittest.TestCase):
             (("larder", "key", "list"), "credentials"),
             (("larder-volume", *listen, "--dir", "a"), "secret"),
             (master, "secret credentials webhooks"),
-            (server, "secret credentials webhooks root-password-file"),
+            (server, "secret credentials webhooks root-password-file token"),
             ((*master, *Secret().options), "previous-secret"),
             (master + certificate, "tls-key"),
             (server + certificate, "tls-key"),
@@ -77,4 +77,5 @@ class SecretsAsFileNames(unittest.TestCase):
 
     def test_a_wrong_path_is_still_named(self):
         for path in "./Secret", "/etc/Missing/secret", "/missing/secret":
-            self.assertIn(path, self.refusal("larder", "ls", "-m", f"127.0.0.1:{free_port()}", "--secret", path))
+            said = self.refusal("larder", "ls", "-m", f"127.0.0.1:{free_port()}", "--secret", path)
+            self.assertIn(path, said)
