@@ -183,7 +183,7 @@ static void *take_and_give(void *arg)
 
 START_TEST(threads_never_share_a_piece)
 {
-    static char marks[4] = "abcd";
+    static char marks[] = "abcd";
     pthread_t threads[4];
     for (int i = 0; i < 4; i++)
         ck_assert_int_eq(pthread_create(&threads[i], NULL, take_and_give, &marks[i]), 0);
