@@ -30,6 +30,7 @@
 #include <string.h>
 
 #include "common/base/log.h"
+#include "common/encryption/cipher_label.h"
 #include "common/format/objects/properties.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/format/reserve.h"
@@ -101,10 +102,22 @@ enum status put_set_headers(struct put *put, const char *headers)
     return ST_OK;
 }
 
+/* Returns whether an object of this stored size exceeds --max-value. The limit applies to the size
+ * that clients see, which is smaller if the object is encrypted. */
+bool put_is_too_large(const struct put *put, uint64_t stored_size)
+{
+    uint64_t limit = put->edit.worker->master->config->max_value;
+    if (!limit || stored_size <= limit)
+        return false;
+
+    const struct meta meta = {.stored_size = stored_size,
+                              .headers = put->op.headers ? put->op.headers : ""};
+    return meta_client_size(&meta) > limit;
+}
+
 static enum status put_check(void *arg)
 {
     struct put *put = arg;
-    const struct config *config = put->edit.worker->master->config;
     enum status st = ST_OK;
     if (put->state != PUT_RELOCKING) {
         put->op = *put->edit.op.put;
@@ -115,8 +128,7 @@ static enum status put_check(void *arg)
     put->length = put->op.source ? put->op.source->length : 0;
     if (!st)
         st = undoes_change(put) ? ST_CONFLICT : put->op.refusal;
-    bool too_large =
-        config->max_value && put->length > 0 && (uint64_t)put->length > config->max_value;
+    bool too_large = put->length > 0 && put_is_too_large(put, (uint64_t)put->length);
     return too_large ? ST_TOO_LARGE : st;
 }
 

@@ -96,6 +96,7 @@ static inline bool put_has_yielded(const struct put *put)
 /* --- put.c --- */
 void put_move(struct put *put, enum put_state to);
 enum status put_set_headers(struct put *put, const char *headers);
+bool put_is_too_large(const struct put *put, uint64_t stored_size) MUST_CHECK;
 void put_begin(void *arg);
 void put_end(struct put *put, enum status st);
 void put_free(void *arg);

@@ -1,4 +1,5 @@
 """An error about a size says what was sent and what is allowed."""
+from client_keys import keyed
 from s3 import S3Test, text
 
 
@@ -13,3 +14,11 @@ class Sizes(S3Test):
             self.refused(response, 400, code)
             self.assertEqual([text(response, name) for name in (member, "MaxSizeAllowed", "HostId")],
                              [size, limit, "larder"])
+
+    def test_the_limit_applies_to_the_plain_text(self):
+        self.store("--max-value", "1000", "--client-keys", volumes=1, subvolumes=1)
+        key, chunked = self.b + "/k", {**keyed(), "Transfer-Encoding": "chunked"}
+        for size, status in (1000, 200), (1001, 400):
+            self.expect(self.s3.put(key, bytes(size), keyed()), status)
+            self.expect(self.s3.put(key, b"%x\r\n%s\r\n0\r\n\r\n" % (size, bytes(size)), chunked), status)
+            self.assertEqual(self.s3.get(key, keyed()).body, bytes(1000))
