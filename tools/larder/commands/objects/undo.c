@@ -164,6 +164,7 @@ static const char summary[] =
     "Brings back an unlinked object, or a deleted or overwritten one in a bucket with\n"
     "versioning. A delete is undone by removing the delete markers. An overwrite is undone by\n"
     "copying the previous version onto the key, so a second 'larder undo KEY' reverses that.\n"
+    "An unlinked or overwritten object returns with a new time, and without its lock or ACL.\n"
     "Only an S3 client can copy a version that is encrypted with the client's key.\n"
     "With -r, it brings back a folder's deleted and unlinked objects, and leaves the others\n"
     "alone. With --at, each key gets the content that it had then, and newer keys are kept.\n"
