@@ -169,15 +169,46 @@ static const char *conditions_for(const struct description *copy, const char *mo
     return copy->exists ? lines : "If-None-Match: *\n";
 }
 
-static struct remote *store(struct import_job *job, const struct pair *pair)
+/* Uploads the object. If its tags do not fit into the request's headers, this uploads it without
+ * them, and sets *lacks_tags. The stamp then shows that the copy is outdated. */
+static struct remote *upload(struct import_job *job, const struct pair *pair, bool *lacks_tags)
 {
     char lines[CONDITIONS_SIZE];
+    const char *conditions = conditions_for(&pair->copy, "", lines);
+    struct remote *failed = transfer_store(&pair->order, conditions);
+    *lacks_tags =
+        failed == &job->larder && job->larder.http == 431 && pair->original.values[OF_TAGS].len;
+    if (!*lacks_tags)
+        return failed;
+
+    struct description untagged = pair->original;
+    untagged.properties[OF_TAGS] = (struct buf)BUF_INIT;
+    struct transfer_order order = pair->order;
+    order.original = &untagged;
+    return transfer_store(&order, conditions);
+}
+
+/* Adds the tags that upload() has left out, unless a client has changed the copy since. */
+static bool add_missing_tags(struct import_job *job, const struct pair *pair)
+{
+    struct description copy = {0};
+    bool ok = description_fetch(&copy, &job->larder, job->bucket, pair->entry->key, NULL);
+    if (ok && stamp_matches_copy(&copy, &pair->original))
+        ok = put_property(job, pair->entry->key, &copy, &pair->original, OF_TAGS);
+    description_free(&copy);
+    return ok;
+}
+
+static struct remote *store(struct import_job *job, const struct pair *pair)
+{
+    bool lacks_tags = false;
     _Atomic uint64_t *counts = job->import->counts;
     struct remote *failed = NULL;
     if (job->import->is_dry_run)
         import_print(job, pair->copy.exists ? "would replace" : "would copy", pair->entry->key, "");
-    else if ((failed = transfer_store(&pair->order, conditions_for(&pair->copy, "", lines))))
+    else if ((failed = upload(job, pair, &lacks_tags)))
         return failed;
+
     counts[COUNT_COPIED]++;
     counts[COUNT_BYTES] += pair->original.size;
     counts[COUNT_NEW_ETAG] +=
@@ -185,6 +216,9 @@ static struct remote *store(struct import_job *job, const struct pair *pair)
                                 : !strstr(remote_header(&job->larder, "ETag"), pair->original.etag);
     counts[COUNT_DECRYPTED] += pair->original.is_encrypted;
     counts[COUNT_WITHOUT_EXTRAS] += pair->original.has_extras;
+
+    if (lacks_tags && !add_missing_tags(job, pair))
+        return &job->larder;
     return NULL;
 }
 
