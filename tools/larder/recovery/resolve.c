@@ -132,8 +132,8 @@ static bool is_marker_key(const struct key *key)
 }
 
 /* Returns whether an empty file without attributes is an empty object rather than a truncated one.
- * The markers of buckets and uploads are always empty. Other internal objects may be, and a
- * larder-volume never leaves an empty file after a crash. */
+ * The markers of buckets and uploads are always empty. Other internal objects and the markers of
+ * folders may be, and a larder-volume never leaves an empty file after a crash. */
 static bool is_empty_object(const struct resolver *resolver, const struct scan_file *file)
 {
     const struct scan_group *group = resolver->group;
@@ -147,7 +147,11 @@ static bool is_empty_object(const struct resolver *resolver, const struct scan_f
     }
     if (info_is_visible(known) && known->generation == file->generation && known->md5[0])
         return strcmp(known->md5, MD5_OF_EMPTY) == 0;
-    return !key_is_client_object(&group->key) &&
+
+    struct key object;
+    (void)version_key_object(&object, &group->key);
+    bool is_folder = object.bytes[object.len - 1] == '/';
+    return (is_folder || !key_is_client_object(&group->key)) &&
            inventory_volume(resolver->options.inventory, file->volume)->is_larder;
 }
 
