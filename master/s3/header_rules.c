@@ -45,8 +45,8 @@ static const struct {
     {RANGES, UPLOADS | DELETES_OBJECTS},
     /* Success would seem to confirm the encryption. */
     {KMS, UPLOADS | READS_OBJECT},
-    /* These operations take the lock from the body, which may ask for less. */
-    {LOCKING, SETS_LOCK},
+    /* These operations take the lock from elsewhere, and that may ask for less. */
+    {LOCKING, SETS_LOCK | CREATES_BUCKET},
     /* A copy whose target lacks the object's name must not seem to succeed. */
     {"x-amz-copy-source ", CREATES_BUCKET},
     /* A copy that has lost its source must not store an empty object. */

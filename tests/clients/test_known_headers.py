@@ -74,6 +74,7 @@ ONLY_LARDER_REFUSES = [
     ("kms", UPLOADS, "larder has no KMS, and success would seem to confirm the encryption."),
     ("retention|hold", "PutObject(Retention|LegalHold)",
      "The lock comes from the body, so the header's protection would be missing."),
+    ("retention|hold", "CreateBucket", "The client would expect a bucket that protects its objects."),
     ("acl|grants", "Put(Bucket|Object)Acl", "The header and the body are two different ACLs."),
     ("checksum-crc32", "CreateMultipartUpload", "The checksum would never be verified."),
     ("copy-source", "PutObject|UploadPart", "The request would be a copy, and its body would be lost."),

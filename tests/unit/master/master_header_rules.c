@@ -51,6 +51,7 @@ static const struct {
     {CREATE LOCK, HEADER_KEPT},
     {COMPLETE LOCK, HEADER_KEPT},
     {PART LOCK, HEADER_DROPPED},
+    {"PUT /b" LOCK, HEADER_REFUSED},
     {"PUT /b/k?retention" LOCK, HEADER_REFUSED},
     {"PUT /b/k?legal-hold" LOCK, HEADER_REFUSED},
     {"PUT /b\n" S3_BUCKET_LOCK ": true", HEADER_KEPT},
