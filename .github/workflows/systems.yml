@@ -36,7 +36,10 @@ jobs:
         run: |
           mount -o remount,bind,exec /dev/shm
           chmod 1777 /tmp /var/tmp
-          echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+          # One job keeps Ubuntu's restriction of user namespaces, as its users do.
+          if ! grep -q 'Ubuntu 24.04' /etc/os-release; then
+            echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+          fi
 
           useradd --create-home newcomer
           echo 'newcomer ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/newcomer
