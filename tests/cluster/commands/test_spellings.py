@@ -126,6 +126,11 @@ class Spellings(ClusterTest):
         self.check(*(Row("larder put " + arguments, {"/docs/new/": b""})
                      for arguments in ("docs/new/", "docs/new/ empty", "s3://docs/new/ /dev/null")))
 
+    def test_a_marker_replaces_no_data(self):
+        self.check(Row("larder put new/; larder put new/", {"/new/": b""}),
+                   Row("larder put --raw new/ file; false | larder put new/", {"/new/": b"local"},
+                       "did not replace", 1))
+
     def test_sources(self):
         self.check(
             Row("cat file | larder put docs/x /dev/stdin", {"/docs/x": b"local"}),

@@ -124,7 +124,7 @@ enum status upload_send(struct upload *upload, struct client *client, const stru
                         const char *type, struct progress_share *share)
 {
     char md5[64];
-    const char *headers[4] = {NULL};
+    const char *headers[5] = {NULL};
     size_t count = 0;
     SCOPED_BUF type_header = BUF_INIT;
     (void)snprintf(md5, sizeof md5, "Content-MD5: %s", upload->md5);
@@ -135,7 +135,9 @@ enum status upload_send(struct upload *upload, struct client *client, const stru
         headers[count++] = buf_text(&type_header);
     }
     if (upload->length == 0)
-        headers[count] = HEADER_EMPTY ": 1";
+        headers[count++] = HEADER_EMPTY ": 1";
+    if (upload->only_creates)
+        headers[count] = "If-None-Match: *";
     upload->sent = 0;
     upload->share = share;
     const struct http_call_spec spec = {.method = "PUT",

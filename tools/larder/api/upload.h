@@ -18,8 +18,9 @@ struct key;
 struct upload {
     const char *file; /* The name to use in messages. */
     int fd;
-    int64_t length;  /* The size in bytes, or -1 for a stream. */
-    bool is_regular; /* Even a regular file is a stream if its size is wrong, as in /proc. */
+    int64_t length;    /* The size in bytes, or -1 for a stream. */
+    bool is_regular;   /* Even a regular file is a stream if its size is wrong, as in /proc. */
+    bool only_creates; /* Whether an existing object must not be replaced. */
     uint64_t modified_ms;
     char md5[MD5_HEX + 1];        /* The value for Content-MD5, or "" to send none. */
     bool failed;                  /* Whether the input could not be opened, read or hashed. */

@@ -37,6 +37,20 @@ static const char *type_of(const struct put *put, const struct key *key, const c
 
 /* --- Storing one object --- */
 
+/* Accepts an existing object in the place of a folder's marker only if it is empty too. */
+static bool check_existing_marker(struct client *client, const struct key *key)
+{
+    struct listed_object object;
+    enum status st;
+    if (object_list_find(client, key, &object, &st) == OBJECT_FOUND && !object.size)
+        return true;
+
+    output_file_error("did not replace", key->bytes,
+                      "the input is empty, and that object may have data. Rename it with 'larder "
+                      "mv', or delete it with 'larder rm'");
+    return false;
+}
+
 static bool send_one(const struct put *put, struct upload *upload, struct client *client,
                      const struct key *key)
 {
@@ -46,6 +60,8 @@ static bool send_one(const struct put *put, struct upload *upload, struct client
                           "it is empty; to store an empty file, use 'larder put FILE PREFIX/'");
         return false;
     }
+    upload->only_creates = upload->length == 0;
+
     uint64_t total = upload->length > 0 ? (uint64_t)upload->length : 0;
     struct progress_share share = {.progress = progress_new_bytes("computing the MD5", total)};
     bool ok = !put->with_md5 || upload_digest(upload, &share);
@@ -68,6 +84,9 @@ static bool send_one(const struct put *put, struct upload *upload, struct client
     while (!st && client_status(client) == 307 && upload->length >= 0 &&
            client_should_retry(client, st, &tries));
     progress_free(share.progress);
+
+    if (!st && upload->only_creates && client_status(client) == 412)
+        return check_existing_marker(client, key);
     ok = !st && client_status(client) == 201;
     if (!ok && !upload->failed)
         client_explain(client, st, "put", key);
