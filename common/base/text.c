@@ -59,6 +59,18 @@ void base64_add(struct buf *out, const void *bytes, size_t len)
     }
 }
 
+/* Decodes four digits into three bytes. An invalid digit wraps around, and so sets the top bits. */
+static inline bool decode_group(char *to, const char *text)
+{
+    const unsigned char *at = (const unsigned char *)text;
+    uint32_t bits = (digits[at[0]] - 1U) << 18 | (digits[at[1]] - 1U) << 12 |
+                    (digits[at[2]] - 1U) << 6 | (digits[at[3]] - 1U);
+    to[0] = (char)(bits >> 16);
+    to[1] = (char)(bits >> 8);
+    to[2] = (char)bits;
+    return bits >> 24 == 0;
+}
+
 long base64_decode(char *to, size_t max, const char *text, size_t len)
 {
     if (len == 0 || len % 4)
@@ -67,25 +79,18 @@ long base64_decode(char *to, size_t max, const char *text, size_t len)
     size_t bytes = len / 4 * 3 - pad;
     if (bytes > max)
         return -1;
-    size_t n = 0;
-    for (size_t i = 0; i < len; i += 4) {
-        unsigned bits = 0;
-        for (size_t j = 0; j < 4; j++) {
-            bool padding = i + j >= len - pad;
-            unsigned digit = padding ? 1 : digits[(unsigned char)text[i + j]];
-            if (digit == 0)
-                return -1;
-            bits = bits << 6 | (digit - 1);
-        }
-        for (size_t j = 0; j < 3; j++) {
-            unsigned byte = bits >> (16 - 8 * j) & 255;
-            if (n < bytes)
-                to[n++] = (char)byte;
-            else if (byte)
-                return -1; /* The unused bits must be zero in canonical base64. */
-        }
-    }
-    return (long)n;
+
+    for (; len > 4; len -= 4, text += 4, to += 3)
+        if (!decode_group(to, text))
+            return -1;
+
+    /* The padding counts as zeros. The unused bits must be zero too in canonical base64. */
+    char group[] = "AAAA", last[3];
+    memcpy(group, text, 4 - pad);
+    if (!decode_group(last, group) || (pad && last[3 - pad]))
+        return -1;
+    memcpy(to, last, 3 - pad);
+    return (long)bytes;
 }
 
 /* --- Unicode --- */

@@ -24,10 +24,13 @@ static size_t find_name(const char *path, size_t len)
 static long decode_key(char key[KEY_CAPACITY], const char *name, size_t len)
 {
     char text[2 * BASE64_LENGTH(KEY_CAPACITY)];
-    long end = key_decode(text, sizeof text, name, len);
-    size_t kept = 0;
+    long end = key_decode(text, sizeof text - 1, name, len);
+    if (end < 0)
+        return -1;
+    text[end] = 0;
 
-    for (long i = 0; i < end && text[i] != '.'; i++) {
+    size_t kept = strcspn(text, ".-_");
+    for (size_t i = kept; i < (size_t)end && text[i] != '.'; i++) {
         if (text[i] == '-')
             i++; /* "-/" splits a long name. */
         else

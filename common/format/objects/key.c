@@ -46,6 +46,12 @@ enum status key_from_bytes(struct key *key, const void *bytes, size_t len)
  * may exceed `max`, or -1 if an escape is malformed. */
 static long decode(char *to, size_t max, const char *from, size_t len)
 {
+    /* Most paths have no escape. `to` may be the same as `from`. */
+    if (len && len <= max && !memchr(from, '%', len)) {
+        memmove(to, from, len);
+        return (long)len;
+    }
+
     size_t n = 0;
     for (size_t i = 0; i < len; i++, n++) {
         unsigned char c = (unsigned char)from[i];
