@@ -23,15 +23,16 @@ SERVERS = ("larder-master", "larder-volume")
 
 # These are options of aws, curl, mc, rclone, rsync, systemctl and umount. "oidc" stands for --oidc-*.
 FOREIGN = {"aws-sigv4", "ca-bundle", "ca-cert", "data", "endpoint-url", "event", "files-from", "lazy",
-           "metadata", "now", "oidc", "sse", "sse-c"}
+           "metadata", "now", "oidc", "range", "sse", "sse-c"}
 # The code of these commands mentions options that they do not have, for the reason above each row.
 EXCUSED = [
     # The command shares code with another one, and never takes the branch with the message.
-    ("bucket decrypt", "raw"),
+    ("bucket decrypt recover", "raw"),
     ("mv unlink", "version-id"),
     ("unlink", "versions old-versions yes"),
     ("repair", "master-only volumes-only"),
-    ("stat rebalance scrub repair", "without"),
+    ("stat rebalance scrub repair ok-to-stop", "without"),
+    ("token", "allow-loss"),
     ("verify recover", "volumes"),
     # The command skips unavailable volumes itself.
     ("recover", "without"),
@@ -42,6 +43,7 @@ EXCUSED = [
     # The message is about a setting of the store.
     ("status", "audit-days encrypted-disks webhooks"),
     ("share", "s3-url"),
+    ("ok-to-stop", "min-replicas"),
     ("console import", "oidc-policies oidc-redirect-uri oidc-scopes oidc-subject trusted-proxy"),
     ("disk token join", "machines"),
 ]
@@ -69,13 +71,15 @@ def options_of(command):
 @functools.cache
 def sources():
     return {str(path.relative_to(ROOT)): path.read_text()
-            for top in ("common", "master", "volume", "tools/larder") for path in Path(ROOT, top).rglob("*.[ch]")}
+            for top in ("common", "master", "volume", "tools/larder")
+            for path in Path(ROOT, top).rglob("*.[ch]")}
 
 
 @functools.cache
 def messages(code):
     """Returns the string literals that have several words. Adjacent literals are joined."""
-    joined = ("".join(part[1:-1] for part in re.findall(STRING, parts)) for parts in TOKEN.findall(code) if parts)
+    joined = ("".join(part[1:-1] for part in re.findall(STRING, parts))
+              for parts in TOKEN.findall(code) if parts)
     return [text.replace("\\n", "\n") for text in joined if " " in text]
 
 
