@@ -106,16 +106,6 @@ class Requests(TagsTest):
 
 
 class Recovery(TagsTest, ShardsTest):
-    def test_rebuild(self):
-        c = self.store(volumes=2)
-        expected = {"/put": {"a": "1"}, "/changed": {"b": "2"}, "/largest": LARGEST, "/removed": {}}
-        for name, tags in expected.items():
-            self.ok(self.s3.put(self.b + name, b"value", {"x-amz-tagging": "a=1"}))
-            self.tag(self.b + name, tags)
-        self.rebuild(c)
-        for name, tags in expected.items():
-            self.has_tags(self.b + name, tags)
-
     def test_new_objects_with_large_tags(self):
         c = self.store(volumes=1)
         put, joined, copy, native = keys = [self.b + name for name in ("/put", "/joined", "/copy", "/native")]

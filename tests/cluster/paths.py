@@ -1,0 +1,384 @@
+"""A store with every kind of object, and the paths that move its objects; see test_kinds_and_paths.py.
+
+A path is a function that takes the store. It leaves three working volumes for the next path.
+"""
+import io
+import os
+import shutil
+import subprocess
+import tempfile
+import zipfile
+from unittest import mock
+
+import coding
+import kinds
+from access import file_with
+from client_keys import keyed
+from console import Console
+from console_user import text_of
+from corruption import flip_in_file
+from harness import BIN, SLOW, free_port, from_release, patience, start_together
+from histories import versioning
+from kinds import BUCKETS, UNVERSIONED, succeeded
+from s3 import endpoint_of, text, with_endpoint
+
+EMPTY_BUCKET = "/empty"
+CODE = "--erasure=2+1"
+LIMIT = f"--max-value={kinds.MAX_VALUE}"
+OPTIONS = ["--client-keys", "--overwrite", LIMIT, "--sync=none", "--grace=0s", *coding.PAUSED]
+
+
+class Store:
+    """Three volumes with two replicas. `output` collects what the commands have told the operator."""
+
+    def __init__(self, test, samples, release=None):
+        self.test, self.samples, self.output = test, samples, ""
+        self.start_empty(release)
+        kinds.create_buckets(self.s3)
+        succeeded(self.s3.put(samples[0].key, b"will be replaced", {"x-amz-meta-colour": "outdated"}))
+        self.early_backup = self.back_up("early")
+
+        succeeded(self.s3.put(EMPTY_BUCKET))
+        for sample in samples:
+            sample.store(self.s3)
+            if sample.kind.is_coded:
+                coding.convert(self.cluster, sample.key, "2+1")
+        self.cluster.settle()
+        self.backup = self.back_up("full")
+
+    def start_empty(self, release=None):
+        """Continues with a new cluster. Any earlier cluster keeps running."""
+        options = with_endpoint(*OPTIONS, CODE, replicas=2, subvolumes=1, volume_options=["--sync=none"])
+        self.cluster = self.test.new_store(**options, start=False)
+        self.s3, self.suffix = endpoint_of(self.cluster.master), ""
+        for server in self.cluster.servers() if release else ():
+            # Release 1.5.0 counts the overhead of encryption towards the limit.
+            server.argv = from_release(release, [word for word in server.argv if word != LIMIT])
+        self.start()
+
+    def start(self):
+        start_together(self.cluster.volumes)
+        self.cluster.start_master()
+
+    def stop(self):
+        self.cluster.client.close()
+        for server in self.cluster.servers():
+            server.stop()
+
+    def restart_master(self, *options):
+        """The options replace the erasure code, and those of an earlier restart."""
+        cluster = self.cluster
+        cluster.client.close()
+        cluster.master.stop()
+        cluster.master = cluster.new_master(["--s3", str(self.s3.port), *OPTIONS, *options])
+        cluster.start_master()
+
+    def larder(self, *args, exit_status=0):
+        done = self.cluster.larder(*args)
+        output = (done.stdout + done.stderr).decode()
+        self.test.assertEqual(done.returncode, exit_status, f"larder {' '.join(args)}\n{output}")
+        self.output += output
+        return output
+
+    def observe(self):
+        return kinds.observe(self.s3, self.samples, self.suffix)
+
+    def current_samples(self):
+        return [sample for sample in self.samples if sample.kind.is_finished and not sample.query]
+
+    def files(self, volume):
+        return [os.path.join(volume.dir, name) for name in self.cluster.files(volume)]
+
+    def coded_kinds(self):
+        files = [coding.parse_path(name) for names in self.cluster.all_files().values() for name in names]
+        keys = {key.decode() for key, label in files if label != "replica"}
+        return {sample.kind.name for sample in self.samples if sample.key in keys}
+
+    def back_up(self, name):
+        path = self.cluster.path(name + ".backup")
+        self.larder("backup", path)
+        return path
+
+    def lose_index(self):
+        self.cluster.client.close()
+        self.cluster.lose_index(self.cluster.master)
+        self.cluster.master = self.cluster.new_master()
+
+    def add_volume(self):
+        volume = self.cluster.new_volume(directory=tempfile.mkdtemp(prefix="volume.", dir=self.cluster.dir))
+        self.larder("add-volume", volume.address)
+
+    def create_other_buckets(self, suffix):
+        """Creates buckets for copies, in which observe() then reads."""
+        kinds.create_buckets(self.s3, suffix)
+        self.suffix = suffix
+
+
+# --- Between volumes and shards ---
+
+def repair(store):
+    """Each volume in turn loses half of its files, and has the others corrupted."""
+    for volume in store.cluster.volumes:
+        for number, path in enumerate(store.files(volume)):
+            if number % 2 and os.path.getsize(path):
+                flip_in_file(path, 0)
+            else:
+                os.remove(path)
+        store.larder("verify", "--deep", "--repair", "--settle=1ms")
+        store.cluster.settle()
+
+
+def give_up(store, volume):
+    volume.stop()
+    store.larder("remove-volume", "--lost", "--yes", volume.address)
+    store.cluster.volumes.remove(volume)
+
+
+def lost_volume(store):
+    store.add_volume()
+    give_up(store, store.cluster.volumes[0])
+    store.larder("repair", "--wait")
+
+
+def rebalance_and_drain(store):
+    store.restart_master()  # With a code, the rebalance would convert the large replicas instead.
+    store.add_volume()
+    store.larder("rebalance")
+    oldest, *_, newest = store.cluster.volumes
+    store.test.assertTrue(store.files(newest))
+
+    store.larder("drain", "--wait", oldest.address)
+    store.larder("remove-volume", oldest.address)
+    store.test.assertEqual(store.files(oldest), [])
+    oldest.stop()
+    store.cluster.volumes.remove(oldest)
+
+
+def encode(store):
+    store.restart_master(CODE, "--erasure-above=64")
+    store.larder("rebalance")
+    store.cluster.settle()
+    replicated = {sample.kind.name for sample in store.samples} - store.coded_kinds()
+    never_coded = {"empty", "folder", "folder with versioning", "large metadata", "unfinished upload"}
+    store.test.assertEqual(replicated, never_coded)
+
+
+def decode(store):
+    store.restart_master("--erasure=off")
+    store.larder("rebalance")
+    store.cluster.settle()
+    store.test.assertEqual(store.coded_kinds(), set())
+
+
+def shard_joins(store):
+    """The client stays with the first shard, which forwards its requests."""
+    shard = store.cluster.join(["--s3", str(free_port()), *OPTIONS, CODE])
+    store.test.assertTrue(store.cluster.own_keys(shard))
+
+
+def first_shard_leaves(store):
+    """This follows shard_joins(), and moves the remaining objects."""
+    cluster = store.cluster
+    cluster.remove(cluster.master)
+    cluster.master.stop()
+    cluster.master = cluster.joined.pop()
+    cluster.url, store.s3 = cluster.master.url, endpoint_of(cluster.master)
+
+
+def upgrade(store):
+    store.stop()
+    for server in store.cluster.servers():
+        server.argv[0] = os.path.join(BIN, os.path.basename(server.argv[0]))
+    store.start()
+
+
+# --- Through a disaster ---
+
+def rebuild(store, exit_status=0):
+    cluster = store.cluster
+    store.lose_index()
+    store.larder("rebuild", "--db", cluster.path("index"), "--replicas=2", "--subvolumes=1",
+                 "--volumes", ",".join(cluster.names()), exit_status=exit_status)
+    cluster.start_master()
+
+
+def move_and_rebuild(store):
+    """Takes three paths for the price of one comparison."""
+    lost_volume(store)
+    rebalance_and_drain(store)
+    rebuild(store)
+
+
+def copy_without_attributes(volume):
+    volume.stop()
+    os.rename(volume.dir, volume.dir + ".old")
+    subprocess.run(["cp", "-r", volume.dir + ".old", volume.dir], check=True)
+    shutil.rmtree(volume.dir + ".old")
+    volume.start()
+
+
+def rebuild_with_one_bare_disk(store):
+    store.cluster.master.stop()
+    copy_without_attributes(store.cluster.volumes[0])
+    rebuild(store)
+
+
+def rebuild_without_attributes(store):
+    store.cluster.master.stop()
+    for volume in store.cluster.volumes:
+        copy_without_attributes(volume)
+    rebuild(store, exit_status=1)
+
+    # An empty file now looks like a truncated replica, and the listing advises deleting its key.
+    refusal = store.test.expect(store.s3.get(UNVERSIONED), 503)
+    store.test.assertRegex(refusal.body, b"plain%20empty.* delete the key")
+    succeeded(store.s3.delete(UNVERSIONED + "/plain empty"))
+
+
+def start_restored(store, backup):
+    store.lose_index()
+    store.larder("restore", backup, "--db", store.cluster.path("index"))
+    store.cluster.start_master(ready=False)
+    store.cluster.catch_up()
+    refusal = store.test.expect(store.s3.put(UNVERSIONED + "/too early", b""), 503)
+    store.test.assertEqual(text(refusal, "Code"), "ServiceUnavailable")
+
+
+def restore(store):
+    """The backup has all objects, as they were stored before the first path."""
+    start_restored(store, store.backup)
+    store.larder("verify", "--repair")
+
+
+def restore_early_backup(store):
+    """The backup has only one object, which was replaced afterwards."""
+    start_restored(store, store.early_backup)
+    store.test.expect(store.s3.head(store.samples[0].key), 503)
+    store.larder("verify", "--repair")
+
+
+def replace_all_volumes(store):
+    """Returns the directories of the old volumes."""
+    old = list(store.cluster.volumes)
+    for volume in old:
+        volume.stop()
+    for volume in old:
+        store.add_volume()
+        give_up(store, volume)
+    return [volume.dir for volume in old]
+
+
+def recover_and_erase(store, directories, *options):
+    store.test.assertIn("You may erase", store.larder("recover", *options, *directories))
+    for directory in directories:
+        shutil.rmtree(directory)
+
+
+def recover(store):
+    recover_and_erase(store, replace_all_volumes(store))
+
+
+def recover_unknown(store):
+    """A rebuild makes the index forget the objects first."""
+    directories = replace_all_volumes(store)
+    rebuild(store)
+    kinds.create_buckets(store.s3)
+    store.test.assertEqual(store.cluster.list()["keys"], [])
+    recover_and_erase(store, directories, "--all-unknown")
+
+
+# --- To another store ---
+
+def run_with_rclone(store, *argv):
+    """Runs a command for which the remote `store` has the permission `ciphertext`."""
+    store.restart_master("--credentials", file_with("anonymous - read\nbackup pw admin,ciphertext\n"))
+    remote = {"TYPE": "s3", "PROVIDER": "Other", "ENDPOINT": "http://" + store.s3.host,
+              "ACCESS_KEY_ID": "backup", "SECRET_ACCESS_KEY": "pw"}
+    environment = {"HOME": store.cluster.dir, "PATH": os.environ["PATH"], "LARDER_CONFIG_DIR": "",
+                   **{"RCLONE_CONFIG_STORE_" + name: value for name, value in remote.items()}}
+    done = subprocess.run(argv, env=environment, capture_output=True, text=True,
+                          timeout=120 * SLOW * patience())
+    store.test.assertEqual(done.returncode, 0, done.stderr)
+    store.restart_master(CODE)
+
+
+def off_site_and_back(store):
+    site = store.cluster.path("second site")
+    run_with_rclone(store, BIN + "/larder", "follow", "--once", "--master", store.cluster.url, "store:", site)
+
+    store.start_empty()
+    kinds.create_buckets(store.s3)
+    run_with_rclone(store, "rclone", "copy", "--metadata", "--no-unicode-normalization", site, "store:")
+
+
+def larder_import(store):
+    source = "http://" + store.s3.host
+    store.start_empty()
+    with mock.patch.dict(os.environ, AWS_ACCESS_KEY_ID="any", AWS_SECRET_ACCESS_KEY="any"):
+        store.larder("import", source, exit_status=1)
+
+
+# --- To another name ---
+
+def copy_object(store):
+    store.create_other_buckets("-copied")
+    for sample in store.current_samples():
+        client_keys = keyed() | keyed(source=True) if sample.client_key else {}
+        succeeded(store.s3.copy(sample.key, sample.key_in(store.suffix), client_keys))
+
+
+def cp(store):
+    store.create_other_buckets("-cp")
+    for bucket in BUCKETS:
+        store.larder("cp", "-r", bucket + "/", bucket + "-cp/", exit_status=1)
+
+
+def mv_and_back(store):
+    """The command refuses the encrypted objects, which must stay where they are."""
+    for bucket in BUCKETS:
+        store.larder("mv", "-r", bucket + "/", bucket + "-mv/", exit_status=1)
+        store.larder("mv", "-r", bucket + "-mv/", bucket + "/")
+
+
+def zip_and_upload(store):
+    """The console refuses encrypted objects other than folder markers, so this path then deletes them."""
+    store.create_other_buckets("-zip")
+    with Console(store.cluster) as console:
+        for bucket in BUCKETS:
+            refusal = store.test.expect(console.get(f"/zip?prefix={bucket}/"), 400)
+            store.test.assertIn("encrypted with a client's key", text_of(refusal))
+        for sample in store.current_samples():
+            if sample.client_key and not sample.name.endswith("/"):
+                succeeded(store.s3.delete(sample.key))
+
+        for bucket in BUCKETS:
+            archive = zipfile.ZipFile(io.BytesIO(succeeded(console.get(f"/zip?prefix={bucket}/")).body))
+            for name in archive.namelist():
+                client_key = keyed() if "/encrypted folder" in name else {}
+                succeeded(store.s3.put("/" + name.replace("/", "-zip/", 1), archive.read(name), client_key))
+
+
+# --- Away and back with `larder undo` ---
+
+def undo_unlink(store):
+    for sample in store.current_samples():
+        if sample.kind.bucket == UNVERSIONED:
+            succeeded(store.cluster.request("UNLINK", sample.key))
+    store.larder("undo", "-r", UNVERSIONED + "/")
+
+
+def undo_delete(store):
+    succeeded(versioning(store.s3, UNVERSIONED))
+    for sample in store.current_samples():
+        succeeded(kinds.delete(store.s3, sample.key))
+        store.larder("undo", "--raw", sample.key)
+
+
+def undo_overwrite(store):
+    """The command refuses an encrypted object, whose owner then deletes the newer version instead."""
+    succeeded(versioning(store.s3, UNVERSIONED))
+    for sample in store.current_samples():
+        newer = succeeded(kinds.overwrite(store.s3, sample.key)).headers["x-amz-version-id"]
+        store.larder("undo", "--raw", sample.key, exit_status=1 if sample.client_key else 0)
+        if sample.client_key:
+            succeeded(store.s3.delete(sample.key, versionId=newer))

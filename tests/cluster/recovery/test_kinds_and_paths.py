@@ -1,0 +1,182 @@
+"""Every kind of object survives every path, apart from the differences in one table.
+
+Each test fills a store, and sends all its objects down some paths. After each path, it reads each object in
+every way, and compares the responses with those before.
+
+- A new kind of object is a row of KINDS in kinds.py. It is stored with and without the client's key.
+- A new path is a function in paths.py, whose name you add to one of the tests below.
+- clients/test_kinds_on_disks.py sends the same objects through the jobs of `larder disk`.
+"""
+import collections
+import re
+
+import kinds
+import paths
+from coding import needs_replicas
+from harness import build_release, quote
+from s3 import texts
+from shards import ShardsTest
+
+# These patterns match the names of facts, such as "get: etag".
+TIME = "last-?modified"
+VERSION = "version-?id|^versions|^destroy"
+ETAG = "etag"
+PARTS = "etag|checksum|parts|^last part|^complete again"
+CHECKSUM = "checksum"
+LOCK = "object-lock|^retention|^legal hold"
+ACL = "^acl"
+TAGS = "^tags|tagging-count"
+HEADERS = "content-(type|language|encoding|disposition)|cache-control|expires|-meta-"
+
+# The object does not arrive, and a GET has this status. The command may have to name the object.
+Absent = collections.namedtuple("Absent", "status is_named")
+LEFT_BEHIND, REFUSED = Absent(404, is_named=False), Absent(404, is_named=True)
+
+IN_PLACE = "mv_and_back undo_overwrite"
+ELSEWHERE = "copy_object cp larder_import off_site_and_back zip_and_upload"
+COPIES = f"{IN_PLACE} {ELSEWHERE}"
+
+# The paths, a pattern for the objects' labels, and what differs. Each row must apply to each of its paths.
+DIFFERENCES = [
+    # A copy is a new object in one piece. Only S3 can copy an encrypted object.
+    (COPIES, ".", [TIME, VERSION]),
+    (COPIES, "part", [PARTS]),
+    (f"{COPIES} undo_unlink", "public", [ACL]),
+    (f"{IN_PLACE} copy_object cp off_site_and_back zip_and_upload", "lock", [LOCK]),
+    (ELSEWHERE, "version$|unfinished", LEFT_BEHIND),
+    ("cp larder_import", "encrypted (?!.*version$|unfinished)", REFUSED),
+    ("copy_object", "encrypted", [ETAG]),
+    ("larder_import", ".", [CHECKSUM]),
+    ("undo_unlink", ".", [TIME]),
+
+    # See larder-offsite(7), 'What is not copied'. rclone adds the attributes of its files as metadata.
+    ("off_site_and_back", ".", [TAGS, CHECKSUM, "expires|-meta-([abm]time|mode|[ug]id)"]),
+    ("off_site_and_back", "folder", LEFT_BEHIND),
+
+    # An archive has only names and bytes.
+    ("zip_and_upload", ".", [HEADERS, TAGS, CHECKSUM]),
+    ("zip_and_upload", "encrypted (?!folder)", LEFT_BEHIND),
+    ("zip_and_upload", "encrypted folder", [ETAG]),
+
+    # See larder-edge-cases(7). Later changes to tags and locks survive, and no version becomes deletable.
+    ("rebuild_without_attributes", "plain", [TIME, HEADERS, PARTS]),
+    ("rebuild_without_attributes", "plain (?!changed|removed)", [TAGS, LOCK, ACL]),
+    ("rebuild_without_attributes", "plain empty", REFUSED),
+    ("rebuild_without_attributes", "plain coded", Absent(503, is_named=True)),
+    ("rebuild_without_attributes", "encrypted (coded|unfinished)", Absent(400, is_named=False)),
+    ("rebuild_without_attributes", "encrypted (?!coded|unfinished)", Absent(500, is_named=False)),
+]
+
+
+@needs_replicas("chooses which objects are coded")
+class Journey(ShardsTest):
+    KINDS = kinds.KINDS
+
+    def travel(self, *path_names, release=None):
+        """Fills a new store, takes the paths one after the other, and returns the store."""
+        store = paths.Store(self, kinds.samples_of(self.KINDS), release)
+        before = store.observe()
+        self.assert_none(kinds.broken_promises(store.samples, before), "the upload")
+
+        for name in path_names:
+            store.output = store.suffix = ""
+            getattr(paths, name)(store)
+            after = store.observe()
+            self.compare(name, before, after, store.output)
+            if not store.suffix:  # After a copy, the next path takes the originals again.
+                before = after
+        return store
+
+    def compare(self, path_name, before, after, output):
+        changes = kinds.changes(before, after)
+        unintended = dict(changes)
+        for path_names, objects, difference in DIFFERENCES:
+            if path_name not in path_names.split():
+                continue
+
+            labels = [label for label in before if re.search(objects, label)]
+            if isinstance(difference, Absent):
+                for label in labels:
+                    self.assert_absent(label, after[label], difference, output)
+                difference = ["."]
+
+            pattern = re.compile("|".join(difference), re.IGNORECASE)
+            intended = [(label, fact) for label, fact in changes if label in labels and pattern.search(fact)]
+            # Times have whole seconds, so they need not differ on a fast machine.
+            self.assertTrue(intended or TIME in difference, f"{path_name} no longer changes '{objects}'")
+            for change in intended:
+                unintended.pop(change, None)
+        self.assert_none(unintended, path_name)
+
+    def assert_absent(self, label, facts, absence, output):
+        self.assertEqual(facts["get: status"], absence.status, label)
+        for way in "range", "suffix", "last part", "no key", "wrong key":
+            self.assertNotIn(f"{way}: body", facts, label)
+        if absence.is_named:
+            self.assertIn(quote(label), output)
+
+    def assert_none(self, changes, path_name):
+        if changes:
+            self.fail(f"After {path_name}, {kinds.summary(changes)}")
+
+    def assert_healthy(self, store):
+        """Checks every file, and that the unfinished uploads can still be completed."""
+        store.larder("verify", "--deep")
+        for sample in store.samples:
+            if not sample.kind.is_finished:
+                kinds.succeeded(sample.complete(store.s3))
+                response = store.s3.get(sample.key, sample.client_key)
+                self.assertEqual(response.body, sample.content)
+                self.assertLessEqual(sample.kind.headers.items(), response.headers.items())
+
+
+class Quick(Journey):
+    """This leaves out the objects of several MiB."""
+
+    KINDS = kinds.SMALL_KINDS
+
+    def test_new_volumes_and_a_new_index(self):
+        store = self.travel("restore_early_backup", "move_and_rebuild")
+        self.assert_healthy(store)
+        buckets = ["/" + name for name in texts(store.s3.get("/"), "Buckets/Bucket/Name")]
+        self.assertEqual(buckets, [paths.EMPTY_BUCKET, *kinds.BUCKETS])
+
+        # The new index can list every kind without the volumes.
+        for volume in store.cluster.volumes:
+            volume.stop()
+        self.expect(store.s3.get(kinds.UNVERSIONED), 200)
+        refusal = self.expect(store.s3.get(kinds.UNVERSIONED + "/plain headers and tags"), 503)
+        self.assertEqual(texts(refusal, "Code"), ["ServiceUnavailable"])
+
+
+class Full(Journey):
+    def test_replicas(self):
+        self.assert_healthy(self.travel("restore_early_backup", "repair", "restore", "move_and_rebuild"))
+
+    def test_fragments(self):
+        store = self.travel("encode", "restore", "restore_early_backup", "move_and_rebuild", "decode")
+        self.assert_healthy(store)
+
+    def test_shards_and_an_import(self):
+        self.travel("shard_joins", "copy_object", "first_shard_leaves", "larder_import")
+
+    def test_an_upgrade(self):
+        self.assert_healthy(self.travel("upgrade", "rebuild", release=build_release("4fd1e56f")))
+
+    def test_lost_attributes(self):
+        self.travel("rebuild_with_one_bare_disk", "rebuild_without_attributes")
+
+    def test_old_disks(self):
+        self.assert_healthy(self.travel("recover", "recover_unknown", "rebuild"))
+
+    def test_the_second_site(self):
+        self.travel("off_site_and_back", "rebuild")
+
+    def test_cp_and_mv(self):
+        self.travel("cp", "mv_and_back")
+
+    def test_unlink_and_zip(self):
+        self.travel("undo_unlink", "rebuild", "zip_and_upload")
+
+    def test_undo(self):
+        self.travel("undo_delete", "undo_overwrite")
