@@ -33,7 +33,7 @@ struct fanout_response {
     int64_t length;        /* The Content-Length, or -1 if there is none. */
     char md5[MD5_HEX + 1]; /* The file's MD5 in hex, or "" if none was reported. */
     bool is_quarantined; /* The status is 404, but the intact blocks of the file can be salvaged. */
-    bool keeps_labels;   /* The target of a pull can store an encrypted object's label. */
+    bool keeps_labels;   /* The file has an encryption label, or a pull's target can store it. */
     /* Only the response for a sealed fragment has the last three members. */
     bool is_sealed;
     bool is_unverified; /* The file has lost its attributes, and the manifest is the index's. */

@@ -18,6 +18,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/loop.h"
+#include "common/encryption/cipher_label.h"
 #include "common/format/objects/meta.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -319,8 +320,10 @@ static enum status save_intent(struct place_fragments *job)
  * attributes during a rebuild, or were taken back before it had an MD5. If the record has no MD5
  * either, it takes the manifest's MD5. But if a replica is confirmed, the record stays unchanged,
  * because the replica should supply the MD5. */
-static enum status learn_manifest(struct place_fragments *job, const struct manifest *manifest)
+static enum status learn_manifest(struct place_fragments *job,
+                                  const struct fanout_response *response)
 {
+    const struct manifest *manifest = &response->manifest;
     struct record *rec = job->rec;
     if (!rec->md5[0]) {
         if (job->confirmed)
@@ -328,6 +331,11 @@ static enum status learn_manifest(struct place_fragments *job, const struct mani
         memcpy(rec->md5, manifest->md5, sizeof rec->md5);
         job->learned_md5 = true;
         job->has_meta &= job->meta.stored_size == manifest->size;
+
+        /* Drop metadata that lacks the fragment's encryption label, or clients would get
+         * ciphertext. The next lookup reads the metadata from the fragments. */
+        if (job->has_meta && response->keeps_labels)
+            job->has_meta = cipher_label_read(&(struct cipher_label){0}, &job->meta);
     }
     return record_set_manifest(rec, manifest);
 }
@@ -351,7 +359,7 @@ static enum status apply_response(struct place_fragments *job, size_t i,
     } else {
         rec->bad.missing &= ~bit;
         if (label_is_fragment(label) && !record_manifest(rec, label.code))
-            st = learn_manifest(job, &response->manifest);
+            st = learn_manifest(job, response);
     }
     if (found == EVIDENCE_ABSENT)
         job->absent |= bit;

@@ -5,8 +5,10 @@ import pathlib
 from access import file_with
 from ciphertexts import CiphertextTest, label_of, larder_decrypt
 from client_keys import FRAME_TEXT, keyed
-from coding import content, files_of, wait_labels
+from coded_recovery import put_back, save
+from coding import PAUSED, content, convert, files_of, labels_of, wait_labels
 from corruption import strip
+from harness import SLOW, poll
 from s3 import endpoint_of, texts
 
 WHY = b"has lost its label"
@@ -89,6 +91,22 @@ class LostLabels(CiphertextTest):
         for path in paths:
             pathlib.Path(path).write_bytes(stored)
         self.assert_refused(self.name)
+
+    def test_fragments_that_return_bring_their_label(self):
+        c = self.c = self.keyed_store("--erasure=2+1", "--erasure-above=64", "--grace=0", *PAUSED, volumes=3)
+        name = self.b + "/coded"
+        self.put_keyed(name, self.value)
+        convert(c, name, "2+1")
+        wait_labels(c, name, labels_of("2+1"))
+        original = save(files_of(c, name))
+        strip(*self.paths(name))
+        self.rebuild(c, status=1)
+
+        put_back(original)
+        poll("the master has the manifest", 60 * SLOW, every=0.2,
+             condition=lambda: c.request("REBALANCE", name).status == 204)
+        self.expect(self.s3.get(name), 400)
+        self.same(self.ok(self.s3.get(name, keyed())).body, self.value)
 
     def test_the_index_knows_better(self):
         strip(*self.paths(self.name))
