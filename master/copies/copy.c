@@ -27,6 +27,7 @@
 #include "common/encryption/cipher_label.h"
 #include "common/format/network/scheme.h"
 #include "common/format/objects/import_stamp.h"
+#include "common/format/objects/lost_label.h"
 #include "common/format/objects/meta.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/http/client/http_client.h"
@@ -200,6 +201,13 @@ static bool lacks_index_header(const struct copy_job *job, const struct http_cal
     return lacks;
 }
 
+/* Returns true if the source has the original label, which the index has lost. */
+static bool source_has_missing_label(const struct copy_job *job)
+{
+    const char *label = http_call_header(job->call, STORED_ENCRYPTED);
+    return label && strcmp(label, LOST_LABEL) != 0 && lost_label_is_in(job->spec.meta->headers);
+}
+
 /* Chooses the headers of the new replicas. If the source's attributes are lost or corrupt, they
  * come from the index, because a rebuild would believe a replica that has an MD5 but no lock. */
 static void take_headers(struct copy_job *job)
@@ -208,7 +216,7 @@ static void take_headers(struct copy_job *job)
     buf_clear(&job->type);
     buf_clear(&job->headers);
     job->index_headers =
-        job->spec.meta && !job->index_headers_refused &&
+        job->spec.meta && !job->index_headers_refused && !source_has_missing_label(job) &&
         (!http_call_header(job->call, "Content-MD5") || lacks_index_header(job, job->call));
     if (job->index_headers) {
         take_index_headers(job);

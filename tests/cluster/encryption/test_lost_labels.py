@@ -92,6 +92,18 @@ class LostLabels(CiphertextTest):
             pathlib.Path(path).write_bytes(stored)
         self.assert_refused(self.name)
 
+    def test_a_copy_keeps_a_label_that_only_the_index_has_lost(self):
+        kept, repaired = self.paths(self.name)
+        original = save(files_of(self.c, self.name)[:1])
+        strip(kept, repaired)
+        self.rebuild(self.c, status=1)
+
+        put_back(original)
+        os.remove(repaired)
+        self.c.larder("verify", "--repair", "--settle", "1ms")
+        wait_labels(self.c, self.name, ["replica"] * 2)
+        self.assertEqual(label_of(repaired), label_of(kept))
+
     def test_fragments_that_return_bring_their_label(self):
         c = self.c = self.keyed_store("--erasure=2+1", "--erasure-above=64", "--grace=0", *PAUSED, volumes=3)
         name = self.b + "/coded"
