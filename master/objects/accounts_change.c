@@ -16,9 +16,19 @@
 #include "master/index/clock.h"
 #include "master/index/trust.h"
 #include "master/objects/settings_change.h"
+#include "master/shards/settings_copies.h"
 #include "master/timed_job.h"
 
 enum { RETRY_MS = 20, GIVE_UP_MS = 20000, REENCRYPT_MS = 500 };
+
+#define NOT_ON_ALL_SHARDS                                                                          \
+    "not every shard has confirmed the access keys, so revoked ones may still work there. They "   \
+    "exceed the size that release 1.5.0 accepts. Start and upgrade all shards, and try again"
+
+static bool is_over_limit(const struct account_table *table)
+{
+    return account_space_percent(table, ACCOUNTS_TABLE_MAX) >= 100;
+}
 
 static void log_expired(struct accounts_change *change)
 {
@@ -47,6 +57,8 @@ static void changed(void *arg, enum status st, const struct setting_error *error
         loop_timer_set(change->timer, 1 + (unsigned)worker_random(change->worker, RETRY_MS));
     else if (was_overtaken)
         finish(change, ST_BUSY, NULL);
+    else if (st == ST_SHARD_UNAVAILABLE && is_over_limit(&change->table))
+        finish(change, st, NOT_ON_ALL_SHARDS);
     else
         finish(change, st,
                error->why[0] ? error->why : health_explain(change->worker->master, st, text));
@@ -89,9 +101,9 @@ static enum status store(struct accounts_change *change, uint64_t base, bool may
                          struct buf *why)
 {
     SCOPED_BUF text = BUF_INIT, document = BUF_INIT;
-    bool is_over_limit = account_space_percent(&change->table, ACCOUNTS_TABLE_MAX) >= 100;
-    change->table.size_limit =
-        may_use_reserve && is_over_limit ? ACCOUNTS_WITH_RESERVE_MAX : ACCOUNTS_TABLE_MAX;
+    change->table.size_limit = may_use_reserve && is_over_limit(&change->table)
+                                   ? ACCOUNTS_WITH_RESERVE_MAX
+                                   : ACCOUNTS_TABLE_MAX;
     account_table_commit(&change->table, clock_latest_ms(change->worker->master), &text);
     change->table.size_limit = change->is_full ? ACCOUNTS_TABLE_MAX : 0;
 
@@ -106,6 +118,25 @@ static enum status store(struct accounts_change *change, uint64_t base, bool may
     const struct settings_change update = {.text[SETTING_ACCOUNTS] = document.data};
     return settings_change(change->worker, change->request_id, ACCOUNTS_BUCKET, &update, changed,
                            change);
+}
+
+static void confirmed(void *arg, enum status st)
+{
+    finish(arg, st, st ? NOT_ON_ALL_SHARDS : NULL);
+}
+
+/* Ends a change that had no effect. It may repeat a revocation that a shard without a reserve has
+ * refused, and that no heartbeat can deliver either. */
+static void confirm(struct accounts_change *change)
+{
+    if (!is_over_limit(&change->table)) {
+        finish(change, ST_OK, NULL);
+        return;
+    }
+
+    enum status st = settings_spread(change->worker, ACCOUNTS_BUCKET, confirmed, change);
+    if (st)
+        finish(change, st, NULL);
 }
 
 static void attempt(void *arg)
@@ -137,8 +168,10 @@ static void attempt(void *arg)
     if (st == ST_TOO_LARGE && !change->is_full) { /* A removal must succeed even so. */
         change->is_full = true;
         loop_timer_set(change->timer, 0);
-    } else if (st || !must_store) {
+    } else if (st) {
         finish(change, st, buf_text(&why));
+    } else if (!must_store) {
+        confirm(change);
     }
 }
 

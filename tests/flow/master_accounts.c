@@ -12,6 +12,7 @@
 #include "master/index/trust.h"
 #include "master/objects/settings_change.h"
 #include "master/objects/sign_in_secret.h"
+#include "master/shards/settings_copies.h"
 #include "tests/flow/fake_loop.h"
 #include "tests/unit/common/access/token_fixture.h"
 #include "tests/unit/fake.h"
@@ -103,6 +104,14 @@ enum status settings_change(struct worker *worker UNUSED, const char *request_id
     pending.done = done;
     pending.arg = arg;
     pending.after.text[SETTING_ACCOUNTS] = strdup(change->text[SETTING_ACCOUNTS]);
+    return ST_OK;
+}
+
+/* Another shard refuses every copy. */
+enum status settings_spread(struct worker *worker UNUSED, const char *bucket UNUSED,
+                            settings_copied *done, void *arg)
+{
+    done(arg, ST_SHARD_UNAVAILABLE);
     return ST_OK;
 }
 
@@ -370,6 +379,24 @@ START_TEST(a_revocation_succeeds_only_if_it_is_stored)
 }
 END_TEST
 
+START_TEST(a_repeated_revocation_fails_while_a_shard_refuses_the_reserve)
+{
+    SCOPED_BUF table = BUF_INIT;
+    buf_adds(&table, "100 0\n100 0 0 a\n");
+    for (int i = 0; i < ACCOUNTS_TABLE_MAX / 200; i++)
+        buf_addf(&table, "50 0 0 user%d %0200d read\n", i, i);
+    start(buf_text(&table), INTACT, OWN_FILE, SOURCE_SEPARATE);
+
+    enum status st = ST_OK;
+    struct accounts_change change = {
+        .worker = &fake_worker, .edit = remove_a, .done = changed, .arg = &st};
+    ck_assert(!accounts_change(&change));
+    loop_turns();
+    ck_trace("done ");
+    ck_assert_int_eq(st, ST_SHARD_UNAVAILABLE);
+}
+END_TEST
+
 START_TEST(when_the_sign_in_secret_is_replaced)
 {
 #define OLD_SECRET WEB_SECRET_ENTRY " old download"
@@ -415,6 +442,7 @@ int main(void)
         {a_follower_notices_new_and_revoked_accounts, 1},
         {after_a_new_cluster_secret_a_master_catches_up_first, 1},
         {a_revocation_succeeds_only_if_it_is_stored, 1},
+        {a_repeated_revocation_fails_while_a_shard_refuses_the_reserve, 1},
         {when_the_sign_in_secret_is_replaced, 1},
         {NULL, 0}};
     return play_all("accounts", tests, be_quiet, stop);
