@@ -72,6 +72,12 @@ static bool starts_false_prefix(const char *word)
            misspells_prefix(word, CREDENTIALS_CIPHERTEXT_MARK);
 }
 
+const char *account_marks_value(const char *text, const char *mark)
+{
+    const char *rest = after_mark(text, mark);
+    return rest ? skip_ignored(rest) : NULL;
+}
+
 bool account_marks_mistyped_in_name(const char *name)
 {
     return after_mark(name, POLICY_ENTRY) && !policy_entry_name(name);

@@ -16,6 +16,9 @@
     "grants nothing, because a mark such as '#+iam' is mistyped or misplaced in its line. Check "  \
     "the mark's case, spaces and '+'; see larder-access-keys(7)"
 
+/* Returns the value after any spelling of `mark` at the start of the text, or NULL. */
+const char *account_marks_value(const char *text, const char *mark);
+
 bool account_marks_mistyped_in_name(const char *name) MUST_CHECK;
 /* Examines the text after the permissions, up to the first word that starts with '#'. */
 bool account_marks_mistyped_in_prefixes(const char *text) MUST_CHECK;

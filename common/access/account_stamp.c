@@ -5,26 +5,48 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/account_marks.h"
 #include "common/base/text.h"
 
 enum { DROPPED_BITS = 24 };
 
-/* Returns the text after the revision. If the file has several stamps, the oldest counts. */
-static const char *find_stamp(const char *text, uint64_t *oldest)
+/* Returns the text after the revision, or NULL if the line is no stamp. A mistyped stamp needs a
+ * digest, because "# Revision = 3" is an ordinary comment. */
+static const char *read_stamp(const char *line, bool may_be_mistyped, uint64_t *revision)
+{
+    const char *at = may_be_mistyped ? account_marks_value(line, ACCOUNTS_STAMP)
+                                     : text_after_prefix(line, ACCOUNTS_STAMP);
+    if (!at || !decimal_next(&at, revision) || !*revision || *revision >= ACCOUNTS_REVISION_MAX)
+        return NULL;
+
+    size_t len = strcspn(at, "\r\n");
+    bool has_digests = strspn(at, " 0123456789") == len && strspn(at, " ") < len;
+    return has_digests || !may_be_mistyped ? at : NULL;
+}
+
+static const char *find_oldest(const char *text, bool may_be_mistyped, uint64_t *oldest)
 {
     const char *rest = "";
-    uint64_t revision;
     *oldest = 0;
-    for (const char *at = text; (at = strstr(at, ACCOUNTS_STAMP));) {
-        bool starts_line = at == text || at[-1] == '\n' || at[-1] == '\r';
-        at += strlen(ACCOUNTS_STAMP);
-        if (starts_line && decimal_next(&at, &revision) && revision &&
-            revision < ACCOUNTS_REVISION_MAX && (!*oldest || revision < *oldest)) {
+    for (const char *line = text; *line; line += strcspn(line, "\r\n")) {
+        uint64_t revision = 0;
+        line += strspn(line, may_be_mistyped ? "\r\n\t +" : "\r\n");
+        const char *after = *line == '#' ? read_stamp(line, may_be_mistyped, &revision) : NULL;
+        if (after && (!*oldest || revision < *oldest)) {
             *oldest = revision;
-            rest = at;
+            rest = after;
         }
     }
     return rest;
+}
+
+/* Returns the text after the revision. If the file has several stamps, the oldest counts. A
+ * mistyped stamp counts if there is no other, or else all lines of an outdated mirror would apply
+ * again. */
+static const char *find_stamp(const char *text, uint64_t *oldest)
+{
+    const char *rest = find_oldest(text, false, oldest);
+    return *oldest ? rest : find_oldest(text, true, oldest);
 }
 
 uint64_t account_stamp_revision(const char *text)
