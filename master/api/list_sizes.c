@@ -3,7 +3,8 @@
  * their sizes (catalog.h):
  *
  * - GET /PREFIX?list&sizes returns the page as JSON. It accepts start=, limit= and delimiter=.
- * - GET /PREFIX?list&versions does the same for all versions and delete markers.
+ * - GET /PREFIX?list&versions does the same for all versions and delete markers. With ?acls, it
+ *   also marks those that have the default ACL.
  * - GET /admin/catalog and /admin/versions return the local shard's part of such a page, encoded as
  * rows (merge.h). Another master requests it in order to merge the parts from all shards.
  */
@@ -12,21 +13,26 @@
 #include "common/base/json_writer.h"
 #include "common/format/json_key.h"
 #include "common/format/objects/key.h"
+#include "common/format/objects/properties.h"
+#include "common/format/objects/stored_headers.h"
 #include "common/http/server/http_request.h"
 #include "common/http/server/http_text.h"
 #include "master/api/api.h"
 #include "master/http/input.h"
 #include "master/objects/catalog.h"
 
-enum { LIMIT_MAX = 1000, ROWS_MAX = 10000 };
+enum { LIMIT_MAX = 1000, ROWS_MAX = 10000, LOOKUPS_AT_ONCE = 32 };
 
 struct list {
+    struct worker *worker;
     struct http_request *req;
     bool rows;
     struct catalog page;
+    struct window acls;
+    bool has_default_acl[LIMIT_MAX];
 };
 
-static void add_object(struct buf *out, const struct catalog_entry *entry)
+static void add_object(struct buf *out, const struct catalog_entry *entry, bool has_default_acl)
 {
     char id[VERSION_ID_TEXT];
     json_open_object(out, NULL);
@@ -41,20 +47,23 @@ static void add_object(struct buf *out, const struct catalog_entry *entry)
         json_put_uint(out, "encrypted_size", entry->encrypted_size);
     json_put_uint(out, "time", entry->time_ms);
     json_put_text(out, "md5", entry->marker ? "" : entry->md5);
+    if (has_default_acl)
+        json_put_bool(out, "default_acl", true);
     json_close_object(out);
 }
 
 /* Adds an array of the page's entries of one kind. */
-static void add_entries(struct buf *out, const char *name, const struct catalog *page,
+static void add_entries(struct buf *out, const char *name, const struct list *list,
                         enum catalog_kind kind)
 {
+    const struct catalog *page = &list->page;
     json_open_array(out, name);
     for (size_t i = 0; i < page->count; i++) {
         const struct catalog_entry *entry = &page->entries[i];
         if (entry->kind != kind)
             continue;
         if (kind == CATALOG_OBJECT)
-            add_object(out, entry);
+            add_object(out, entry, list->has_default_acl[i]);
         else
             json_put_key(out, NULL, entry->key, entry->len);
     }
@@ -73,14 +82,56 @@ static void send_page(void *arg, enum status st)
     } else {
         json_begin(&text);
         json_put_key(&text, "next", list->page.next.data, list->page.next.len);
-        add_entries(&text, list->page.versions ? "versions" : "values", &list->page,
-                    CATALOG_OBJECT);
-        add_entries(&text, "folders", &list->page, CATALOG_FOLDER);
+        add_entries(&text, list->page.versions ? "versions" : "values", list, CATALOG_OBJECT);
+        add_entries(&text, "folders", list, CATALOG_FOLDER);
         json_close_object(&text);
         http_text_reply(list->req, 200, HTTP_TEXT_JSON, &text);
     }
     catalog_free(&list->page);
     free(list);
+}
+
+static bool find_acl(void *arg, size_t i)
+{
+    struct list *list = arg;
+    const struct catalog_entry *entry = &list->page.entries[i];
+    struct key key;
+    if (entry->kind != CATALOG_OBJECT || entry->marker ||
+        key_from_bytes(&key, entry->key, entry->len))
+        return false;
+    return window_find_version(&list->acls, i, &key, entry->version);
+}
+
+static void acl_found(void *arg, size_t i, const struct stored *object)
+{
+    struct list *list = arg;
+    size_t len;
+    list->has_default_acl[i] = !stored_headers_find(object->meta.headers, PROPERTY_ACL, &len);
+}
+
+/* A failed lookup only leaves versions unmarked, and the client then requests their ACLs. */
+static void acls_examined(void *arg, enum status st UNUSED)
+{
+    send_page(arg, ST_OK);
+}
+
+/* Looks up each version, because a sidecar can override the metadata that the page was made of. */
+static void examine_acls(void *arg, enum status st)
+{
+    struct list *list = arg;
+    if (st) {
+        send_page(list, st);
+        return;
+    }
+
+    list->acls = (struct window){.worker = list->worker,
+                                 .count = list->page.count,
+                                 .width = LOOKUPS_AT_ONCE,
+                                 .start = find_acl,
+                                 .found = acl_found,
+                                 .done = acls_examined,
+                                 .arg = list};
+    window_start(&list->acls);
 }
 
 /* Parses the parameters that only the routes for other shards accept. */
@@ -105,6 +156,7 @@ static void start(struct worker *worker, struct http_request *req, bool rows, bo
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
+    list->worker = worker;
     list->req = req;
     list->rows = rows;
     list->page.versions = versions;
@@ -121,6 +173,8 @@ static void start(struct worker *worker, struct http_request *req, bool rows, bo
     list->page.limit = (size_t)(limit && limit < max ? limit : max);
     if (st)
         send_page(list, st);
+    else if (versions && !rows && http_request_has(req, "acls"))
+        catalog_start(&list->page, worker, examine_acls, list);
     else
         catalog_start(&list->page, worker, send_page, list);
 }

@@ -206,6 +206,13 @@ class ForeignRuleTest(S3Test):
         self.expect(self.nobody.get(key, versionId="null"), 403)
         self.assertIn(b"manager", self.ok(self.s3.get(key, acl="", versionId="null")).body)
 
+    def test_default_acls_are_not_requested(self):
+        self.ok(self.s3.put(self.b + "/pub/a", None, {"x-amz-acl": "public-read"}, acl=""))
+        self.policy(self.allow("GetObject*Acl", Effect="Deny", Resource=f"arn:aws:s3:::{self.name}/a"))
+
+        self.assertIn("Closed 1 object ", self.bucket("--public", "off"))
+        self.assertEqual(self.anonymous(), [403] * 3)
+
     def test_an_object_that_cannot_be_closed_is_named(self):
         for key in "/a", "/pub/a":
             self.ok(self.s3.put(self.b + key, None, {"x-amz-acl": "public-read"}, acl=""))

@@ -43,6 +43,8 @@ static void add_query(const struct object_list *list, const char *start, struct 
     url_put_flag(path, list->unlinked ? "unlinked" : "list");
     if (!list->unlinked)
         url_put_flag(path, list->versions ? "versions" : "sizes");
+    if (list->acls)
+        url_put_flag(path, "acls");
     url_put_uint(path, "limit", 1000);
     url_put_flag(path, "start=");
     if (list->unlinked && !key_from_path(&key, start, strlen(start)))
@@ -86,6 +88,7 @@ bool object_list_parse(const struct json *item, struct listed_object *object)
     (void)snprintf(object->md5, sizeof object->md5, "%s", md5 ? md5 : "");
     object->latest = json_bool(json_member(item, "latest"), false);
     object->marker = json_bool(json_member(item, "marker"), false);
+    object->has_default_acl = json_bool(json_member(item, "default_acl"), false);
     object->version = (struct version_id){VERSION_NONE, 0};
     const char *version = json_text(json_member(item, "version"));
     if (version && !version_id_parse(&object->version, version))

@@ -20,6 +20,7 @@ struct object_list {
     bool quiet;               /* Do not print an error if a page cannot be fetched. */
     bool retry;               /* Retry after temporary failures, such as a busy master. */
     bool versions;            /* List all versions and delete markers, each key's newest first. */
+    bool acls;                /* With `versions`, ask which of them have the default ACL. */
     bool unlinked;            /* List the unlinked keys instead, without sizes, times or MD5s. */
     const char *start;        /* The first key to list, percent-encoded, or NULL. */
     struct json *page;
@@ -34,6 +35,7 @@ struct listed_object {
     /* These members are set only in a listing of versions. */
     struct version_id version;
     bool latest, marker;
+    bool has_default_acl; /* This is false if the master has not examined the ACL. */
 };
 
 struct json;

@@ -1,4 +1,5 @@
-/* Lists a bucket's versions, reads the ACL of each, and rewrites those that are public. */
+/* Lists a bucket's versions, reads the ACLs that are not the default, and rewrites those that are
+ * public. */
 #include "tools/larder/api/buckets/object_acls.h"
 
 #include <stdio.h>
@@ -71,7 +72,7 @@ static enum status close_listed(struct object_list *list, uint64_t counts[OUTCOM
         enum status st = object_list_next(list, &object);
         if (st)
             return st == ST_NOT_FOUND ? ST_OK : st;
-        if (object.marker)
+        if (object.marker || object.has_default_acl)
             continue;
 
         SCOPED_BUF cause = BUF_INIT;
@@ -92,8 +93,12 @@ bool object_acls_close(struct client *client, const char *bucket, struct buf *no
     uint64_t counts[OUTCOMES] = {0};
     SCOPED_BUF prefix = BUF_INIT;
     buf_addf(&prefix, "/%s/", bucket);
-    struct object_list list = {
-        .client = client, .prefix = &prefix, .quiet = true, .retry = true, .versions = true};
+    struct object_list list = {.client = client,
+                               .prefix = &prefix,
+                               .quiet = true,
+                               .retry = true,
+                               .versions = true,
+                               .acls = true};
 
     enum status st = buf_ok(&prefix) ? close_listed(&list, counts, why) : ST_NO_MEMORY;
     object_list_free(&list);
