@@ -295,3 +295,16 @@ class OldMasterTest(BucketCommandTest):
             done = self.cluster.larder(*command.split())
             self.assertEqual((done.returncode, b"master is too old" in done.stderr), (1, True), done)
         self.assertEqual(self.cluster.larder("ls", "-u").stdout, b"/photos/a\n")
+
+    def test_a_bucket_is_not_called_closed_if_its_objects_cannot_be_examined(self):
+        earlier = build_release("4fd1e56f")
+        self.cluster = self.new_cluster(**with_endpoint("--credentials", file_with(ACCOUNTS), volumes=1),
+                                        start=False)
+        for server in (*self.cluster.volumes, self.cluster.master):
+            server.argv = from_release(earlier, server.argv)
+            server.start()
+        self.enter(self.cluster.master, account=("root", "secret"))
+        self.bucket(self.b, "--public", "off", user="root")
+
+        self.ok(self.s3.put(self.b + "/a", b"a"))
+        self.assertIn("master is too old", self.bucket(self.b, "--public", "off", status=1, user="root"))

@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "common/format/xml.h"
-#include "tools/larder/api/buckets/bucket_documents.h"
 #include "tools/larder/api/buckets/bucket_route.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/versions.h"
@@ -15,8 +14,7 @@ enum outcome {
     WAS_PRIVATE,
     CLOSED,
     FAILED,
-    NO_RESPONSE, /* This and the next outcome would be the same for all other objects. */
-    TOO_OLD,
+    FAILED_FOR_ALL, /* The master does not respond, or is too old. */
     OUTCOMES
 };
 
@@ -48,13 +46,12 @@ static enum outcome close_version(struct client *client, const struct listed_obj
     SCOPED_XML *acl = NULL;
     enum status st = bucket_route_get(client, name, query, &acl);
     int http = st ? 0 : client_status(client);
-    if (bucket_route_is_too_old(http, acl))
-        return TOO_OLD;
-    if (http == 404) /* It has been deleted since it was listed. */
+    bool is_too_old = bucket_route_is_too_old(http, acl);
+    if (http == 404 && !is_too_old) /* It has been deleted since it was listed. */
         return WAS_PRIVATE;
     if (http != 200 || !xml_child(acl, "AccessControlList")) {
         bucket_route_why(client, st, acl, cause);
-        return st ? NO_RESPONSE : FAILED;
+        return st || is_too_old ? FAILED_FOR_ALL : FAILED;
     }
 
     SCOPED_BUF document = BUF_INIT;
@@ -68,7 +65,7 @@ static enum status close_listed(struct object_list *list, uint64_t counts[OUTCOM
                                 struct buf *why)
 {
     struct listed_object object;
-    while (!counts[NO_RESPONSE] && !counts[TOO_OLD]) {
+    while (!counts[FAILED_FOR_ALL]) {
         enum status st = object_list_next(list, &object);
         if (st)
             return st == ST_NOT_FOUND ? ST_OK : st;
@@ -109,8 +106,5 @@ bool object_acls_close(struct client *client, const char *bucket, struct buf *no
 
     if (counts[CLOSED])
         progress_counts(notes, " Closed # object~ that had a public ACL.", &counts[CLOSED]);
-    if (counts[TOO_OLD])
-        buf_adds(notes, " " BUCKET_OBJECT_ACL_CAVEAT
-                        " To close such objects, upgrade all masters and repeat this change.");
-    return !st && !counts[FAILED] && !counts[NO_RESPONSE];
+    return !st && !counts[FAILED] && !counts[FAILED_FOR_ALL];
 }
