@@ -6,6 +6,9 @@
 #include "common/base/planted.h"
 #include "common/format/objects/lost_label.h"
 #include "common/format/objects/properties.h"
+#include "common/format/objects/tags.h"
+
+#define LOST_TAGS_LINE PROPERTY_TAGS ": " TAGS_LOST "\n"
 
 void meta_votes_add(struct meta_votes *votes, const struct meta *meta, bool has_attributes)
 {
@@ -44,6 +47,9 @@ static bool supports(const struct meta_votes *votes, const struct meta_vote *vot
         return false;
     if (strcmp(line, theirs) == 0)
         return true;
+    /* A copy of a replica without attributes must not outvote an original that has returned. */
+    if (strcmp(line, LOST_TAGS_LINE) == 0)
+        return *theirs != 0;
     for (const char *end; (end = strchr(line, '\n')); line = end + 1)
         if (!has_line(theirs, line, (size_t)(end - line)))
             return false;
@@ -105,13 +111,24 @@ enum status meta_votes_count(const struct meta_votes *votes, const struct record
     return buf_ok(text) ? ST_OK : ST_NO_MEMORY;
 }
 
-enum status meta_add_hold(struct meta *meta, struct buf *text)
+static enum status set_property(struct meta *meta, struct buf *text, const char *name,
+                                const char *value)
 {
     struct buf lines = BUF_INIT;
     properties_omit(&lines, meta->headers);
-    properties_replace(&lines, meta->headers, PROPERTY_LEGAL_HOLD, "ON");
+    properties_replace(&lines, meta->headers, name, value);
     buf_free(text);
     *text = lines;
     meta->headers = buf_text(text);
     return buf_ok(text) ? ST_OK : ST_NO_MEMORY;
+}
+
+enum status meta_add_hold(struct meta *meta, struct buf *text)
+{
+    return set_property(meta, text, PROPERTY_LEGAL_HOLD, "ON");
+}
+
+enum status meta_mark_tags_lost(struct meta *meta, struct buf *text)
+{
+    return set_property(meta, text, PROPERTY_TAGS, TAGS_LOST);
 }

@@ -54,5 +54,7 @@ enum status meta_votes_count(const struct meta_votes *votes, const struct record
 /* Puts a legal hold on a version whose lock is not certain. `meta` and `text` come from
  * meta_votes_count(). Returns ST_OK or ST_NO_MEMORY. */
 enum status meta_add_hold(struct meta *meta, struct buf *text) MUST_CHECK;
+/* Sets the tags to TAGS_LOST in the same way. */
+enum status meta_mark_tags_lost(struct meta *meta, struct buf *text) MUST_CHECK;
 
 #endif

@@ -5,10 +5,12 @@ import shutil
 import subprocess
 import unittest
 
+from access import file_with
 from clocks import YEAR, Clock
 from harness import BIN, SLOW, build_release, fetch, from_release, poll, start_together
 from locks import LATE, MODE, UNTIL, LockTest
-from s3 import files_of, texts, with_endpoint
+from s3 import endpoint_of, files_of, texts, with_endpoint
+from sessions import policy, statement
 from tool_cases import BackupTest
 
 LOCKED = {MODE: "COMPLIANCE", UNTIL: LATE, "Content-Type": "text/odd", "x-amz-meta-m": "kept"}
@@ -97,6 +99,23 @@ class LostAttributes(MetadataTest):
         self.rebuild(c)
         self.patiently(lambda: c.get("/k"), 404)
         self.assertIn(b'"/k"', self.ok(fetch("GET", c.url + "/?unlinked")).body)
+
+    def test_lost_tags_do_not_lift_a_deny(self):
+        c = self.store(volumes=1)
+        self.put({"x-amz-tagging": "t=secret"})
+        copy_without_attributes(c.volumes[0])
+        secret = {"StringEquals": {"s3:ExistingObjectTag/t": "secret"}}
+        rules = policy(statement("s3:*", "*"), statement("s3:GetObject", "*", Effect="Deny", Condition=secret))
+        c.master.argv += ["--credentials", file_with(
+            "root pw admin\nann pw download #+iam policies=p\n"
+            f"policy#p unused download #+iam document={rules.replace(' ', '')}\n")]
+        self.rebuild(c, status=1)
+        root, ann = (endpoint_of(c.master, account=(name, "pw")) for name in ("root", "ann"))
+
+        self.patiently(lambda: root.get(self.k), 200)
+        self.assertIn(b"tags were lost", self.expect(ann.get(self.k), 403).body)
+        self.patiently(lambda: root.delete(self.k, tagging=""), 204)
+        self.ok(ann.get(self.k))
 
     def test_a_version_whose_lock_is_lost_gets_a_hold(self):
         c = self.store(volumes=1)

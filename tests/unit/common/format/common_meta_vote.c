@@ -41,6 +41,7 @@ static const struct example {
      META_CERTAIN,
      {5, 9, LOCK}},
     {{{{3, 9, ""}, false}, {{5, 0, ""}, false}}, 0, META_NO_ATTRIBUTES, {5, 9, ""}},
+    {{{{5, 9, "Larder-Tags: &\n"}, true}, {{5, 9, TYPE}, true}}, 8, META_CERTAIN, {5, 9, TYPE}},
     {{{{5, 99, ""}, false}}, 8, META_NO_ATTRIBUTES, {5, 8, ""}},
     {{{{5, 9, ""}, false}, {{5, 9, ""}, false}, {{5, 9, LOST}, false}},
      0,
