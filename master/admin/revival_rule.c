@@ -1,8 +1,6 @@
 /* The conditions under which a version or a sidecar may return. See revival_rule.h. */
 #include "master/admin/revival_rule.h"
 
-#include "common/format/objects/properties.h"
-
 static bool is_same(const struct record *present, const struct record *offered)
 {
     return present->generation == offered->generation &&
@@ -30,10 +28,27 @@ static const char *version_refusal(const struct record *rec, const struct reviva
         return "it would supersede the key's current version or delete marker. First write or "
                "delete the key again, so that this version can return as an older one";
 
+    /* The two would share a sidecar, so deleting this version would remove the other one's lock. */
+    if (facts->has_generation)
+        return "another version of this key has the same generation";
+
     bool needs_versioning = !naming_is_null(rec->naming) || naming_is_marker(rec->naming);
     if (needs_versioning && !facts->has_versioning)
         return "its bucket has no versioning. First give the bucket its settings again";
     return NULL;
+}
+
+/* A sidecar overrides its version's retention, so it obeys the rule for an admin's change. */
+static bool may_lift_retention(const struct revival_part *sidecar,
+                               const struct revival_facts *facts)
+{
+    struct object_lock lock;
+    if (!facts->has_lock || !facts->version || facts->sidecar)
+        return false;
+    if (!object_lock_read(&lock, sidecar->meta.headers))
+        lock = (struct object_lock){0};
+    return !facts->version_ms ||
+           !retention_may_change(&facts->retention, &lock.retention, facts->now_ms, true);
 }
 
 static const char *sidecar_refusal(const struct revival *revival, const struct revival_facts *facts)
@@ -42,6 +57,9 @@ static const char *sidecar_refusal(const struct revival *revival, const struct r
     if (facts->sidecar && !is_same(facts->sidecar, &revival->sidecar.rec))
         return "the store has other tags, another lock or another ACL for this version. Set those "
                "again";
+    if (may_lift_retention(&revival->sidecar, facts))
+        return "it could shorten a retention in compliance mode. Set the version's tags, lock and "
+               "ACL again";
     if (has_own_version)
         return NULL;
 

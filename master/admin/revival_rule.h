@@ -5,6 +5,7 @@
 #ifndef LARDER_MASTER_REVIVAL_RULE_H
 #define LARDER_MASTER_REVIVAL_RULE_H
 
+#include "common/format/objects/properties.h"
 #include "common/protocol/revival.h"
 
 /* What the store has for the revival's key. */
@@ -20,6 +21,9 @@ struct revival_facts {
     const struct record *version;
     uint64_t version_ms;
     const struct record *sidecar; /* The sidecar for the revival's generation, or NULL. */
+    struct retention retention;   /* What the version's own headers say, if `version_ms` is set. */
+    bool has_generation; /* Whether any version or delete marker has the revival's generation. */
+    uint64_t now_ms;
 };
 
 /* Returns the reason for a refusal, or NULL if the parts that the store lacks may be added. */

@@ -17,6 +17,7 @@
 #include "master/admin/revival_rule.h"
 #include "master/buckets/deletion_mark.h"
 #include "master/http/input.h"
+#include "master/index/clock.h"
 #include "master/repair/locked_record.h"
 #include "master/volumes/disks.h"
 #include "master/volumes/volumes.h"
@@ -177,14 +178,19 @@ static void note_version(const struct job *job, const struct locked_record *slot
         matches = version_id_equal(version_id_of(rec->generation, rec->naming),
                                    version_id_of(offered->generation, offered->naming));
     note_generation(facts, rec->generation);
+    facts->has_generation |= rec->generation == job->revival.generation;
     if (!matches)
         return;
 
     SCOPED_BUF text = BUF_INIT;
     struct meta meta;
+    struct object_lock lock;
     facts->version = rec;
-    if (index_get_meta(job->master->index, &slot->key, rec, &text, &meta) == ST_OK)
-        facts->version_ms = meta.time_ms;
+    if (index_get_meta(job->master->index, &slot->key, rec, &text, &meta) ||
+        !object_lock_read(&lock, meta.headers))
+        return;
+    facts->version_ms = meta.time_ms;
+    facts->retention = lock.retention;
 }
 
 static enum status gather_facts(const struct job *job, struct revival_facts *facts)
@@ -215,16 +221,20 @@ static enum status gather_facts(const struct job *job, struct revival_facts *fac
     facts->has_versioning = settings->versioning != VERSIONING_NEVER;
     facts->has_lock = settings->text[SETTING_OBJECT_LOCK];
 
-    struct version_id newest;
+    struct version_id newest, nearest;
     enum status st = index_version_before(job->master->index, key, UINT64_MAX, &newest);
-    if (!st)
+    if (!st) {
         note_generation(facts, newest.generation);
+        st = index_version_before(job->master->index, key, job->revival.generation + 1, &nearest);
+    }
+    if (!st)
+        facts->has_generation |= nearest.generation == job->revival.generation;
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
 
 static void decide(struct job *job)
 {
-    struct revival_facts facts = {0};
+    struct revival_facts facts = {.now_ms = clock_earliest_ms(job->master)};
     enum status st = gather_facts(job, &facts);
     const char *why = st ? NULL : revival_refusal(&job->revival, &facts);
     if (st || why) {

@@ -1,4 +1,5 @@
 """`larder recover` brings back the objects that the index has forgotten, and tells them from deleted ones."""
+import json
 import os
 import pathlib
 import shutil
@@ -220,6 +221,16 @@ class Versions(UnknownTest):
         self.assertIn("tags, lock or ACL", self.recovers(1, old))
         self.erase(self.recovers(0, "--unknown", self.k, old))
         self.is_locked(version)
+
+    def test_a_sidecar_cannot_lift_a_compliance_lock(self):
+        c = self.one_replica()
+        version = self.put({MODE: "COMPLIANCE", UNTIL: LATE})
+        sidecar = {"value": "HASH" + "0" * 32 + c.volumes[0].address,
+                   "meta": "I1 0 23 1 00000000%0ALarder-Legal-Hold: OFF%0A"}
+        body = json.dumps({"sidecar": sidecar, "generation": int(version[:-1])})
+        response = fetch("POST", f"{c.url}/admin/findings?revival&key={self.k}", body.encode())
+        self.is_locked(version)
+        self.assertIn(b"compliance", self.expect(response, 412).body)
 
     def test_later_tags_do_not_hide_a_lost_lock(self):
         c = self.one_replica()

@@ -12,6 +12,9 @@
                             .location_count = 1})
 #define VERSIONS(top) .has_versioning = true, .has_versions = true, .newest = (top)
 #define HOLD          "Larder-Legal-Hold: ON\n"
+#define RETAINED(mode)                                                                             \
+    .has_lock = true, .version = REC(0, LARDER, 'a'), .version_ms = 100,                           \
+    .retention = {RETENTION_##mode, 500}
 
 static const struct {
     const char *name;
@@ -45,6 +48,17 @@ static const struct {
     {"a predecessor's sidecar", NULL, REC(0, LARDER, 's'),
      .facts = {.version = REC(0, LARDER, 'a'), .version_ms = 101}, .refusal = "lacks the version"},
     {"a sidecar without a version", NULL, REC(0, LARDER, 's'), .refusal = "lacks the version"},
+    {"a sidecar without the retention", NULL, REC(0, LARDER, 's'), .facts = {RETAINED(COMPLIANCE)},
+     .refusal = "shorten"},
+    {"the same with its version", REC(0, LARDER, 'a'), REC(0, LARDER, 's'),
+     .facts = {RETAINED(COMPLIANCE)}, .refusal = "shorten"},
+    {"a longer retention", NULL, REC(0, LARDER, 's'), "Larder-Retention: COMPLIANCE 900\n",
+     .facts = {RETAINED(COMPLIANCE)}},
+    {"an expired retention", NULL, REC(0, LARDER, 's'),
+     .facts = {RETAINED(COMPLIANCE), .now_ms = 900}},
+    {"a lifted governance lock", NULL, REC(0, LARDER, 's'), .facts = {RETAINED(GOVERNANCE)}},
+    {"another version's generation", REC(5, MARKER, 'a'),
+     .facts = {VERSIONS(6), .has_generation = true}, .refusal = "same generation"},
     {"another sidecar", REC(0, LARDER, 'a'), REC(7, LARDER, 's'),
      .facts = {.sidecar = REC(0, LARDER, 't')}, .refusal = "other tags"},
 };
