@@ -275,6 +275,44 @@ class Versions(UnknownTest):
         self.is_locked(version)
 
 
+class Quarantine(UnknownTest):
+    def test_the_last_trace_of_an_object_or_a_lock_is_kept(self):
+        c = self.one_replica()
+        volume, corrupt = c.volumes[0], "/" + "long" * 100
+        self.upload(corrupt, "/deleted", "/rewritten")
+        self.put()
+        self.ok(self.hold("ON"))
+        c.catch_up()
+
+        def quarantine(is_chosen):
+            for key, path in self.keys_in(volume.dir):
+                if is_chosen(key):
+                    flip_in_file(str(path), 1)
+                    fetch("GET", f"{volume.url}/{path.relative_to(volume.dir)}", follow=False)
+                    poll("the file is in quarantine", 30 * SLOW, lambda path=path: not path.exists())
+
+        quarantine(lambda key: key in self.values)
+        self.forget("/deleted")
+        self.lose_index(c)  # A running master would write the sidecar again.
+        quarantine(lambda key: "\1" in key)
+        old = self.copy_of(volume)
+        shutil.rmtree(volume.dir + "/.larder/quarantine")
+        dict(self.keys_in(volume.dir))[self.k].unlink()
+        self.run_tool(c, 0, *self.rebuild_options(), "--replicas", "1")
+        c.start_master()
+        self.upload("/rewritten")
+
+        said = self.recovers(1, "--all-unknown", old)
+        self.assertRegex(said, f"unknown +{corrupt} .*quarantine")
+        self.assertNotRegex(said, "/deleted|/rewritten")
+        self.assertIn("would lose its tags, lock and ACL", said)
+        self.expect(self.s3.get(self.k), 404)
+
+        os.rename(old + "/.larder/quarantine", c.path("saved"))
+        self.erase(self.recovers(0, "--all-unknown", old))
+        self.has(self.k, b"value")
+
+
 class Deletions(UnknownTest):
     def test_only_an_unbroken_history_proves_a_deletion(self):
         c = self.one_replica()

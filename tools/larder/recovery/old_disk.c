@@ -22,6 +22,7 @@
 #include "tools/larder/recovery/examine.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/recovery/old_attributes.h"
+#include "tools/larder/recovery/old_quarantine.h"
 #include "tools/larder/recovery/scan.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
@@ -82,7 +83,12 @@ static bool is_known(const struct scan_group *store, const struct scan_file *old
 {
     for (size_t i = 0; i < store->files.count && info_is_visible(&store->record); i++) {
         const struct scan_file *file = &store->files.items[i];
-        if (file->generation <= store->record.generation && !is_older(file, old))
+        /* Whatever has corrupted a file may have changed its time. */
+        bool is_intact_twin = old->is_in_old_quarantine && file->generation == old->generation &&
+                              *scan_object_md5(old) &&
+                              !strcmp(scan_object_md5(file), scan_object_md5(old));
+        if (file->generation <= store->record.generation &&
+            (is_intact_twin || !is_older(file, old)))
             return true;
     }
     return false;
@@ -205,13 +211,40 @@ static enum status note_stray(struct comparison *comparison, const char *path)
     return ST_OK;
 }
 
+static struct scan_file file_of(const FTSENT *entry)
+{
+    const struct timespec time = entry->fts_statp->st_mtim;
+    return (struct scan_file){.size = (uint64_t)entry->fts_statp->st_size,
+                              .modified =
+                                  (uint64_t)time.tv_sec * 1000 + (uint64_t)time.tv_nsec / 1000000};
+}
+
+/* Compares a corrupt file as if it were at its former path. It may be all that is left of an object
+ * or a lock. */
+static enum status compare_quarantined(struct comparison *comparison, const FTSENT *entry)
+{
+    SCOPED_BUF disk = BUF_INIT, former = BUF_INIT, headers = BUF_INIT;
+    buf_add(&disk, entry->fts_path, entry->fts_parent->fts_pathlen - strlen(OLD_QUARANTINE));
+    if (!old_quarantine_identify(buf_text(&disk), entry->fts_name, &former))
+        return ST_OK;
+
+    struct key key;
+    struct scan_file file = file_of(entry);
+    if (name_parse(buf_text(&former), former.len, &key, &file.generation, &file.naming,
+                   &file.label))
+        return skip(comparison, entry->fts_path, "no readable note beside it names its object");
+    file.is_in_old_quarantine = true;
+    old_attributes_read(entry->fts_path, &file, &headers);
+
+    comparison->has_objects = true;
+    enum status st = enter_location(comparison, buf_text(&disk), disk.len);
+    return st ? st : compare_object(comparison, &key, &file);
+}
+
 /* Each tail of the file's path is tried as "/aa/bb/NAME". */
 static enum status compare_file(struct comparison *comparison, const FTSENT *entry)
 {
-    const struct timespec time = entry->fts_statp->st_mtim;
-    struct scan_file file = {.size = (uint64_t)entry->fts_statp->st_size,
-                             .modified =
-                                 (uint64_t)time.tv_sec * 1000 + (uint64_t)time.tv_nsec / 1000000};
+    struct scan_file file = file_of(entry);
     struct key key;
     enum status st = ST_NOT_FOUND;
     const char *path = entry->fts_path, *tail = strchr(path + comparison->dir_len, '/');
@@ -254,14 +287,27 @@ static bool is_in_use(const FTSENT *dir)
            (dir->fts_level == FTS_ROOTLEVEL && old_disk_is_locked(dir->fts_path, ".."));
 }
 
+static bool is_in_state_directory(const FTSENT *entry)
+{
+    return entry->fts_level > 1 && !strcmp(entry->fts_parent->fts_name, ".larder");
+}
+
 static enum status visit(struct comparison *comparison, FTS *tree, FTSENT *entry)
 {
+    if (is_in_state_directory(entry) && strcmp(entry->fts_name, "quarantine") != 0) {
+        (void)fts_set(tree, entry, FTS_SKIP);
+        return ST_OK;
+    }
+
     switch (entry->fts_info) {
     case FTS_F:
+        if (is_in_state_directory(entry->fts_parent))
+            return compare_quarantined(comparison, entry);
         return compare_file(comparison, entry);
     case FTS_D:
         comparison->has_volume |= !strcmp(entry->fts_name, ".larder");
-        if (!strcmp(entry->fts_name, ".larder") || is_in_use(entry))
+        if ((!strcmp(entry->fts_name, ".larder") && (!comparison->hooks || !entry->fts_level)) ||
+            is_in_use(entry))
             (void)fts_set(tree, entry, FTS_SKIP);
         else if (inventory_is_disk_name(entry->fts_name) && !fts_children(tree, FTS_NAMEONLY) &&
                  !errno)
@@ -363,6 +409,9 @@ static bool is_replaced_sidecar(struct comparison *comparison, struct scan_reade
 
 static const char *describe(const struct scan_group *store, const struct scan_file *file)
 {
+    if (file->is_in_old_quarantine)
+        return "the store may lack what this corrupt file held. It is now in .larder/quarantine, "
+               "and cannot be brought back from there";
     if (is_known(store, file) && key_is_sidecar(&store->key))
         return "the store has a weaker lock for this version, so set the lock in this file again";
     if (is_known(store, file))

@@ -39,8 +39,8 @@ struct old_disks {
     /* `home` is the home key of the file's version (history.h). */
     void (*report)(void *arg, const struct key *home, struct finding *finding);
     void *arg;
-    /* This may be NULL. With hooks, delete markers are reported too, and a volume without objects
-     * is no error, because it may have been drained. */
+    /* This may be NULL. With hooks, delete markers and quarantined files are reported too, and a
+     * volume without objects is no error, because it may have been drained. */
     const struct old_disk_hooks *hooks;
 };
 

@@ -72,6 +72,7 @@ struct scan_file {
     /* Whether the file is in quarantine, and its version is known not to have been deleted. It
      * is never set for sidecars and settings, which have their own rule in resolve.h. */
     bool is_needed;
+    bool is_in_old_quarantine; /* Only old_disk.c lists such a file among the replicas. */
     bool is_empty_object; /* Set by resolve() if the file lacks attributes but is rightly empty. */
     bool bad_headers, lost_label, unreadable, is_draft; /* See struct listing_item. */
     char md5[MD5_HEX + 1];    /* The MD5 according to the file's attribute, or "". */

@@ -77,6 +77,9 @@ static const char *add_intact(struct survey *survey, const struct scan_file *fil
 /* Adds a file to the survey, or returns why it is of no use. */
 static const char *examine(struct survey *survey, struct scan_file file)
 {
+    if (file.is_in_old_quarantine)
+        return "the file is corrupt, and is in the old disk's .larder/quarantine";
+
     struct rescued_file source = RESCUED_FILE_INIT;
     int dir, error = trusted_path_open(file.location, &dir);
     if (!error) {
