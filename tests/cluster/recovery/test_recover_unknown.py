@@ -264,6 +264,7 @@ class Versions(UnknownTest):
     def test_settings_must_be_set_again(self):
         self.one_replica()
         version = self.put({HOLD: "ON"})
+        self.expect(self.s3.put(self.b, tagging("bucket"), tagging=""), 200, 204)
         old = self.lose(self.k, "/admin/s3/c" + self.b, "/admin/s3/b" + self.b)
         self.assertRegex(self.recovers(1, "--all-unknown", old),
                          "(?s)settings never return.*has no versioning")
@@ -271,6 +272,9 @@ class Versions(UnknownTest):
 
         self.ok(self.s3.put(self.b, versioning("Enabled"), versioning=""))
         self.ok(self.s3.put(self.b, configuration(), object_lock=""))
+        self.assertIn("changed the bucket's tagging, in", self.recovers(1, "--all-unknown", old))
+
+        self.expect(self.s3.put(self.b, tagging("bucket"), tagging=""), 200, 204)
         self.erase(self.recovers(0, "--all-unknown", old))
         self.is_locked(version)
 

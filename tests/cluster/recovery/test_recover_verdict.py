@@ -70,3 +70,21 @@ class Verdicts(OldDiskTest):
         self.assertEqual(files_of(c, "/key"), [])
         os.lchown(link, 0, 0)
         self.recovers(0, link)
+
+
+class AccessKeys(ServerTest):
+    def test_a_rebuilt_store_must_have_inherited_them(self):
+        store, args = self.local_machine(), ["a", "b", "--tls", "--replicas", "2"]
+        store.start(*args)
+        store.larder("key", "add", "first", "--permissions", "keys")
+        store.settle()
+        store.stop()
+        (store / "a").rename(store / "old")
+        store.run(*args, "--replace", "a", "--setup-only")
+        store.start(*args)
+        store.settle()
+        store.larder("recover", store / "old")
+
+        for name in "second", "third":
+            store.larder("key", "add", name, "--permissions", "read")
+        self.assertIn("some of these access keys", store.larder("recover", store / "old", status=1))

@@ -23,6 +23,7 @@
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/recovery/old_attributes.h"
 #include "tools/larder/recovery/old_quarantine.h"
+#include "tools/larder/recovery/old_settings.h"
 #include "tools/larder/recovery/scan.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
@@ -32,6 +33,7 @@ enum { LOCATIONS_MAX = 4096 };
 struct comparison {
     const struct old_disk_hooks *hooks;
     struct scan_reader *store;
+    struct stored_settings *settings;
     struct scan_group group;
     struct scan *unknown;
     struct location locations[LOCATIONS_MAX]; /* The directories that contain "aa/bb/NAME". */
@@ -190,7 +192,9 @@ static enum status compare_object(struct comparison *comparison, const struct ke
         return st;
 
     bool is_absent = !is_known(&comparison->group, file), is_needed = is_absent;
-    if (!is_absent)
+    if (hooks && !hooks->take && key_is_settings(home))
+        is_needed = true; /* report_settings() decides, once the newest file is known. */
+    else if (!is_absent)
         st = compare_headers(comparison, file, &is_needed);
     if (st || !is_needed)
         return st;
@@ -425,23 +429,41 @@ static const char *describe(const struct scan_group *store, const struct scan_fi
     return "the store has lost or deleted this object";
 }
 
+static void report_file(const struct old_disks *disks, const struct key *home,
+                        const struct scan_file *file, const char *detail)
+{
+    struct finding finding = {.problem = PROBLEM_UNKNOWN,
+                              .generation = file->generation,
+                              .naming = file->naming,
+                              .label = file->label};
+    (void)snprintf(finding.location, sizeof finding.location, "%s", file->location);
+    (void)snprintf(finding.detail, sizeof finding.detail, "%s", detail);
+    disks->report(disks->arg, home, &finding);
+}
+
+static enum status report_settings(const struct old_disks *disks, struct comparison *comparison,
+                                   const struct scan_file *file)
+{
+    SCOPED_BUF why = BUF_INIT;
+    old_settings_compare(comparison->settings, &comparison->group, file, &why);
+    if (why.len)
+        report_file(disks, &comparison->group.key, file, buf_text(&why));
+    return buf_ok(&why) ? ST_OK : ST_NO_MEMORY;
+}
+
 static enum status report_group(const struct old_disks *disks, struct comparison *comparison,
                                 const struct scan_group *group)
 {
     enum status st = scan_lookup(comparison->store, &group->key, &comparison->group);
+    const struct scan_file *newest = old_disk_newest(&group->files);
+    if (!st && key_is_settings(&group->key) && is_known(&comparison->group, newest))
+        return report_settings(disks, comparison, newest);
+
     for (size_t i = 0; i < group->files.count && !st; i++) {
         const struct scan_file *file = &group->files.items[i];
         if (!is_worth_naming(&group->files, i) || (naming_is_marker(file->naming) && !disks->hooks))
             continue;
-
-        struct finding finding = {.problem = PROBLEM_UNKNOWN,
-                                  .generation = file->generation,
-                                  .naming = file->naming,
-                                  .label = file->label};
-        (void)snprintf(finding.location, sizeof finding.location, "%s", file->location);
-        (void)snprintf(finding.detail, sizeof finding.detail, "%s",
-                       describe(&comparison->group, file));
-        disks->report(disks->arg, &group->key, &finding);
+        report_file(disks, &group->key, file, describe(&comparison->group, file));
     }
     return st;
 }
@@ -468,15 +490,17 @@ static enum status report(const struct old_disks *disks, struct comparison *comp
     return comparison->is_incomplete ? ST_IO : ST_OK;
 }
 
-enum status old_disks_compare(const struct old_disks *disks, const struct scan *store)
+enum status old_disks_compare(const struct old_disks *disks, const struct inventory *inventory,
+                              const struct scan *store)
 {
     struct comparison *comparison = calloc(1, sizeof *comparison);
     if (!comparison)
         return ST_NO_MEMORY;
     comparison->hooks = disks->hooks;
     comparison->store = scan_reader_new(store);
+    comparison->settings = stored_settings_new(inventory, store);
     enum status st = ST_NO_MEMORY;
-    if (comparison->store)
+    if (comparison->store && comparison->settings)
         st = scan_open_temporary(&comparison->unknown, disks->scratch, comparison->locations,
                                  LOCATIONS_MAX);
     for (size_t i = 0; i < disks->count && !st; i++)
@@ -484,6 +508,7 @@ enum status old_disks_compare(const struct old_disks *disks, const struct scan *
     if (!st && !(st = scan_flush(comparison->unknown)))
         st = report(disks, comparison);
     scan_group_free(&comparison->group);
+    stored_settings_free(comparison->settings);
     scan_reader_free(comparison->store);
     scan_discard(comparison->unknown);
     free(comparison);

@@ -13,6 +13,7 @@
 #include "common/base/status.h"
 
 struct finding;
+struct inventory;
 struct key;
 struct scan;
 struct scan_file;
@@ -58,6 +59,7 @@ bool old_disk_is_locked(const char *dir, const char *relative);
  * has overwritten. `store` has the files of the volumes with their headers, and each version's
  * record under its home key. Prints an error and fails if the comparison is incomplete. It changes
  * nothing. */
-enum status old_disks_compare(const struct old_disks *disks, const struct scan *store) MUST_CHECK;
+enum status old_disks_compare(const struct old_disks *disks, const struct inventory *inventory,
+                              const struct scan *store) MUST_CHECK;
 
 #endif
