@@ -411,3 +411,13 @@ class Shards(UnknownTest, ShardsTest):
         self.erase(self.recovers(0, "--all-unknown", old))
         self.values = values
         self.is_intact()
+
+    def test_a_shard_that_has_left_ends_the_proof(self):
+        c = self.c = self.new_store(shards=1, volumes=1)
+        self.values = {}
+        self.upload("/key")
+        self.wait_for_owners()
+        old = self.copy_of(c.volumes[0])
+        self.forget("/key")
+        c.remove(c.join())
+        self.assertRegex(self.recovers(1, old), "unknown +/key")

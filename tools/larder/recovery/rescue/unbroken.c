@@ -9,6 +9,7 @@
 #include "common/format/owner.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/recovery/scan.h"
+#include "tools/larder/recovery/topology.h"
 
 /* A rebuild or a restore sets the sequence number to the time in microseconds. No index counts this
  * far by itself, so the number shows such a break even if a clock was years behind. */
@@ -70,6 +71,16 @@ static size_t add_owner(struct unbroken_span *span, struct client *client, int d
     return 0;
 }
 
+/* A shard that has left took its lineage with it, and may have lost keys while it had them. */
+static bool has_every_shard(struct client *client)
+{
+    struct topology topology = {0};
+    enum status st = topology_fetch(&topology, client);
+    bool has_all = !st && (!topology.map || topology.map->count == topology.map->last);
+    topology_free(&topology);
+    return has_all;
+}
+
 /* Keys move between shards, so the store must have exactly the shards that owned the volume. */
 struct unbroken_span unbroken_find(struct client *client, const char *volume)
 {
@@ -88,7 +99,7 @@ struct unbroken_span unbroken_find(struct client *client, const char *volume)
         shards = add_owner(&span, client, dirfd(dir), entry->d_name);
     }
     (void)closedir(dir);
-    return owners == shards ? span : (struct unbroken_span){0};
+    return owners == shards && has_every_shard(client) ? span : (struct unbroken_span){0};
 }
 
 bool unbroken_covers(struct unbroken_span span, const struct scan_file *file)
