@@ -244,6 +244,17 @@ class Versions(UnknownTest):
         self.erase(self.recovers(0, old))
         self.is_locked(version)
 
+    def test_a_later_lock_does_not_hide_lost_tags(self):
+        c = self.one_replica()
+        self.put()
+        self.ok(self.s3.put(self.k, tagging("lost"), tagging=""))
+        old = self.lose(*(key for key, _ in self.keys_in(c.volumes[0].dir) if "\1" in key))
+        self.patiently(lambda: self.hold("ON"), 200)
+        self.assertIn("lacks its tags", self.recovers(1, old))
+
+        self.ok(self.s3.put(self.k, tagging("lost"), tagging=""))
+        self.recovers(0, old)
+
     def test_a_corrupt_sidecar_still_locks_and_a_replaced_one_stays_out(self):
         c = self.one_replica()
         version, replaced = self.put(), self.plain_bucket("/plain") + "/k"

@@ -124,7 +124,7 @@ static void search_headers(void *arg, const struct scan_file *file)
         search->are_safe = true;
 }
 
-/* A sidecar passes its lock on to its successor, unless the index had lost it. */
+/* A sidecar passes its properties on to its successor, unless the index had lost it. */
 static void search_lock(void *arg, const struct scan_file *file)
 {
     struct header_search *search = arg;
@@ -135,7 +135,9 @@ static void search_lock(void *arg, const struct scan_file *file)
 
     bool lacks_hold = theirs.hold == LEGAL_HOLD_ON && ours.hold == LEGAL_HOLD_UNSET;
     bool lacks_retention = theirs.retention.until_ms > ours.retention.until_ms;
-    if (!lacks_hold && !lacks_retention)
+    bool lacks_mode = theirs.retention.mode > ours.retention.mode;
+    bool lacks_property = lacks_header(file->headers ? file->headers : "", search->old->headers);
+    if (!lacks_hold && !lacks_retention && !lacks_mode && !lacks_property)
         search->are_safe = true;
 }
 
@@ -417,7 +419,8 @@ static const char *describe(const struct scan_group *store, const struct scan_fi
         return "the store may lack what this corrupt file held. It is now in .larder/quarantine, "
                "and cannot be brought back from there";
     if (is_known(store, file) && key_is_sidecar(&store->key))
-        return "the store has a weaker lock for this version, so set the lock in this file again";
+        return "the store has a weaker lock for this version, or lacks its tags or ACL, so set "
+               "those in this file again";
     if (is_known(store, file))
         return "the store has this object, but lacks some of its headers";
     if (key_is_settings(&store->key))
