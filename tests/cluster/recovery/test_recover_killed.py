@@ -27,11 +27,11 @@ class Killed(OldDiskTest):
         shutil.copy2(self.old + "/larder/volume1" + file_path(key), top + file_path(key))
         return top
 
-    def start(self, old, call=None, fault=None):
+    def start(self, old, call=None, fault=None, options=()):
         tracer = ["strace", "-f", "-o", self.c.path("trace"), "-e", f"trace={call}",
                   "-e", f"inject={call}:{fault}"] if call else []
         process = subprocess.Popen(
-            [*tracer, BIN + "/larder", "recover", "-m", self.c.url, "--scratch", self.c.dir, old],
+            [*tracer, BIN + "/larder", "recover", "-m", self.c.url, "--scratch", self.c.dir, *options, old],
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, start_new_session=True)
         self.addCleanup(self.kill, process)
         return process
@@ -65,6 +65,19 @@ class Killed(OldDiskTest):
             self.assertEqual(files_of(c, key), [])
         self.erase(self.recovers(0, self.old))
         self.survives_a_rebuild(*("/deleted-" + step for step in steps))
+
+    def test_between_an_unknown_record_and_its_file(self):
+        c = self.one_replica()
+        self.upload("/key")
+        old = self.copy_of(c.volumes[0])
+        os.unlink(c.volumes[0].dir + file_path("/key"))
+        self.rebuild(c)
+
+        process = self.start(old, "linkat", "signal=KILL", ["--all-unknown"])
+        self.assertEqual(process.wait(120 * SLOW), -signal.SIGKILL)
+        self.assertEqual(files_of(c, "/key"), [])
+        self.erase(self.recovers(0, old))
+        self.survives_a_rebuild()
 
     def test_a_deletion_overtakes_the_copy(self):
         """The command stops before it announces the file. The master must then refuse it."""
