@@ -138,6 +138,15 @@ const char *http_request_query(const struct http_request *req, size_t *len)
     return client.query ? client.query : "";
 }
 
+/* The head has only the path and the query. */
+const struct http_head *http_request_head(const struct http_request *req)
+{
+    static struct http_head head;
+    head.path = http_request_path(req, &head.path_len);
+    head.query = http_request_query(req, &head.query_len);
+    return &head;
+}
+
 bool http_request_has(const struct http_request *req, const char *name)
 {
     size_t len;

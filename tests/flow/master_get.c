@@ -14,12 +14,6 @@
 
 static unsigned flags; /* times that the key was called suspect */
 
-/* Only for tickets, and this master has no secret. */
-const struct http_head *http_request_head(const struct http_request *req UNUSED)
-{
-    return NULL;
-}
-
 bool flag_start(struct worker *worker UNUSED, const struct key *key UNUSED, enum flag_reason reason,
                 void (*flagged)(void *arg, enum status st), void *arg UNUSED)
 {

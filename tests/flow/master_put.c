@@ -31,12 +31,6 @@
     "garbage 1700000000 larder v3:1;garbage 1700000000 larder v4:1;"                               \
     "garbage 1700000000 larder v5:1;"
 
-const struct http_head *http_request_head(const struct http_request *req UNUSED)
-{
-    static const struct http_head without_headers;
-    return &without_headers;
-}
-
 static struct {
     const struct http_body_sink *sink;
     void *arg;
