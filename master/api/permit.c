@@ -449,6 +449,15 @@ static bool needs_keys_permission(const struct permit *permit)
             method != HTTP_HEAD);
 }
 
+/* Returns whether the request stores records as its sender wrote them, which could lift any lock.
+ * Only shards and the commands that scan the volumes send these, and both have the cluster secret.
+ */
+static bool writes_records(const struct permit *permit)
+{
+    return has_path(permit, ROUTE_RECONCILE) || has_path(permit, ROUTE_TAKE) ||
+           (has_path(permit, ROUTE_FINDINGS) && http_request_has(permit->req, "revival"));
+}
+
 /* This master may not know yet that the account has been removed. It must find out before it shows
  * current data, or redirects the request with a ticket, which the leader does not question. */
 static bool needs_confirmation(const struct permit *permit)
@@ -498,6 +507,10 @@ static void check_account(struct permit *permit)
         refuse(permit, ST_DENIED,
                "this request needs an access key with the keys permission and no prefix "
                "restriction; see larder-key(1)");
+    else if (secret_is_set() && writes_records(permit))
+        refuse(permit, ST_DENIED,
+               "this request changes the index directly, so it needs the cluster secret. Run the "
+               "command on one of the store's machines, or add --secret FILE");
     else if (permit->permission == PERMIT_METRICS ||
              account_may(permit->account, RIGHT_ADMIN, "/", 1))
         pass_admin(permit);

@@ -120,6 +120,12 @@ class OneMaster(KeysTest, BackupTest):
         self.expect(fetch("POST", m.url + "/admin/accounts?merge=mirror", b"#", basic(OWNER)), 400)
         self.assertIn("are readable", self.keys(m, "discard", "--force", status=1))
 
+    def test_only_the_cluster_secret_writes_records(self):
+        c = self.secured()
+        for path in "reconcile?begin", "reconcile", "%72econcile", "take", "findings?revival&key=/locked":
+            response = fetch("POST", c.url + "/admin/" + path, b"{}", basic(OWNER))
+            self.assertIn(b"needs the cluster secret", self.expect(response, 403).body)
+
     def test_restore_and_rebuild(self):
         c = self.secured()
         gone = self.add(c.master, "gone")
