@@ -116,6 +116,15 @@ class Spellings(ClusterTest):
             Row("larder put cache/http://a/b file", {"/cache/http://a/b": b"local"}, "part of the key"),
             Row("larder put store1:3000/x file", {"/store1:3000/x": b"local"}, "--master"))
 
+    def test_the_advice_to_add_raw_leads_to_the_same_key(self):
+        self.check(
+            Row("larder put s3://new/ file || larder put --raw /new/ file", {"/new/": b"local"},
+                "write /BUCKET/KEY"),
+            Row("larder put s3://docs/./x file; larder put --raw /docs/./x file", {"/docs/./x": b"local"},
+                "write /BUCKET/KEY"),
+            Row("larder put docs/./a%20b file; larder put --raw 'docs/./a b' file", {"/docs/./a b": b"local"},
+                "write the characters themselves"))
+
     def test_odd_keys_can_be_stored_read_moved_and_deleted(self):
         self.check(*(Row(f"larder put --raw {key} file; larder get {key} out; larder mv {key} docs/x; "
                          f"larder put --raw {key} file; larder rm {key}",

@@ -131,6 +131,7 @@ static bool check_not_folder(const struct put *put, const struct key *key, struc
     output_file_error("cannot store an object as", put->target,
                       "it is a folder. Add a name, or put the file first, as in 'larder put FILE "
                       "PREFIX/'. Add --raw if you want a key that ends in '/'");
+    target_explain_raw(put->target);
     return false;
 }
 

@@ -116,6 +116,15 @@ enum target_fault target_judge(const struct target *target)
     return may_be_local(target) ? TARGET_LOCAL : TARGET_FINE;
 }
 
+void target_explain_raw(const char *typed)
+{
+    if (s3_url_is(typed))
+        output_error("with --raw, write /BUCKET/KEY, because s3:// would become part of the key");
+    else if (strchr(typed, '%'))
+        output_error("with --raw, write the characters themselves, because an escape such as %%20 "
+                     "would become part of the key");
+}
+
 bool target_check(const struct target *target)
 {
     enum target_fault fault = target_judge(target);
@@ -126,6 +135,8 @@ bool target_check(const struct target *target)
     const char *shown = fault == TARGET_URL ? options_redact(target->typed) : target->typed;
     output_file_error(is_allowed ? "warning about" : "cannot store objects at",
                       *shown ? shown : "''", explanations[fault]);
+    if (strstr(explanations[fault], "--raw"))
+        target_explain_raw(target->typed);
     return is_allowed;
 }
 

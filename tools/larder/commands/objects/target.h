@@ -47,6 +47,10 @@ enum target_fault target_judge(const struct target *target) MUST_CHECK;
 /* Prints the error or the warning for a target. Returns false if it is refused. */
 bool target_check(const struct target *target) MUST_CHECK;
 
+/* Follows the advice to add --raw. If that option would make `typed` name another key, this says
+ * how to write the same key. */
+void target_explain_raw(const char *typed);
+
 /* Warns if a new object has the name of a bucket or a folder, into which it was probably meant to
  * go. This takes a request. */
 void target_warn_if_folder(struct client *client, const struct key *key);
