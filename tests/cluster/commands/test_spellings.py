@@ -114,6 +114,7 @@ class Spellings(ClusterTest):
             Row("larder cp docs/a docs/sub", {"/docs/sub": b"stored"}, "beside the bucket or folder"),
             Row("larder put docs/./x file", {"/docs/./x": b"local"}, "part of the key"),
             Row("larder put cache/http://a/b file", {"/cache/http://a/b": b"local"}, "part of the key"),
+            Row("larder put https://a.example/ file", {"/https://a.example/": b"local"}, "part of the key"),
             Row("larder put store1:3000/x file", {"/store1:3000/x": b"local"}, "--master"))
 
     def test_the_advice_to_add_raw_leads_to_the_same_key(self):

@@ -125,6 +125,8 @@ static bool check_not_folder(const struct put *put, const struct key *key, struc
 {
     if (put->options.raw || !arguments_is_folder(key->bytes))
         return true;
+    if (target_is_url(key->bytes + 1)) /* It names a web page, and has had its warning. */
+        return true;
     if (upload_expect_empty(upload))
         return true;
 

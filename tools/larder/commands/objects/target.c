@@ -9,6 +9,7 @@
 
 #include "common/base/text.h"
 #include "common/format/bucket_name.h"
+#include "common/format/network/address.h"
 #include "common/format/objects/key.h"
 #include "tools/larder/api/object_list.h"
 #include "tools/larder/api/s3_url.h"
@@ -27,6 +28,8 @@ static const char *const explanations[] = {
                          "add --raw if you want such keys. To write local files, use 'larder get'",
     [TARGET_DOTS_IN_KEY] = DOTS " becomes part of the key, so browsers and 'larder get -r' may be "
                                 "unable to read it. Add --raw if you want such a key",
+    [TARGET_URL_AS_KEY] = "the whole URL becomes part of the key. If it names the store, write "
+                          "BUCKET/NAME instead, and give the address with --master",
     [TARGET_EMPTY] = "an empty destination means the top of the store. Write / if you want that",
     [TARGET_HOST] = "its first part is taken as a folder in this store, and not as a host. Choose "
                     "a store with --master, or begin the key with / if you want that folder",
@@ -40,6 +43,16 @@ bool target_is_url(const char *text)
     while (isalnum((unsigned char)*end))
         end++;
     return end > text && text_after_prefix(end, "://");
+}
+
+/* Returns whether the URL names this machine, or the default port of the native API or of S3. */
+static bool looks_like_store(const char *url)
+{
+    struct address address;
+    const char *host = strstr(url, "://") + strlen("://");
+    if (address_parse(&address, host, strcspn(host, "/"), ADDRESS_EXTRAS))
+        return false;
+    return address_is_loopback(address.host) || address.port == 3000 || address.port == 9000;
 }
 
 static const char *skip_slash(const char *text)
@@ -98,8 +111,12 @@ enum target_fault target_judge(const struct target *target)
         return TARGET_FINE;
     if (strcmp(text, "-") == 0)
         return TARGET_DASH;
-    if (target_is_url(text))
-        return TARGET_URL;
+
+    /* A cache of web pages uses their URLs as its keys. */
+    if (target_is_url(text)) {
+        bool may_be_key = target->use == TARGET_PUT_KEY && !looks_like_store(text);
+        return may_be_key ? TARGET_URL_AS_KEY : TARGET_URL;
+    }
 
     /* A script that runs `put "$dir/$file"` reads its objects back with the same spelling. */
     if (!tree_is_normalized(skip_slash(text))) {
@@ -132,7 +149,8 @@ bool target_check(const struct target *target)
         return true;
 
     bool is_allowed = fault >= TARGET_DOTS_IN_KEY;
-    const char *shown = fault == TARGET_URL ? options_redact(target->typed) : target->typed;
+    const char *shown =
+        target_is_url(target->resolved) ? options_redact(target->typed) : target->typed;
     output_file_error(is_allowed ? "warning about" : "cannot store objects at",
                       *shown ? shown : "''", explanations[fault]);
     if (strstr(explanations[fault], "--raw"))

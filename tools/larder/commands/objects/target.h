@@ -36,6 +36,7 @@ enum target_fault {
     TARGET_DOTS,
     /* These get a warning. */
     TARGET_DOTS_IN_KEY,
+    TARGET_URL_AS_KEY,
     TARGET_EMPTY,
     TARGET_HOST,
     TARGET_LOCAL
