@@ -7,6 +7,7 @@
 #include "master/admin/admin.h"
 #include "master/admin/arrivals.h"
 #include "master/admin/last_replicas.h"
+#include "master/admin/revivals.h"
 #include "master/copies/place_copies.h"
 #include "master/index/trust.h"
 #include "master/repair/census/census.h"
@@ -44,6 +45,12 @@ struct scene {
 static struct scene scene;
 static struct volumes volume_table = {.lock = PTHREAD_RWLOCK_INITIALIZER};
 static enum status repair_result;
+
+void revivals_start(struct worker *worker UNUSED, struct http_request *req UNUSED,
+                    const struct key *key UNUSED)
+{
+    ck_abort_msg("no case asks for a revival");
+}
 
 bool index_may_have_history(const struct index *index UNUSED, const struct key *key UNUSED)
 {
