@@ -1010,8 +1010,12 @@ static void test_reads(struct subvolume *sub, struct disk_queue *queue)
 {
     struct shared_read_test test = disk_queue_read_test(queue);
     uint64_t now = loop_now_ms();
-    if (test.device != sub->device || now - test.ended_ms >= TEST_READ_MS) {
+    bool is_due = test.device != sub->device || now - test.ended_ms >= TEST_READ_MS;
+    if (is_due)
         warn_if_no_xattrs(sub);
+
+    /* An empty subvolume has nothing to read, so the next subvolume tries too. */
+    if (is_due || !test.is_conclusive) {
         set_checking(sub, queue, now);
         enum read_result result = run_read_test(sub);
         set_checking(sub, queue, 0);
@@ -1019,11 +1023,9 @@ static void test_reads(struct subvolume *sub, struct disk_queue *queue)
         test = (struct shared_read_test){.device = sub->device,
                                          .began_ms = now,
                                          .ended_ms = loop_now_ms(),
-                                         .failed = sub->unreadable};
-        if (result != READ_UNKNOWN) {
-            test.failed = result == READ_FAILED;
-            disk_queue_set_read_test(queue, test);
-        }
+                                         .is_conclusive = result != READ_UNKNOWN};
+        test.failed = test.is_conclusive ? result == READ_FAILED : sub->unreadable;
+        disk_queue_set_read_test(queue, test);
     }
     publish_read_test(sub, &test);
 

@@ -7,7 +7,8 @@ from coded_pods import files_on
 from coding import content
 from corruption import flip_in_file
 from failover import FailoverTest, status
-from harness import SLOW, patience
+from harness import SLOW, patience, poll
+from shards import ShardsTest
 from supervised import LARDER
 
 
@@ -66,3 +67,18 @@ class OkToStop(FailoverTest):
         self.assertNotIn("127.0.0.1", screen)
         self.assertRegex(first.larder("drain", "--stop", "store1"), "^10.9.0.1:3001: ")
         self.assertIn("Do not stop", first.larder("ok-to-stop", "store1", status=1))
+
+
+class WithShards(ShardsTest):
+    def test_all_shards_are_asked(self):
+        store = self.new_store(volumes=2, subvolumes=1)
+        second = store.join()
+        third_volume = f"localhost:{store.new_volume().port}"
+        self.assertEqual(store.larder("add-volume", third_volume).returncode, 0)
+        for number in range(20):
+            self.expect(store.put(f"/{number}", "content"), 201)
+
+        poll("the machine may stop", 30 * SLOW,
+             lambda: b"may be stopped" in store.larder("ok-to-stop", "localhost").stdout)
+        second.kill()
+        self.assertIn(b"the store cannot tell", store.larder("ok-to-stop", "localhost").stdout)
