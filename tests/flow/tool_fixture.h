@@ -214,6 +214,9 @@ static void fake_serve(struct http_fetcher *fetcher, const struct http_call_spec
     char *owners = strstr(directory, "/admin/health?owners");
     if (owners) /* nobody owns the disks that are played */
         *strchr(owners, '?') = 0;
+    char *wake = strstr(directory, "/admin/volumes?wake");
+    if (wake) /* None of those disks sleeps. */
+        *strchr(wake, '?') = 0;
     struct fake_entry *entry = fake_find(spec->method, directory);
     char *query = strstr(directory, "/?meta");
     if (query)

@@ -94,10 +94,10 @@ struct subvolume {
     struct write_stamp stamp;
     bool stamping;     /* a thread is updating the stamp */
     bool stamp_failed; /* a failed stamp update was logged; cleared when the stamp next changes */
+    enum subvolume_state state;
     uint64_t checking_since; /* loop_now_ms() when the current check began, or 0 */
     uint64_t tested_ms;      /* see struct subvolume_report */
-    enum subvolume_state state;
-    struct buf leftovers; /* the paths of temporary files to remove, each followed by a NUL */
+    struct buf leftovers;    /* the paths of temporary files to remove, each followed by a NUL */
 };
 
 struct subvolume *subvolume_new(const struct subvolume_home *home, unsigned index,

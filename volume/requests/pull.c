@@ -132,6 +132,7 @@ struct pulls {
 struct pull {
     struct flow flow;
     enum pull_state state;
+    _Atomic enum gather_trouble trouble; /* What the gather for `plan` has reported. */
     struct subvolume *claimed_disk; /* The disk on which `claimed` bytes are set aside, or NULL. */
     uint64_t claimed;
     struct pull *next;
@@ -144,9 +145,8 @@ struct pull {
     uint64_t first, last; /* The first and last byte of the range. */
     bool authorized;      /* If false, pull_work() must still check that the sender is a master. */
     struct loop_timer *watch; /* Notices that the master has abandoned a conversion. */
-    /* The query of `url`, or NULL, and what its gather has reported on another thread. */
+    /* The query of `url`, or NULL. Gathers on other threads compare it with theirs. */
     _Atomic(const char *) plan;
-    _Atomic enum gather_trouble trouble;
     /* These members are used by the pull's thread. */
     struct fetcher *fetcher;
     uint64_t deadline_ms; /* The loop_now_ms() by which the transfer must have ended. */

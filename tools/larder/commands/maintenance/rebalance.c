@@ -409,12 +409,13 @@ static int rebalance_all(void *arg, char *const *none UNUSED, int count UNUSED)
     SCOPED_CLIENT *client = client_new(rebalance->master);
     if (!client || !volumes_agree(rebalance, client))
         return EXIT_TROUBLE;
-    if (!rebalance->dry_run && !departure_wake_disks(client))
-        return EXIT_TROUBLE;
     rebalance->throttle = throttle_new(rebalance->rate);
     enum status st = rebalance->throttle ? count_keys(rebalance, client) : ST_NO_MEMORY;
     bool counted = !st;
-    if (!st && !rebalance->dry_run && rebalance->selected)
+    bool moves = counted && !rebalance->dry_run && rebalance->selected;
+    if (moves && !departure_wake_disks(client))
+        st = ST_UNAVAILABLE;
+    else if (moves)
         st = move_keys(rebalance, client);
     if (counted)
         print_summary(rebalance);
