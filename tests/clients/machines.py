@@ -62,22 +62,30 @@ def section(page, heading):
 
 def access_runbooks(directory):
     """Returns a script with the procedures for access keys. It prints 200, hello, 200, 403 and 200."""
-    add, publish = ("\n".join(line for step in procedures.steps(SECURITY, heading) for line in step)
-                    for heading in ("Give an application its own access key", "Make a bucket public"))
-    add_second, remove = map("\n".join, procedures.steps(SECURITY, "Rotate an access key"))
-    rotate = re.search(r"`(larder key .*?)`", section(SECURITY, "Rotate an access key"))[1]
+    def commands(heading):
+        text = section(SECURITY, heading).replace("gallery", "shop").replace("photos", "invoices")
+        return re.findall(r"larder (?:key|bucket) [^`\n]*", text)
+
+    add = commands("Create a user for one bucket")[-1]
+    publish = commands("Make a bucket public")[0]
+    rotate, add_second, remove = commands("Rotate an access key")
     return on("store1", f"""
         cd {directory}
         await() {{
             until curl -s -o /dev/null -w '%{{http_code}}\\n' --cacert ca.pem -u "$2" \\
                 https://store1:9000/invoices | grep $1; do sleep 0.1; done
         }}
-        {add}
+        request() {{ curl -fs --retry 5 --retry-all-errors --cacert ca.pem "$@"; }}
+        secret=$({add} | {SECRET_KEY})
+        request -w '%{{http_code}}\\n' -u "shop:$secret" -X PUT https://store1:9000/invoices
         {publish}
+        echo hello | larder put public/hello.txt
+        request https://store1:9000/public/hello.txt
         old=$({rotate} | {SECRET_KEY})
         await 200 "shop:$old"
         new=$({add_second} | {SECRET_KEY})
         {remove}
+        larder key list
         await 403 "shop:$old"; await 200 "shop2:$new"
         """)
 

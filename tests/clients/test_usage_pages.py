@@ -7,7 +7,7 @@ import subprocess
 from harness import BIN, ROOT, SLOW, patience
 from namespaces import NetworkTest
 from store import VENV, value
-from transcript import on_terminal
+from transcript import SECRET_KEY, on_terminal
 
 MC = os.path.join(os.path.dirname(VENV), "mc/bin")
 FILES = {"cat.jpg": value(48213), "monday.tar": value(10240), "documents/a.txt": b"hello\n",
@@ -67,7 +67,6 @@ class PageTest(NetworkTest):
                     self.assert_shows(said, block)
                     continue
                 block = re.sub(r"\bSECRET_KEY\b", self.secret_key, block)
-                block = re.sub(r"(?m)^larder key list$", lambda line: on_terminal(line[0]), block)
                 command = {"sh": ["bash", "-eo", "pipefail", "-c", block],
                            "python": ["python3", "-c", block]}[kind]
                 done = self.run_here(*command)
@@ -111,13 +110,26 @@ class Security(PageTest):
                                   "https://store1:9000" + path).stdout)
                 for method, path in map(str.split, requests)]
 
+    def output_of(self, script):
+        done = self.run_here("bash", "-eo", "pipefail", "-c", script)
+        self.assertEqual(done.returncode, 0, done)
+        return done.stdout.decode()
+
+    def assert_listed(self, *rows):
+        """Compares all rows of `larder key list`, with one space between the columns and # for a time."""
+        lines = stable(self.output_of(on_terminal("larder key list")).rstrip())
+        self.assertEqual([" ".join(line.split()) for line in lines[1:]], list(rows))
+
     def test_users_and_policies(self):
         self.follow("Create a user for one bucket")
-        script = "".join(block for kind, block in blocks(self.PAGE, "Give an application its own access key")
-                         if kind == "sh")
-        self.assertEqual(self.run_here("bash", "-ec", script).stdout, b"200\n")
+        self.assertEqual(self.statuses("gallery", "GET /photos", "GET /invoices"), [200, 403])
+        self.assertEqual(self.output_of(f"""
+            secret=$(larder key add shop --bucket invoices | {SECRET_KEY})
+            curl -s -w '%{{http_code}}' --cacert ca.pem -u shop:$secret -X PUT https://store1:9000/invoices
+            """), "200")
         self.follow("Permissions")
-        self.assertEqual(self.statuses("auditor", "GET /photos", "PUT /photos/a"), [200, 403])
+        self.assertEqual(self.statuses("auditor", "GET /photos?prefix=2030/", "GET /photos",
+                                       "PUT /photos/2030/a"), [200, 403, 403])
         self.follow("Upload only")
         self.assertEqual(self.statuses("camera", "PUT /inbox/a", "PUT /inbox/a", "GET /inbox/a", "GET /inbox",
                                        "DELETE /inbox/a"), [200, 200, 403, 403, 403])
@@ -132,8 +144,27 @@ class Security(PageTest):
         version = re.search(r"\d+v", listed)[0]
         self.assertEqual(self.statuses("laptop", "DELETE /vault/a?versionId=" + version, "DELETE /vault",
                                        "PUT /vault?versioning", "DELETE /vault?lifecycle"), [403] * 4)
-        self.follow("Make a bucket public", "Change or remove an access key", "Rotate an access key")
+        self.assert_listed("admin admin,keys never (all objects)", "gallery read,write never /photos/",
+                           "shop read,write never /invoices/", "auditor read #Z /photos/2030/",
+                           "camera policy never (policies: upload-only)",
+                           "ann policy never (policies: own-folder)",
+                           "laptop policy never (policies: keep-history)")
+
+        self.follow("Make a bucket public")
+        self.output_of("echo hello | larder put public/a")
+        self.assertEqual(self.output_of("curl -fs --cacert ca.pem https://store1:9000/public/a"), "hello\n")
+
+        [(_, change)] = blocks(self.PAGE, "Change or remove an access key")
+        self.assert_shows(self.output_of(change), "Changed 'auditor' in the store.\n  Permissions:  read\n"
+                          "  Prefixes:     /photos/ /videos/\nRemoved 'auditor' from the store.")
+        self.follow("Rotate an access key")
+        self.assert_listed("admin admin,keys (all objects)", "shop read,write /invoices/",
+                           "camera policy (policies: upload-only)", "ann policy (policies: own-folder)",
+                           "laptop policy (policies: keep-history)", "gallery2 read,write /photos/")
+
         self.follow("Groups")
+        self.assert_shows(self.output_of("larder key group show staff"), "Group 'staff':\n"
+                          "  Status:    enabled\n  Policies:  own-folder\n  Members:   ann,ben")
         self.assertEqual(self.statuses("ben", "PUT /home/ben/a", "PUT /home/ann/a"), [200, 403])
 
 
