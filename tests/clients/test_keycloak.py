@@ -10,7 +10,7 @@ from urllib.parse import urlencode
 from issuer import CLIENT_SECRET, DISCOVERY, assume, exchange
 from keycloak import PASSWORD, Keycloak, client, mapper, person
 from sessions import FORM, policy, statement
-from sso_page import SsoPageTest, blocks
+from sso_page import SsoPageTest, workload
 from store import VENV
 from supervised import Endpoint
 from visitor import Visitor
@@ -63,7 +63,7 @@ class RealKeycloak(SsoPageTest):
         shutil.copy(self.store.home / "security/ca.pem", self.store.top)
         (self.store / "cat.jpg").write_text("meow")
         (self.store / "client-secret").write_text(CLIENT_SECRET + "\n")
-        *setup, job, shown = blocks("Give a Keycloak client access")
+        *setup, job, shown = workload("Clients of Keycloak")
         self.follow(setup)
         self.ask("uploader", 200)
         self.follow([job, shown])

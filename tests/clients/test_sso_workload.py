@@ -2,10 +2,19 @@
 import shutil
 
 from issuer import Issuer
-from sso_page import SsoPageTest, blocks
+from sso_page import SsoPageTest, blocks, end_sessions, workload
 from store import VENV
 
 SUBJECT = "repo:acme/site:ref:refs/heads/"
+REFUSAL = """
+upload failed: ./cat.jpg to s3://photos/cat.jpg An error occurred
+(AccessDenied) when calling the AssumeRoleWithWebIdentity operation: The
+sign-in failed: there is no claim 'groups' (--oidc-claim), and the subject
+has no valid policy. An admin can grant access with --oidc-policies or
+--oidc-subject. Claims in the token: iss, aud, sub, iat, exp;
+sub='repo:acme/site:ref:refs/heads/draft'; aud='larder';
+iss='https://token.actions.githubusercontent.com'
+"""
 
 
 class Job(SsoPageTest):
@@ -21,20 +30,19 @@ class Job(SsoPageTest):
         self.env["PATH"] = f"{VENV}/bin:{self.env['PATH']}"
         shutil.copy(self.store.home / "security/ca.pem", self.store.top)
         (self.store / "cat.jpg").write_text("meow")
-        *setup, job, shown = blocks("Give a CI job access")
+        *setup, job, shown = workload("Jobs on GitHub")
         self.follow(setup)
 
         self.run_on("draft")
         refused = self.shell(job[1])
-        (_, refusal), = blocks("A sign-in is refused")
         self.assertNotEqual(refused.returncode, 0)
-        self.assertEqual(refused.stdout.split(), self.localize(refusal).split())
+        self.assertEqual(refused.stdout.split(), self.localize(REFUSAL).split())
 
         self.run_on("main")
         self.follow([job, shown])
         self.assertEqual(self.store.larder("get", "photos/cat.jpg"), "meow")
 
-        self.follow(blocks("End sessions"))
+        self.follow(end_sessions())
         self.assertNotEqual(self.shell(job[1]).returncode, 0)
         shutil.rmtree(self.store / ".aws/cli/cache")
         self.follow([job, shown])

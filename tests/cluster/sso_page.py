@@ -21,6 +21,18 @@ def blocks(heading):
             for indent, kind, block in re.findall(r"^( *)```(\w+)\n(.*?)^ *```", section, re.M | re.S)]
 
 
+def workload(heading):
+    """Returns the blocks that prepare the store for an issuer's workload, its upload, and its output."""
+    policy, (_, upload) = blocks("Give a workload access")
+    grant, (_, fetch_token) = blocks(heading)
+    return [policy, grant, ("sh", fetch_token + upload),
+            ("text", "upload: ./cat.jpg to s3://photos/cat.jpg\n")]
+
+
+def end_sessions():
+    return [*blocks("End sessions"), ("text", "Ended all sessions of single sign-on.\n")]
+
+
 class SsoPageTest(NetworkTest):
     def setUp(self):
         super().setUp()

@@ -8,7 +8,7 @@ import procedures
 from console_user import User, text_of
 from harness import SLOW, poll
 from http11 import TLS
-from sso_page import HOST, PAGE, TEXT, SsoPageTest, blocks
+from sso_page import HOST, PAGE, TEXT, SsoPageTest, blocks, end_sessions
 
 CONSOLE = f"https://{HOST}:3080"
 
@@ -38,12 +38,10 @@ class Person(User):
 
 class Page(SsoPageTest):
     def test_every_procedure_has_a_test(self):
-        self.assertEqual(procedures.headings(PAGE),
-                         ["Sign in to the console", "Give a CI job access", "Give a Keycloak client access"])
+        self.assertEqual(procedures.headings(PAGE), ["Sign in to the console", "Give a workload access"])
 
     def test_sign_in_to_the_console(self):
-        *setup, search, shown = blocks("Sign in to the console")
-        self.follow(setup)
+        self.follow(blocks("Sign in to the console"))
         self.assertIn("Single sign-on failed", Person(self.issuer, "readwrite").arrival)
         editor, admin = (Person(self.issuer, group) for group in ("photo-editors", "storage-admins"))
         self.assertIn("`%s`" % editor.callback.partition("?")[0], self.localize(TEXT))
@@ -52,8 +50,11 @@ class Page(SsoPageTest):
         self.assertEqual(self.store.larder("get", "photos/a"), "hello")
         self.assertNotIn("Overview", text_of(editor.get("/")))
         self.assertIn("Overview", text_of(admin.get("/")))
-        poll("the access log names the person", 10 * SLOW, lambda: self.shell(search[1]).stdout == shown[1])
 
-        self.follow(blocks("End sessions"))
+        search = """grep -ho 'signed-in [^"]*' /mnt/disk1/larder/access-log/* | sort -u"""
+        shown = re.search("`(signed-in .*?)`", TEXT)[1] + "\n"
+        poll("the access log names the person", 10 * SLOW, lambda: self.shell(search).stdout == shown)
+
+        self.follow(end_sessions())
         self.assertNotIn("photos", text_of(editor.get("/keys")))
         self.assertNotIn("Overview", text_of(admin.get("/")))
