@@ -14,9 +14,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/text.h"
 #include "common/format/objects/import_stamp.h"
 #include "common/format/objects/properties.h"
 #include "common/format/objects/stored_headers.h"
+#include "common/format/objects/tags.h"
 #include "master/buckets/object_lock.h"
 #include "master/context.h"
 #include "master/index/clock.h"
@@ -183,7 +185,8 @@ static enum status choose_stamp(struct sidecar_edit *sidecar, const char **stamp
     if (!*stamp || strlen(op->import) < IMPORT_STAMP_LENGTH)
         return ST_CONDITION;
     const char *value = stored_headers_find(headers, op->name, &len);
-    if (!value || (!strcmp(op->name, PROPERTY_LEGAL_HOLD) && !strncmp(value, "OFF", len)))
+    const char *reads_as_unset = strcmp(op->name, PROPERTY_TAGS) ? "OFF" : TAGS_LOST;
+    if (!value || text_equals(value, len, reads_as_unset))
         len = 0;
     (void)snprintf(condition, sizeof condition, "%016" PRIx64,
                    import_stamp_condition(old, len ? value : "", len));

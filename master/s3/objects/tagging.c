@@ -2,6 +2,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/format/objects/import_stamp.h"
 #include "common/format/objects/properties.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/format/objects/tags.h"
@@ -79,7 +80,11 @@ bool s3_collect_tags(struct s3 *s3, const struct stored *original, struct buf *t
         s3_refuse(s3, S3_InvalidArgument, "x-amz-tagging-directive must be COPY or REPLACE");
         return false;
     } else if ((text = s3_header(s3, "x-amz-tagging"))) {
-        why = tags_add_header(tags, text);
+        /* An import marks the tags as lost if it must send them in a second request. */
+        if (!strcmp(text, TAGS_LOST) && s3_nonempty_header(s3, IMPORT_HEADER))
+            buf_adds(tags, TAGS_LOST);
+        else
+            why = tags_add_header(tags, text);
     }
     if (why) {
         s3_refuse(s3, S3_InvalidTag, why);

@@ -5,6 +5,7 @@ import json
 from harness import build_release
 from imported_users import policy, statement
 from importing import LOCK, WITH_LOCK, ImportTest, hold, retention, tagging
+from kinds import set_tags
 from s3 import PART, endpoint_of, text, with_endpoint
 from s3_stores import ANN, ROOT, S3Masters, ShardedS3Test, credentials
 
@@ -123,6 +124,25 @@ class Again(ImportTest, ShardedS3Test):
         self.assertIn("may not read", self.run_import(status=1, updated=0, copied=0))
         self.expect(self.s3.delete("/vault", policy=""), 204)
         self.assertEqual([self.view(self.s3, key) for key in keys], before)
+
+    def test_an_object_escapes_no_deny_while_it_awaits_its_tags(self):
+        def deny(action, tags):
+            denial = statement("Deny", action, "vault/*", Principal="*",
+                               Condition={"StringEquals": {f"s3:{tags}/secret": "yes"}})
+            self.expect(self.s3.put("/vault", json.dumps(policy(denial)).encode(), policy=""), 200, 204)
+
+        self.destination(*credentials(self), account=ROOT)
+        self.run_import()
+        self.give("/vault/key", b"x")
+        self.ok(set_tags(self.source, "/vault/key", {"secret": "yes"} | {n: "€" * 256 for n in range(9)}))
+        deny("PutObjectTagging", "RequestObjectTag")
+        self.run_import(status=1, copied=1)
+
+        deny("GetObject", "ExistingObjectTag")
+        self.expect(self.s3.get("/vault/key"), 403)
+        self.expect(self.s3.delete("/vault", policy=""), 204)
+        self.run_import(copied=0, updated=1)
+        self.assert_arrived("/vault/key")
 
     def test_older_versions_with_concealed_locks_are_reported(self):
         self.destination(*credentials(self), account=ROOT)

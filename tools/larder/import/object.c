@@ -169,11 +169,21 @@ static const char *conditions_for(const struct description *copy, const char *mo
     return copy->exists ? lines : "If-None-Match: *\n";
 }
 
-/* Uploads the object. If its tags do not fit into the request's headers, this uploads it without
- * them, and sets *lacks_tags. The stamp then shows that the copy is outdated. */
+/* Returns a description that shares the original's memory. */
+static struct description without_tags(const struct description *original)
+{
+    struct description untagged = *original;
+    untagged.properties[OF_TAGS] = (struct buf)BUF_INIT;
+    return untagged;
+}
+
+/* Uploads the object. If its tags do not fit into the request's headers, this marks them as lost,
+ * so that no policy takes the object for an untagged one, and sets *lacks_tags. The stamp then
+ * shows that the copy is outdated. */
 static struct remote *upload(struct import_job *job, const struct pair *pair, bool *lacks_tags)
 {
-    char lines[CONDITIONS_SIZE];
+    static const char lost_tags[] = "x-amz-tagging: " TAGS_LOST "\n";
+    char lines[CONDITIONS_SIZE], marked[CONDITIONS_SIZE + sizeof lost_tags];
     const char *conditions = conditions_for(&pair->copy, "", lines);
     struct remote *failed = transfer_store(&pair->order, conditions);
     *lacks_tags =
@@ -181,20 +191,22 @@ static struct remote *upload(struct import_job *job, const struct pair *pair, bo
     if (!*lacks_tags)
         return failed;
 
-    struct description untagged = pair->original;
-    untagged.properties[OF_TAGS] = (struct buf)BUF_INIT;
+    struct description untagged = without_tags(&pair->original);
     struct transfer_order order = pair->order;
     order.original = &untagged;
-    return transfer_store(&order, conditions);
+    (void)snprintf(marked, sizeof marked, "%s%s", conditions, lost_tags);
+    return transfer_store(&order, marked);
 }
 
-/* Adds the tags that upload() has left out, unless a client has changed the copy since. */
+/* Adds the tags that upload() has left out. It fails with 412 if a client has changed the copy. */
 static bool add_missing_tags(struct import_job *job, const struct pair *pair)
 {
-    struct description copy = {0};
-    bool ok = description_fetch(&copy, &job->larder, job->bucket, pair->entry->key, NULL);
-    if (ok && stamp_matches_copy(&copy, &pair->original))
-        ok = put_property(job, pair->entry->key, &copy, &pair->original, OF_TAGS);
+    /* Compute the copy's stamp, because a policy may deny reading an object with lost tags. */
+    struct description copy = {0}, untagged = without_tags(&pair->original);
+    for (enum property i = 0; i < PROPERTIES; i++)
+        description_adopt(&copy, &untagged, i);
+
+    bool ok = put_property(job, pair->entry->key, &copy, &pair->original, OF_TAGS);
     description_free(&copy);
     return ok;
 }
