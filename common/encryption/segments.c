@@ -92,8 +92,13 @@ bool segments_read_layout(struct segment_cursor *cursor, const char *layout, uin
         plain_sum += each.segment.size;
         stored_sum += segment_stored_size(each.segment.size);
     } while (segments_next(&each));
-    return (!*each.runs || *each.runs == '\n') &&
-           (cursor->has_size ? plain_sum == size && stored_sum == stored : size < stored);
+    if (*each.runs && *each.runs != '\n')
+        return false;
+    if (cursor->has_size)
+        return plain_sum == size && stored_sum == stored;
+
+    /* Each part adds at most one frame's overhead, which is what `stored_sum` has counted. */
+    return size < stored && stored <= segment_stored_size(size) + stored_sum;
 }
 
 /* Returns the span of the frame that holds one byte. */

@@ -59,6 +59,7 @@ START_TEST(which_layouts_are_valid)
     } rows[] = {
         {"a gap", "25 2x10 7:1x5\nmore", 193, true},
         {"no sizes", "25 2 7:1", 193, true},
+        {"no sizes, and too many stored bytes", "25 2 7:1", 1000, false},
         {"an empty part", "0 1x0", 56, true},
         {"the last part number", "1 10000:1x1", 57, true},
         {"beyond it", "2 10000:2x1", 114, false},
