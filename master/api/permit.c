@@ -508,9 +508,10 @@ static void check_account(struct permit *permit)
                "this request needs an access key with the keys permission and no prefix "
                "restriction; see larder-key(1)");
     else if (secret_is_set() && writes_records(permit))
-        refuse(permit, ST_DENIED,
-               "this request changes the index directly, so it needs the cluster secret. Run the "
-               "command on one of the store's machines, or add --secret FILE");
+        refuse(
+            permit, ST_DENIED,
+            "this request changes the index directly, so it needs the cluster secret. Run the "
+            "command without an access key on one of the store's machines, or add --secret FILE");
     else if (permit->permission == PERMIT_METRICS ||
              account_may(permit->account, RIGHT_ADMIN, "/", 1))
         pass_admin(permit);
