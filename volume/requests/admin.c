@@ -258,7 +258,9 @@ static void add_disk(struct health_check *health, struct subvolume *sub)
     if (report->has_shards)
         add_ownership(health, disk, &found);
 
-    uint64_t read_age_ms = found.state == SUBVOLUME_MISSING ? 0 : loop_now_ms() - found.tested_ms;
+    /* A subvolume that has failed before it was found is read-only, but has no disk to test. */
+    bool is_tested = found.state != SUBVOLUME_MISSING && found.device;
+    uint64_t read_age_ms = is_tested ? loop_now_ms() - found.tested_ms : 0;
     if (read_age_ms >= report->read_age_ms)
         report->read_age_ms = read_age_ms + 1;
 

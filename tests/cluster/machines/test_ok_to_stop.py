@@ -1,4 +1,5 @@
 """`larder ok-to-stop` says whether a machine may go, and a grown store calls its machines by one name."""
+import os
 import pty
 import signal
 import subprocess
@@ -7,7 +8,7 @@ from coded_pods import files_on
 from coding import content
 from corruption import flip_in_file
 from failover import FailoverTest, status
-from harness import SLOW, patience, poll
+from harness import SLOW, fetch, patience, poll
 from shards import ShardsTest
 from supervised import LARDER
 
@@ -82,3 +83,15 @@ class WithShards(ShardsTest):
              lambda: b"may be stopped" in store.larder("ok-to-stop", "localhost").stdout)
         second.kill()
         self.assertIn(b"the store cannot tell", store.larder("ok-to-stop", "localhost").stdout)
+
+
+class UntestableDisk(ShardsTest):
+    def test_a_subvolume_that_was_never_found_delays_no_verdict(self):
+        store = self.new_store(volumes=2, subvolumes=1)
+        volume = store.volumes[0]
+        os.makedirs(volume.dir + "/sv01/.larder/id")  # Reading a directory counts as an I/O error.
+        poll("the subvolume has failed", 30 * SLOW,
+             lambda: b"read-only" in fetch("GET", volume.url + "/admin/health").body)
+
+        host = volume.address.rpartition(":")[0]
+        self.assertIn(b"Do not stop", store.larder("ok-to-stop", host).stdout)
