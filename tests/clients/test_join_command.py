@@ -86,7 +86,9 @@ class Grown(JobsTest):
             echo 'credentials = {ONE}/users' >>{CONF}; larder token --listen 0.0.0.0 >token
             """), self.joined("store2"), on("store1", f"""
             larder rebalance; larder repair --wait
+            install -o larder -m 600 /dev/null {ONE}/more; echo 'volume-config = {ONE}/more' >>{CONF}
             says 'moves its index.*Keep {ONE}.*credentials' larder disk remove {ONE} | tee said
+            grep 'Keep {ONE}.*volume-config' said; sed -i /^volume-config/d {CONF}
             expect 1 '' grep -E 'You may erase|Rebuilding' said $TOP/clone/*.log
             mv {ONE}/users /var/lib/larder; sed -i 's|{ONE}/users|/var/lib/larder/users|' {CONF}
             systemctl restart larder-server; rm -r {ONE}

@@ -285,23 +285,47 @@ static bool forget(struct job *job)
     return job_restart_or_undo(job);
 }
 
-/* Names each file in the directory that a setting still refers to, and returns their number. */
-static size_t say_needed_files(const struct job *job, const char *dir)
+/* If the option's file is in the directory, this says so and returns true. `file` may be NULL. */
+static bool say_if_needed(const char *dir, const char *option, const char *file)
 {
-    size_t count = 0;
-    for (enum setting setting = 0; setting < SETTINGS; setting++) {
-        char resolved[DISK_PATH_SIZE];
-        const char *value = job->survey.members->settings[setting];
-        if (*value != '/' || files_make_absolute(value, true, resolved))
-            continue;
-        if (!disk_rules_is_below(value, dir) && !disk_rules_is_below(resolved, dir))
-            continue;
-        say("Keep %s, because the option '%s' needs %s. Move that file, change the option, and "
-            "restart the service first.\n",
-            dir, setting_names[setting], value);
-        count++;
+    char resolved[DISK_PATH_SIZE];
+    if (!file || *file != '/' || files_make_absolute(file, true, resolved))
+        return false;
+    if (!disk_rules_is_below(file, dir) && !disk_rules_is_below(resolved, dir))
+        return false;
+
+    say("Keep %s, because the option '%s' needs %s. Move that file, change the option, and "
+        "restart the service first.\n",
+        dir, option, file);
+    return true;
+}
+
+/* Names each file in the directory that an option still refers to. Returns true if there may be
+ * any. */
+static bool say_needed_files(const struct job *job, const char *dir)
+{
+    bool is_needed = false;
+    for (enum setting setting = 0; setting < SETTINGS; setting++)
+        is_needed |=
+            say_if_needed(dir, setting_names[setting], job->survey.members->settings[setting]);
+
+    /* These options are not among the record's settings. */
+    static const char *const names[] = {
+        "root-password-file",      "previous-secret", "webhooks",
+        "oidc-client-secret-file", "oidc-ca",         "master-config",
+        "volume-config",           "access-log-dir"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        char *file = NULL;
+        const struct option_spec spec = {
+            .name = names[i], .kind = OPTION_TEXT, .target = (void *)&file};
+        const struct option_program program = {.name = "larder", .options = &spec, .count = 1};
+        if (!options_config_subset(&program, buf_text(&job->conf.saved), job->conf.saved.len,
+                                   buf_text(&job->service.conf_path)))
+            is_needed = true;
+        is_needed |= say_if_needed(dir, names[i], file);
+        options_free(&program);
     }
-    return count;
+    return is_needed;
 }
 
 static void say_verdict(const struct job *job, const struct removal *removal)
@@ -311,8 +335,8 @@ static void say_verdict(const struct job *job, const struct removal *removal)
         say("Done: %s is removed, and every object has its replicas.\n", job->paths[i]);
         if (removal->has_log[i])
             say("If you need the access log, copy %s/access-log.\n", job->paths[i]);
-        size_t needed = say_needed_files(job, job->paths[i]);
-        may_erase = may_erase && removal->drained[i][0] && !needed;
+        bool is_needed = say_needed_files(job, job->paths[i]);
+        may_erase = may_erase && removal->drained[i][0] && !is_needed;
     }
     if (may_erase)
         say("You may erase %s on %s. Do so before the disk leaves your control, because it has the "
