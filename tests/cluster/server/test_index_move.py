@@ -38,6 +38,14 @@ class IndexMove(ServerTest):
         self.assertEqual(self.index_id(), self.first_index)
         self.assert_readable(self.store, self.stored)
 
+    def test_an_earlier_index_cannot_return(self):
+        shutil.copytree(self.store / "a/index", self.store / "b/index")
+        (self.store / "a/index/CURRENT").write_text("corrupt")
+
+        self.store.run(*FORGET, "--allow-loss", "--setup-only")
+        self.assertFalse((self.store / "b/index").exists())
+        self.assertTrue((self.store / "b/index.old/CURRENT").exists())
+
     def test_a_corrupt_index_is_rebuilt(self):
         (self.store / "a/index/CURRENT").write_text("corrupt")
 

@@ -8,6 +8,7 @@
 #include "common/format/leveldb/ldb.h"
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/failover/standing.h"
+#include "tools/larder/server/files.h"
 #include "tools/larder/terminal/output.h"
 
 /* A new disk is no target, because it must stay empty until it has its record. */
@@ -60,6 +61,11 @@ bool index_move_copy(struct machine *machine)
         machine->old_index[0] = 0;
         return true;
     }
+
+    /* A disk that --without has once left out may still have an index. If the move ended in a
+     * rebuild that fails, that index would pass for the rebuild's result. */
+    if (!files_set_aside(target, "index"))
+        return false;
 
     char path[FILE_PATH_SIZE];
     (void)snprintf(path, sizeof path, "%s/index", target->path);
