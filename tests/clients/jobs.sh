@@ -107,6 +107,13 @@ answers()
     printf '%b\n' "$1" | SHELL=/bin/bash script -qec "$2" /dev/null
 }
 
+# Prints a shell command that runs COMMAND as sudo does in a pipeline: in the background, until it reads
+# from the terminal.
+like_sudo()
+{
+    echo "set -m; SUDO_USER=ann $1 & wait \$!; fg"
+}
+
 # Waits until a command succeeds.
 await()
 {

@@ -65,6 +65,7 @@ class Grown(JobsTest):
             harmless 0 'and this machine will be unavailable' {add} --dry-run
             ssh store3 systemctl stop larder-server; await 'grep "stops if.*store2" <(larder status)'
             refuses 'and the whole store will be unavailable.*Continue.*--yes' answers n '{add}'
+            refuses 'Continue.*--yes' answers n "$(like_sudo '{add}')"
             says 'and the whole store will be unavailable.*Done' {add}; intact"""))
 
     def test_a_machine_returns_with_its_disks(self):

@@ -320,11 +320,18 @@ void job_say_rebuild(void)
         "larder-recovery(7), 'What a rebuild cannot recover'.\n");
 }
 
+/* In a pipeline, sudo keeps the foreground of its own terminal until the command reads from it. */
+static bool is_in_foreground(void)
+{
+    pid_t owner = tcgetpgrp(STDERR_FILENO);
+    bool is_sudo = getenv("SUDO_USER") && owner == getppid() && owner == getsid(0);
+    return owner == getpgrp() || is_sudo;
+}
+
 bool job_confirm_outage(const struct job *job)
 {
     /* The standard input of `larder join` is the token, even on a terminal. */
-    bool is_in_foreground = tcgetpgrp(STDERR_FILENO) == getpgrp();
-    bool is_attended = is_in_foreground && (question_can_ask() || job->options.token);
+    bool is_attended = is_in_foreground() && (question_can_ask() || job->options.token);
     if (!is_attended || job->options.yes || job->options.dry_run)
         return true;
 
