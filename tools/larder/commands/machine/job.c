@@ -169,7 +169,14 @@ static bool check_lifetime(struct job *job, const char *path, bool is_new)
     enum lifetime lifetime = service_lifetime_of(&job->service, path);
     if (lifetime == PATH_IS_AT_RISK) {
         private_tmp_warn(path);
-        return job->count ? job_accept_loss(job) : false; /* `larder token` has no --allow-loss. */
+        if (!job->count)
+            return false; /* `larder token` has no --allow-loss. */
+
+        /* The answer applies only to this directory. */
+        bool allows_any_loss = job->options.allow_loss;
+        bool accepts = job_accept_loss(job);
+        job->options.allow_loss = allows_any_loss;
+        return accepts;
     }
     if (lifetime == PATH_IS_TEMPORARY && is_new) {
         private_tmp_refuse(path);
