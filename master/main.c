@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
+#include "common/base/file_advice.h"
 #include "common/base/file_watch.h"
 #include "common/base/idle.h"
 #include "common/base/log.h"
@@ -214,6 +215,9 @@ static int wait_for_exit(struct server *server, const sigset_t *signals, pid_t c
 /* Runs the master until it is stopped, and returns the exit status. */
 static int serve(struct config *config, const char *self, bool rebalance)
 {
+    if (!file_advice_check_lasting("larder-master", config->db))
+        return EXIT_USAGE;
+
     sigset_t signals;
     struct server *server;
     block_signals(&signals);

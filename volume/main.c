@@ -13,6 +13,7 @@
 
 #include "common/access/secret.h"
 #include "common/base/buf.h"
+#include "common/base/file_advice.h"
 #include "common/base/file_watch.h"
 #include "common/base/log.h"
 #include "common/base/notify.h"
@@ -83,6 +84,9 @@ static int wait_for_stop(const struct config *config, const sigset_t *wanted)
  * requests had to be aborted, because every acknowledged write is already durable. */
 static int run(const struct config *config, const sigset_t *wanted)
 {
+    if (!file_advice_check_lasting("larder-volume", config->dir))
+        return EXIT_USAGE;
+
     struct server *server;
     const struct disk *disk = config->sync == CONFIG_SYNC_FULL ? &disk_real : &disk_unsynced;
     http_tls_reload_if_changed(&config->tls); /* The first check starts to track writers. */

@@ -13,12 +13,14 @@
 #include <limits.h>
 #include <pwd.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/buf.h"
+#include "common/base/text.h"
 
 enum { USER_SIZE = 64, SEARCH_DEPTH = 2 };
 
@@ -259,4 +261,43 @@ bool file_advice_directory(const char *dir, const char *subdir, enum status st, 
     }
     return stat(dir, &info) == 0 ? explain_present(&diagnosis, subdir)
                                  : explain_absent(&diagnosis, errno);
+}
+
+/* --- Temporary directories --- */
+
+bool file_advice_is_private_tmp(const char *path)
+{
+    char visible[PATH_MAX], resolved[PATH_MAX];
+    struct stat info;
+    (void)snprintf(visible, sizeof visible, "%s", path);
+    find_visible(visible, &info);
+    FILE *table = realpath(visible, resolved) ? fopen("/proc/self/mountinfo", "re") : NULL;
+    if (!table)
+        return false;
+
+    /* The last mount above the path counts. Only this table has the source of a bind mount. */
+    bool is_private = false;
+    char *line = NULL, source[1024], point[1024];
+    for (size_t size = 0; getline(&line, &size, table) > 0;) {
+        if (sscanf(line, "%*s %*s %*s %1023s %1023s", source, point) != 2)
+            continue;
+        const char *rest = text_after_prefix(resolved, point);
+        if (rest && (!*rest || *rest == '/'))
+            is_private = strstr(source, "/systemd-private-") != NULL;
+    }
+
+    free(line);
+    (void)fclose(table);
+    return is_private;
+}
+
+bool file_advice_check_lasting(const char *program, const char *dir)
+{
+    if (access(dir, F_OK) == 0 || !file_advice_is_private_tmp(dir))
+        return true;
+    (void)fprintf(stderr,
+                  "%s: cannot use %s, because systemd would delete it whenever the service stops "
+                  "(PrivateTmp=). Give a directory below /var/lib/larder\n",
+                  program, dir);
+    return false;
 }

@@ -141,6 +141,13 @@ class AptUpgradeTest(ContainerTest):
                 sed -i '$d' /etc/larder/server.conf
             done
             systemctl reset-failed; systemctl start larder-server; intact""")
+        self.job("""
+            systemctl stop larder-server
+            for part in master volume; do
+                sed -Ei 's,^(db|dir) = .*,\\1 = /var/tmp/new,' /etc/larder/$part.conf
+                expect 1 '' systemctl start larder-$part
+                await "journalctl -t larder-$part | grep 'cannot use /var/tmp/new, because systemd'"
+            done""")
 
     def interrupt(self, how, command):
         """Checks that the service runs after the interruption, without any further command."""

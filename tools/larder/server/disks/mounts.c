@@ -1,10 +1,9 @@
-/* Reads /etc/fstab and the kernel's mount table. */
+/* Reads /etc/fstab and the kernel's mount table with getmntent(). */
 #include "tools/larder/server/disks/mounts.h"
 
 #include <dirent.h>
 #include <mntent.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -66,22 +65,4 @@ bool mounts_find_missing(const char *path, char point[DISK_PATH_SIZE])
     }
     (void)endmntent(fstab);
     return missing;
-}
-
-bool mounts_is_private_tmp(const char *path)
-{
-    FILE *table = fopen("/proc/self/mountinfo", "re");
-    if (!table)
-        return false;
-
-    /* The last mount above the path counts. Only this table has the source of a bind mount. */
-    bool is_private = false;
-    char *line = NULL, source[1024], point[1024];
-    for (size_t size = 0; getline(&line, &size, table) > 0;)
-        if (sscanf(line, "%*s %*s %*s %1023s %1023s", source, point) == 2 && contains(point, path))
-            is_private = strstr(source, "/systemd-private-") != NULL;
-
-    free(line);
-    (void)fclose(table);
-    return is_private;
 }

@@ -1,4 +1,4 @@
-/* Notices from the mount table that a directory's disk is not mounted, or will not last. */
+/* Notices that a directory's disk is not mounted, by comparing /etc/fstab with the mount table. */
 #ifndef LARDER_TOOLS_MOUNTS_H
 #define LARDER_TOOLS_MOUNTS_H
 
@@ -11,9 +11,5 @@
  * were, and copies that mount point. `path` is absolute and has no symbolic links. It need not
  * exist. The result is false if either table cannot be read. */
 bool mounts_find_missing(const char *path, char point[DISK_PATH_SIZE]) MUST_CHECK;
-
-/* Returns whether such a path is in the /tmp or /var/tmp that PrivateTmp= has given this process.
- * systemd deletes those directories whenever the service stops. */
-bool mounts_is_private_tmp(const char *path) MUST_CHECK;
 
 #endif

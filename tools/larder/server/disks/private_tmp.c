@@ -3,7 +3,8 @@
 
 #include <string.h>
 
-#include "tools/larder/server/disks/mounts.h"
+#include "common/base/file_advice.h"
+#include "tools/larder/server/disks/directories.h"
 #include "tools/larder/terminal/output.h"
 
 void private_tmp_refuse(const char *path)
@@ -25,7 +26,7 @@ void private_tmp_warn(const char *path)
 
 static bool check_directory(const char *path, bool is_new)
 {
-    if (!mounts_is_private_tmp(path))
+    if (!*path || !file_advice_is_private_tmp(path))
         return true;
     if (is_new)
         private_tmp_refuse(path);
@@ -38,7 +39,9 @@ bool private_tmp_check(const struct membership *members)
 {
     for (size_t i = 0; i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];
-        if (!disk->missing && !check_directory(disk->path, !disk->initialized))
+        /* A disk that is left out may hang, so it is not examined. */
+        bool is_present = directories_uses(disk) || !disk->initialized;
+        if (is_present && !check_directory(disk->path, !disk->initialized))
             return false;
     }
 
