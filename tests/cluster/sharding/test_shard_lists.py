@@ -253,8 +253,9 @@ class Watches(Asking):
         watch = Watch(self, store.master, "/k?watch", app)
         self.write(store.master)
         self.assert_all(watch.take(24))
-        page = json.loads(fetch("GET", store.url + "/k1?list&sizes&prefix=/&hidden", None, app).body)
-        self.assertEqual(len(page["values"]), 11)
+        for prefix, count in ("/k1", 11), ("/", 0):  # The parameter can only narrow the path.
+            page = fetch("GET", f"{store.url}/k1?list&sizes&prefix={prefix}&hidden", None, app)
+            self.assertEqual(len(json.loads(page.body)["values"]), count)
         for target in "/admin/catalog?prefix=/&hidden", "/admin/events?prefix=/":
             self.expect(fetch("GET", store.url + target, None, basic("reader:pw")), 403)
         # Every account may list what anonymous users may list, so they must lose that permission first.
