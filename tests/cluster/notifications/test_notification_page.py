@@ -1,25 +1,37 @@
 """The procedure in larder-notifications(7), run as written in a network of its own."""
 import json
+import os
 import pathlib
 import re
-import shlex
-from types import SimpleNamespace
+import subprocess
 
 import procedures
-from harness import ROOT
+from harness import BIN, ROOT, SLOW, patience
 from namespaces import NetworkTest
 from receivers import Receiver
 
 PAGE = "tools/manual/larder-notifications.7.md"
-SERVER = "larder server --webhooks webhooks data"
+
+
+def shell(directory, *lines):
+    """Runs the lines, with the directory in place of /etc/larder and the test's user as the service's."""
+    script = "\n".join(lines).replace("/etc/larder", str(directory))
+    script = script.replace("chown larder", f"chown {os.getuid()}")
+    environment = dict(os.environ, LARDER_MASTER="", PATH=BIN + os.pathsep + os.environ["PATH"])
+    return subprocess.check_output(["bash", "-eo", "pipefail", "-c", script], env=environment, text=True,
+                                   timeout=120 * SLOW * patience())
 
 
 class Page(NetworkTest):
     def test_set_up_a_webhook(self):
         receiver, machine = Receiver(self, port=8080), self.machine()
-        shell = SimpleNamespace(dir=machine.top, url="")  # The commands use the default address.
-        status = procedures.run(shell, PAGE, "Set up a webhook",
-                                instead={SERVER: lambda: machine.start(*shlex.split(SERVER)[2:])})
+        (*configure, restart), subscribe = procedures.steps(PAGE, "Set up a webhook")
+        self.assertEqual(restart, "systemctl restart larder-server")
+        shell(machine.top, *configure)
+        machine.start("--config", "server.conf", "data")
+        shell(machine.top, *subscribe, "echo meow | larder put photos/cat.jpg")
+
+        status = shell(machine.top, "larder status | grep -A 1 WEBHOOK")
         self.assertRegex(status, r"^WEBHOOK +BACKLOG +OLDEST +DELIVERED +DROPPED\nthumbs ")
         (event,) = receiver.wait(1)
         self.assertEqual((event.name, event.key, event.object["size"]),
