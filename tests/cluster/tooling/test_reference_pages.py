@@ -1,4 +1,4 @@
-"""The examples in larder-api(7), larder-sizing(7) and larder-minikeyvalue(7) print what the pages show."""
+"""The examples in larder-api(7), larder-sizing(7) and larder-minikeyvalue(7) do what the pages say."""
 import os
 import pathlib
 import re
@@ -7,25 +7,28 @@ import subprocess
 import minikeyvalue
 from harness import BIN, ROOT, SLOW, ClusterTest, Server, patience, poll, server_command
 
+BENCH_REPORT = """\
+delete at http://127.0.0.1:3000/bench/, 16 clients, 0.20 s
+operations   200, 1017.7/s
+latency      p50 12.648  p90 26.083  p99 38.273  p99.9 40.986  max 40.986  mean 15.626 ms
+errors       0
+generator    0.04 cores used by 1 threads
+"""
+SCRUB_REPORT = """\
+volumes: 4 replicas read (24 bytes), 0 corrupt
+index: 2 keys compared, 0 with a missing or wrong replica; 4 files checked, 0 unreferenced and removed
+"""
+
 
 def examples(page):
-    """Returns the commands up to each text block, as one script, together with that block."""
+    """Returns the text of each block with commands or with their output."""
     text = pathlib.Path(ROOT, "tools/manual", page).read_text()
-    found, script = [], ""
-    for indent, kind, block in re.findall(r"^( *)```(\w*)\n(.*?)^ *```\n", text, flags=re.M | re.S):
-        if kind == "sh":
-            script += block
-        elif kind == "text":
-            found.append((script, re.sub("(?m)^" + indent, "", block)))
-            script = ""
-    assert found and not script, page + " must show the output of its last commands"
-    return found
+    return re.findall(r"^ *```(?:sh|text)\n(.*?)^ *```\n", text, flags=re.M | re.S)
 
 
 class ExamplesTest(ClusterTest):
-    def check(self, cluster, example, varying):
+    def check(self, cluster, script, shown, varying="(?!)"):
         """Runs the commands, and compares the end of their output, except for the matches of `varying`."""
-        script, shown = example
         env = dict(os.environ, LARDER_MASTER=cluster.url, PATH=BIN + os.pathsep + os.environ["PATH"])
         done = subprocess.run(["bash", "-ec", script.replace("localhost:3000", cluster.url)], env=env,
                               stdin=subprocess.DEVNULL, capture_output=True, text=True,
@@ -37,15 +40,31 @@ class ExamplesTest(ClusterTest):
 
     def test_native_api(self):
         c = self.new_cluster(master_options=["--overwrite"])
+        (basics, copy, unlink, list_keys, keys, list_sizes, sizes, list_versions, versions,
+         add_volume) = examples("larder-api.7.md")
+        read_copy = "curl -L localhost:3000/notes/b.txt"
         spare = f"127.0.0.1:{c.new_volume().port}"
-        for script, shown in examples("larder-api.7.md"):
-            self.check(c, (script.replace("localhost:3010", spare), shown), varying=r"\b\d{13}")
+        for script, shown in (
+                (basics.replace("-X DELETE", "-X DELETE -w ' %{http_code}'"), "hello 204"),
+                (copy + read_copy, "hello"),
+                ("curl -L -X PUT -d mine -H 'If-None-Match: *' localhost:3000/notes/a.txt",
+                 "a precondition of the request is not met"),
+                ("curl -L -r 0-3 localhost:3000/notes/a.txt", "hell"),
+                ("curl 'localhost:3000/notes/a.txt?relay'", "hello"),
+                (unlink, '{"next":"","keys":["/notes/b.txt"]}'),
+                (read_copy, "hello"),
+                (list_keys, keys),
+                ("curl -L -X PUT -d old localhost:3000/notes/2025/c.txt\n" + list_sizes, sizes),
+                ("larder bucket photos --create --versioning on\n"
+                 "curl -L -X PUT -d cat localhost:3000/photos/cat.jpg\n" + list_versions, versions),
+                (add_volume.replace("localhost:3010", spare), "the volume is added")):
+            self.check(c, script, shown, varying=r"\b\d{13}")
             c.wait_idle()
 
     def test_bench(self):
         c = self.new_cluster(volumes=1)
         [example] = examples("larder-sizing.7.md")
-        self.check(c, example, varying=r"\d+\.\d+|:\d+")
+        self.check(c, example, BENCH_REPORT, varying=r"\d+\.\d+|:\d+")
         self.assertEqual(c.list("/")["keys"], [])
 
     def test_move_from_minikeyvalue_and_replace_nginx(self):
@@ -58,7 +77,8 @@ class ExamplesTest(ClusterTest):
         minikeyvalue.write_index(c.path("index"), theirs.index)
         c.start_master()
         listing, scrub = examples("larder-minikeyvalue.7.md")
-        self.check(c, listing, varying=r"\d{4}-\d\d-\d\d \d\d:\d\d(:\d\d)?")
+        self.check(c, listing, "            5 ? /greeting\n            7 ? /wehave",
+                   varying=r"\d{4}-\d\d-\d\d \d\d:\d\d(:\d\d)?")
 
         for number, nginx in enumerate(c.volumes):
             nginx.stop()
@@ -69,7 +89,7 @@ class ExamplesTest(ClusterTest):
             c.settle()
         poll("the master has noticed that nginx is gone", 60 * SLOW,
              lambda: all(volume["kind"] == "larder" for volume in c.admin("/admin/volumes")["volumes"]))
-        self.check(c, scrub, varying="(?!)")
+        self.check(c, scrub, SCRUB_REPORT)
         for volume in c.volumes:
             for file in pathlib.Path(volume.dir).glob("sv*/??/??/*"):
                 self.assertTrue(os.listxattr(file), file)
