@@ -2,9 +2,10 @@
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 
-from harness import BIN, ROOT, SLOW, patience
+from harness import BIN, ROOT, SLOW, patience, poll
 from namespaces import NetworkTest
 from store import VENV, value
 from transcript import SECRET_KEY, on_terminal
@@ -57,7 +58,8 @@ class PageTest(NetworkTest):
                               input=b"", capture_output=True, timeout=180 * SLOW * patience())
 
     def follow(self, *headings, page=None):
-        """Runs the sections. SECRET_KEY stands for the last secret key that a command has printed."""
+        """Runs the sections, and returns their output. SECRET_KEY stands for the last printed secret key."""
+        output = ""
         for heading in headings:
             said = ""
             found = blocks(page or self.PAGE, heading)
@@ -73,6 +75,13 @@ class PageTest(NetworkTest):
                 self.assertEqual(done.returncode, 0, done)
                 said = done.stdout.decode()
                 self.secret_key = [self.secret_key, *re.findall(r"Secret key: +(\S+)", said)][-1]
+                output += said
+        return output
+
+    def assert_prints(self, script, expected):
+        done = self.run_here("bash", "-eo", "pipefail", "-c", script)
+        self.assertEqual(done.returncode, 0, done)
+        self.assert_shows(done.stdout.decode(), expected)
 
     def assert_shows(self, said, shown):
         """The output must end with the lines shown. A line `...` stands for any lines."""
@@ -88,15 +97,47 @@ class Applications(PageTest):
         super().setUp()
         self.follow("Create a user for one bucket", page=Security.PAGE)
 
+    def empty_the_bucket(self):
+        self.assertEqual(self.run_here("larder", "rm", "-r", "photos/").returncode, 0)
+
     def test_aws_boto3_rclone_and_restic(self):
-        for client in "aws", "boto3", "rclone", "restic":
-            self.follow(client)
-            self.assertEqual(self.run_here("larder", "rm", "-r", "photos/").returncode, 0)
+        self.assert_shows(self.follow("aws"), "upload: ./cat.jpg to s3://photos/cat.jpg")
+        self.assert_prints("aws --profile larder --endpoint-url https://store1:9000 s3 ls s3://photos/",
+                           "#      48213 cat.jpg")
+        self.empty_the_bucket()
+
+        [(_, program)] = blocks(self.PAGE, "boto3")
+        program += 'print(s3.head_object(Bucket="photos", Key="cat.jpg")["ContentLength"])'
+        done = self.run_here("python3", "-c", program.replace("SECRET_KEY", self.secret_key))
+        self.assertEqual((done.returncode, done.stdout), (0, b"48213\n"), done)
+        self.empty_the_bucket()
+
+        self.follow("rclone")
+        self.assert_prints("rclone --ca-cert ca.pem ls store:photos", "    48213 cat.jpg")
+        self.empty_the_bucket()
+
+        self.assert_shows(self.follow("restic"), "processed 1 files, 6 B in #\nsnapshot # saved")
+        self.empty_the_bucket()
+
+    def test_rclone_mount(self):
+        if not shutil.which("fusermount3") or self.run_here("sh", "-c", ": </dev/fuse").returncode:
+            self.skipTest("needs fuse3 and /dev/fuse")
+        self.follow("rclone")
+        self.addCleanup(self.run_here, "fusermount3", "-uz", "photos")
+        self.follow("Mount a bucket", page="larder-overview.7.md")
+
+        self.assertEqual(self.run_here("cat", "photos/cat.jpg").stdout, FILES["cat.jpg"])
+        self.assertNotEqual(self.run_here("sh", "-c", "echo more >>photos/cat.jpg").returncode, 0)
+        poll("the mount is idle", 60 * SLOW,
+             lambda: self.run_here("fusermount3", "-u", "photos").returncode == 0)
+        for name in "cat.jpg", "monday.tar":
+            self.assertEqual(self.run_here("larder", "get", "photos/" + name).stdout, FILES[name])
 
     def test_mc(self):
         if not os.path.exists(MC + "/mc"):
             self.skipTest("needs mc, which tools/deps.sh installs if it finds micromamba")
         self.follow("mc")
+        self.assert_prints("mc ls store/photos", "[# UTC]  47KiB STANDARD cat.jpg")
 
 
 class Security(PageTest):
@@ -181,12 +222,46 @@ class Buckets(PageTest):
     PAGE = "larder-buckets.7.md"
 
     def test_the_guide(self):
-        self.follow("Turn on versioning", "Restore a deleted or overwritten object",
-                    "Lock objects against deletion", "Delete old objects automatically",
-                    "Limit a bucket's size", "Allow requests from web pages (CORS)")
+        self.assert_shows(self.follow("Turn on versioning"), """\
+created the bucket photos
+versioning: on. Overwritten and deleted objects are kept as old versions.""")
+
+        self.run_here("sh", "-ec", "larder put photos/cat.jpg cat.jpg; larder rm photos/cat.jpg")
+        self.assert_shows(self.follow("Restore a deleted or overwritten object"), """\
+# deleted             0 # /photos/cat.jpg
+#v old             48213 # /photos/cat.jpg
+/photos/cat.jpg: version #v is current""")
+
+        self.follow("Lock objects against deletion")
+        self.assert_prints("larder put monday.tar backups/; larder stat backups/monday.tar | grep retention",
+                           "retention:  GOVERNANCE until #Z")
+
+        self.assert_shows(self.follow("Delete old objects automatically", "Limit a bucket's size",
+                                      "Allow requests from web pages (CORS)"), """\
+created the bucket logs
+expiry: 30 days. Objects of this age, including existing ones, are destroyed for good.
+expiry of old versions: 7 days. Versions are destroyed for good this long after they were replaced or deleted.
+quota: 10 GiB. Uploads are refused once objects, old versions and open uploads exceed it.
+CORS origin: https://app.example. Pages from there may send S3 requests, which still need permission.""")
 
     def test_the_command(self):
-        self.follow("Create a bucket and see its settings", "Remove a bucket")
+        self.assert_shows(self.follow("Create a bucket and see its settings", "Remove a bucket"), """\
+Versioning:
+  Status: Enabled
+Object lock: not configured
+Lifecycle rules: not configured
+Policy: not configured
+ACL:
+  private
+Ownership controls: not configured
+Public access block: not configured
+CORS rules: not configured
+Notifications: not configured
+Tags: not configured
+Quota: not configured
+Encryption: not configured
+Public: no
+removed the bucket docs""")
 
 
 class Objects(PageTest):
@@ -194,6 +269,18 @@ class Objects(PageTest):
     LISTEN = []
 
     def test_the_page(self):
-        self.follow("Store objects", "List objects", "Download objects", "Copy, move and delete objects",
-                    "Upload what has changed")
+        self.assert_shows(self.follow("Work with objects"), """\
+        48213 # /docs/cat.jpg
+            6 # /docs/greeting
+  57K          2 keys /archive/
+  47K          2 keys /docs/
+  17B          2 keys /www/
+ 104K          6 keys /
+...""")
+        self.assertEqual(self.run_here("larder", "ls").stdout.split(),
+                         [b"/docs/kitten.jpg", b"/docs/welcome", b"/www/css/main.css", b"/www/index.html"])
+        self.assert_prints("cmp cat.jpg copy.jpg; diff -r site restored; larder get docs/welcome", "hello")
+
+        (self.home / "site/index.html").write_text("<h1>Hello</h1>\n")
+        self.assertEqual(self.follow("Upload what has changed"), "/www/index.html\n")
         self.assertEqual(self.run_here("larder", "get", "www/index.html").stdout, b"<h1>Hello</h1>\n")
