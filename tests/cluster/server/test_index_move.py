@@ -46,6 +46,17 @@ class IndexMove(ServerTest):
         self.assertFalse((self.store / "b/index").exists())
         self.assertTrue((self.store / "b/index.old/CURRENT").exists())
 
+    def test_an_earlier_index_does_not_pass_for_a_failed_rebuild(self):
+        shutil.copytree(self.store / "a/index", self.store / "b/index")
+        shutil.rmtree(self.store / "a")
+        (self.store / "b/index.rebuild-scan").touch()
+        self.assertIn("could not be rebuilt", self.store.run(*FORGET, "--allow-loss", status=1))
+
+        (self.store / "b/index.rebuild-scan").unlink()
+        self.store.start("b")
+        self.assertNotEqual(self.index_id(), self.first_index)
+        self.assert_readable(self.store, self.stored)
+
     def test_a_corrupt_index_is_rebuilt(self):
         (self.store / "a/index/CURRENT").write_text("corrupt")
 

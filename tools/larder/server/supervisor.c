@@ -118,11 +118,23 @@ static bool start_volumes(struct supervisor *supervisor)
     return true;
 }
 
+/* Returns the inode of the index's directory, or 0 if there is no index. */
+static ino_t identify_index(const struct machine *machine)
+{
+    const struct disk *home = directories_home(machine);
+    struct stat info;
+    if (faccessat(home->fd, INDEX_EVIDENCE, F_OK, 0) || fstatat(home->fd, "index", &info, 0))
+        return 0;
+    return info.st_ino;
+}
+
 static bool rebuild_index(struct supervisor *supervisor)
 {
     struct machine *machine = supervisor->machine;
     struct membership *members = machine->members;
     struct child *job = &part_at(supervisor, PART_JOB)->child;
+    ino_t earlier_index = identify_index(machine);
+
     output_note("Rebuilding the index from the objects on the remaining disks.");
     programs_rebuild(machine, job);
     if (!child_start(job))
@@ -130,8 +142,11 @@ static bool rebuild_index(struct supervisor *supervisor)
     while (job->pid)
         if (!parts_wait(supervisor->parts, CHECK_MS))
             return false;
-    /* A rebuild that could not read some files exits with 1, although it has made the index. */
-    if (faccessat(directories_home(machine)->fd, INDEX_EVIDENCE, F_OK, 0)) {
+
+    /* A rebuild that could not read some files exits with 1, although it has made the index. A
+     * rebuild that fails leaves an earlier index in place, and that is out of date. */
+    ino_t index = identify_index(machine);
+    if (!index || index == earlier_index) {
         output_error("the index could not be rebuilt. All other disks must be available, so start "
                      "the store's other machines, and run the command again. To give up a disk of "
                      "another machine, add '--forget HOST:PORT'. If that disk's volume server is "

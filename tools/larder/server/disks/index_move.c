@@ -62,8 +62,8 @@ bool index_move_copy(struct machine *machine)
         return true;
     }
 
-    /* A disk that --without has once left out may still have an index. If the move ended in a
-     * rebuild that fails, that index would pass for the rebuild's result. */
+    /* A disk that --without has once left out may still have an index. It is out of
+     * date, so it must not be there if the move is interrupted. */
     if (!files_set_aside(target, "index"))
         return false;
 
