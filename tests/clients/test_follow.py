@@ -194,7 +194,7 @@ class FollowTest(FollowCase):
     @real_timeouts
     def test_failover(self):
         if not have_etcd():
-            self.skipTest("etcd is not installed")
+            self.skipTest("needs etcd 3.4 or later")
         self.source = self.new_store(Groups, masters=2, etcds=1, volumes=1, start=False,
                                      master_options=["--session-ttl", "2s"])
         for master in self.source.masters:

@@ -139,7 +139,7 @@ class ShardedTest(ShardsTest):
         check_codes(self, store, store.shards)
 
 
-@unittest.skipUnless(have_etcd(), "etcd is not installed")
+@unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
 class FollowerTest(MastersTest):
 
     def test_a_follower_returns_the_code(self):

@@ -326,7 +326,7 @@ class OtherStoresTest(Tool, MastersTest):
         self.cluster = self.new_cluster(**STORE, master_options=["--no-md5sum"])
         self.round_trip()
 
-    @unittest.skipUnless(have_etcd(), "etcd is missing")
+    @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_through_a_follower(self):
         self.cluster = self.new_masters(masters=2, **self.guarded())
         self.options += ["-m", self.cluster.followers()[0].url]

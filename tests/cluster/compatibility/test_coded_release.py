@@ -118,7 +118,7 @@ class CodedStore(Recovery):
         for version, body in versions.items():
             self.assertEqual(self.read_back(key, versionId=version).body, body)
 
-    @unittest.skipUnless(have_etcd(), "no etcd")
+    @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_log_4_in_etcd(self):
         """A new master applies the entries of an earlier leader's conversion, and then takes over."""
         c = Masters(masters=1, etcds=1, volumes=3, subvolumes=1, master_options=OPTIONS, start=False)

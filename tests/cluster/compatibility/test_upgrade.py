@@ -85,7 +85,7 @@ class EveryRelease:
         self.tool(store, "verify", "--repair")
         self.assert_whole(store)
 
-    @unittest.skipUnless(have_etcd(), "no etcd")
+    @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_log_in_etcd(self):
         """A new master follows the old one, and takes over."""
         store = self.old_store(Groups, masters=1, etcds=1)
@@ -139,7 +139,7 @@ class UpgradeTest(EveryRelease, ShardsTest):
         self.tool(store, *restore)
         self.assert_refuses_index(store)
 
-    @unittest.skipUnless(have_etcd(), "no etcd")
+    @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_old_master_cannot_follow_versions(self):
         store = self.versioned_store(Groups, masters=1, etcds=1)
         old = store.add_master()

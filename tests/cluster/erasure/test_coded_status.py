@@ -138,7 +138,7 @@ class Status(StatusTest):
 
 
 class Failures(ConversionTest):
-    @unittest.skipUnless(have_etcd(), "no etcd")
+    @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_every_master_shows_them(self):
         c = self.relayed_store(kind=Masters, masters=1, etcds=1)
         follower = c.add_master(options=["--erasure", "2+1", *PAUSED])

@@ -31,7 +31,7 @@ class EarlierMasters(CodedTest):
         c.start_master()
         self.reads(c, "/large", value)
 
-    @unittest.skipUnless(have_etcd(), "no etcd")
+    @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_conversion_waits_for_a_master_that_is_down(self):
         c = Masters(masters=1, etcds=1, volumes=3, master_options=["--erasure", "2+1", *PAUSED])
         self.addCleanup(self._close, c)

@@ -59,7 +59,7 @@ class InterruptedTest(ConversionTest):
         c.wait_idle()  # The janitor takes back the fragments of the intents, and the audit the others.
         self.assert_nothing_lost(c)
 
-    @unittest.skipUnless(have_etcd(), "etcd is not installed (tools/deps.sh test installs it)")
+    @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     @real_timeouts
     def test_the_leader_is_deposed_and_continues(self):
         c = self.relayed_store(*EAGER_AUDIT, "--voltimeout", "60s", kind=Masters, masters=1, etcds=1)

@@ -12,7 +12,7 @@ from timing import real_timeouts
 PROMISE = "\navailability: the store stays available if any one machine fails\n"
 
 
-@unittest.skipUnless(have_etcd(), "etcd is not installed")
+@unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
 class FailoverStatus(NetworkTest):
     def says(self, machine, *phrases):
         return await_status(lambda: machine.larder("status", status=None), *phrases)

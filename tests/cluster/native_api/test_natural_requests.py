@@ -38,7 +38,7 @@ class Prefixes(ClusterTest):
         self.assertEqual(json.loads(self.get("/docs/ann/?list&prefix=/other/", ANN).body)["keys"], [])
 
 
-@unittest.skipUnless(have_etcd(), "etcd is not installed")
+@unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
 class PrefixesAtAFollower(MastersTest):
     def test_a_listing_gets_no_ticket_for_a_leader_that_may_ignore_its_prefix(self):
         secret = Secret()

@@ -76,7 +76,7 @@ class BucketAndStatus(CommandTest):
         self.assertEqual(rules(), before)
 
 
-@unittest.skipUnless(have_etcd(), "etcd is not installed")
+@unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
 class Follower(CommandTest, MastersTest):
     def test_the_figures_come_from_the_leader(self):
         secret = Secret().options

@@ -263,7 +263,7 @@ class SeveralMasters(LossTest, ShardsTest, MastersTest):
         run(self, c, 0, "drain", "--wait", holder)
 
     @real_timeouts
-    @unittest.skipUnless(have_etcd(), "no etcd")
+    @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_a_follower_and_a_failover(self):
         c = self.new_masters(masters=2, etcds=1, volumes=2, subvolumes=1)
         self.lose_files(c)

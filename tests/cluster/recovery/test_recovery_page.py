@@ -99,7 +99,7 @@ class RecoveryPageTest(ShardsTest):
         procedures.assert_shown(PAGE, CHECK, output)
         self.confirm(store, output)
 
-    @unittest.skipUnless(have_etcd(), "no etcd")
+    @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     @real_timeouts
     def test_cluster(self):
         store = self.used_store(1, kind=Groups, masters=2, etcds=1)

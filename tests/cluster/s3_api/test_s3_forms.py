@@ -222,7 +222,7 @@ class Forms(FormTest):
 
 
 class Forwarded(FormTest, ShardsTest):
-    @unittest.skipUnless(have_etcd(), "no etcd")
+    @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_through_a_follower_to_each_shard_without_credentials(self):
         store = self.new_store(Groups, masters=2, etcds=1, volumes=1, subvolumes=1)
         leader = store.writer()

@@ -61,7 +61,7 @@ class RemovedShard(S3Test, ShardsTest):
             second.start()
         self.expect(curl(second.url + self.key), 503)
 
-    @unittest.skipUnless(have_etcd(), "etcd is not installed")
+    @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_its_followers(self):
         # etcd comes first, so that it stops last. Without it, a leader retries until its lease ends.
         etcd = self.new_store(Masters, masters=1, etcds=1, volumes=0, start=False).etcds[0]

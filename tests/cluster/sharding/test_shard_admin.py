@@ -298,7 +298,7 @@ class Volumes(Operated):
         self.assertEqual(len(store.files(volume)), 30)
 
 
-@unittest.skipUnless(have_etcd(), "no etcd")
+@unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
 class SeveralMasters(Operated):
     def test_at_a_master_that_does_not_write(self):
         store = self.filled(Groups, masters=2, etcds=1, **SMALL)

@@ -265,7 +265,7 @@ class Watches(Asking):
              lambda: fetch("GET", store.url + "/?list").status == 401)
         self.expect(fetch("GET", store.url + "/?list&own&rows&limit=9", None, app), 403)
 
-    @unittest.skipUnless(have_etcd(), "no etcd")
+    @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_it_outlives_the_writer_of_a_group(self):
         store = self.new_store(Groups, masters=2, etcds=1)
         follower = next(m for m in store.masters if not store.report(m)["writes"])

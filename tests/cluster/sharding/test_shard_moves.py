@@ -217,7 +217,7 @@ class Joining(Filled):
             self.expect(fetch("POST", store.url + "/admin/" + page, body.encode()), status)
 
 
-@unittest.skipUnless(have_etcd(), "no etcd")
+@unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
 class SeveralMasters(Filled):
     @real_timeouts
     def test_a_shard_outlives_its_writer(self):

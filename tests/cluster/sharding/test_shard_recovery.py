@@ -360,7 +360,7 @@ class Rebuild(Recovery):
                       self.tool("rebuild", "--db", db(store.master), "-v", store.names()[0], status=1))
         self.make_one_of_all(store)
 
-    @unittest.skipUnless(have_etcd(), "no etcd")
+    @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     @real_timeouts
     def test_the_seed_of_a_group(self):
         store = self.begin(2, kind=Groups, masters=1, etcds=1)

@@ -130,7 +130,7 @@ class AtRest(ShardedS3Test):
             self.assertEqual(done.returncode, 0, done.stderr)
         self.assertEqual([store.get(key).status for key in (first, second, third)], [200, 200, 404])
 
-    @unittest.skipUnless(have_etcd(), "no etcd")
+    @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_the_endpoint_of_a_master_that_does_not_write(self):
         store = self.new_store(Groups, masters=2, etcds=1, volumes=1, subvolumes=1)
         follower = next(m for m in store.join_group() if not store.report(m)["writes"])

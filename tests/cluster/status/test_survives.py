@@ -147,7 +147,7 @@ class SurvivesTest(ShardsTest):
         survives = self.wait_text(store, "not known: a shard does not respond")
         self.assertEqual((survives["known"], survives["volumes"]), (False, None))
 
-    @unittest.skipUnless(have_etcd(), "etcd is not installed")
+    @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_a_master_cluster(self):
         store = self.new_store(Masters, masters=2, etcds=1)
         for master in store.masters:

@@ -165,7 +165,7 @@ class Stores(LockTest, ShardsTest):
         self.expect(admin.delete(self.b, policy=""), 204)
         self.assertEqual(self.batch_errors(version, BYPASS), [])
 
-    @unittest.skipUnless(have_etcd(), "etcd is not installed")
+    @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_masters_and_shards(self):
         store = self.new_store(S3Groups, masters=2, etcds=1, volumes=1, subvolumes=1)
         self.enter(next(master for master in store.masters if not store.report(master)["writes"]))

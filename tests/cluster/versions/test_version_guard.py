@@ -86,7 +86,7 @@ class GuardTest(HistoryTest, ShardsTest):
         self.assertIn(another.address + " is too old for object versions", ended.stderr)
         self.assertEqual(len(store.map(store.master)["shards"]), 2)
 
-    @unittest.skipUnless(have_etcd(), "no etcd")
+    @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_masters_of_a_cluster(self):
         store = self.open_store(Groups, masters=1, etcds=1, volumes=1)
         old = store.add_master(options=[])

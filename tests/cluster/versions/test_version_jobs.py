@@ -171,7 +171,7 @@ class RepairTest(JobTest, LateTest):
         self.assert_histories()
 
 
-@unittest.skipUnless(have_etcd(), "no etcd")
+@unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
 class LeaderTest(JobTest, MastersTest):
     def test_a_new_leader_continues_the_histories(self):
         c = self.new_masters(masters=2, etcds=1, volumes=2, master_options=FAST, start=False)

@@ -178,7 +178,7 @@ class SeveralMasters(VersionTest):
                 self.has(self.b + "/copy", body, {"x-amz-version-id": copy.headers["x-amz-version-id"]})
         self.empty_while_listing()
 
-    @unittest.skipUnless(have_etcd(), "no etcd")
+    @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_a_follower(self):
         store = self.new_store(Groups, masters=2, etcds=1, volumes=1, subvolumes=1)
         follower = next(m for m in store.join_group() if not store.report(m)["writes"])

@@ -238,7 +238,7 @@ class StoreTest(ClusterTest):
             self.expect(console.post("/scrub"), 303)
 
 
-@unittest.skipUnless(have_etcd(), "etcd is not installed")
+@unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
 class SeveralMastersTest(MastersTest):
 
     def test_the_writer_is_shown(self):

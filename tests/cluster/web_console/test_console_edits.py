@@ -157,7 +157,7 @@ class ShardedTest(ShardsTest):
         fill_and_delete_a_bucket(self, User(self.enterContext(Console(store))))
 
 
-@unittest.skipUnless(have_etcd(), "etcd is not installed")
+@unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
 class FollowerTest(MastersTest):
 
     def test_edits_reach_the_leader(self):
