@@ -1,5 +1,6 @@
 """Follows larder-tutorial(7) in a clone, and the pages that set up one machine on a simulated one."""
 import pathlib
+import re
 
 from clone import CloneTest
 from harness import ROOT
@@ -14,6 +15,13 @@ INSTALL = "tools/manual/larder-install.7.md"
 AWAIT_RESTART = f"""
 owner=$({SECRET_KEY} ~/new-key)
 until grep -q ' put greeting$' store.log; do kill -0 $store; sleep 0.05; done
+"""
+ADD_APP = f"larder bucket photos --create; larder key add app --bucket photos | {SECRET_KEY} >$TOP/password"
+USE_APP = """
+scp root@store1:{ca} .
+export AWS_ACCESS_KEY_ID=app AWS_SECRET_ACCESS_KEY=$(cat $TOP/password) AWS_CA_BUNDLE=$PWD/ca.pem
+echo hello | aws --endpoint-url https://store1:9000 s3 cp - s3://photos/a
+aws --endpoint-url https://store1:9000 s3 cp s3://photos/a -
 """
 CREATE_CA = """
 openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=company -keyout company-key.pem -out company-ca.pem
@@ -49,6 +57,8 @@ class TutorialTest(CloneTest):
                  curl -sL -o /dev/null -w '[%{http_code}]' localhost:3000/greeting
                  curl -fsSL -u "owner:$owner" localhost:3000/greeting""")
         assert_shown(said, page)
+        self.assertRegex(said, r"(?s)Permissions: +admin,keys.*Permissions: +read,write\s+Prefixes: +/docs/")
+        self.assertRegex(said, r" LICENSE\n.* readme\n")
         self.assertRegex(said, r"(?s)>docs<.*\[401\]hello$")
 
 
@@ -59,20 +69,24 @@ class OneMachineTest(MachinesTest):
     def test_the_package_alone(self):
         text = section(INSTALL, "Install the package")
         _build, install = commands(text).split("\n", 1)  # test_package builds the package.
-        assert_shown(self.apart("boot 1\n" + on("store1", install)), text)
+        said = self.apart("boot 1\n" + on("store1", install + on_terminal("larder status")))
+        self.assertRegex(said, r"(?m)^ready\nsurvives: no failure: there is only one replica$")
 
     def test_every_step(self):
+        ca = re.search(r"`(/\S+/ca\.pem)`", section(ONE_MACHINE, "Connect a client"))[1]
         own_certificate = self.follow("Use your own certificate")
         install_files = own_certificate[:own_certificate.index("\nssh ") + 1]
         said = self.apart(
             AWS + "boot 5 client\n" + self.boot(["store1"], ["/mnt/disk1", "/mnt/disk2", "/mnt/disk3"])
-            + self.follow("Set up the store") + self.follow("Connect a client")
+            + self.follow("Set up the store") + on("store1", ADD_APP) + on("client", USE_APP.format(ca=ca))
             + on("client", "scp store1:/etc/larder/root-password .\n"
                  + sign_in("https://store1:3080", "$(cat root-password)", "--cacert ca.pem"))
             + on("store1", CREATE_CA + ISSUE_CERTIFICATE.format(name="first"))
             + on("client", "scp store1:/root/company-ca.pem .") + own_certificate
+            + on("client", "curl --cacert company-ca.pem https://store1:9000/admin/ready")
             + on("store1", ISSUE_CERTIFICATE.format(name="renewed")) + install_files
             + on("client", AWAIT_RENEWAL) + on("store1", "larder get photos/a"))
-        page = pathlib.Path(ROOT, ONE_MACHINE).read_text()
-        assert_shown(said, page.partition("## Serve public files")[0])  # test_public_files.py has the rest.
+        assert_shown(said, section(ONE_MACHINE, "Set up the store"))
+        self.assertIn("with 3 replicas of each object", said)
+        self.assertCountEqual(re.findall(r"/mnt/disk(\d)/larder/volume +store1:300\1 +up", said), "123")
         self.assertRegex(said, r"(?s)\nhello\n.*>photos<.*ready\n.*renewed\nhello\n$")

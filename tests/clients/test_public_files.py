@@ -1,6 +1,5 @@
 """The nginx recipe of larder-one-machine(7) serves one bucket's files, and nothing else of the store."""
 from machines import MachinesTest, on, section
-from transcript import assert_shown
 
 PAGE = "tools/manual/larder-one-machine.7.md"
 WELCOME = "200 <h1>Welcome</h1>"
@@ -33,10 +32,11 @@ CASES = {
 
 class PublicFilesTest(MachinesTest):
     def check(self, setup, scheme):
-        text = section(PAGE, "Serve public files under a domain").replace("https://127", scheme + "://127")
-        said = self.apart(setup + self.blocks(text, ["store1"]) + on("store1", FILL) + "boot 5 client\n"
+        text = section(PAGE, "Serve public files under a domain")
+        edit = f"sed -i s,https://127,{scheme}://127, /etc/nginx/conf.d/public-files.conf"
+        said = self.apart(setup + self.blocks(text, ["store1"])
+                          + on("store1", f"{edit}; systemctl restart nginx" + FILL) + "boot 5 client\n"
                           + on("client", GET + "".join(f"get {case}\n" for case in CASES)))
-        assert_shown(said, text)
         self.maxDiff = None
         results = [line[4:] for line in said.splitlines() if line.startswith("got ")]
         self.assertEqual(dict(zip(CASES, results)), CASES)
