@@ -6,6 +6,11 @@ from machines import (AWS, COMPARE_FILES, HOSTS, PRODUCTION, SECRET_KEY, STORE_F
                       access_runbooks, on, runbook, section)
 from transcript import assert_shown
 
+METRICS = "tools/manual/larder-metrics.7.md"
+OFFSITE = "tools/manual/larder-offsite.7.md"
+STORE_HELLO = "larder bucket photos --create; echo hello | larder put photos/hello.txt"
+ASK_NGINX = ("curl -s -o /dev/null -w 'nginx: %{http_code}\\n' --retry 5 "
+             "--cacert /mnt/disk1/larder/security/ca.pem https://store1/")
 ADD_READER = f"larder key add reader --permissions read | {SECRET_KEY} >$TOP/password"
 TOKEN = "Join with a token"
 READ_THROUGH_PROXY = ('curl -fsS --retry 30 --retry-delay 1 --retry-all-errors --cacert /etc/haproxy/ca.pem '
@@ -54,6 +59,12 @@ class ProductionTest(MachinesTest):
                        + (on("store1", "until larder status | grep 'any one machine fails' >/dev/null; "
                                        "do sleep 0.2; done") if step == 3 else "")
                        for step in steps)
+
+    def monitor(self, host):
+        text = section(METRICS, "Set up Prometheus").replace("# On monitor", f"# On {host}")
+        text = text.replace("echo SECRET", f"{SECRET_KEY} $TOP/new-key")
+        text = text.replace("promtool", "cp /etc/prometheus/prometheus{-secure,}.yml; promtool")
+        return self.blocks(text, HOSTS, typed=True)
 
     def install(self, host):
         return self.boot([host]) + self.follow([2], [host])
@@ -111,16 +122,20 @@ class ProductionTest(MachinesTest):
             + self.replace_disk("store2", "/mnt/disk2")
             + on("store1", f"curl -fsS --cacert {ca} https://store3:9000/photos/dog.jpg")
             + "".join(on(host, search) for host in HOSTS))
-        assert_shown(said, text)
+        self.assertIn(f"Added '{user}' to the store.", said)
         self.assertRegex(said, r"(?s)>photos<.*\nready\n.*\nhello\n")
         self.assertRegex(said, rf'"access_key":"{user}".*"operation":"DeleteObject".*"status":204')
 
     def test_larder_server(self):
-        shown = [*(f"Step {step}" for step in range(2, 8)), "Connect clients", "A reverse proxy"]
+        one_address = section(PRODUCTION, "Give the store one address") + section(PRODUCTION, "HAProxy")
         said = self.apart(
-            "boot 4 lb\n" + self.boot(HOSTS) + self.follow(range(2, 8), [*HOSTS, "lb"])
+            "boot 4 lb\n" + self.boot(HOSTS) + self.follow([2, 3, 4], HOSTS)
+            + on("store1", STORE_HELLO) + on("store2", "larder get photos/hello.txt; larder verify --deep")
+            + runbook("store2", "Back up the index", page=OFFSITE) + self.monitor("store3")
+            + self.blocks(one_address, [*HOSTS, "lb"])
             + await_failover("store1") + self.blocks(section(PRODUCTION, "Connect clients"), HOSTS)
-            + self.blocks(section(PRODUCTION, "A reverse proxy"), HOSTS)
+            + on("store1", "larder key add app --bucket photos")
+            + self.blocks(section(PRODUCTION, "A reverse proxy"), HOSTS) + on("store1", ASK_NGINX)
             + await_failover("store1") + on("store3", READ_METRICS + "; larder stat photos/hello.txt")
             + on("store1", STORE_FILES)  # These are newer than the backup.
             + on("store3", ADD_READER)
@@ -140,9 +155,16 @@ class ProductionTest(MachinesTest):
             + access_runbooks("/mnt/disk1/larder/security")
             + remove_machine("store3")
             + await_status("store1", "Failover needs a third machine") + on("store1", COMPARE_FILES))
-        assert_shown(said, "".join(section(PRODUCTION, heading) for heading in shown))
+        assert_shown(said, section(PRODUCTION, "Step 4"))
+        first_status = said.partition("\nhello\n")[0]
+        self.assertIn("with 3 replicas of each object", first_status)
+        self.assertCountEqual(re.findall(r"/volume +store(\d):300[12] +up", first_status), "112233")
+        self.assertCountEqual(re.findall(r"store(\d):3000 +(?:leader|follower) +up", first_status), "123")
+        self.assertRegex(said, r"(?s)\nhello\n.*every replica was read; all is well\n"
+                               r".*/var/backups/larder/index: \d+ keys.*SUCCESS: 1 rule files found")
+        self.assertIn("Added 'owner' to the store.", said)
         self.assertCountEqual(re.findall(r"store(\d):300[12]\S* +there", said), "123")
-        self.assertIn("\n403\n", said)
+        self.assertIn("\nnginx: 403\n", said)
         self.assertRegex(said, r"\napp +read,write +/photos/\n")
         self.assertNotIn("store3", said.rpartition("\nready\n")[2])
         self.assertRegex(said, r"(?s)\n200\n.*hello\n.*403\n200\n")
