@@ -2,8 +2,9 @@
  * Reads, compares and assigns the identities of disks.
  *
  * A disk stores its identity in `.larder/id`. The volume records the expected identity in
- * `DIR/.larder/subvolumes/svXX`, and uses the disk only if the two agree. The table in
- * larder-volume(8), 'Disk identity', lists the four cases.
+ * `DIR/.larder/subvolumes/svXX`, and uses the disk only if the two agree. If the volume has
+ * recorded nothing, it adopts the disk's identity, unless another subvolume has the same. If the
+ * disk has none either, it is served as an ordinary directory, such as one from minikeyvalue.
  *
  * This file keeps no state. Its caller, subvolume.c, ensures that only one thread at a time checks
  * a subvolume.
