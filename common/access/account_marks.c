@@ -36,12 +36,43 @@ static bool starts_with_detail(const char *at)
     return after_mark(at, CREDENTIALS_EXPIRES) != NULL;
 }
 
+static const char *next_word(const char *at)
+{
+    while (*at && !text_space(at))
+        at++;
+    return skip_ignored(at);
+}
+
+/* Returns whether the text starts with details, of which one restricts the access key. Others, such
+ * as "name=Bill" or "status=active", may well be a comment, and ignoring them grants nothing. */
+static bool starts_with_restriction(const char *at)
+{
+    static const char *const restrictions[] = {
+        "policies=", "groups=", "parent=", "document=", "status=disabled"};
+
+    for (; starts_with_detail(at); at = next_word(at)) {
+        const char *date = account_marks_value(at, CREDENTIALS_EXPIRES);
+        if (date && isdigit((unsigned char)*date))
+            return true;
+
+        for (size_t i = 0; i < sizeof restrictions / sizeof restrictions[0]; i++)
+            if (after_mark(at, restrictions[i]))
+                return true;
+    }
+    return false;
+}
+
 /* Returns whether the text starts with a mark that has details after it. Without a '+', only a
  * known detail counts, because "# IAM role=backup" is an ordinary comment. */
 static bool introduces_details(const char *at)
 {
     if (*at != '#')
         return false;
+
+    /* The mark's name may be missing, or be any other word. */
+    const char *first = skip_ignored(at + 1);
+    if (starts_with_restriction(first) || starts_with_restriction(next_word(first)))
+        return true;
 
     const char *rest = after_mark(at, DETAILS_MARK);
     if (!rest)
