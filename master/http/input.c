@@ -3,8 +3,10 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/base/buf.h"
+#include "common/format/network/query.h"
 #include "common/format/objects/key.h"
 #include "common/format/objects/version.h"
 #include "common/http/server/http_server.h"
@@ -87,11 +89,26 @@ bool input_is_listing(const struct http_head *head)
             key_query_has(head->query, head->query_len, "watch"));
 }
 
+/* Works like key_query(), but accepts the name in any letter case. S3's SDKs spell it "Prefix". */
+static long read_prefix_parameter(const struct http_head *head, char *to, size_t max)
+{
+    char name[] = "prefix";
+    struct parameter found;
+    for (size_t at = 0; query_next(head->query, head->query_len, &at, &found);) {
+        if (found.name_len != strlen(name) || strncasecmp(found.name, name, found.name_len) != 0)
+            continue;
+
+        memcpy(name, found.name, found.name_len);
+        return key_query(head->query, head->query_len, name, to, max);
+    }
+    return -1;
+}
+
 long input_listed_prefix(const struct http_head *head, char *to, size_t max)
 {
     char parameter[KEY_CAPACITY + 1];
     long path_len = key_decode(to, max, head->path, head->path_len);
-    long more = key_query(head->query, head->query_len, "prefix", parameter, sizeof parameter);
+    long more = read_prefix_parameter(head, parameter, sizeof parameter);
     if (path_len <= 0 || more == -2)
         return -1;
     if (more <= 0)

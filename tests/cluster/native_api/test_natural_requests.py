@@ -25,7 +25,7 @@ class Prefixes(ClusterTest):
 
     def test_the_parameter_narrows_every_listing(self):
         for target in ("/?list&prefix=docs/ann/", "/docs?list&sizes&prefix=ann/",
-                       "/docs/?list&versions&prefix=/docs/ann/"):
+                       "/docs/?list&versions&prefix=/docs/ann/", "/?list&Prefix=docs/ann/"):
             for user in (ROOT, ANN):
                 text = self.expect(self.get(target, user), 200).body.decode()
                 self.assertEqual([key for key in KEYS if f'"{key}"' in text], ["/docs/ann/a"], target)
@@ -33,7 +33,8 @@ class Prefixes(ClusterTest):
 
     def test_the_parameter_grants_nothing(self):
         for target in ("/?list&prefix=docs/", "/?list&prefix=", "/?list&prefix=docs/bob/&prefix=docs/ann/",
-                       "/docs?prefix=ann/", "/docs?record&prefix=ann/", "/?list&prefix=admin/"):
+                       "/docs?prefix=ann/", "/docs?record&prefix=ann/", "/?list&prefix=admin/",
+                       "/?list&Prefix=docs/bob/&prefix=docs/ann/"):
             self.expect(self.get(target, ANN), 403)
         self.assertEqual(json.loads(self.get("/docs/ann/?list&prefix=/other/", ANN).body)["keys"], [])
 
