@@ -62,6 +62,14 @@ class SecuredTest(BucketCommandTest):
         shown = json.loads(self.bucket(name, "--json"))
         return shown["public"], shown["public_writes"]
 
+    def test_a_pipe_gets_the_note_about_acls_if_they_apply(self):
+        shown, note = self.run_bucket(self.name)
+        self.assertTrue(shown.endswith("Public: no\n"), shown)
+        self.assertIn("were not examined", note)
+
+        self.document(self.b, BLOCK.format("IgnorePublicAcls"), publicAccessBlock="")
+        self.assertEqual(self.run_bucket(self.name)[1], "")
+
     def test_a_new_bucket_gets_every_setting_and_loses_it_again(self):
         said = self.bucket("create", "--create", "--retention", "Compliance: 2 Years", "--quota", "10 GB",
                            "--expire", "30", "--expire-old", "1w", "--cors", "HTTPS://App.example:443/",

@@ -3,7 +3,9 @@
 
 #include "common/base/json_writer.h"
 #include "common/base/text.h"
+#include "common/format/xml.h"
 #include "tools/larder/api/buckets/bucket_changes.h"
+#include "tools/larder/api/buckets/bucket_documents.h"
 #include "tools/larder/api/buckets/buckets.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/s3_url.h"
@@ -223,6 +225,29 @@ static void add_json(struct buf *out, const char *bucket, const struct shown_set
     json_break(out);
 }
 
+/* Returns the XML document of a setting, or NULL if it is absent or cannot be read. */
+static struct xml *parse_setting(const struct shown_settings *settings, const char *name)
+{
+    for (size_t i = 0; i < BUCKET_SETTINGS; i++) {
+        const struct buf *text = &settings->list[i].document;
+        struct xml *root;
+        if (!strcmp(settings->list[i].name, name))
+            return xml_parse(&root, buf_text(text), text->len) ? NULL : root;
+    }
+    return NULL;
+}
+
+static bool may_heed_acls(const struct shown_settings *settings)
+{
+    struct xml *ownership = parse_setting(settings, "ownershipControls");
+    struct xml *block = parse_setting(settings, "publicAccessBlock");
+    bool heeds = bucket_document_heeds_acls(ownership, block);
+
+    xml_free(ownership);
+    xml_free(block);
+    return heeds;
+}
+
 static bool show_bucket(struct job *job)
 {
     struct shown_settings settings;
@@ -240,7 +265,7 @@ static bool show_bucket(struct job *job)
         add_json(&job->out, job->bucket, &settings, summary);
     } else {
         add_text(&job->out, &settings, summary, list.is_current);
-        if (summary && summary->is_public_known && !summary->public_by && output_is_terminal())
+        if (summary && summary->is_public_known && !summary->public_by && may_heed_acls(&settings))
             buf_adds(&job->note, "The ACLs of single objects were not examined. To close any that "
                                  "are public, use '--public off'.");
     }
