@@ -60,6 +60,7 @@ class Spellings(ClusterTest):
                     if content is not None}
         self.assertEqual((done.returncode, after), (row.status, expected), done.stderr)
         self.assertIn(row.says, done.stderr)
+        self.assertNotIn("send the header", done.stderr)
         self.assertEqual(bool(row.says), bool(done.stderr), done.stderr)
 
     def check(self, *rows):
@@ -71,6 +72,7 @@ class Spellings(ClusterTest):
         self.check(
             Row("larder put docs/x file", {"/docs/x": b"local"}),
             Row("larder put file file", {"/file": b"local"}),
+            Row("larder put file ./file", {"/file": b"local"}),
             Row("larder put ~/file ~/file", {"/HOME/file": b"local"}),
             Row("larder put 'docs/a b+é:?#' file", {"/docs/a b+é:?#": b"local"}),
             Row("larder put ./file empty docs/", {"/docs/file": b"local", "/docs/empty": b""}),
@@ -89,6 +91,10 @@ class Spellings(ClusterTest):
             refused("larder put s3://backups/ file", "it is a folder"),
             refused("echo x | larder put backups/", "it is a folder"),
             refused("larder put backups/ file empty", "must come last"),
+            refused("larder cp docs/a backups%2F", "it is a folder"),
+            refused("larder mv docs/a backups%2f", "it is a folder"),
+            refused("larder put -r docs/sub/ dir/", "directory comes first", 1),
+            refused("larder sync docs/sub/ dir", "directory comes first", 1),
             refused("larder put . file", "--raw"),
             refused("larder put - file", "standard input"),
             refused("larder put $LARDER_MASTER/docs/x file", "--master"),
@@ -105,7 +111,9 @@ class Spellings(ClusterTest):
 
     def test_destinations_that_get_a_warning(self):
         self.check(
-            Row("larder mv docs/a ~/dir/", {"/docs/a": None, "/HOME/dir/a": b"stored"}, "'larder get'"),
+            Row("larder mv docs/a ~/dir/", {"/docs/a": None, "/HOME/dir/a": b"stored"}, "command continues"),
+            Row("larder put [ef]*", {"/empty": b"local"}, "the other file's content"),
+            Row("larder put ./[ef]*", {"/./empty": b"local"}, "the other file's content"),
             Row("larder cp docs/a dir/", {"/dir/a": b"stored"}, "'larder get'"),
             Row("larder cp docs/a a.txt", {"/a.txt": b"stored"}, "'larder get'"),
             Row("larder sync dir ~/copy", {"/HOME/copy/inner": b"inner"}, "'larder get'"),
@@ -134,10 +142,14 @@ class Spellings(ClusterTest):
 
     def test_an_empty_object_marks_a_folder(self):
         self.check(*(Row("larder put " + arguments, {"/docs/new/": b""})
-                     for arguments in ("docs/new/", "docs/new/ empty", "s3://docs/new/ /dev/null")))
+                     for arguments in ("docs/new/", "docs/new/ empty", "s3://docs/new/ /dev/null",
+                                       "--raw docs/new/ /dev/null")))
 
     def test_a_marker_replaces_no_data(self):
         self.check(Row("larder put new/; larder put new/", {"/new/": b""}),
+                   Row("larder put old/; larder mv old/ new%2F", {"/new/": b""}),
+                   Row("larder put --raw new/ <file; larder put --raw new/", {"/new/": b"local"},
+                       "did not replace", 1),
                    Row("larder put --raw new/ file; false | larder put new/", {"/new/": b"local"},
                        "did not replace", 1))
 
@@ -154,6 +166,7 @@ class Spellings(ClusterTest):
             refused("larder put <(cat file) docs/", "a pipe or a device", 1),
             refused("larder put docs/a empty", "it is empty", 1),
             refused("larder put docs/a /dev/null", "empty", 1),
+            refused("larder put docs/a", "it was empty", 1),
             refused("larder put docs/x dir", "put -r", 1),
             refused("larder sync file docs/", "Not a directory", 1))
 

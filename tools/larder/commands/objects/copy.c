@@ -309,6 +309,23 @@ static bool check_not_local(const struct copy *copy)
     return true;
 }
 
+/* Checks the two keys of a copy to a new name. As in `put`, "backups%2F" must not give an ordinary
+ * object the name of a folder. */
+static bool check_key_pair(const struct copy *copy)
+{
+    struct key from, to;
+    bool raw = copy->options.raw;
+    if (!arguments_key(copy->keys[0], raw, &from) || !arguments_key(copy->keys[1], raw, &to))
+        return false;
+    if (!arguments_is_folder(to.bytes) || arguments_is_folder(from.bytes))
+        return true;
+
+    output_file_error(
+        "cannot store an object as", copy->typed[1],
+        "it is a folder. Add a name, or write '/' instead of %2F to keep the object's name");
+    return false;
+}
+
 /* Parses the sources and the destination, `last`. Prints an error and returns false if they are not
  * valid. */
 static bool read_arguments(struct copy *copy, const char *last)
@@ -335,7 +352,10 @@ static bool read_arguments(struct copy *copy, const char *last)
                      last);
         return false;
     }
-    for (size_t i = 0; i < copy->count + !copy->to_folder; i++)
+    if (!copy->to_folder)
+        return check_key_pair(copy) && arguments_prefix(last, raw, &copy->to);
+
+    for (size_t i = 0; i < copy->count; i++)
         if (!arguments_key(copy->keys[i], raw, &key))
             return false;
     return arguments_prefix(last, raw, &copy->to) &&

@@ -51,6 +51,12 @@ static bool check_existing_marker(struct client *client, const struct key *key)
     return false;
 }
 
+/* Returns whether the master has refused a stream because it was empty. */
+static bool was_empty(const struct upload *upload, struct client *client)
+{
+    return upload->length < 0 && !upload->sent && client_status(client) == 411;
+}
+
 static bool send_one(const struct put *put, struct upload *upload, struct client *client,
                      const struct key *key)
 {
@@ -88,7 +94,7 @@ static bool send_one(const struct put *put, struct upload *upload, struct client
     if (!st && upload->only_creates && client_status(client) == 412)
         return check_existing_marker(client, key);
     ok = !st && client_status(client) == 201;
-    if (!ok && !upload->failed)
+    if (!ok && !upload->failed && !was_empty(upload, client))
         client_explain(client, st, "put", key);
     return ok;
 }
@@ -144,9 +150,18 @@ static int put_opened(const struct put *put, struct upload *upload, struct clien
     if (!check_not_folder(put, key, upload))
         return EXIT_TROUBLE;
 
-    if (!send_one(put, upload, client, key)) {
-        if (upload->fd == STDIN_FILENO && client_status(client) == 411)
-            output_error("standard input was empty. To store a file, run 'larder put KEY FILE'");
+    bool is_stored = send_one(put, upload, client, key);
+
+    /* With --raw, only sending a stream shows that it is empty, and thus a folder's marker. */
+    bool may_be_marker = was_empty(upload, client) && arguments_is_folder(key->bytes);
+    if (may_be_marker && upload_expect_empty(upload))
+        is_stored = send_one(put, upload, client, key);
+
+    if (!is_stored) {
+        if (was_empty(upload, client))
+            output_file_error("could not store", upload->file,
+                              "it was empty. To store a file, run 'larder put KEY FILE'. For an "
+                              "empty file, use 'larder put FILE PREFIX/'");
         return EXIT_FAILED;
     }
 
@@ -312,6 +327,19 @@ static enum batch_result put_item(void *arg, struct batch_job *job)
     return result;
 }
 
+/* Points out that `PREFIX/ DIR` is the wrong order. */
+static void suggest_directory_first(const struct put *put)
+{
+    struct stat info;
+    if (access(put->paths[0], F_OK) == 0 || errno != ENOENT)
+        return;
+
+    if (stat(put->target, &info) == 0 && S_ISDIR(info.st_mode))
+        output_error("the local directory comes first, as in 'larder %s DIR PREFIX/'. To download "
+                     "a folder, use 'larder get -r PREFIX/ DIR'",
+                     put->syncs ? "sync" : "put -r");
+}
+
 static int put_many(void *arg, char *const *args, int count)
 {
     struct put *put = arg;
@@ -331,6 +359,9 @@ static int put_many(void *arg, char *const *args, int count)
               arguments_folder(args[count - 1], put->options.raw, &put->prefix) &&
               arguments_names_differ(args, put->count, true);
     int result = ok ? batch_run(&plan) : EXIT_TROUBLE;
+    if (result != EXIT_OK && put->recursive)
+        suggest_directory_first(put);
+
     buf_free(&put->prefix);
     return result;
 }

@@ -16,7 +16,8 @@
 #include "tools/larder/files/tree.h"
 #include "tools/larder/terminal/output.h"
 
-#define DOTS "'.', '..' or '//'"
+#define DOTS    "'.', '..' or '//'"
+#define SILENCE ". --raw turns off this warning"
 
 static const char *const explanations[] = {
     [TARGET_DASH] =
@@ -27,14 +28,17 @@ static const char *const explanations[] = {
     [TARGET_DOTS] = DOTS " would become part of the keys. Use a prefix such as photos/ or /, or "
                          "add --raw if you want such keys. To write local files, use 'larder get'",
     [TARGET_DOTS_IN_KEY] = DOTS " becomes part of the key, so browsers and 'larder get -r' may be "
-                                "unable to read it. Add --raw if you want such a key",
+                                "unable to read it" SILENCE,
     [TARGET_URL_AS_KEY] = "the whole URL becomes part of the key. If it names the store, write "
                           "BUCKET/NAME instead, and give the address with --master",
     [TARGET_EMPTY] = "an empty destination means the top of the store. Write / if you want that",
     [TARGET_HOST] = "its first part is taken as a folder in this store, and not as a host. Choose "
                     "a store with --master, or begin the key with / if you want that folder",
-    [TARGET_LOCAL] = "this is taken as a name in the store, and not as a local path. To write "
-                     "local files, use 'larder get'. Add --raw if you want that name",
+    [TARGET_OTHER_FILE] =
+        "this names a local file, but is taken as the key, so the object gets the other file's "
+        "content. To store both files, use 'larder put FILE... PREFIX/'" SILENCE,
+    [TARGET_LOCAL] = "this looks like a local path, but the command continues, and uses it as a "
+                     "name in the store. To download objects from there, use 'larder get'" SILENCE,
 };
 
 bool target_is_url(const char *text)
@@ -104,6 +108,19 @@ static bool may_be_local(const struct target *target)
     return is_file_name || is_in_directory(text);
 }
 
+/* Recognizes `put *.tar` with two files, which has the form `put KEY FILE`. */
+static bool names_other_file(const struct target *target)
+{
+    struct stat key, source;
+    if (target->use != TARGET_PUT_KEY)
+        return false;
+    if (stat(target->typed, &key) != 0 || stat(target->source, &source) != 0)
+        return false;
+
+    bool is_same = key.st_dev == source.st_dev && key.st_ino == source.st_ino;
+    return S_ISREG(key.st_mode) && S_ISREG(source.st_mode) && !is_same;
+}
+
 enum target_fault target_judge(const struct target *target)
 {
     const char *text = target->resolved;
@@ -117,6 +134,9 @@ enum target_fault target_judge(const struct target *target)
         bool may_be_key = target->use == TARGET_PUT_KEY && !looks_like_store(text);
         return may_be_key ? TARGET_URL_AS_KEY : TARGET_URL;
     }
+
+    if (names_other_file(target))
+        return TARGET_OTHER_FILE;
 
     /* A script that runs `put "$dir/$file"` reads its objects back with the same spelling. */
     if (!tree_is_normalized(skip_slash(text))) {

@@ -39,10 +39,11 @@ enum target_fault {
     TARGET_URL_AS_KEY,
     TARGET_EMPTY,
     TARGET_HOST,
+    TARGET_OTHER_FILE,
     TARGET_LOCAL
 };
 
-/* Judges a target by its text, and by the directories on this machine. */
+/* Judges a target by its text, and by the files and directories on this machine. */
 enum target_fault target_judge(const struct target *target) MUST_CHECK;
 
 /* Prints the error or the warning for a target. Returns false if it is refused. */
