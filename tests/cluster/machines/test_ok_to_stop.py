@@ -1,6 +1,7 @@
 """`larder ok-to-stop` says whether a machine may go, and a grown store calls its machines by one name."""
 import os
 import pty
+import re
 import signal
 import subprocess
 
@@ -28,7 +29,7 @@ def status_on_terminal(machine):
 class OkToStop(FailoverTest):
     def test_one_of_three_machines_may_stop(self):
         first, second, third = self.start_cluster()
-        self.assertIn("has these volumes", second.larder("ok-to-stop", "store9", status=2))
+        self.assertIn(f"  store3  {third.host}\n", second.larder("ok-to-stop", "store9", status=2))
         self.assertIn("without a port", second.larder("ok-to-stop", "store3:3001", status=2))
         second.until("the third machine may stop", lambda: second.larder(
             "ok-to-stop", "Store3", status=None).startswith("Store3 may be stopped or replaced now"))
@@ -36,6 +37,9 @@ class OkToStop(FailoverTest):
         third.stop(signal.SIGKILL)
         self.assertIn("the store would stop", first.larder("ok-to-stop", "store2", status=1))
         self.assertIn("may be stopped", first.larder("ok-to-stop", third.host))
+        table = first.larder("status", status=None).partition("ETCD\n")[2]
+        for machine, code in ((second, 1), (third, 0)):
+            first.larder("ok-to-stop", re.search(re.escape(machine.host) + r":\d+", table)[0], status=code)
         self.assert_serves(second)
 
     def test_a_corrupt_fragment_is_repaired_first(self):

@@ -52,7 +52,7 @@ static bool is_directory_of(const struct listed_volume *volume, const char *type
 
 struct search {
     struct volume_choice *choice;
-    char *machine;                         /* NULL for any machine. */
+    const char *machine;                   /* NULL for any machine. */
     const char *dir;                       /* NULL for any directory. */
     char first_machine[ADDRESS_HOST_SIZE]; /* The machine of the first match. */
     bool is_ambiguous;
@@ -127,9 +127,11 @@ static bool find_by_location(struct volume_choice *choice, const struct volume_l
                              const char *text)
 {
     struct search search = {.choice = choice, .dir = directory_in(text)};
+    char *machine = NULL;
     if (search.dir != text) {
-        search.machine = strndup(text, search.dir ? (size_t)(search.dir - 1 - text) : strlen(text));
-        if (!search.machine) {
+        machine = strndup(text, search.dir ? (size_t)(search.dir - 1 - text) : strlen(text));
+        search.machine = machine;
+        if (!machine) {
             output_error("%s", status_text(ST_NO_MEMORY));
             return false;
         }
@@ -138,7 +140,7 @@ static bool find_by_location(struct volume_choice *choice, const struct volume_l
     bool found = choice->count && !search.is_ambiguous;
     if (!found)
         refuse(&search, volumes, text);
-    free(search.machine);
+    free(machine);
     return found;
 }
 
@@ -176,18 +178,58 @@ static void describe_address(struct chosen_volume *item, const struct volume_lis
     disambiguate(item, volumes, volume, item->is_disk ? disk + 1 : "");
 }
 
-bool volume_choice_find(struct volume_choice *choice, const struct volume_list *volumes,
-                        const char *text)
+static bool allocate(struct volume_choice *choice, const struct volume_list *volumes)
 {
     *choice = (struct volume_choice){calloc(volumes->count + 1, sizeof *choice->items), 0};
     if (!choice->items) {
         output_error("%s", status_text(ST_NO_MEMORY));
         return false;
     }
+    return true;
+}
+
+bool volume_choice_find(struct volume_choice *choice, const struct volume_list *volumes,
+                        const char *text)
+{
+    if (!allocate(choice, volumes))
+        return false;
     if (address_volume_name(text, strlen(text), choice->items[0].name))
         return find_by_location(choice, volumes, text);
     describe_address(&choice->items[choice->count++], volumes);
     return true;
+}
+
+static void print_machine(void *arg, const char *machine, bool first,
+                          const struct listed_volume *volume)
+{
+    const char **previous = (const char **)arg;
+    if (!first && address_same_host(*previous, volume->address))
+        return;
+    *previous = volume->address;
+
+    SCOPED_BUF line = BUF_INIT;
+    buf_addf(&line, "  %s  %.*s", machine, (int)address_host_length(volume->address),
+             volume->address);
+    output_note(buf_text(&line));
+}
+
+bool volume_choice_find_machine(struct volume_choice *choice, const struct volume_list *volumes,
+                                const char *text)
+{
+    if (!allocate(choice, volumes))
+        return false;
+
+    struct search search = {.choice = choice, .machine = text};
+    report_each_volume(volumes, collect, &search);
+    if (choice->count && !search.is_ambiguous)
+        return true;
+
+    const char *previous = "";
+    output_error("'%s' names %s with volumes in this store. Give one of these names or hosts, "
+                 "without a port or a directory:",
+                 options_redact(text), search.is_ambiguous ? "several machines" : "no machine");
+    report_each_volume(volumes, print_machine, (void *)&previous);
+    return false;
 }
 
 void volume_choice_free(struct volume_choice *choice)

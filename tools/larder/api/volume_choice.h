@@ -42,6 +42,9 @@ bool volume_choice_is_machine(const char *text) MUST_CHECK;
  * volume_choice_free() in either case. */
 bool volume_choice_find(struct volume_choice *choice, const struct volume_list *volumes,
                         const char *text) MUST_CHECK;
+/* Does the same for a command that accepts only a MACHINE. */
+bool volume_choice_find_machine(struct volume_choice *choice, const struct volume_list *volumes,
+                                const char *text) MUST_CHECK;
 void volume_choice_free(struct volume_choice *choice);
 
 /* Replaces each item of `list` with the names of its volumes. Prints an error on failure. */

@@ -7,10 +7,12 @@
  *    were uploaded during the other steps.
  */
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "common/base/buf.h"
 #include "common/base/loop.h"
 #include "common/base/options.h"
+#include "common/format/network/address.h"
 #include "common/format/network/scheme.h"
 #include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"
@@ -35,6 +37,20 @@ struct stop_check {
 
 /* --- The objects and the disks --- */
 
+/* Also accepts the HOST:PORT that `larder status` shows in its table of machines. */
+static bool find_machine(struct stop_check *check)
+{
+    const struct status_availability *availability = &check->store.status.availability;
+    bool is_listed = false;
+    for (size_t i = 0; i < availability->machine_count; i++)
+        is_listed |= address_same(availability->machines[i].address, check->name);
+
+    char host[ADDRESS_HOST_SIZE];
+    (void)snprintf(host, sizeof host, "%.*s", (int)address_host_length(check->name), check->name);
+    return volume_choice_find_machine(&check->machine, &check->store.volumes,
+                                      is_listed ? host : check->name);
+}
+
 /* Fetches the store's state, and finds the machine in it. Prints an error on failure. */
 static bool fetch(struct stop_check *check)
 {
@@ -47,7 +63,7 @@ static bool fetch(struct stop_check *check)
         client_explain(check->client, st, "get the status", NULL);
         return false;
     }
-    return volume_choice_find(&check->machine, &check->store.volumes, check->name);
+    return find_machine(check);
 }
 
 /* The master counts the replicas again if a disk has just turned out to be down. */
@@ -210,12 +226,6 @@ static int run(void *arg, char *const *args, int count UNUSED)
 {
     struct stop_check *check = arg;
     check->name = args[0];
-    if (!volume_choice_is_machine(check->name)) {
-        output_error("'%s' is not a machine's name. Give a name from 'larder status', without a "
-                     "port or a directory",
-                     options_redact(check->name));
-        return EXIT_TROUBLE;
-    }
     check->client = client_new(check->master);
     if (!check->client)
         return EXIT_TROUBLE;
