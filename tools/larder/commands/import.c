@@ -351,8 +351,7 @@ int import_run(int argc, char **argv)
         {"replace-settings", 0, OPTION_FLAG, &import->replaces_settings, 0, 0, NULL, NULL,
          "also replace or remove bucket settings that differ"},
         {"bucket-policies-only", 0, OPTION_FLAG, &import->is_policies_only, 0, 0, NULL, NULL,
-         "only correct the bucket policies that an earlier release imported; change no object, "
-         "and create no bucket"},
+         "only copy the bucket policies; change no object, and create no bucket"},
         {"delete", 0, OPTION_FLAG, &import->deletes, 0, 0, NULL, NULL,
          "delete imported objects that the source no longer has"},
         {"leave-locked-versions", 0, OPTION_FLAG, &import->leaves_locked, 0, 0, NULL, NULL,
