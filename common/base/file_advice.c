@@ -22,7 +22,7 @@
 #include "common/base/buf.h"
 #include "common/base/text.h"
 
-enum { USER_SIZE = 64, SEARCH_DEPTH = 2 };
+enum { USER_SIZE = 64, SEARCH_DEPTH = 2, SHORTEST_SECRET = 8 };
 
 static const char *user_name(uid_t uid, char name[USER_SIZE])
 {
@@ -100,9 +100,21 @@ static const char *without_working_directory(const char *path)
     return strncmp(path, here, len) == 0 && path[len] == '/' ? path + len + 1 : path;
 }
 
+static bool has_file_extension(const char *text)
+{
+    static const char *const extensions[] = {".pem", ".crt", ".key", ".txt", ".conf", ".json"};
+    const char *dot = strrchr(text, '.');
+    for (size_t i = 0; dot && i < sizeof extensions / sizeof *extensions; i++)
+        if (strcasecmp(dot, extensions[i]) == 0)
+            return true;
+    return false;
+}
+
 /* A secret in base64 can have slashes, but it has capitals too, and starts with no file's name. */
 static bool is_surely_path(const char *text)
 {
+    if (strlen(text) < SHORTEST_SECRET || has_file_extension(text))
+        return true;
     if (*text == '/' && !text[strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789/._-")])
         return true;
 
@@ -117,7 +129,7 @@ static bool is_surely_path(const char *text)
 const char *file_advice_secret_name(const char *path)
 {
     int saved = errno;
-    bool is_shown = !*path || is_surely_path(without_working_directory(path));
+    bool is_shown = is_surely_path(without_working_directory(path));
     errno = saved;
     return is_shown ? path : "*** (hidden, in case it is a secret instead of a file's name)";
 }

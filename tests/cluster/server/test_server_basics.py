@@ -119,6 +119,7 @@ class BasicsTest(ServerTest):
                               (["a", "--advertise", "http://a:1"], "without a scheme"),
                               (["a", "--tls-key", "short"], "need --tls-cert"),
                               (["a", "--tls-cert", "missing"], "missing"),
+                              (["a", "--tls-cert", "mistyped.pem"], "mistyped.pem"),
                               (["a", "--tls-cert", "short"], "no certificate"),
                               (["a", "--secret", "short"], "fewer than 16"),
                               (["a", "--credentials", "short"], "line 1"),
