@@ -20,7 +20,7 @@ from harness import SLOW, Cluster, ClusterTest, curl, free_port, patience, schem
 VENV = (os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")) + "/larder-tests/clients"
 if not os.path.exists(VENV + "/installed"):  # The first tier needs only rclone.
     print("The S3 clients from PyPI are not in %s. If a test needs them, run tools/deps.sh test." % VENV)
-sys.path.insert(0, sysconfig.get_path("platlib", "venv", {"platbase": VENV}))
+sys.path.insert(0, sysconfig.get_path("platlib", "posix_prefix", {"platbase": VENV}))
 
 KEY, SECRET, REGION = "tester", "only/for+these-tests", "us-east-1"
 MIB = 1 << 20

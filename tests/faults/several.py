@@ -9,7 +9,8 @@ from workload import Client, NotSent
 
 
 def need_etcd():
-    means.need_tools("etcd")
+    if not cluster_masters.have_etcd():
+        means.skip("needs etcd 3.4 or later")
 
 
 class SeveralClient(Client):
