@@ -45,14 +45,14 @@ static const char *next_word(const char *at)
 
 /* Returns whether the text starts with details, of which one restricts the access key. Others, such
  * as "name=Bill" or "status=active", may well be a comment, and ignoring them grants nothing. */
-static bool starts_with_restriction(const char *at)
+static bool starts_with_restriction(const char *at, bool counts_expiry)
 {
     static const char *const restrictions[] = {
         "policies=", "groups=", "parent=", "document=", "status=disabled"};
 
     for (; starts_with_detail(at); at = next_word(at)) {
         const char *date = account_marks_value(at, CREDENTIALS_EXPIRES);
-        if (date && isdigit((unsigned char)*date))
+        if (counts_expiry && date && isdigit((unsigned char)*date))
             return true;
 
         for (size_t i = 0; i < sizeof restrictions / sizeof restrictions[0]; i++)
@@ -69,9 +69,12 @@ static bool introduces_details(const char *at)
     if (*at != '#')
         return false;
 
-    /* The mark's name may be missing, or be any other word. */
+    /* The mark's name may be missing, or be any other word. But people note dates in their
+     * comments, as in "# contract expires=2030-01-01". */
+    bool counts_expiry = !text_space(at + 1);
     const char *first = skip_ignored(at + 1);
-    if (starts_with_restriction(first) || starts_with_restriction(next_word(first)))
+    if (starts_with_restriction(first, counts_expiry) ||
+        starts_with_restriction(next_word(first), counts_expiry))
         return true;
 
     const char *rest = after_mark(at, DETAILS_MARK);

@@ -106,6 +106,7 @@ START_TEST(only_the_mistyped_line_is_disabled)
         {"ann s read #-iam expires=2030-01-01", true},
         {"ann s admin #+kyes #-iam parent=root", true},
         {"ann s download #+iam parent=/groups #+gruops policies= groups=g", true},
+        {"ann s read # contract expires=2030-01-01", false},
         {"ann s read # groups=staff", true},
         {"ann s read # IAM user for backups", false},
         {"ann s read # IAM role=backup", false},
