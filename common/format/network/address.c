@@ -17,6 +17,7 @@
 enum { STORED_NAME = 16 }; /* A private flag for address_parse(): the text is a volume's name. */
 
 const char address_no_memory[] = "out of memory";
+static const char bad_host[] = "the host name contains an invalid character";
 static const char bad_port[] = "the port must be a number from 1 to 65535";
 
 /* Returns the length of the prefix that contains none of `stops`, like strcspn() with a length
@@ -86,7 +87,7 @@ static const char *parse_with_libcurl(struct address *address, const char *text,
     case CURLUE_BAD_PORT_NUMBER:
         return bad_port;
     case CURLUE_BAD_HOSTNAME:
-        return "the host name contains an invalid character";
+        return bad_host;
     case CURLUE_BAD_IPV6:
         return "the IPv6 address is not valid";
     case CURLUE_OUT_OF_MEMORY:
@@ -121,6 +122,8 @@ static const char *parse_authority(struct address *address, const char *text, si
         return bad_port;
     if ((flags & STORED_NAME) || !(ipv6 || (flags & ADDRESS_STRICT_HOST)))
         hide_punctuation(host, len);
+    if (memchr(host, ',', len)) /* libcurl 7.81 would take a list of hosts for one name. */
+        return bad_host;
     return parse_with_libcurl(address, url, scheme != 0);
 }
 
