@@ -105,7 +105,8 @@ class LostAttributes(MetadataTest):
         self.put({"x-amz-tagging": "t=secret"})
         copy_without_attributes(c.volumes[0])
         secret = {"StringEquals": {"s3:ExistingObjectTag/t": "secret"}}
-        rules = policy(statement("s3:*", "*"), statement("s3:GetObject", "*", Effect="Deny", Condition=secret))
+        rules = policy(statement("s3:*", "*"),
+                       statement("s3:GetObject", "*", Effect="Deny", Condition=secret))
         c.master.argv += ["--credentials", file_with(
             "root pw admin\nann pw download #+iam policies=p\n"
             f"policy#p unused download #+iam document={rules.replace(' ', '')}\n")]
