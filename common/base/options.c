@@ -225,6 +225,25 @@ bool options_list_add(struct option_list *list, const char *value)
     return true;
 }
 
+/* A list whose placeholder is KEY takes each value verbatim, because a key may have any byte. */
+static bool add_to_list(const struct option_spec *option, const char *value)
+{
+    struct option_list *list = option->target;
+    if (!option->argument || strcmp(option->argument, "KEY") != 0)
+        return options_list_add(list, value);
+
+    char **more = realloc(list->items, (list->count + 1) * sizeof *more);
+    if (!more)
+        return false;
+    list->items = more;
+
+    more[list->count] = strdup(value);
+    if (!more[list->count])
+        return false;
+    list->count++;
+    return true;
+}
+
 static void warn_if_replaced(const struct option_program *program, const struct option_spec *option,
                              const char *where, const char *value)
 {
@@ -252,7 +271,7 @@ static bool set_option(const struct option_program *program, const struct option
         warn_if_replaced(program, option, where, value);
         return set_text(option->target, value) || fail(program, where, "out of memory");
     case OPTION_LIST:
-        return options_list_add(option->target, value) || fail(program, where, "out of memory");
+        return add_to_list(option, value) || fail(program, where, "out of memory");
     default:
         return set_number(program, option, where, value);
     }

@@ -18,6 +18,10 @@
 #include "common/format/objects/meta.h"
 #include "common/format/objects/record.h"
 
+/* A response has this header with "yes" if the version's ACL is public, or with "maybe" if the
+ * index does not show that ACL. */
+#define REVIVAL_PUBLIC "Larder-Public-Acl"
+
 enum { REVIVAL_BODY_MAX = 64 * 1024 };
 
 struct revival_part {

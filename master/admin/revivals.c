@@ -12,9 +12,11 @@
 
 #include "common/encryption/cipher_label.h"
 #include "common/format/objects/guard_keys.h"
+#include "common/format/objects/stored_headers.h"
 #include "common/http/server/http_server.h"
 #include "master/admin/admin.h"
 #include "master/admin/revival_rule.h"
+#include "master/buckets/acl.h"
 #include "master/buckets/deletion_mark.h"
 #include "master/http/input.h"
 #include "master/index/clock.h"
@@ -232,6 +234,30 @@ static enum status gather_facts(const struct job *job, struct revival_facts *fac
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
 
+/* A sidecar overrides the version's ACL, also if that sidecar has never left the store. */
+static void report_public_acl(const struct job *job, const struct revival_facts *facts)
+{
+    SCOPED_BUF text = BUF_INIT;
+    const struct revival *revival = &job->revival;
+    bool has_sidecar = facts->sidecar || revival->sidecar.rec.location_count;
+    struct meta meta = has_sidecar ? revival->sidecar.meta : revival->version.meta;
+    enum status st = ST_OK;
+    if (facts->sidecar)
+        st = index_get_meta(job->master->index, &job->slots[SIDECAR].key, facts->sidecar, &text,
+                            &meta);
+
+    /* Properties that do not fit among the stored headers are only in the sidecar's content. */
+    if (st || !meta.headers || (has_sidecar && strlen(meta.headers) < meta.stored_size)) {
+        http_reply_header(job->req, REVIVAL_PUBLIC, "maybe");
+        return;
+    }
+
+    struct acl acl = {0};
+    acl.text = stored_headers_find(meta.headers, PROPERTY_ACL, &acl.len);
+    if (acl.text && acl_is_public(acl))
+        http_reply_header(job->req, REVIVAL_PUBLIC, "yes");
+}
+
 static void decide(struct job *job)
 {
     struct revival_facts facts = {.now_ms = clock_earliest_ms(job->master)};
@@ -242,6 +268,7 @@ static void decide(struct job *job)
         return;
     }
 
+    report_public_acl(job, &facts);
     bool is_news = !facts.version || (job->revival.sidecar.rec.location_count && !facts.sidecar);
     if (is_news && !job->revival.dry_run) {
         commit(job, &facts);

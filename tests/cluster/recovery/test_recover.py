@@ -57,7 +57,9 @@ class Replicas(OldDiskTest):
         for key in self.values:
             for directory in bad, c.volumes[0].dir:
                 flip_in_file(directory + file_path(key), 7)
-        self.assertRegex(self.recovers(0, bad, good), f"skipped +/small in {bad}/.* corrupt")
+        said = self.recovers(0, bad, good)
+        self.assertRegex(said, "copied +/small")
+        self.assertNotIn("skipped", said)
         self.is_intact()
 
     def check_predecessor(self, *master_options):

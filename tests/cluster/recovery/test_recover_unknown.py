@@ -2,9 +2,12 @@
 import json
 import os
 import pathlib
+import re
 import shutil
+from unittest import mock
 
 import procedures
+from access import Secret, file_with
 from client_keys import keyed
 from coding import files_of
 from corruption import flip_in_file
@@ -14,7 +17,7 @@ from locks import HOLD, LATE, MODE, UNTIL, configuration, versioning
 from masters import MastersTest
 from old_disks import OldDiskTest, snapshot
 from rebuilds import tagging
-from s3 import S3Test, text, texts
+from s3 import S3Test, endpoint_of, text, texts
 from shards import ShardsTest
 
 PAGE = "tools/manual/larder-recovery.7.md"
@@ -91,6 +94,8 @@ class Objects(UnknownTest):
 
         said = self.recovers(0, "--all-unknown", old)
         self.assertIn("deleted objects may return", said)
+        self.assertRegex(said, r"Recovered 11 objects \(counting each version.*\) and \d+ internal records")
+        self.assertNotRegex(said, "(?m)^public")
         self.assertEqual(snapshot(old), files)
         self.erase(said)
         self.assertTrue(everything() == before)
@@ -103,20 +108,60 @@ class Objects(UnknownTest):
 
     def test_only_named_and_intact_objects_return(self):
         c = self.one_replica()
-        keys = "/a,b", "/unwanted", "/flipped", "/bare", "/rewritten"
+        keys = "/a,b", "/unwanted", "/flipped", "/bare", "/rewritten", "/c/a, b%é10 "
         self.upload(*keys)
         old = self.lose(*keys) + "/" + c.volumes[0].name
         self.upload("/rewritten")
         flip_in_file(old + file_path("/flipped"), 7)
         os.removexattr(old + file_path("/bare"), "user.larder.info")
 
-        said = self.recovers(1, "--unknown", "a%2Cb,flipped,bare", "--unknown", "/rewritten", old)
+        names = "a,b", "s3://c/a, b%é10 ", "%66lipped", "bare", "/rewritten"
+        said = self.recovers(1, *("--unknown=" + name for name in names), old)
+        self.assertIn("Recovered 2 objects.", said)
         for line in "/flipped: the file is corrupt", "/bare: no attribute", "/rewritten: no unknown object":
             self.assertIn(line, said)
         for key in keys[1:4]:
             self.expect(c.get(key), 404)
             del self.values[key]
         self.survives_a_rebuild(*keys[1:4])
+
+    def test_public_acls_are_named(self):
+        secret = Secret().options
+        self.enterContext(mock.patch.dict(os.environ, LARDER_SECRET_FILE=secret[1]))
+        c = self.c = self.store("--credentials", file_with("root secret admin\n"), *secret, volumes=1,
+                                subvolumes=1, volume_options=secret, account=("root", "secret"))
+        self.plain_bucket("/pln")
+        public, nobody = {"x-amz-acl": "public-read"}, endpoint_of(c.master)
+        shared = ["/pln/large", "/pln/later", "/pln/only-acl", "/pln/uploaded"]
+        for key in shared[1:3]:
+            self.ok(self.s3.put(key, b"value"))
+            self.ok(self.s3.put(key, None, public, acl=""))
+
+        # An upload keeps its ACL only while the bucket uses ACLs.
+        self.ok(self.s3.put("/pln", None, public, acl=""))
+        for key in "/pln/large", "/pln/uploaded", "/pln/closed":
+            self.ok(self.s3.put(key, b"value", public))
+        for path in "/pln", "/pln/closed":
+            self.ok(self.s3.put(path, None, {"x-amz-acl": "private"}, acl=""))
+        tags = "".join(f"<Tag><Key>{n}</Key><Value>{'é' * 200}</Value></Tag>" for n in range(10))
+        self.ok(self.s3.put("/pln/large", f"<Tagging><TagSet>{tags}</TagSet></Tagging>".encode(), tagging=""))
+
+        old = self.lose(*(key for key, _ in self.keys_in(c.volumes[0].dir)
+                          if "/pln/" in key and key != "/pln/only-acl"))
+        self.read_back("/pln")
+        self.run_tool(c, 0, "bucket", "pln", "--public", "off")
+        said = self.recovers(0, "--all-unknown", old)
+        self.assertRegex(said, "warning: .*ACL")
+        advice = dict(re.findall(r"(?m)^public +(\S+): .*'larder (.*)'", said))
+        self.assertEqual(sorted(advice), shared)
+        for key in shared:
+            self.patiently(lambda key=key: nobody.get(key), 200)
+
+        (command,) = set(advice.values())
+        self.run_tool(c, 0, *command.split())
+        for key in *shared, "/pln/closed":
+            self.expect(nobody.get(key), 403)
+            self.has(key, b"value")
 
     def test_fragments_need_enough_disks(self):
         c = self.begin()
@@ -234,15 +279,18 @@ class Versions(UnknownTest):
 
     def test_later_tags_do_not_hide_a_lost_lock(self):
         c = self.one_replica()
-        version = self.put()
+        version = self.put({MODE: "GOVERNANCE", UNTIL: LATE, "x-amz-tagging": "t=first"})
         self.ok(self.hold("ON"))
         old = self.lose(*(key for key, _ in self.keys_in(c.volumes[0].dir) if "\1" in key))
         self.patiently(lambda: self.s3.put(self.k, tagging("later"), tagging=""), 200)
-        self.assertIn("weaker lock", self.recovers(1, old))
+        said = self.recovers(1, old)
+        self.assertRegex(said, f"weaker lock.*\n +key: {self.k}\n +version ID: {version}\n"
+                               f" +retention: GOVERNANCE until {LATE}\n +legal hold: ON\n +tags: t=first\n")
+        self.assertNotIn("--all-unknown", said)
 
-        self.ok(self.hold("ON"))
+        self.ok(self.hold("ON", versionId=version))
         self.erase(self.recovers(0, old))
-        self.is_locked(version)
+        self.is_locked(version, {"x-amz-bypass-governance-retention": "true"})
 
     def test_a_later_lock_does_not_hide_lost_tags(self):
         c = self.one_replica()
@@ -284,6 +332,7 @@ class Versions(UnknownTest):
         self.ok(self.s3.put(self.b, versioning("Enabled"), versioning=""))
         self.ok(self.s3.put(self.b, configuration(), object_lock=""))
         self.assertIn("changed the bucket's tagging, in", self.recovers(1, "--all-unknown", old))
+        self.assertNotIn("--all-unknown", self.recovers(1, old))
 
         self.expect(self.s3.put(self.b, tagging("bucket"), tagging=""), 200, 204)
         self.erase(self.recovers(0, "--all-unknown", old))
@@ -321,6 +370,7 @@ class Quarantine(UnknownTest):
         self.assertRegex(said, f"unknown +{corrupt} .*quarantine")
         self.assertNotRegex(said, "/deleted|/rewritten")
         self.assertIn("would lose its tags, lock and ACL", said)
+        self.assertRegex(said, "(?s)cannot bring back.*out of the old volume.*remount,rw")
         self.expect(self.s3.get(self.k), 404)
 
         os.rename(old + "/.larder/quarantine", c.path("saved"))

@@ -24,6 +24,7 @@
 #include "tools/larder/recovery/old_attributes.h"
 #include "tools/larder/recovery/old_quarantine.h"
 #include "tools/larder/recovery/old_settings.h"
+#include "tools/larder/recovery/old_sidecar.h"
 #include "tools/larder/recovery/scan.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
@@ -420,7 +421,7 @@ static const char *describe(const struct scan_group *store, const struct scan_fi
                "and cannot be brought back from there";
     if (is_known(store, file) && key_is_sidecar(&store->key))
         return "the store has a weaker lock for this version, or lacks its tags or ACL, so set "
-               "those in this file again";
+               "them again";
     if (is_known(store, file))
         return "the store has this object, but lacks some of its headers";
     if (key_is_settings(&store->key))
@@ -451,11 +452,39 @@ static enum status report_settings(const struct old_disks *disks, struct compari
     old_settings_compare(comparison->settings, &comparison->group, file, &why);
     if (why.len)
         report_file(disks, &comparison->group.key, file, buf_text(&why));
+    if (why.len && disks->hooks)
+        disks->hooks->cannot_return(disks->hooks->arg);
     return buf_ok(&why) ? ST_OK : ST_NO_MEMORY;
 }
 
+static bool may_return(const struct scan_group *store, const struct scan_group *old,
+                       const struct scan_file *file)
+{
+    if (key_is_settings(&old->key) || (key_is_sidecar(&old->key) && is_known(store, file)))
+        return false;
+    for (size_t i = 0; i < old->files.count; i++) {
+        const struct scan_file *twin = &old->files.items[i];
+        if (twin->generation == file->generation && !twin->is_in_old_quarantine)
+            return true;
+    }
+    return false;
+}
+
+static enum status explain_sidecar(struct comparison *comparison, struct scan_reader *unknown,
+                                   const struct key *sidecar, const struct scan_file *file)
+{
+    struct scan_group version = {0};
+    enum status st = old_disk_find_version(unknown, sidecar, &version);
+    if (st == ST_NOT_FOUND)
+        st = old_disk_find_version(comparison->store, sidecar, &version);
+
+    old_sidecar_print(sidecar, file, st ? NULL : old_disk_newest(&version.files));
+    scan_group_free(&version);
+    return st == ST_NOT_FOUND ? ST_OK : st;
+}
+
 static enum status report_group(const struct old_disks *disks, struct comparison *comparison,
-                                const struct scan_group *group)
+                                struct scan_reader *unknown, const struct scan_group *group)
 {
     enum status st = scan_lookup(comparison->store, &group->key, &comparison->group);
     const struct scan_file *newest = old_disk_newest(&group->files);
@@ -467,6 +496,10 @@ static enum status report_group(const struct old_disks *disks, struct comparison
         if (!is_worth_naming(&group->files, i) || (naming_is_marker(file->naming) && !disks->hooks))
             continue;
         report_file(disks, &group->key, file, describe(&comparison->group, file));
+        if (disks->hooks && !may_return(&comparison->group, group, file))
+            disks->hooks->cannot_return(disks->hooks->arg);
+        if (disks->hooks && key_is_sidecar(&group->key))
+            st = explain_sidecar(comparison, unknown, &group->key, file);
     }
     return st;
 }
@@ -483,7 +516,7 @@ static enum status report(const struct old_disks *disks, struct comparison *comp
     enum status st = reader && lookup ? ST_OK : ST_NO_MEMORY;
     while (!st && !(st = scan_next(reader, &group)))
         if (!is_replaced_sidecar(comparison, lookup, &group))
-            st = report_group(disks, comparison, &group);
+            st = report_group(disks, comparison, lookup, &group);
 
     scan_group_free(&group);
     scan_reader_free(lookup);

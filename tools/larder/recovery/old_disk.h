@@ -28,6 +28,8 @@ struct old_disk_hooks {
     bool (*is_obsolete)(void *arg, const struct key *home, const struct scan_file *file,
                         bool is_absent);
     void (*stray)(void *arg, const char *path); /* Receives each file that is no object. */
+    /* Is called for each reported file that no revival can bring back. */
+    void (*cannot_return)(void *arg);
     /* If this is not NULL, it receives the files that the store lacks, and nothing is reported. */
     enum status (*take)(void *arg, const struct scan *unknown);
     void *arg;

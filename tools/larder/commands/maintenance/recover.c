@@ -15,8 +15,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/format/objects/guard_keys.h"
 #include "common/protocol/arrival.h"
 #include "tools/larder/api/info.h"
+#include "tools/larder/api/s3_url.h"
 #include "tools/larder/commands/maintenance/repair.h"
 #include "tools/larder/commands/maintenance/verify.h"
 #include "tools/larder/recovery/old_disk.h"
@@ -29,19 +31,38 @@
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
+/* What a search for unreadable objects has found. */
+struct tally {
+    _Atomic uint64_t objects;  /* The clients' objects, versions and delete markers. */
+    _Atomic uint64_t numbered; /* How many of those have a version ID. */
+    _Atomic uint64_t internal;
+};
+
 struct recover {
     struct verify_plan plan;
     struct client *client;
     struct rescue rescue;
     struct option_list unknown;
     struct revive_choice choice;
+    struct tally unreadable;
     struct buf names; /* What the verdict is about. */
     struct buf stray; /* The first file in an old volume that is no object. */
     /* The remaining members belong to the current comparison of the old disks with the store. */
     struct buf span_volume;
     struct unbroken_span span;
     uint64_t deleted;
+    uint64_t cannot_return; /* How many of the unknown files no option brings back. */
 };
+
+static bool parse_key(const char *text, struct key *key)
+{
+    if (!s3_url_is(text))
+        return arguments_key(text, false, key);
+
+    SCOPED_BUF path = BUF_INIT;
+    s3_url_convert(text, false, &path);
+    return arguments_key(buf_ok(&path) ? buf_text(&path) : "", true, key);
+}
 
 static bool parse_choice(struct recover *recover)
 {
@@ -52,8 +73,7 @@ static bool parse_choice(struct recover *recover)
         return false;
     }
     for (; choice->count < recover->unknown.count; choice->count++)
-        if (!arguments_key(recover->unknown.items[choice->count], false,
-                           &choice->named[choice->count].key))
+        if (!parse_key(recover->unknown.items[choice->count], &choice->named[choice->count].key))
             return false;
     return true;
 }
@@ -119,12 +139,19 @@ static void note_stray(void *arg, const char *path)
         buf_adds(&recover->stray, path);
 }
 
+static void note_cannot_return(void *arg)
+{
+    struct recover *recover = arg;
+    recover->cannot_return++;
+}
+
 static struct verify_result compare(struct recover *recover, char *const *dirs, int count,
                                     enum status (*take)(void *arg, const struct scan *unknown))
 {
-    const struct old_disk_hooks hooks = {is_obsolete, note_stray, take, recover};
+    const struct old_disk_hooks hooks = {is_obsolete, note_stray, note_cannot_return, take,
+                                         recover};
     buf_clear(&recover->span_volume);
-    recover->deleted = 0;
+    recover->deleted = recover->cannot_return = 0;
     return verify_old_disks(&recover->plan, dirs, count, &hooks);
 }
 
@@ -139,22 +166,72 @@ static bool revive_unknown(struct recover *recover, char *const *dirs, int count
 {
     if (!recover->choice.all && !recover->choice.count)
         return true;
-    output_error("warning: an unknown object may have been deleted on purpose, so deleted objects "
-                 "may return");
+    output_error(
+        "warning: an unknown object may have been deleted on purpose, so deleted objects "
+        "may return. Each object returns with its old ACL, which may make it public again");
     say_step("Verifying the unknown objects on the old disk.");
     return compare(recover, dirs, count, take_unknown).is_complete;
+}
+
+static void tally_add(struct tally *tally, const struct key *home)
+{
+    struct version_parts parts;
+    if (!key_is_client_object(home)) {
+        tally->internal++;
+        return;
+    }
+    tally->objects++;
+    if (version_key_split(home->bytes, home->len, &parts))
+        tally->numbered++;
+}
+
+/* Appends what `before` has more than `after`. `objects` is a pattern for progress_counts(). */
+static void add_difference(struct buf *out, const char *objects, const struct tally *before,
+                           const struct tally *after)
+{
+    uint64_t count = before->objects > after->objects ? before->objects - after->objects : 0;
+    progress_counts(out, objects, &count);
+    if (count > 1 && before->numbered > after->numbered)
+        buf_adds(out, " (counting each version and delete marker)");
+    if (before->internal > after->internal)
+        progress_counts(out, " and # internal record~",
+                        (uint64_t[]){before->internal - after->internal});
+}
+
+static void copy_version(void *arg, struct client *client, const struct key *home,
+                         const struct findings *findings)
+{
+    struct recover *recover = arg;
+    tally_add(&recover->unreadable, home);
+    rescue_version(&recover->rescue, client, home, findings);
+}
+
+static void say_copied(const struct recover *recover)
+{
+    const struct rescue *rescue = &recover->rescue;
+    SCOPED_BUF text = BUF_INIT;
+    add_difference(&text, "# unreadable object~", &recover->unreadable, &(struct tally){0});
+    buf_adds(&text, rescue->dry_run ? "; would copy" : "; copied");
+    progress_counts(&text, " # file~ with # byte~", (uint64_t[]){rescue->files, rescue->bytes});
+    say_step(buf_text(&text));
+}
+
+static void say_recovered(const struct tally *before, const struct tally *after)
+{
+    SCOPED_BUF text = BUF_INIT;
+    add_difference(&text, "# object~", before, after);
+    say("Recovered %s.\n", buf_text(&text));
 }
 
 static struct verify_result copy_files(struct recover *recover)
 {
     struct rescue *rescue = &recover->rescue;
     rescue->files = rescue->bytes = 0;
+    recover->unreadable = (struct tally){0};
     say_step("Searching the old disk for the objects that the store cannot read.");
-    struct verify_result found = verify_unreadable(&recover->plan, rescue_version, rescue);
+    struct verify_result found = verify_unreadable(&recover->plan, copy_version, recover);
     if (found.unreadable)
-        progress_print(rescue->dry_run ? "# unreadable object~; would copy # file~ with # byte~"
-                                       : "# unreadable object~; copied # file~ with # byte~",
-                       (uint64_t[]){found.unreadable, rescue->files, rescue->bytes});
+        say_copied(recover);
     else if (found.is_complete && !recover->choice.all && !recover->choice.count)
         say("No object is known to be unreadable, so there is nothing to copy.\n");
     return found;
@@ -173,10 +250,11 @@ static void restore_replicas(const struct recover *recover, bool expects_files)
         (void)repair_and_wait(recover->client);
 }
 
-static void name_lost(void *arg UNUSED, struct client *client UNUSED, const struct key *home,
+static void name_lost(void *arg, struct client *client UNUSED, const struct key *home,
                       const struct findings *findings UNUSED)
 {
     SCOPED_BUF name = BUF_INIT;
+    tally_add(arg, home);
     history_full_name(&name, home);
     say("lost      %s\n", buf_text(&name));
 }
@@ -192,10 +270,12 @@ static struct verify_result run_steps(struct recover *recover, char *const *dirs
     if (!result.is_complete || recover->rescue.dry_run)
         return result;
     restore_replicas(recover, before);
+
+    struct tally lost = {0};
     if (before)
-        result = verify_unreadable(&recover->plan, name_lost, NULL);
+        result = verify_unreadable(&recover->plan, name_lost, &lost);
     if (result.is_complete && result.unreadable < before)
-        progress_print("Recovered # object~.", (uint64_t[]){before - result.unreadable});
+        say_recovered(&recover->unreadable, &lost);
     if (!result.is_complete || recover->rescue.live.unavailable)
         return result;
     say_step("Reading every replica, and comparing the old disk with the store.");
@@ -208,6 +288,30 @@ static struct verify_result run_steps(struct recover *recover, char *const *dirs
     /* Another round cannot help the objects that this round has failed to recover. */
     *again = known ? result.unreadable > known : result.problems > result.unknown + result.extra;
     return result;
+}
+
+static void add_unknown_advice(struct buf *out, uint64_t unknown, const struct recover *recover)
+{
+    bool has_objects = unknown > recover->cannot_return;
+    buf_adds(out, "the store lacks what is listed as 'unknown'.");
+    if (recover->cannot_return)
+        buf_adds(
+            out,
+            "\nThis command cannot bring back settings, access keys, files in quarantine, or tags\n"
+            "and locks that were changed since. Set or upload those again, and repeat this "
+            "command.\n"
+            "If it still lists such a file, and the store has all that you need from that file, "
+            "move\n"
+            "it out of the old volume. On a read-only disk, first run 'mount -o remount,rw "
+            "MOUNT_POINT'.");
+
+    if (has_objects && recover->choice.all)
+        buf_adds(out, "\nThe lines above say why objects were skipped. See larder-recovery(7),\n"
+                      "'Bring back unknown objects'.");
+    else if (has_objects)
+        buf_adds(out, "\nThe objects were either lost or deleted. To bring them back, run this "
+                      "command again\n"
+                      "with --all-unknown, or with --unknown KEY for each one that you need.");
 }
 
 /* Appends why the old disks must be kept, or nothing if they may be erased. */
@@ -237,13 +341,8 @@ static void add_objection(struct buf *out, const struct verify_result *result,
                       "using that directory.");
     else if (rescue->old.doubt)
         buf_adds(out, rescue->old.doubt);
-    else if (result->unknown && recover->choice.all)
-        buf_adds(out, "the store still lacks what is listed as 'unknown'.\nThe lines above say "
-                      "why. See larder-recovery(7), 'Bring back unknown objects'.");
     else if (result->unknown)
-        buf_adds(out, "the store lacks the objects that are listed as 'unknown'.\nThey were either "
-                      "lost or deleted. To bring them back, run this command again "
-                      "with\n--all-unknown, or with --unknown KEY for those that you need.");
+        add_unknown_advice(out, result->unknown, recover);
     else if (recover->stray.len || !buf_ok(&recover->stray))
         buf_addf(out,
                  "it has files that are not objects, such as\n%s. larder cannot tell whether they "
@@ -327,9 +426,9 @@ int recover_run(int argc, char **argv)
         MASTER_OPTION(recover.plan.master),
         {"dry-run", 'n', OPTION_FLAG, &recover.rescue.dry_run, 0, 0, NULL, NULL,
          "list the objects that would be copied, and change nothing"},
-        {"unknown", 0, OPTION_LIST, &recover.unknown, 0, 0, NULL, "KEY,...",
-         "bring back these unknown objects with all their versions; write each KEY as it is "
-         "listed"},
+        {"unknown", 0, OPTION_LIST, &recover.unknown, 0, 0, NULL, "KEY",
+         "bring back this unknown object with all its versions; write KEY as it is listed, or as "
+         "s3://BUCKET/KEY; may be repeated"},
         {"all-unknown", 0, OPTION_FLAG, &recover.choice.all, 0, 0, NULL, NULL,
          "bring back all unknown objects; deleted objects may return"},
         {"scratch", 0, OPTION_TEXT, &recover.plan.scratch, 0, 0, NULL, "DIR",

@@ -23,6 +23,7 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/files/trusted_path.h"
+#include "tools/larder/recovery/old_sidecar.h"
 #include "tools/larder/recovery/rescue/rescued_file.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
@@ -33,7 +34,9 @@ struct job {
     struct rescue *rescue;
     struct client *client;
     struct info info;
-    struct buf name; /* The version's name for messages. */
+    struct buf name;  /* The version's name for messages. */
+    struct buf flaws; /* A line for each file that is of no use. */
+    bool is_rescued;  /* Whether the other files were enough, so that the flaws do not matter. */
     /* The remaining members describe the files of the current form that have been found. */
     struct arrival arrival;
     struct rescued_file files[FRAGMENTS_MAX];
@@ -87,8 +90,8 @@ static bool find_file(struct job *job, const char *volume, struct label label)
     const char *why = error ? strerror(error) : judge(rec, &file, label, &job->arrival);
     if (why) {
         if (error != ENOENT && error != EINTR)
-            say("skipped   %s in %s%s: %s\n", buf_text(&job->name), volume, buf_text(&file.path),
-                why);
+            buf_addf(&job->flaws, "skipped   %s in %s%s: %s\n", buf_text(&job->name), volume,
+                     buf_text(&file.path), why);
         rescued_file_close(&file);
         return false;
     }
@@ -247,6 +250,7 @@ static bool finish_form(struct job *job)
         say("%-9s %s\n", job->rescue->dry_run ? "found" : "copied", buf_text(&job->name));
         job->rescue->files += job->count;
         job->rescue->bytes += job->bytes;
+        job->is_rescued |= form_is_readable(job->labels, job->count, ALL_FILES);
     }
     while (job->count)
         rescued_file_close(&job->files[--job->count]);
@@ -278,10 +282,14 @@ void rescue_version(void *arg, struct client *client, const struct key *home,
     struct job job = {.rescue = arg, .client = client};
     struct key alternate;
     bool is_moved = findings->at_alternate && history_alternate_key(&alternate, home);
-    history_full_name(&job.name, home);
+    old_sidecar_name(&job.name, home);
     if (!job.rescue->is_refused && !info_fetch(client, is_moved ? &alternate : home, &job.info) &&
         info_is_visible(&job.info.record) && job.info.record.generation == findings->generation)
         rescue_forms(&job, findings->lacking);
+    if (!job.is_rescued)
+        say("%s", buf_text(&job.flaws));
+
     info_free(&job.info);
+    buf_free(&job.flaws);
     buf_free(&job.name);
 }

@@ -9,8 +9,10 @@
 #include "common/format/objects/guard_keys.h"
 #include "common/http/client/http_call.h"
 #include "common/protocol/routes.h"
+#include "tools/larder/api/buckets/settings.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/recovery/old_disk.h"
+#include "tools/larder/recovery/old_sidecar.h"
 #include "tools/larder/recovery/rescue/old_version.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
@@ -33,7 +35,7 @@ struct reviver {
 static void say_skipped(const struct key *home, const char *why)
 {
     SCOPED_BUF name = BUF_INIT;
-    history_full_name(&name, home);
+    old_sidecar_name(&name, home);
     say("skipped   %s: %s\n", buf_text(&name), why);
 }
 
@@ -60,6 +62,23 @@ static enum status post(struct reviver *reviver, const struct revival *revival)
     return st;
 }
 
+/* Warns if the master's last response has reported a public ACL. */
+static void say_if_public(const struct reviver *reviver, const struct key *home)
+{
+    const char *verdict = client_header(reviver->client, REVIVAL_PUBLIC);
+    char bucket[KEY_BUCKET_MAX + 1];
+    if (!verdict || !key_is_client_object(&reviver->object) ||
+        !settings_bucket_of(reviver->object.bytes, bucket))
+        return;
+
+    SCOPED_BUF name = BUF_INIT, word = BUF_INIT;
+    history_full_name(&name, key_is_sidecar(home) ? &reviver->object : home);
+    key_encode(&word, bucket, strlen(bucket));
+    say("public    %s: it %s with a public ACL. To close it and the rest of its bucket, run "
+        "'larder bucket %s --public off' afterwards\n",
+        buf_text(&name), strcmp(verdict, "yes") == 0 ? "returns" : "may return", buf_text(&word));
+}
+
 /* Sends a revival, and prints the outcome. Returns ST_CONDITION if the master refuses it. */
 static enum status offer(struct reviver *reviver, const struct key *home,
                          const struct revival *revival)
@@ -68,10 +87,12 @@ static enum status offer(struct reviver *reviver, const struct key *home,
     enum status st = post(reviver, revival);
     switch (st ? 0 : client_status(reviver->client)) {
     case 200:
+        say_if_public(reviver, home);
         return ST_OK;
     case 204:
-        history_full_name(&text, home);
+        old_sidecar_name(&text, home);
         say("%-9s %s\n", revival->dry_run ? "found" : "verified", buf_text(&text));
+        say_if_public(reviver, home);
         return ST_OK;
     case 412:
         (void)client_reason(reviver->client, &text);
