@@ -33,6 +33,7 @@ static const struct {
     {"larder put", "c/onfig|no-r/aw|r/aw|s/ecret|t/ype"},
     {"larder rebalance", "c/onfig|s/ecret"},
     {"larder rebuild", "c/onfig|s/ubvolumes|t/hreads"},
+    {"larder recover", "n/o-dry-run"},
     {"larder remove-shard", "s/ecret"},
     {"larder remove-volume", "c/onfig|n/o-lost|s/ecret"},
     {"larder repair", "c/onfig|p/atience|s/ecret"},
