@@ -147,12 +147,18 @@ static int port_of(struct http_socket *entry)
     return entry->port;
 }
 
+bool http_sockets_is_closed(int fd)
+{
+    struct pollfd closed = {.fd = fd, .events = POLLRDHUP};
+    return poll(&closed, 1, 0) > 0;
+}
+
 bool http_sockets_is_stale(struct http_sockets *sockets, int local_port)
 {
     for (size_t fd = 0; fd < sockets->table_size; fd++) {
         struct http_socket *entry = sockets->table[fd];
-        struct pollfd closed = {.fd = (int)fd, .events = POLLRDHUP};
-        if (entry && entry->ours && port_of(entry) == local_port && poll(&closed, 1, 0) > 0)
+        if (entry && entry->ours && port_of(entry) == local_port &&
+            http_sockets_is_closed(entry->fd))
             return true;
     }
     return false;

@@ -45,6 +45,8 @@ bool http_sockets_is_used_by(const struct http_sockets *sockets, int fd, const v
  * distant server needs that much in flight, so its connections are not limited. */
 void http_sockets_limit_receive_buffer(int fd);
 
+/* Returns true if the server has closed this connection. */
+bool http_sockets_is_closed(int fd) MUST_CHECK;
 /* Returns true if the server has closed the idle connection that has this local port. */
 bool http_sockets_is_stale(struct http_sockets *sockets, int local_port) MUST_CHECK;
 

@@ -152,6 +152,8 @@ static bool limits_receive_buffers;
 /* libcurl 8.9 to 8.14 keeps a zero timeout pending for a download that curl_easy_pause() has
  * paused, so the event loop would spin. A pause by CURL_WRITEFUNC_PAUSE is not affected. */
 static bool pausing_spins;
+/* libcurl 8.23 reuses a recent connection without checking whether the server has closed it. */
+static bool reuses_unchecked;
 
 void http_client_use_proxy(const char *url)
 {
@@ -561,12 +563,22 @@ static CURLcode on_tls_setup(CURL *easy UNUSED, void *context, void *arg)
 }
 
 /* Returns whether a request that cannot be repeated is about to be lost on a reused connection.
- * libcurl checks for that too, but version 7 mistakes the TLS alert of a closing server for a sign
- * of life. */
+ * libcurl may check for that too, but version 7 mistakes the TLS alert of a closing server for a
+ * sign of life. */
 static bool is_stale(struct http_transfer *transfer, int local_port)
 {
-    return transfer->now.stage == QUEUED && !transfer->call->repeatable &&
-           !transfer->now.is_local && strncmp(transfer->origin, "https:", 6) == 0 &&
+    if (transfer->now.stage != QUEUED || transfer->call->repeatable)
+        return false;
+
+    curl_socket_t fd = CURL_SOCKET_BAD;
+    if (reuses_unchecked)
+        (void)curl_easy_getinfo(transfer->easy, CURLINFO_ACTIVESOCKET, &fd);
+    if (fd != CURL_SOCKET_BAD)
+        return http_sockets_is_closed(fd);
+
+    /* Earlier versions name only the local port during a transfer. */
+    bool needs_check = reuses_unchecked || strncmp(transfer->origin, "https:", 6) == 0;
+    return needs_check && !transfer->now.is_local &&
            http_sockets_is_stale(&transfer->all->sockets, local_port);
 }
 
@@ -1112,6 +1124,7 @@ static void init_libcurl(void)
     (void)curl_global_init(CURL_GLOBAL_DEFAULT);
     unsigned version = curl_version_info(CURLVERSION_NOW)->version_num;
     pausing_spins = version >= 0x080900 && version < 0x081000; /* 8.15 is included to be safe. */
+    reuses_unchecked = version >= 0x080f00; /* 8.14 is the latest that is known to check. */
 }
 
 struct http_transfers *http_transfers_new(struct loop *loop, unsigned max_idle)
