@@ -24,8 +24,11 @@ class UnsupportedTest(ClusterTest):
         c = self.cluster
         path = c.path("upload")
         with open(path, "wb") as f:
-            f.write(os.urandom(5000))
-        self.refused(curl("-C", "2000", "-T", path, c.key_url(self.name)), 400, b"entire object", b"-C")
+            f.write(os.urandom(3000))
+
+        # `curl -C 2000` sends this header, except in the latest releases, which refuse that option.
+        resumed = curl("-H", "Content-Range: bytes 2000-4999/5000", "-T", path, c.key_url(self.name))
+        self.refused(resumed, 400, b"entire object", b"-C")
         self.refused(c.put(self.name, "part", Content_Range="bytes 0-3/15"), 400, b"Content-Range")
 
     def test_parts(self):

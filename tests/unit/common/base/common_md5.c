@@ -2,6 +2,7 @@
 #include "common/base/hashes/md5.h"
 
 #include <openssl/crypto.h>
+#include <openssl/err.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -209,6 +210,10 @@ START_TEST(reports_failures_and_recovers)
 {
     unsigned char digest[MD5_SIZE];
     hash_in_threads(); /* This loads the algorithm but gives this thread no context. */
+
+    /* Create this thread's error queue. OpenSSL 3.6 recurses without end if it cannot. */
+    ERR_clear_error();
+
     for (int incremental = 0; incremental <= 1; incremental++) {
         enum status st;
         long limit = 0;
