@@ -315,9 +315,12 @@ bool certificates_are_fresh(const struct buf *pem)
 {
     time_t renewal = time(NULL) + (time_t)RENEW_DAYS * DAY_S;
     X509 *certificate = read_certificate(pem);
-    bool fresh = certificate &&
-                 ASN1_TIME_cmp_time_t(X509_get0_notBefore(certificate), time(NULL)) == -1 &&
-                 ASN1_TIME_cmp_time_t(X509_get0_notAfter(certificate), renewal) == 1;
+    if (!certificate)
+        return false;
+
+    int start = ASN1_TIME_cmp_time_t(X509_get0_notBefore(certificate), time(NULL));
+    bool has_begun = start == -1 || start == 0; /* An invalid time gives -2. */
+    bool fresh = has_begun && ASN1_TIME_cmp_time_t(X509_get0_notAfter(certificate), renewal) == 1;
     X509_free(certificate);
     return fresh;
 }
