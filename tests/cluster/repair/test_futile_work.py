@@ -96,13 +96,16 @@ class CorruptObjects(FutileTest):
         """A read finds the first corrupt replica. The others are left for the repair to find."""
         value = content(key, size)
         self.expect(c.put(key, value), 201)
-        files, reports = files_of(c, key), c.master.log_text().count("event=reported")
+        files = files_of(c, key)
         for file, offset in zip(files, offsets):
             flip_in_file(file.path, offset)
         fetch("GET", url_of(c, files[0].path), None,
               {"Larder-Internal": "1", "Range": f"bytes={offsets[0]}-{offsets[0]}"})
+
+        # The repair of an earlier key causes reports too, and the master's log does not name the key.
+        report = f'{os.path.basename(files[0].path)}" master={c.master.address} status=204'
         poll("the volume server has reported the file", 60 * SLOW,
-             lambda: c.master.log_text().count("event=reported") > reports)
+             lambda: report in files[0].volume.log_text())
         return value, files
 
     def test_the_first_repair_combines_the_replicas(self):
