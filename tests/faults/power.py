@@ -111,6 +111,7 @@ class Disks:
         for disk in disks:
             disk.cut()
         for server in alive:
+            server.asked = server.running()  # Otherwise, a quick death would count as a crash.
             server.process.kill()
         for server in alive:
             server.kill()
