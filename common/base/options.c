@@ -225,13 +225,13 @@ bool options_list_add(struct option_list *list, const char *value)
     return true;
 }
 
-/* A list whose placeholder is KEY takes each value verbatim, because a key may have any byte. */
-static bool add_to_list(const struct option_spec *option, const char *value)
+static bool is_list(const struct option_spec *option)
 {
-    struct option_list *list = option->target;
-    if (!option->argument || strcmp(option->argument, "KEY") != 0)
-        return options_list_add(list, value);
+    return option->kind == OPTION_LIST || option->kind == OPTION_REPEATED;
+}
 
+static bool add_verbatim(struct option_list *list, const char *value)
+{
     char **more = realloc(list->items, (list->count + 1) * sizeof *more);
     if (!more)
         return false;
@@ -271,7 +271,9 @@ static bool set_option(const struct option_program *program, const struct option
         warn_if_replaced(program, option, where, value);
         return set_text(option->target, value) || fail(program, where, "out of memory");
     case OPTION_LIST:
-        return add_to_list(option, value) || fail(program, where, "out of memory");
+        return options_list_add(option->target, value) || fail(program, where, "out of memory");
+    case OPTION_REPEATED:
+        return add_verbatim(option->target, value) || fail(program, where, "out of memory");
     default:
         return set_number(program, option, where, value);
     }
@@ -687,7 +689,7 @@ static enum options_result parse_arguments(const struct option_program *program,
         /* The first occurrence of a list on the command line replaces the list from the config
          * file. Further occurrences append to it. */
         bool *given = &tables->given[option - program->options];
-        if (option->kind == OPTION_LIST && !*given)
+        if (is_list(option) && !*given)
             options_list_clear(option->target);
         *given = true;
         bool negated = code >= CODE_NEGATED && code < CODE_OPTION;
@@ -748,7 +750,7 @@ void options_free(const struct option_program *program)
             char **text = option->target;
             free(*text);
             *text = NULL;
-        } else if (option->kind == OPTION_LIST) {
+        } else if (is_list(option)) {
             options_list_clear(option->target);
         }
     }

@@ -28,6 +28,7 @@ enum option_kind {
     /* struct option_list: comma-separated items. Repeating the option appends, and empty items are
      * dropped. */
     OPTION_LIST,
+    OPTION_REPEATED, /* struct option_list: each value is one item, exactly as it was given. */
     OPTION_UNSIGNED, /* unsigned: a whole number. */
     OPTION_DURATION, /* unsigned: milliseconds (see quantity.h). */
     OPTION_SIZE,     /* unsigned long long: bytes (see quantity.h). */

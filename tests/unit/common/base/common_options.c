@@ -483,6 +483,22 @@ START_TEST(only_a_percentage_may_have_its_sign)
 }
 END_TEST
 
+START_TEST(only_the_kind_decides_whether_a_value_is_split)
+{
+    struct option_list split = {0}, verbatim = {0};
+    const struct option_spec lists[] = {
+        {"split", 0, OPTION_LIST, &split, 0, 0, NULL, "KEY", ""},
+        {"verbatim", 0, OPTION_REPEATED, &verbatim, 0, 0, NULL, "NAME", ""}};
+    const struct option_program both = {"larder-test", "", "", lists, 2};
+    static const char text[] = "split = a, b\nverbatim = a, b\nverbatim = c\n";
+
+    ck_assert(options_config(&both, text, strlen(text), "test"));
+    ck_assert(split.count == 2 && verbatim.count == 2);
+    ck_assert_str_eq(verbatim.items[0], "a, b");
+    options_free(&both);
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {nothing_keeps_the_defaults,
@@ -510,6 +526,7 @@ int main(void)
     tcase_add_test(tcase, a_new_option_does_not_take_an_old_abbreviation);
     tcase_add_test(tcase, a_stray_v_is_no_success);
     tcase_add_test(tcase, a_comment_may_follow_a_flag);
+    tcase_add_test(tcase, only_the_kind_decides_whether_a_value_is_split);
     tcase_add_loop_test(tcase, command_line_wins, 0, 2);
     return suite_run(suite);
 }

@@ -426,7 +426,7 @@ int recover_run(int argc, char **argv)
         MASTER_OPTION(recover.plan.master),
         {"dry-run", 'n', OPTION_FLAG, &recover.rescue.dry_run, 0, 0, NULL, NULL,
          "list the objects that would be copied, and change nothing"},
-        {"unknown", 0, OPTION_LIST, &recover.unknown, 0, 0, NULL, "KEY",
+        {"unknown", 0, OPTION_REPEATED, &recover.unknown, 0, 0, NULL, "KEY",
          "bring back this unknown object with all its versions; write KEY as it is listed, or as "
          "s3://BUCKET/KEY; may be repeated"},
         {"all-unknown", 0, OPTION_FLAG, &recover.choice.all, 0, 0, NULL, NULL,
