@@ -5,6 +5,10 @@
 #include "tools/larder/follow/rclone.h"
 
 #define RCLONE_STAGING ".larder-follow-staging"
+/* In a copy of a whole store, `larder offsite` keeps its files here. No bucket has such a name. */
+#define RCLONE_RESERVED "@larder"
+
+#define RCLONE_WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
 
 struct rclone_run {
     const struct rclone_remotes *changes; /* Set if the run changes the target. */

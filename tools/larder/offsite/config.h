@@ -1,0 +1,37 @@
+/* The saved configuration of this machine's copy. A function that returns false has printed why. */
+#ifndef LARDER_TOOLS_OFFSITE_CONFIG_H
+#define LARDER_TOOLS_OFFSITE_CONFIG_H
+
+#include "tools/larder/offsite/token.h"
+
+#define OFFSITE_CONFIG_FILE  "offsite.json"
+#define OFFSITE_BY_HAND_FILE "offsite.env"
+
+enum offsite_origin {
+    OFFSITE_NONE,
+    OFFSITE_BY_HAND, /* Only `source` and `target` are known, from OFFSITE_BY_HAND_FILE. */
+    OFFSITE_SET_UP
+};
+
+struct offsite_config {
+    enum offsite_origin origin;
+    struct buf source; /* This is set only for OFFSITE_BY_HAND, as in "store:" or "store:photos". */
+    struct buf target, name;
+    bool nightly;
+    struct offsite_token token;
+};
+
+/* Fills a zeroed struct, and restores the variables with which `setup` found rclone's files and
+ * the history. A machine without a copy is no failure. */
+bool offsite_config_load(struct offsite_config *config) MUST_CHECK;
+bool offsite_config_save(const char *name, const char *target, bool nightly,
+                         const struct offsite_token *token) MUST_CHECK;
+void offsite_config_free(struct offsite_config *config);
+
+/* Sets `path` to that of a file in the configuration's directory, and returns it. */
+const char *offsite_config_path(const char *name, struct buf *path);
+/* Durably replaces such a file, with mode 0600. The directory is created if necessary. */
+bool offsite_config_write(const char *name, const struct buf *text) MUST_CHECK;
+bool offsite_config_delete(const char *name) MUST_CHECK; /* The file may be missing. */
+
+#endif

@@ -1,0 +1,33 @@
+/* The command line of `larder offsite`, and its actions. Each action returns the exit status. */
+#ifndef LARDER_TOOLS_OFFSITE_OPTIONS_H
+#define LARDER_TOOLS_OFFSITE_OPTIONS_H
+
+#include <stdbool.h>
+
+/* A text is NULL unless it was given. */
+struct offsite_options {
+    const char *argument; /* The TARGET of `setup`, the PATH of `restore`, or a copy's name. */
+    bool local;           /* Standard input has no token. */
+    bool restore;         /* This is for `token`. */
+
+    /* These are for `setup`. */
+    char *name;
+    bool nightly, take_over;
+
+    /* These are for `run`. */
+    bool once;
+    unsigned allow_deletions;
+
+    /* These are for `restore`. */
+    char *from, *at;
+    bool overwrite, dry_run, yes;
+};
+
+int offsite_issue_token(const struct offsite_options *options);
+int offsite_setup(const struct offsite_options *options);
+int offsite_copy(const struct offsite_options *options);
+int offsite_status(const struct offsite_options *options);
+int offsite_restore(const struct offsite_options *options);
+int offsite_remove(const struct offsite_options *options);
+
+#endif

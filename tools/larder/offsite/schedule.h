@@ -1,0 +1,27 @@
+/* Starts, stops and pauses this machine's copy. A function that returns false has printed why. */
+#ifndef LARDER_TOOLS_OFFSITE_SCHEDULE_H
+#define LARDER_TOOLS_OFFSITE_SCHEDULE_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+/* Ends a copy that is in progress, and lets none begin until offsite_resume(), even if this process
+ * is killed. Both do nothing on a machine that has no copy. */
+bool offsite_pause(void) MUST_CHECK;
+bool offsite_resume(void) MUST_CHECK;
+/* Prints why and returns false if the copy is paused. */
+bool offsite_check_not_paused(void) MUST_CHECK;
+
+/* Makes this process the only one that copies, until it exits. */
+bool offsite_lock(void) MUST_CHECK;
+bool offsite_is_running(void) MUST_CHECK;
+
+/* Returns whether the package's units can run this user's copy. */
+bool offsite_has_units(void) MUST_CHECK;
+/* Enables the units of one schedule, and with `starts` also starts them. */
+bool offsite_enable(bool nightly, bool starts) MUST_CHECK;
+/* Disables any units, and ends a copy that is in progress. */
+bool offsite_disable(void) MUST_CHECK;
+
+#endif

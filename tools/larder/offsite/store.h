@@ -1,0 +1,39 @@
+/*
+ * Connects this process, and every rclone that it starts, to the store that a token names. Call
+ * these functions while there are no other threads. If they return false, they have printed why.
+ */
+#ifndef LARDER_TOOLS_OFFSITE_STORE_H
+#define LARDER_TOOLS_OFFSITE_STORE_H
+
+#include "tools/larder/import/remote.h"
+#include "tools/larder/offsite/token.h"
+
+/* rclone's path of the store, after offsite_store_connect(). BUCKET/KEY may follow. */
+#define OFFSITE_REMOTE "larderstore:"
+
+struct offsite_options;
+
+/* The struct starts zeroed, and must not be moved. */
+struct offsite_store {
+    struct offsite_token token;
+    bool owns_key; /* This command has created the access key, and closing the store removes it. */
+    struct client *client; /* It signs with the token's access key, as does every other client. */
+    struct endpoint s3;    /* The S3 endpoint of a machine that is up, for remote_open(). */
+};
+
+/* Reads the token from standard input if that is a pipe or a file. Otherwise, it gets a new token
+ * from the store on this machine. It refuses a token whose `restores` differs. */
+bool offsite_store_get_token(struct offsite_store *store, const struct offsite_options *options,
+                             bool restores) MUST_CHECK;
+/* Finds a machine that is up, and checks that it belongs to the token's store. rclone then also
+ * trusts the CA of the store on this machine, which may hold TARGET. */
+bool offsite_store_connect(struct offsite_store *store) MUST_CHECK;
+/* Returns whether connecting again would choose another S3 endpoint. */
+bool offsite_store_has_moved(struct offsite_store *store) MUST_CHECK;
+void offsite_store_close(struct offsite_store *store);
+
+/* Connects as an administrator instead, like `larder key`. Returns NULL after an error. */
+struct client *offsite_admin_client(void) MUST_CHECK;
+bool offsite_fetch_store_id(struct client *client, char id[IDENTITY_SIZE + 1]) MUST_CHECK;
+
+#endif
