@@ -1,0 +1,31 @@
+/*
+ * Tells a store about its offsite copies, and asks what it remembers. The requests need the cluster
+ * secret or the access key of a token (offsite_key.h). An admin may list and forget copies too.
+ *
+ * The functions block, and retry a temporary failure for about 25 seconds. On failure, they append
+ * the reason to `why`. ST_NOT_FOUND means that the master's release does not know offsite copies.
+ */
+#ifndef LARDER_TOOLS_API_OFFSITE_REPORTS_H
+#define LARDER_TOOLS_API_OFFSITE_REPORTS_H
+
+#include "common/base/status.h"
+#include "common/protocol/offsite_copies.h"
+
+struct client;
+
+/* Makes the store expect this copy. A known copy keeps its last success. */
+enum status offsite_register(struct client *client, const char *name,
+                             enum offsite_schedule schedule, struct buf *why) MUST_CHECK;
+/* Records that the copy was complete `age_seconds` ago, and registers it if necessary. Each call
+ * writes to the index, so a continuous copy calls it only every OFFSITE_REPORT_SECONDS. */
+enum status offsite_report(struct client *client, const char *name, enum offsite_schedule schedule,
+                           uint64_t age_seconds, struct buf *why) MUST_CHECK;
+enum status offsite_list(struct client *client, struct offsite_copies *copies,
+                         struct buf *why) MUST_CHECK;
+/* This also succeeds if the store does not know the name. */
+enum status offsite_forget(struct client *client, const char *name, struct buf *why) MUST_CHECK;
+
+/* Appends a line's worth, such as "usb (nightly) last succeeded 5 hours ago", without a period. */
+void offsite_describe(struct buf *out, const struct offsite_copy *copy);
+
+#endif
