@@ -40,6 +40,7 @@
 #include "tools/larder/follow/follow_ages.h"
 #include "tools/larder/follow/follow_extras.h"
 #include "tools/larder/follow/follow_history.h"
+#include "tools/larder/follow/follow_job.h"
 #include "tools/larder/follow/follow_source.h"
 #include "tools/larder/follow/follow_withheld.h"
 #include "tools/larder/follow/rclone.h"
@@ -78,13 +79,14 @@ struct news {
     bool has_encoded_name;   /* A key has changed that only a comparison can copy. */
     bool has_impossible_key; /* An object was written that rclone cannot copy. */
     bool has_freed_key;      /* Such an object may have been removed. */
-    bool has_ended;          /* The watch has ended for good. */
+    bool has_ended;          /* The watch has ended for good, or the job must end. */
     struct timespec time;    /* When the last event or heartbeat arrived, or zero. */
 };
 
 struct follower {
     char *master, *stamp; /* The options. */
     bool once;
+    const struct follow_job *job; /* This is NULL unless another command runs the copy. */
     struct rclone_remotes remotes;
     struct buf prefix; /* The prefix of the source's keys, which ends with '/'. */
 
@@ -110,6 +112,18 @@ struct follower {
     struct timespec unstamped; /* The time of the last news, or zero if the stamp has it. */
     bool has_encrypted; /* The last comparison saw encrypted objects, so batches check labels. */
 };
+
+/* --- The command that runs the copy --- */
+
+static const char *command_name(const struct follower *follower)
+{
+    return follower->job ? follower->job->command : "this command";
+}
+
+static bool job_may_begin(const struct follower *follower)
+{
+    return !follower->job || follower->job->may_begin(follower->job->arg);
+}
 
 /* --- The watch's thread --- */
 
@@ -237,6 +251,9 @@ static bool update_history(struct follower *follower)
 static bool may_change(void *arg, bool is_running)
 {
     struct follower *follower = arg;
+    if (follower->job && !follower->job->may_continue(follower->job->arg))
+        return false;
+
     struct history *history = &follower->history;
     struct buf epochs = BUF_INIT;
     bool may = (history_check(history, is_running) || is_running) && !history->has_changed;
@@ -453,9 +470,10 @@ static enum comparison refuse_empty(const struct follower *follower, size_t coun
 {
     output_error("stopped, because SOURCE has no objects but TARGET has some. Check the names in "
                  "SOURCE. If the store was lost, restore it as in larder-offsite(7). To delete the "
-                 "objects in TARGET, run this command once with --allow-deletions %zu%s",
-                 advised_count(follower, count),
-                 current_verdict(follower) == HISTORY_BROKEN
+                 "objects in TARGET, run %s once with --allow-deletions %zu%s",
+                 command_name(follower), advised_count(follower, count),
+                 follower->job ? ""
+                 : current_verdict(follower) == HISTORY_BROKEN
                      ? ". --allow-empty does not apply to a replaced or restored store"
                  : follower->history.is_empty_spent ? ". --allow-empty has been used up"
                                                     : " or --allow-empty");
@@ -510,8 +528,8 @@ static bool add_missing(struct follower *follower, struct extras *extras)
             LOG_ERROR, "follow",
             "event=deletions_withheld objects=%zu why=\"only TARGET has these objects, and %s. "
             "See larder-offsite(7), 'Withheld deletions'. To delete them, and to overwrite all "
-            "that differ, run this command once with --allow-deletions %zu or more\"",
-            count, doubt, advised_count(follower, count));
+            "that differ, run %s once with --allow-deletions %zu or more\"",
+            count, doubt, command_name(follower), advised_count(follower, count));
     extras_log_unseen(extras, &follower->prefix, "only_in_target");
     bool is_same = !extras->source_count || rclone_copy_all(&follower->remotes, RCLONE_KEEP);
     if (!is_same && !interrupt_seen())
@@ -520,9 +538,8 @@ static bool add_missing(struct follower *follower, struct extras *extras)
         log_event(LOG_ERROR, "follow",
                   "event=overwrites_withheld why=\"%s. The objects logged as 'differs' may be "
                   "newer in TARGET. To bring them back, see larder-offsite(7), 'Withheld "
-                  "deletions'. To overwrite them all, run this "
-                  "command once with --allow-deletions %zu\"",
-                  doubt, advised_count(follower, 1));
+                  "deletions'. To overwrite them all, run %s once with --allow-deletions %zu\"",
+                  doubt, command_name(follower), advised_count(follower, 1));
     return is_same && !count;
 }
 
@@ -626,7 +643,8 @@ static enum comparison compare(struct follower *follower)
     uint64_t start_ms = loop_now_ms();
     log_event(LOG_INFO, "follow", "event=comparing");
     struct backlog backlog = {.follower = follower};
-    struct extras extras = {.saw_deletion = saw_deletion, .arg = &backlog};
+    struct extras extras = {
+        .saw_deletion = saw_deletion, .arg = &backlog, .is_whole_store = follower->prefix.len == 1};
     backlog.extras = &extras;
     struct source_survey survey = {.encrypted = &follower->remotes.encrypted};
     enum comparison result = make_equal(follower, &extras, &survey);
@@ -676,6 +694,18 @@ static bool update_stamp(struct follower *follower)
     return is_updated;
 }
 
+/* Tells the job how far the copy is, unless the source is in doubt. Returns false if the job could
+ * not do its part. */
+static bool end_round(const struct follower *follower)
+{
+    if (!follower->job || interrupt_seen() || current_verdict(follower) != HISTORY_UNBROKEN)
+        return true;
+
+    bool is_complete = !follower->needs_comparison && !follower->has_impossible_key;
+    return follower->job->end_round(follower->job->arg,
+                                    is_complete ? follower->unstamped.tv_sec : 0);
+}
+
 /* Does steps 1 and 2 at the top of this file, and returns the news without its events. */
 static struct news apply_news(struct follower *follower)
 {
@@ -685,7 +715,9 @@ static struct news apply_news(struct follower *follower)
     pthread_mutex_unlock(&follower->lock);
     if (news.has_gap && !history_is_reported(&follower->history))
         history_doubt(&follower->history);
-    if (news.count)
+    if (news.count && !job_may_begin(follower))
+        news.has_ended = true;
+    else if (news.count)
         apply_events(follower, &news);
     buf_free(&news.events);
     follower->has_impossible_key |= news.has_impossible_key;
@@ -724,10 +756,16 @@ static int copy_once(struct follower *follower)
         return report_incomplete("SOURCE's master did not accept a watch. Check that store with "
                                  "'larder status'");
     for (unsigned tries = 1;; tries++) {
+        if (!job_may_begin(follower))
+            return EXIT_FAILED;
         (void)clock_gettime(CLOCK_REALTIME, &follower->unstamped);
         if (compare(follower) == COMPARISON_REFUSED)
             return EXIT_TROUBLE;
-        if (update_history(follower) && !follower->needs_comparison && !interrupt_seen())
+
+        bool is_checked = update_history(follower);
+        if (is_checked && !end_round(follower))
+            return EXIT_FAILED;
+        if (is_checked && !follower->needs_comparison && !interrupt_seen())
             break;
         interrupt_sleep(tries < ONCE_TRIES ? tries * RETRY_MS : 0);
         if (tries == ONCE_TRIES || interrupt_seen() || apply_news(follower).has_ended)
@@ -750,12 +788,16 @@ static int keep_up(struct follower *follower)
         if (news.has_gap && !follower->retry_ms)
             follower->rest_until_ms = 0;
         bool compares = is_comparison_due(follower);
+        if (compares && !job_may_begin(follower))
+            return EXIT_FAILED;
         if (compares && compare(follower) == COMPARISON_REFUSED)
             return EXIT_TROUBLE;
         if (news.time.tv_sec)
             follower->unstamped = news.time;
         /* This also remembers a point in the history that includes all that was just copied. */
         if ((news.time.tv_sec || compares) && !update_history(follower))
+            follower->unstamped = (struct timespec){0};
+        if ((news.time.tv_sec || compares) && follower->unstamped.tv_sec && !end_round(follower))
             follower->unstamped = (struct timespec){0};
         if (follower->stamp && follower->unstamped.tv_sec && !follower->needs_comparison &&
             !follower->has_impossible_key && !interrupt_seen())
@@ -823,6 +865,7 @@ static int follow(void *arg, char *const *args, int count UNUSED)
     buf_addf(&source, "%s%s", args[0], strchr(":/", args[0][strlen(args[0]) - 1]) ? "" : "/");
     follower->remotes = (struct rclone_remotes){
         .source = buf_text(&source), .target = target, .may_change = may_change, .arg = follower};
+    follower->remotes.counts = follower->job ? follower->job->counts : NULL;
     follower->stream = (struct watch_stream){.on_change = on_change,
                                              .on_heartbeat = on_heartbeat,
                                              .arg = follower,
@@ -845,6 +888,18 @@ static int follow(void *arg, char *const *args, int count UNUSED)
     buf_free(&follower->remotes.epochs);
     buf_free(&follower->remotes.staging);
     return result;
+}
+
+int follow_job_run(const struct follow_job *job)
+{
+    struct follower follower = {.master = job->masters,
+                                .stamp = job->stamp,
+                                .once = job->once,
+                                .job = job,
+                                .lock = PTHREAD_MUTEX_INITIALIZER,
+                                .is_starting = true,
+                                .history.allow_deletions = job->allow_deletions};
+    return follow(&follower, (char *[]){job->source, job->target}, 2);
 }
 
 int follow_run(int argc, char **argv)
@@ -871,7 +926,7 @@ int follow_run(int argc, char **argv)
         "remote for the master's store, as in store:, store:BUCKET or store:BUCKET/FOLDER.\n"
         "Changes are copied within seconds. Everything is compared at the start, once a day, and\n"
         "if changes were missed. If SOURCE was replaced or restored, objects are only added.\n"
-        "See larder-offsite(7).\n"
+        "'larder offsite' sets up such a copy in one step; see larder-offsite(7).\n"
         "Exit status: 0 stopped by a signal, 1 failure, 2 usage error or an empty SOURCE.\n"
         "With --once, 0 means that the copy is complete, and withheld changes are a failure.\n\n"
         "Examples:\n"

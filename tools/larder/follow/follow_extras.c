@@ -6,8 +6,9 @@
 
 #include "common/base/log.h"
 #include "common/base/table.h"
+#include "common/base/text.h"
 #include "common/format/objects/key.h"
-#include "tools/larder/follow/rclone.h"
+#include "tools/larder/follow/rclone_run.h"
 #include "tools/larder/terminal/output.h"
 
 enum { KEYS_LOGGED = 100 };
@@ -69,6 +70,9 @@ bool extras_both_have(const struct extras *extras, const char *name)
 static void on_target_object(void *arg, const char *name)
 {
     struct extras *extras = arg;
+    if (extras->is_whole_store && text_after_prefix(name, RCLONE_RESERVED "/"))
+        return;
+
     bool *is_common = find(extras, name);
     if (is_common) {
         *is_common = true;

@@ -12,11 +12,12 @@
 #include "common/base/attr.h"
 #include "common/base/buf.h"
 
-/* The caller sets the first three members, and zeroes the rest. */
+/* The caller sets the first four members, and zeroes the rest. */
 struct extras {
     bool (*saw_deletion)(void *arg, const char *name);
     void *arg;
-    size_t allowed; /* At most this many unseen extras may be deleted. */
+    size_t allowed;      /* At most this many unseen extras may be deleted. */
+    bool is_whole_store; /* The files in RCLONE_RESERVED are then no extras. */
 
     size_t source_count, common_count, unseen_count;
     /* Names for rclone_delete(). `unseen` is complete only if it is allowed, but always has the

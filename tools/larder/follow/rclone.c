@@ -15,8 +15,6 @@
 
 enum { MINOR_VERSION_MIN = 60, CHECKERS = 32, LABELS_PER_RUN = 500 };
 
-#define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
-
 /* --- Checks before the start --- */
 
 /* Returns how many names one run of this rclone version can take, or 0 if there is no limit. With
@@ -37,7 +35,7 @@ bool rclone_check_version(struct rclone_remotes *remotes)
 {
     SCOPED_BUF output = BUF_INIT;
     uint64_t major = 0, minor = 0;
-    bool runs = rclone_run(&(struct rclone_run){.output = &output}, WORDS("version"));
+    bool runs = rclone_run(&(struct rclone_run){.output = &output}, RCLONE_WORDS("version"));
     const char *at = buf_text(&output) + strcspn(buf_text(&output), "0123456789");
     bool known = runs && decimal_next(&at, &major) && *at++ == '.' && decimal_next(&at, &minor);
     bool good = known && (major > 1 || (major == 1 && minor >= MINOR_VERSION_MIN));
@@ -57,7 +55,7 @@ static struct json *describe(const char *role, const char *remote, struct buf *f
 {
     SCOPED_BUF output = BUF_INIT;
     bool ran = rclone_run(&(struct rclone_run){.output = &output},
-                          WORDS("backend", "features", "--", remote));
+                          RCLONE_WORDS("backend", "features", "--", remote));
     struct json *json = ran ? json_parse(buf_text(&output), output.len, NULL) : NULL;
     const char *root = json_text(json_member(json, "Root"));
     if (root && json_text(json_member(json, "Name"))) {
@@ -199,7 +197,8 @@ bool rclone_list(const char *remote, rclone_listed *each, void *arg)
                              .noise = "directory not found",
                              .on_line = on_listed_line,
                              .arg = &listing};
-    bool listed = rclone_run(&run, WORDS("lsf", "--recursive", "--files-only", "--", remote));
+    bool listed =
+        rclone_run(&run, RCLONE_WORDS("lsf", "--recursive", "--files-only", "--", remote));
     return buf_ok(&line) && (listed || (run.found_no_directory && !listing.has_lines));
 }
 
@@ -251,9 +250,10 @@ bool rclone_list_times(const char *remote, rclone_timed *each, void *arg)
                                     .each = each,
                                     .arg = arg};
     struct rclone_run run = {.output = &line, .on_line = on_timed_line, .arg = &listing};
-    bool good = rclone_run(&run, WORDS("lsjson", "--recursive", "--files-only", "--no-mimetype",
-                                       "--use-server-modtime", "--", remote)) &&
-                buf_ok(&line);
+    bool good =
+        rclone_run(&run, RCLONE_WORDS("lsjson", "--recursive", "--files-only", "--no-mimetype",
+                                      "--use-server-modtime", "--", remote)) &&
+        buf_ok(&line);
     if (listing.is_malformed)
         output_error(
             "cannot tell which side is newer, because rclone lists an object without a "
@@ -269,7 +269,7 @@ void rclone_list_buckets(const char *source, rclone_timed *each, void *arg)
     const char *colon = strrchr(source, ':');
     buf_add(&root, source, colon ? (size_t)(colon + 1 - source) : 0);
     if (root.len)
-        (void)rclone_run(&run, WORDS("lsjson", "--dirs-only", "--", buf_text(&root)));
+        (void)rclone_run(&run, RCLONE_WORDS("lsjson", "--dirs-only", "--", buf_text(&root)));
 }
 
 /* Parses one log line of a dry run, which logs each action that it skips. Passes on the object's
@@ -293,11 +293,11 @@ static bool list_differences(const struct rclone_remotes *remotes, bool by_md5, 
     struct listing listing = {.each = each, .arg = arg};
     struct rclone_run run = {
         .output = &line, .noise = "seek log file", .on_line = on_logged_line, .arg = &listing};
-    return rclone_run(&run, WORDS("copy", "--dry-run", "--quiet=false", "--log-level=NOTICE",
-                                  "--use-json-log", "--log-file=/dev/stdout",
-                                  "--no-unicode-normalization",
-                                  by_md5 ? "--checksum" : "--checksum=false", "--", remotes->source,
-                                  remotes->target)) &&
+    return rclone_run(&run, RCLONE_WORDS("copy", "--dry-run", "--quiet=false", "--log-level=NOTICE",
+                                         "--use-json-log", "--log-file=/dev/stdout",
+                                         "--no-unicode-normalization",
+                                         by_md5 ? "--checksum" : "--checksum=false", "--",
+                                         remotes->source, remotes->target)) &&
            buf_ok(&line);
 }
 
@@ -354,7 +354,8 @@ static bool move_staged(const struct rclone_remotes *remotes, const struct buf *
         .names = names->data, .names_len = names->len, .checkers = remotes->names_max / 2};
     return buf_ok(&option) && buf_ok(names) &&
            (!names->len ||
-            rclone_run(&run, WORDS("move", option.data, "--metadata", "--no-unicode-normalization",
+            rclone_run(
+                &run, RCLONE_WORDS("move", option.data, "--metadata", "--no-unicode-normalization",
                                    existing == RCLONE_KEEP ? "--ignore-existing" : "--ignore-times",
                                    "--", ":combine:staging", ":combine:target")));
 }
@@ -368,10 +369,11 @@ bool rclone_settle(struct rclone_remotes *remotes)
         return true;
     SCOPED_BUF names = BUF_INIT;
     struct rclone_run run = {.output = &names, .noise = "directory not found"};
-    if (rclone_run(&run, WORDS("lsf", "--recursive", "--files-only", "--", remotes->staging.data)))
+    if (rclone_run(&run,
+                   RCLONE_WORDS("lsf", "--recursive", "--files-only", "--", remotes->staging.data)))
         remotes->is_settled =
             move_staged(remotes, &names, RCLONE_KEEP) &&
-            rclone_run(&(struct rclone_run){0}, WORDS("purge", "--", remotes->staging.data));
+            rclone_run(&(struct rclone_run){0}, RCLONE_WORDS("purge", "--", remotes->staging.data));
     else
         remotes->is_settled = run.found_no_directory && !names.len;
     return remotes->is_settled;
@@ -387,13 +389,15 @@ static bool replace_files(struct rclone_remotes *remotes, const struct buf *name
     remotes->is_settled = false;
     const char *staging = remotes->staging.data;
     SCOPED_BUF complete = BUF_INIT;
-    bool has_all = run_on_names(remotes, names,
-                                WORDS("copy", "--metadata", "--no-unicode-normalization",
-                                      "--multi-thread-streams=0", "--", remotes->source, staging));
+    bool has_all =
+        run_on_names(remotes, names,
+                     RCLONE_WORDS("copy", "--metadata", "--no-unicode-normalization",
+                                  "--multi-thread-streams=0", "--", remotes->source, staging));
     if (!has_all)
         (void)rclone_run(&(struct rclone_run){.changes = remotes, .output = &complete},
-                         WORDS("check", "--one-way", "--match=-", "--no-unicode-normalization",
-                               "--", staging, remotes->source));
+                         RCLONE_WORDS("check", "--one-way", "--match=-",
+                                      "--no-unicode-normalization", "--", staging,
+                                      remotes->source));
     bool has_moved = move_staged(remotes, has_all ? names : &complete, RCLONE_OVERWRITE);
     return rclone_settle(remotes) && has_all && has_moved;
 }
@@ -406,8 +410,9 @@ static bool find_present(const char *target, struct rclone_run run, struct buf *
     run.noise = "directory not found";
     for (int lists = 0; lists <= 1; lists++) {
         buf_clear(present);
-        if (rclone_run(&run, WORDS("lsf", "--recursive", "--files-only",
-                                   lists ? "--no-traverse=false" : "--no-traverse", "--", target)))
+        if (rclone_run(&run,
+                       RCLONE_WORDS("lsf", "--recursive", "--files-only",
+                                    lists ? "--no-traverse=false" : "--no-traverse", "--", target)))
             return buf_ok(present);
     }
     return run.found_no_directory && !present->len;
@@ -422,9 +427,9 @@ static bool copy_with_staging(struct rclone_remotes *remotes, const struct buf *
         struct rclone_run run = take_names(remotes, &at, SIZE_MAX);
         is_reachable = find_present(remotes->target, run, &present);
         if (is_reachable && present.len != run.names_len)
-            good &= rclone_run(&run,
-                               WORDS("copy", "--metadata", "--no-unicode-normalization",
-                                     "--ignore-existing", "--", remotes->source, remotes->target));
+            good &= rclone_run(&run, RCLONE_WORDS("copy", "--metadata",
+                                                  "--no-unicode-normalization", "--ignore-existing",
+                                                  "--", remotes->source, remotes->target));
         if (is_reachable && present.len)
             good &= replace_files(remotes, &present);
     }
@@ -502,20 +507,22 @@ bool rclone_copy(struct rclone_remotes *remotes, const struct buf *names,
         return false;
     if (remotes->staging.len && existing == RCLONE_OVERWRITE)
         return run_by_level(remotes, names, NULL);
-    return run_by_level(remotes, names,
-                        WORDS("copy", "--metadata", "--no-unicode-normalization",
-                              existing == RCLONE_KEEP ? "--ignore-existing" : "--ignore-times",
-                              "--", remotes->source, remotes->target));
+    return run_by_level(
+        remotes, names,
+        RCLONE_WORDS("copy", "--metadata", "--no-unicode-normalization",
+                     existing == RCLONE_KEEP ? "--ignore-existing" : "--ignore-times", "--",
+                     remotes->source, remotes->target));
 }
 
 /* Deletes with `sync`, which unlike `delete` spares an object that the source has, and removes
  * emptied directories. With a list and --no-traverse, it looks up each name and lists nothing. */
 bool rclone_delete(struct rclone_remotes *remotes, const struct buf *names)
 {
-    return rclone_settle(remotes) && run_by_level(remotes, names,
-                                                  WORDS("sync", "--ignore-existing", "--metadata",
-                                                        "--no-unicode-normalization", "--",
-                                                        remotes->source, remotes->target));
+    return rclone_settle(remotes) &&
+           run_by_level(remotes, names,
+                        RCLONE_WORDS("sync", "--ignore-existing", "--metadata",
+                                     "--no-unicode-normalization", "--", remotes->source,
+                                     remotes->target));
 }
 
 /* --- Labels of encrypted objects --- */
@@ -533,7 +540,7 @@ static struct json *list_metadata(const char *remote, struct rclone_run run)
     run.changes = NULL;
     run.output = &output;
     bool ran = rclone_run(
-        &run, WORDS("lsjson", "--recursive", "--files-only", "--metadata", "--", remote));
+        &run, RCLONE_WORDS("lsjson", "--recursive", "--files-only", "--metadata", "--", remote));
     return ran ? json_parse(buf_text(&output), output.len, NULL) : NULL;
 }
 
@@ -632,9 +639,10 @@ static void add_name(void *arg, const char *name)
 
 static bool copy_all_with_staging(struct rclone_remotes *remotes)
 {
-    bool good = rclone_run(&(struct rclone_run){.changes = remotes},
-                           WORDS("copy", "--metadata", "--no-unicode-normalization",
-                                 "--ignore-existing", "--", remotes->source, remotes->target));
+    bool good =
+        rclone_run(&(struct rclone_run){.changes = remotes},
+                   RCLONE_WORDS("copy", "--metadata", "--no-unicode-normalization",
+                                "--ignore-existing", "--", remotes->source, remotes->target));
     for (int by_md5 = 0; by_md5 <= 1; by_md5++) {
         SCOPED_BUF names = BUF_INIT;
         good &= list_differences(remotes, by_md5, add_name, &names);
@@ -652,10 +660,11 @@ static bool copy_by_time_and_md5(struct rclone_remotes *remotes, enum rclone_exi
     if (remotes->staging.len && existing == RCLONE_OVERWRITE)
         return copy_all_with_staging(remotes);
     struct rclone_run run = {.changes = remotes, .is_immutable = existing == RCLONE_KEEP};
-    bool by_time = rclone_run(&run, WORDS("copy", "--metadata", "--no-unicode-normalization", "--",
-                                          remotes->source, remotes->target));
-    bool by_md5 = rclone_run(&run, WORDS("copy", "--metadata", "--no-unicode-normalization",
-                                         "--checksum", "--", remotes->source, remotes->target));
+    bool by_time = rclone_run(&run, RCLONE_WORDS("copy", "--metadata", "--no-unicode-normalization",
+                                                 "--", remotes->source, remotes->target));
+    bool by_md5 =
+        rclone_run(&run, RCLONE_WORDS("copy", "--metadata", "--no-unicode-normalization",
+                                      "--checksum", "--", remotes->source, remotes->target));
     return by_time && by_md5;
 }
 

@@ -7,10 +7,16 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 #include <time.h>
 
 #include "common/base/attr.h"
 #include "common/base/buf.h"
+
+struct rclone_counts {
+    uint64_t copied, deleted;
+    struct progress *progress; /* Unless this is NULL, it shows the copied objects. */
+};
 
 /* Both are paths as rclone accepts them. They may contain secrets, so they are not logged. */
 struct rclone_remotes {
@@ -31,6 +37,7 @@ struct rclone_remotes {
     bool drops_metadata; /* rclone knows that the target keeps no user metadata. */
     /* During a comparison, these lines include the names of all encrypted objects in the source. */
     struct buf encrypted;
+    struct rclone_counts *counts; /* Unless this is NULL, the changes are added to it. */
 };
 
 /* Sets `names_max`. Prints an error and returns false if rclone is missing or too old. */

@@ -11,8 +11,10 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/base/quantity.h"
+#include "common/base/text.h"
 #include "common/protocol/ciphertext.h"
 #include "common/protocol/headers.h"
 #include "tools/larder/server/processes/child.h"
@@ -32,7 +34,7 @@ enum {
 
 /* rclone's own deadlines do not cover a deadlock, and its statistics stand still during a long
  * listing. So its progress is measured by the bytes that it reads and writes, on sockets too. */
-struct progress {
+struct activity {
     uint64_t period_ms; /* 0 if there is no limit. */
     uint64_t checked_ms, bytes;
 };
@@ -72,7 +74,7 @@ static uint64_t bytes_moved(pid_t pid)
 }
 
 /* Prints an error and returns true if a whole period has passed without progress. */
-static bool has_stalled(struct progress *progress, pid_t pid)
+static bool has_stalled(struct activity *progress, pid_t pid)
 {
     if (!progress->period_ms || loop_now_ms() - progress->checked_ms < progress->period_ms)
         return false;
@@ -117,7 +119,7 @@ static bool may_continue(const struct rclone_run *run, uint64_t *asked_ms)
 /* Returns false if rclone had to be ended. The signals go to its whole process group. */
 static bool wait_for_exit(struct child *child, const struct rclone_run *run, int pipe_end)
 {
-    struct progress progress = {.period_ms = idle_timeout_ms(), .checked_ms = loop_now_ms()};
+    struct activity progress = {.period_ms = idle_timeout_ms(), .checked_ms = loop_now_ms()};
     uint64_t kill_ms = 0, asked_ms = loop_now_ms();
     while (!child_poll(child)) {
         if (kill_ms && loop_now_ms() >= kill_ms) {
@@ -135,8 +137,27 @@ static bool wait_for_exit(struct child *child, const struct rclone_run *run, int
     return !kill_ms;
 }
 
+/* Counts the change that a line of rclone's log reports, or passes on its error. */
+static void count_change(void *arg, const char *line)
+{
+    struct rclone_counts *counts = arg;
+    SCOPED_JSON *json = json_parse(line, strlen(line), NULL);
+    const char *message = json ? string_member(json, "msg") : line;
+    const char *object = string_member(json, "object");
+
+    if (!text_is_one_of("info|notice|warning", string_member(json, "level"))) {
+        output_error("rclone: %s%s%s", object, *object ? ": " : "", message);
+    } else if (!strcmp(message, "Deleted")) {
+        counts->deleted++;
+    } else if (*object && strstr(message, "Copied (")) {
+        counts->copied++;
+        if (counts->progress)
+            progress_add(counts->progress, 1);
+    }
+}
+
 /* Passes the names in an in-memory file, which rclone inherits. */
-bool rclone_run(struct rclone_run *run, const char *const *words)
+static bool execute(struct rclone_run *run, const char *const *words)
 {
     if (run->changes && !run->changes->may_change(run->changes->arg, false))
         return false;
@@ -148,7 +169,14 @@ bool rclone_run(struct rclone_run *run, const char *const *words)
     struct child child = {.results = run->output ? ends[1] : 0};
     child.noise = run->noise;
     child_set_path(&child, "rclone", "rclone");
-    child_add(&child, "--quiet");
+    if (run->on_line == count_change) {
+        child_add(&child, "--log-level=INFO");
+        child_add(&child, "--use-json-log");
+        child_add(&child, "--log-file=/dev/stdout");
+        child_add(&child, "--stats=0"); /* Statistics would hide a stall. */
+    } else {
+        child_add(&child, "--quiet");
+    }
     child_add(&child, "--low-level-retries=3");
     if (run->names) {
         child_add(&child, "--files-from-raw=/proc/self/fd/%d", file);
@@ -179,5 +207,22 @@ bool rclone_run(struct rclone_run *run, const char *const *words)
         (void)close(ends[1]);
     }
     child_free(&child);
+    return good;
+}
+
+bool rclone_run(struct rclone_run *run, const char *const *words)
+{
+    bool is_counted = run->changes && run->changes->counts && !run->output;
+    if (!is_counted)
+        return execute(run, words);
+
+    SCOPED_BUF line = BUF_INIT;
+    struct rclone_run counted = *run;
+    counted.output = &line;
+    counted.on_line = count_change;
+    counted.arg = run->changes->counts;
+    counted.noise = "seek log file";
+    bool good = execute(&counted, words);
+    run->found_no_directory = counted.found_no_directory;
     return good;
 }

@@ -1,0 +1,30 @@
+/* Lets another command run the copy of `larder follow`, and take part in each round. */
+#ifndef LARDER_TOOLS_FOLLOW_JOB_H
+#define LARDER_TOOLS_FOLLOW_JOB_H
+
+#include <stdbool.h>
+#include <time.h>
+
+struct follow_job {
+    const char *command; /* Messages advise running this with --allow-deletions. */
+    /* These are the arguments and options of `larder follow`. */
+    char *masters, *source, *target, *stamp;
+    bool once;
+    unsigned allow_deletions;
+    struct rclone_counts *counts;
+
+    /* Each function prints why if it returns false. The first precedes each comparison and each set
+     * of batches, and can end the job. The second is asked every second while the target changes.
+     */
+    bool (*may_begin)(void *arg);
+    bool (*may_continue)(void *arg);
+    /* Follows each round in which the source's history is unbroken. Unless `complete_at` is 0, the
+     * target has every change up to that time. After a failure, the copy counts as incomplete. */
+    bool (*end_round)(void *arg, time_t complete_at);
+    void *arg;
+};
+
+/* Returns the exit status of `larder follow`. Afterwards, interrupt_seen() may be true. */
+int follow_job_run(const struct follow_job *job);
+
+#endif
