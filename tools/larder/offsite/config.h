@@ -19,12 +19,14 @@ struct offsite_config {
     struct buf target, name;
     bool nightly;
     struct offsite_token token;
+    struct buf environment; /* A JSON object with the variables below, as loading has left them. */
 };
 
 /* Fills a zeroed struct, and restores the variables with which `setup` found rclone's files and
- * the history. A machine without a copy is no failure. */
+ * the history, unless they are set. A machine without a copy is no failure. */
 bool offsite_config_load(struct offsite_config *config) MUST_CHECK;
-bool offsite_config_save(const char *name, const char *target, bool nightly,
+/* Saves a loaded configuration with this token instead of its own. */
+bool offsite_config_save(const struct offsite_config *config,
                          const struct offsite_token *token) MUST_CHECK;
 void offsite_config_free(struct offsite_config *config);
 

@@ -15,12 +15,14 @@ struct offsite_options {
     bool nightly, take_over;
 
     /* These are for `run`. */
+    char *stamp;
     bool once;
     unsigned allow_deletions;
 
     /* These are for `restore`. */
-    char *from, *at;
-    bool overwrite, dry_run, yes;
+    char *from, *at, *copy_of;
+    bool overwrite, dry_run, yes, settings_only, without_settings;
+    bool without_tags; /* This is also for `token`. */
 };
 
 int offsite_issue_token(const struct offsite_options *options);

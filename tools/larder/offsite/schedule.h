@@ -13,8 +13,11 @@ bool offsite_resume(void) MUST_CHECK;
 /* Prints why and returns false if the copy is paused. */
 bool offsite_check_not_paused(void) MUST_CHECK;
 
-/* Makes this process the only one that copies, until it exits. */
-bool offsite_lock(void) MUST_CHECK;
+/* Makes this process the only one that copies, until it exits. With `is_optional`, a lock file that
+ * cannot be created is no failure. */
+bool offsite_lock(bool is_optional) MUST_CHECK;
+/* Ends the attempt that is in progress. Its schedule will begin another. */
+bool offsite_interrupt(void) MUST_CHECK;
 bool offsite_is_running(void) MUST_CHECK;
 
 /* Returns whether the package's units can run this user's copy. */

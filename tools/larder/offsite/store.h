@@ -32,6 +32,9 @@ bool offsite_store_connect(struct offsite_store *store) MUST_CHECK;
 bool offsite_store_has_moved(struct offsite_store *store) MUST_CHECK;
 void offsite_store_close(struct offsite_store *store);
 
+/* Removes an access key from the store on this machine. A failure is only printed. */
+void offsite_remove_local_key(const char *name);
+
 /* Connects as an administrator instead, like `larder key`. Returns NULL after an error. */
 struct client *offsite_admin_client(void) MUST_CHECK;
 bool offsite_fetch_store_id(struct client *client, char id[IDENTITY_SIZE + 1]) MUST_CHECK;

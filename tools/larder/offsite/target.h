@@ -27,6 +27,10 @@ struct offsite_target {
 bool offsite_target_open(struct offsite_target *target, const char *typed) MUST_CHECK;
 void offsite_target_free(struct offsite_target *target);
 
+bool offsite_path_is_local(const char *path) MUST_CHECK;
+/* Appends a spelling of TARGET that has no final slash, and is absolute for a directory. */
+bool offsite_target_normalize(const char *typed, struct buf *path) MUST_CHECK;
+
 enum offsite_versions { OFFSITE_VERSIONS_UNKNOWN, OFFSITE_VERSIONS_NONE, OFFSITE_VERSIONS_KEPT };
 enum offsite_versions offsite_target_versions(const struct offsite_target *target) MUST_CHECK;
 

@@ -1,0 +1,159 @@
+/* Reads and writes the files that describe this machine's copy. */
+#include "tools/larder/offsite/config.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/file_advice.h"
+#include "common/base/json.h"
+#include "common/base/json_writer.h"
+#include "common/base/text.h"
+#include "tools/larder/terminal/local_config.h"
+#include "tools/larder/terminal/output.h"
+
+/* The service must find the same files as the shell in which `setup` has run. */
+static const char *const path_variables[] = {"XDG_CONFIG_HOME", "XDG_STATE_HOME", "RCLONE_CONFIG",
+                                             "RCLONE_CA_CERT", "SSL_CERT_FILE"};
+
+const char *offsite_config_path(const char *name, struct buf *path)
+{
+    const char *home = getenv("HOME");
+    buf_clear(path);
+    if (geteuid() == 0 || getenv("LARDER_CONFIG_DIR"))
+        local_config_find_dir(path);
+    if (!path->len)
+        buf_addf(path, "%s/.config/larder", home ? home : "");
+    buf_addf(path, "/%s", name);
+    return buf_text(path);
+}
+
+bool offsite_config_write(const char *name, const struct buf *text)
+{
+    SCOPED_BUF path = BUF_INIT;
+    (void)offsite_config_path("", &path);
+    for (char *slash = path.data; slash && (slash = strchr(slash + 1, '/'));) {
+        *slash = '\0';
+        (void)mkdir(path.data, 0755);
+        *slash = '/';
+    }
+
+    int dir = open(buf_text(&path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    mode_t mask = umask(077);
+    bool is_written =
+        dir >= 0 && buf_ok(text) && !durable_write(dir, name, buf_text(text), text->len);
+    if (!is_written)
+        output_error("cannot write %s%s: %s", buf_text(&path), name, strerror(errno));
+    (void)umask(mask);
+    if (dir >= 0)
+        (void)close(dir);
+    return is_written;
+}
+
+bool offsite_config_delete(const char *name)
+{
+    SCOPED_BUF path = BUF_INIT;
+    if (!unlink(offsite_config_path(name, &path)) || errno == ENOENT)
+        return true;
+    output_file_error("cannot delete", buf_text(&path), strerror(errno));
+    return false;
+}
+
+/* Replaces `to` with a value from systemd's environment file, without its quotes. */
+static void set_value(struct buf *to, const char *value)
+{
+    size_t len = strlen(value);
+    size_t quote = len >= 2 && strchr("\"'", *value) && value[len - 1] == *value;
+    buf_clear(to);
+    buf_add(to, value + quote, len - 2 * quote);
+}
+
+static void load_by_hand(struct offsite_config *config)
+{
+    SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
+    if (durable_read(AT_FDCWD, offsite_config_path(OFFSITE_BY_HAND_FILE, &path), &text))
+        return;
+
+    config->origin = OFFSITE_BY_HAND;
+    set_value(&config->source, "store:");
+    set_value(&config->target, "vault:");
+    for (char *rest = text.data; rest;) {
+        char *value = strsep(&rest, "\r\n");
+        const char *name = text_trim(strsep(&value, "="));
+        if (value && !strcmp(name, "SOURCE"))
+            set_value(&config->source, text_trim(value));
+        else if (value && !strcmp(name, "TARGET"))
+            set_value(&config->target, text_trim(value));
+    }
+}
+
+static void load_environment(struct offsite_config *config, const struct json *saved)
+{
+    json_begin(&config->environment);
+    for (size_t i = 0; i < sizeof path_variables / sizeof *path_variables; i++) {
+        const char *name = path_variables[i];
+        if (*string_member(saved, name))
+            (void)setenv(name, string_member(saved, name), 0);
+
+        const char *value = getenv(name);
+        char *absolute = value && *value != '/' ? realpath(value, NULL) : NULL;
+        if (value)
+            json_put_text(&config->environment, name, absolute ? absolute : value);
+        free(absolute);
+    }
+    json_close_object(&config->environment);
+}
+
+bool offsite_config_load(struct offsite_config *config)
+{
+    SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
+    if (access(offsite_config_path(OFFSITE_CONFIG_FILE, &path), F_OK)) {
+        load_by_hand(config);
+        load_environment(config, NULL);
+        return true;
+    }
+    if (durable_read(AT_FDCWD, path.data, &text)) {
+        output_file_error("cannot read", path.data, file_advice_unreadable(path.data, errno));
+        return false;
+    }
+
+    SCOPED_JSON *json = json_parse(buf_text(&text), text.len, NULL);
+    const char *token = string_member(json, "token");
+    config->origin = OFFSITE_SET_UP;
+    config->nightly = json_bool(json_member(json, "nightly"), false);
+    buf_adds(&config->name, string_member(json, "name"));
+    buf_adds(&config->target, string_member(json, "target"));
+    load_environment(config, json_member(json, "environment"));
+    if (config->target.len && !offsite_token_parse(&config->token, token, strlen(token)))
+        return true;
+    output_error("%s is corrupt. Delete it, and run 'larder offsite setup' again", path.data);
+    return false;
+}
+
+bool offsite_config_save(const struct offsite_config *config, const struct offsite_token *token)
+{
+    SCOPED_BUF text = BUF_INIT, token_text = BUF_INIT;
+    offsite_token_format(token, &token_text);
+
+    json_begin(&text);
+    json_put_text(&text, "name", buf_text(&config->name));
+    json_put_text(&text, "target", buf_text(&config->target));
+    json_put_bool(&text, "nightly", config->nightly);
+    json_put_raw(&text, "environment", buf_text(&config->environment));
+    json_put_text(&text, "token", buf_text(&token_text));
+    json_close_object(&text);
+    buf_addc(&text, '\n');
+    text.failed |= !buf_ok(&token_text) || !buf_ok(&config->environment);
+    return offsite_config_write(OFFSITE_CONFIG_FILE, &text);
+}
+
+void offsite_config_free(struct offsite_config *config)
+{
+    buf_free(&config->source);
+    buf_free(&config->target);
+    buf_free(&config->name);
+    buf_free(&config->environment);
+    offsite_token_free(&config->token);
+}

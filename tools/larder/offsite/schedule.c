@@ -1,0 +1,158 @@
+/*
+ * Controls the copy with the package's units and two files. Each attempt to copy takes the lock,
+ * and then checks for a pause. A pause creates its file, and then ends the holder of the lock.
+ */
+#include "tools/larder/offsite/schedule.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/base/loop.h"
+#include "tools/larder/offsite/config.h"
+#include "tools/larder/server/processes/child.h"
+#include "tools/larder/service/service.h"
+#include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/output.h"
+
+#define LOCK_FILE       "offsite.lock"
+#define PAUSE_FILE      "offsite.paused"
+#define CONTINUOUS_UNIT "larder-offsite.service"
+#define NIGHTLY_UNIT    "larder-offsite-nightly.service"
+#define NIGHTLY_TIMER   "larder-offsite-nightly.timer"
+
+enum { STOP_MS = 60 * 1000, POLL_MS = 50 };
+
+static bool exists(const char *name)
+{
+    SCOPED_BUF path = BUF_INIT;
+    return !access(offsite_config_path(name, &path), F_OK);
+}
+
+/* --- The lock --- */
+
+bool offsite_lock(bool is_optional)
+{
+    SCOPED_BUF path = BUF_INIT;
+    int file = open(offsite_config_path(LOCK_FILE, &path), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (file < 0 && !is_optional)
+        output_file_error("cannot create", buf_text(&path), strerror(errno));
+    if (file < 0)
+        return is_optional;
+
+    if (!fcntl(file, F_SETLK, &(struct flock){.l_type = F_WRLCK}))
+        return true;
+    output_error("the copy is already running; see 'larder offsite status'");
+    (void)close(file);
+    return false;
+}
+
+/* Returns the process that has the lock, 0 if it is in another container, or -1 if there is none.
+ */
+static pid_t find_holder(void)
+{
+    SCOPED_BUF path = BUF_INIT;
+    struct flock lock = {.l_type = F_WRLCK};
+    int file = open(offsite_config_path(LOCK_FILE, &path), O_RDONLY | O_CLOEXEC);
+    if (file < 0)
+        return -1;
+
+    bool is_held = !fcntl(file, F_GETLK, &lock) && lock.l_type != F_UNLCK;
+    (void)close(file);
+    return is_held ? lock.l_pid : -1;
+}
+
+bool offsite_is_running(void)
+{
+    return find_holder() >= 0;
+}
+
+bool offsite_interrupt(void)
+{
+    pid_t holder = find_holder();
+    if (holder > 0)
+        (void)kill(holder, SIGTERM);
+
+    uint64_t until_ms = loop_now_ms() + STOP_MS;
+    while (holder >= 0 && find_holder() == holder) {
+        if (interrupt_seen() || loop_now_ms() >= until_ms) {
+            output_error("the running copy has not stopped. Stop it, and run this command again");
+            return false;
+        }
+        interrupt_sleep(POLL_MS);
+    }
+    return true;
+}
+
+/* --- Pauses --- */
+
+bool offsite_pause(void)
+{
+    if (!exists(OFFSITE_CONFIG_FILE) && !exists(OFFSITE_BY_HAND_FILE))
+        return true;
+    if (!offsite_config_write(PAUSE_FILE, &(struct buf)BUF_INIT))
+        return false;
+    return offsite_interrupt();
+}
+
+bool offsite_resume(void)
+{
+    return offsite_config_delete(PAUSE_FILE);
+}
+
+bool offsite_check_not_paused(void)
+{
+    if (!exists(PAUSE_FILE))
+        return true;
+    output_error("the copy is paused, because a restore has not finished. If that restore has "
+                 "ended, run it again, or give it up with 'larder offsite resume'");
+    return false;
+}
+
+/* --- The units --- */
+
+static bool systemctl(const char *verb, const char *option, const char *unit, struct buf *output)
+{
+    struct child command = {0};
+    child_set_path(&command, "systemctl", "systemctl");
+    child_add(&command, "--quiet");
+    child_add(&command, "%s", verb);
+    if (option)
+        child_add(&command, "%s", option);
+    child_add(&command, "%s", unit);
+
+    bool ok = service_run(NULL, &command, NULL, output);
+    if (!ok)
+        output_error("could not %s %s; see 'systemctl status %s'", verb, unit, unit);
+    return ok;
+}
+
+bool offsite_has_units(void)
+{
+    SCOPED_BUF state = BUF_INIT;
+    if (geteuid() != 0 || getenv("LARDER_CONFIG_DIR") || access("/run/systemd/system", F_OK))
+        return false;
+    (void)systemctl("show", "--property=LoadState", CONTINUOUS_UNIT, &state);
+    return strstr(buf_text(&state), "=loaded") != NULL;
+}
+
+bool offsite_enable(bool nightly, bool starts)
+{
+    return systemctl("enable", starts ? "--now" : NULL, nightly ? NIGHTLY_TIMER : CONTINUOUS_UNIT,
+                     NULL);
+}
+
+bool offsite_disable(void)
+{
+    bool ok = true;
+    if (offsite_has_units()) {
+        ok &= systemctl("disable", "--now", CONTINUOUS_UNIT, NULL);
+        ok &= systemctl("disable", "--now", NIGHTLY_TIMER, NULL);
+        ok &= systemctl("stop", NULL, NIGHTLY_UNIT, NULL);
+    }
+    ok &= offsite_interrupt();
+    return ok;
+}
