@@ -99,7 +99,8 @@ bool offsite_store_get_token(struct offsite_store *store, const struct offsite_o
 {
     SCOPED_BUF text = BUF_INIT;
     struct stat input;
-    const char *words[] = {"offsite", "token", restores ? "--restore" : NULL, NULL};
+    const char *words[] = {"offsite", "token", restores ? "--restore" : NULL,
+                           options->without_tags ? "--without-tags" : NULL, NULL};
     bool is_local = options->local || fstat(STDIN_FILENO, &input) || S_ISCHR(input.st_mode);
     bool has_text = is_local ? run_larder(words, &text) : read_input(&text);
     if (!has_text)
@@ -258,6 +259,13 @@ bool offsite_store_connect(struct offsite_store *store)
             "The store must be reachable from this machine. If its addresses, its CA or its "
             "access keys\nhave changed, get a new token; see 'larder help offsite'.");
     return false;
+}
+
+bool offsite_store_connect_saved(struct offsite_store *store, struct offsite_token *token)
+{
+    store->token = *token;
+    *token = (struct offsite_token){0};
+    return offsite_store_connect(store);
 }
 
 bool offsite_store_has_moved(struct offsite_store *store)

@@ -28,6 +28,9 @@ bool offsite_store_get_token(struct offsite_store *store, const struct offsite_o
 /* Finds a machine that is up, and checks that it belongs to the token's store. rclone then also
  * trusts the CA of the store on this machine, which may hold TARGET. */
 bool offsite_store_connect(struct offsite_store *store) MUST_CHECK;
+/* Moves the token into the store, and connects. */
+bool offsite_store_connect_saved(struct offsite_store *store,
+                                 struct offsite_token *token) MUST_CHECK;
 /* Returns whether connecting again would choose another S3 endpoint. */
 bool offsite_store_has_moved(struct offsite_store *store) MUST_CHECK;
 void offsite_store_close(struct offsite_store *store);

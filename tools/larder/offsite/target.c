@@ -135,7 +135,10 @@ bool offsite_target_write(const char *path, const char *name, const struct buf *
                           RCLONE_WORDS("copyto", "--copy-links", "--ignore-times", "--", from,
                                        offsite_target_join(path, name, &to)));
     if (!good && !interrupt_seen())
-        output_error("cannot write %s in TARGET. Check its permissions and free space", name);
+        output_error("cannot write %s in TARGET. Check its permissions and free space%s", name,
+                     offsite_path_is_local(path)
+                         ? ""
+                         : ". An S3 remote needs a bucket, as in remote:BUCKET");
     if (file >= 0)
         (void)close(file);
     return good;
@@ -197,7 +200,8 @@ static void add_entry(void *entries, const char *line)
 
 static void note_undecryptable(void *found, const char *line)
 {
-    *(bool *)found |= strstr(line, "Skipping undecryptable") && !strstr(line, "lost+found");
+    *(bool *)found |= strstr(line, "Skipping undecryptable") && !strstr(line, "lost+found") &&
+                      !strstr(line, OFFSITE_RESERVED);
 }
 
 /* With a wrong passphrase, a remote seems to be empty. Only rclone's debug log says otherwise. */

@@ -12,6 +12,7 @@
 
 #define OFFSITE_RESERVED RCLONE_RESERVED
 #define OFFSITE_MARKER   OFFSITE_RESERVED "/copy.json"
+#define OFFSITE_PROBE    OFFSITE_RESERVED "/probe" /* `setup` briefly has this file in the base. */
 
 struct offsite_target {
     struct buf path; /* A directory's path is absolute. */

@@ -1,0 +1,175 @@
+/* Parses the command line of `larder offsite`, and runs its action. */
+#include <stdlib.h>
+
+#include "common/base/text.h"
+#include "tools/larder/offsite/options.h"
+#include "tools/larder/offsite/schedule.h"
+#include "tools/larder/offsite/token.h"
+#include "tools/larder/terminal/arguments.h"
+#include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/output.h"
+
+static int resume(const struct offsite_options *options UNUSED)
+{
+    if (!offsite_resume())
+        return EXIT_FAILED;
+    say("The copy is not paused any more.\n");
+    return EXIT_OK;
+}
+
+static const struct action {
+    const char *words;
+    int (*run)(const struct offsite_options *options);
+    int min_arguments, max_arguments;
+    const char *options;
+} actions[] = {
+    {"token", offsite_issue_token, 0, 0, "master|store|restore|without-tags"},
+    {"setup", offsite_setup, 1, 1, "master|store|local|nightly|name|take-over"},
+    {"status", offsite_status, 0, 0, "master|store|local"},
+    {"restore", offsite_restore, 0, 1,
+     "master|store|local|from|at|overwrite|dry-run|yes|copy-of|settings-only|without-settings|"
+     "without-tags"},
+    {"run", offsite_copy, 0, 0, "once|stamp|allow-deletions"},
+    {"resume", resume, 0, 0, ""},
+    {"remove|rm", offsite_remove, 0, 1, "master|store"},
+};
+
+static const char summary[] =
+    "Backs up the store's current objects and bucket settings with rclone, and restores them.\n"
+    "TARGET is a directory, or a remote from 'rclone config', such as vault: or remote:BUCKET.\n\n"
+    "  setup TARGET    Make the first copy into an empty TARGET, and keep it up to date.\n"
+    "  status          Show the copy's age, and check that it can run.\n"
+    "  restore [PATH]  Bring back what the store lacks of a bucket, a folder, an object, or\n"
+    "                  everything. Missing buckets get their settings, so do not create them.\n"
+    "  token           Print a secret token with which another machine can read the store.\n"
+    "  run             Keep copying in the foreground, as the package's service does.\n"
+    "  resume          Let the copy continue after a restore that you do not want to finish.\n"
+    "  remove [NAME]   Stop this machine's copy, or make the store forget the copy NAME.\n\n"
+    "'setup' and 'restore' use the store on this machine, or the store whose token is piped in.\n"
+    "If they are interrupted, run them again. The copy has no old versions, tags, locks or access\n"
+    "keys. Save the access keys with 'larder key export FILE'. After a total loss, start an empty\n"
+    "store, and run 'larder offsite restore --from TARGET' and then 'larder key import FILE'.\n"
+    "See larder-offsite(7).\n"
+    "Exit status: 0 success, 1 failure or an overdue copy, 2 usage error.\n\n"
+    "Examples:\n"
+    "  # Copy this machine's store to a USB disk every night.\n"
+    "  larder offsite setup /mnt/usb/copy --nightly\n"
+    "  # At a second site, copy each change of the store on store1.\n"
+    "  ssh store1 larder offsite token | larder offsite setup vault:\n"
+    "  # Bring back a folder as it was a day ago.\n"
+    "  larder offsite restore photos/2030/ --at 1d --overwrite";
+
+static const struct action *find_action(const struct option_program *program, char *const *args,
+                                        int count)
+{
+    const struct action *action = NULL;
+    for (size_t i = 0; count && i < sizeof actions / sizeof *actions; i++)
+        if (text_is_one_of(actions[i].words, args[0]))
+            action = &actions[i];
+    if (!action) {
+        output_error("offsite: give an action, such as 'setup', 'status' or 'restore'; see 'larder "
+                     "offsite --help'");
+        return NULL;
+    }
+
+    for (int i = 1; i < count; i++) {
+        if (strstr(args[i], OFFSITE_TOKEN_PREFIX)) {
+            output_error("offsite: pass the token on standard input, because other users can see a "
+                         "command's arguments");
+            return NULL;
+        }
+    }
+    for (size_t i = 0; i < program->count; i++) {
+        const char *name = program->options[i].name;
+        if (options_was_set(program, name) && !text_is_one_of(action->options, name)) {
+            output_error("offsite: --%s does not apply to '%s'", name, args[0]);
+            return NULL;
+        }
+    }
+    if (!arguments_check_count(program->name, count - 1, action->min_arguments,
+                               action->max_arguments))
+        return NULL;
+    return action;
+}
+
+/* Puts the choice into the environment, where child processes find it too. */
+static bool select_store(const char *master, const char *store)
+{
+    if (master && store) {
+        output_error("--store and the address of a master both select a store; use only one");
+        return false;
+    }
+    if (master)
+        return !setenv("LARDER_MASTER", master, 1);
+    if (!store)
+        return true;
+
+    (void)unsetenv("LARDER_MASTER");
+    return !setenv("LARDER_STORE", store, 1);
+}
+
+int offsite_run(int argc, char **argv)
+{
+    struct offsite_options o = {0};
+    char *master = NULL, *store = NULL;
+    const struct option_spec options[] = {
+        {"nightly", 0, OPTION_FLAG, &o.nightly, 0, 0, NULL, NULL,
+         "with 'setup', copy at 03:00, instead of within seconds of each change"},
+        {"name", 0, OPTION_TEXT, &o.name, 0, 0, NULL, "NAME",
+         "with 'setup', the copy's name in the store's status (default: the host name)"},
+        {"take-over", 0, OPTION_FLAG, &o.take_over, 0, 0, NULL, NULL,
+         "with 'setup', continue a copy that was made by hand, or of the store that this store "
+         "replaces"},
+        {"restore", 0, OPTION_FLAG, &o.restore, 0, 0, NULL, NULL,
+         "with 'token', print the token that 'restore' needs, which can write for 24 hours"},
+        {"from", 0, OPTION_TEXT, &o.from, 0, 0, NULL, "TARGET",
+         "restore from this copy (default: this machine's copy)"},
+        {"at", 0, OPTION_TEXT, &o.at, 0, 0, NULL, "TIME",
+         "restore the state at a time such as 2030-01-31T12:00:00Z, or 2d for two days ago; TARGET "
+         "must keep old versions (default: the latest state)"},
+        {"overwrite", 0, OPTION_FLAG, &o.overwrite, 0, 0, NULL, NULL,
+         "also restore the objects that the store has, even if they are newer there"},
+        {"dry-run", 'n', OPTION_FLAG, &o.dry_run, 0, 0, NULL, NULL,
+         "only say what the restore would do"},
+        {"yes", 'y', OPTION_FLAG, &o.yes, 0, 0, NULL, NULL,
+         "apply the saved grants and rules, or overwrite, without asking"},
+        {"settings-only", 0, OPTION_FLAG, &o.settings_only, 0, 0, NULL, NULL,
+         "restore the buckets and their settings, but no objects"},
+        {"without-settings", 0, OPTION_FLAG, &o.without_settings, 0, 0, NULL, NULL,
+         "restore the objects, and ignore the saved bucket settings"},
+        {"without-tags", 0, OPTION_FLAG, &o.without_tags, 0, 0, NULL, NULL,
+         "restore even if policies or lifecycle rules depend on objects' tags, which the copy "
+         "lacks"},
+        {"copy-of", 0, OPTION_TEXT, &o.copy_of, 0, 0, NULL, "PATH",
+         "restore from a copy that was made by hand of only this bucket or folder (default: the "
+         "whole store)"},
+        {"once", 0, OPTION_FLAG, &o.once, 0, 0, NULL, NULL,
+         "with 'run', make one copy now, and exit"},
+        {"allow-deletions", 0, OPTION_UNSIGNED, &o.allow_deletions, 0, 0, NULL, "N",
+         "with 'run', make one copy that deletes up to N withheld objects from TARGET, and "
+         "overwrites all that differ (default: 0)"},
+        {"stamp", 0, OPTION_TEXT, &o.stamp, 0, 0, NULL, "FILE",
+         "with 'run', keep FILE's modification time as old as the copy is behind (default: none)"},
+        {"local", 0, OPTION_FLAG, &o.local, 0, 0, NULL, NULL,
+         "use the store on this machine, even if standard input is a pipe or a file"},
+        MASTER_OPTION(master),
+        {"store", 0, OPTION_TEXT, &store, 0, 0, NULL, "DIR",
+         "use the store that 'larder server' runs on DIR (default: LARDER_STORE, otherwise the "
+         "store that is configured in /etc/larder)"},
+    };
+    const struct option_program program = {"larder offsite", "ACTION [OPTION]... [ARGUMENT]",
+                                           summary, options, sizeof options / sizeof *options};
+    int rest = argc;
+    enum options_result parsed = options_parse(&program, argc, argv, &rest);
+    int result = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
+
+    const struct action *action =
+        parsed == OPTIONS_OK ? find_action(&program, argv + rest, argc - rest) : NULL;
+    if (action && select_store(master, store)) {
+        o.argument = argv[rest + 1];
+        o.local |= master || store;
+        result = action->run(&o);
+    }
+    options_free(&program);
+    return output_flush() ? result : EXIT_FAILED;
+}

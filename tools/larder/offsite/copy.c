@@ -1,0 +1,249 @@
+/*
+ * Implements `larder offsite run`. Each attempt is a child process, which reads the configuration,
+ * chooses a machine of the store, and runs follow's copy. The parent keeps the schedule.
+ */
+#include <errno.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "common/base/loop.h"
+#include "tools/larder/api/offsite_reports.h"
+#include "tools/larder/follow/follow_job.h"
+#include "tools/larder/offsite/config.h"
+#include "tools/larder/offsite/options.h"
+#include "tools/larder/offsite/saved_settings.h"
+#include "tools/larder/offsite/schedule.h"
+#include "tools/larder/offsite/store.h"
+#include "tools/larder/offsite/target.h"
+#include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/output.h"
+
+enum {
+    SETTINGS_MS = 5 * 60 * 1000, /* A continuous copy saves the settings this often. */
+    POLL_MS = 200,
+    /* These three are the same as in the package's units. */
+    RETRY_SECONDS = 10,
+    NIGHTLY_RETRY_SECONDS = 15 * 60,
+    NIGHTLY_HOUR = 3
+};
+
+struct copy {
+    struct offsite_config config;
+    struct offsite_store store;
+    struct offsite_target target;
+    dev_t device; /* The file system of a local TARGET, when its marker was last seen. */
+    struct rclone_counts counts;
+    uint64_t save_at_ms, report_at_ms;
+};
+
+/* --- One attempt --- */
+
+/* Returns 0 unless TARGET is an existing directory of this machine. */
+static dev_t find_device(const struct copy *copy)
+{
+    struct stat info;
+    const char *base = buf_text(&copy->target.base);
+    return offsite_path_is_local(base) && !stat(base, &info) ? info.st_dev : 0;
+}
+
+static bool may_begin(void *arg)
+{
+    struct copy *copy = arg;
+    if (offsite_store_has_moved(&copy->store)) {
+        output_error(
+            "the store's machine is unavailable, so the next attempt uses another machine");
+        return false;
+    }
+
+    copy->device = find_device(copy);
+    return offsite_target_check_marker(copy->target.path.data, copy->store.token.store);
+}
+
+static bool may_continue(void *arg)
+{
+    const struct copy *copy = arg;
+    if (find_device(copy) == copy->device)
+        return true;
+    output_error("TARGET has disappeared. Check that its disk is mounted");
+    return false;
+}
+
+/* A store that cannot take the report does not make the copy incomplete. */
+static void report(struct copy *copy, time_t complete_at)
+{
+    progress_print("The copy is complete: # object~ copied, # deleted.",
+                   (const uint64_t[]){copy->counts.copied, copy->counts.deleted});
+    (void)!output_flush();
+    copy->counts.copied = copy->counts.deleted = 0;
+
+    SCOPED_BUF why = BUF_INIT;
+    time_t age = time(NULL) - complete_at;
+    if (offsite_report(copy->store.client, buf_text(&copy->config.name),
+                       copy->config.nightly ? OFFSITE_NIGHTLY : OFFSITE_CONTINUOUS,
+                       age > 0 ? (uint64_t)age : 0, &why))
+        output_error("the store's status will not show this success: %s", buf_text(&why));
+    copy->report_at_ms = loop_now_ms() + (uint64_t)OFFSITE_REPORT_SECONDS * 1000;
+}
+
+static bool end_round(void *arg, time_t complete_at)
+{
+    struct copy *copy = arg;
+    const char *path = copy->target.path.data;
+    bool reports = complete_at && loop_now_ms() >= copy->report_at_ms;
+    if (!reports && loop_now_ms() < copy->save_at_ms)
+        return true;
+
+    /* The history is unbroken, so the settings are right even if an object could not be copied. */
+    if (!offsite_target_check_marker(path, copy->store.token.store) ||
+        !offsite_save_settings(copy->store.client, path, true))
+        return false;
+    copy->save_at_ms = loop_now_ms() + SETTINGS_MS;
+
+    if (reports)
+        report(copy, complete_at);
+    return true;
+}
+
+static bool prepare(struct copy *copy)
+{
+    if (!offsite_lock(false) || !offsite_check_not_paused() || !offsite_config_load(&copy->config))
+        return false;
+    if (copy->config.origin != OFFSITE_SET_UP)
+        return false; /* It was removed just now. */
+
+    if (!offsite_store_connect_saved(&copy->store, &copy->config.token) ||
+        !offsite_target_open(&copy->target, copy->config.target.data))
+        return false;
+
+    /* New buckets' settings precede their objects, in case the copy never completes. */
+    if (!may_begin(copy))
+        return false;
+    return offsite_save_settings(copy->store.client, copy->target.path.data, false);
+}
+
+static int attempt(const struct offsite_options *options, bool once)
+{
+    struct copy copy = {0};
+    int result = EXIT_FAILED;
+    if (prepare(&copy)) {
+        copy.counts.progress = once ? progress_new("copying", "objects", 0) : NULL;
+        result = follow_job_run(&(struct follow_job){.command = "'larder offsite run'",
+                                                     .masters = copy.store.token.masters.data,
+                                                     .source = (char[]){OFFSITE_REMOTE},
+                                                     .target = copy.target.path.data,
+                                                     .stamp = options->stamp,
+                                                     .once = once,
+                                                     .allow_deletions = options->allow_deletions,
+                                                     .counts = &copy.counts,
+                                                     .may_begin = may_begin,
+                                                     .may_continue = may_continue,
+                                                     .end_round = end_round,
+                                                     .arg = &copy});
+    }
+
+    progress_free(copy.counts.progress);
+    offsite_target_free(&copy.target);
+    offsite_store_close(&copy.store);
+    offsite_config_free(&copy.config);
+    return result;
+}
+
+/* --- The schedule --- */
+
+/* A repeated signal would end the child at once. The child therefore leaves the process group that
+ * gets Ctrl-C, and is stopped with SIGINT, since systemd also sends it SIGTERM. */
+static int attempt_in_child(const struct offsite_options *options, bool once)
+{
+    (void)!output_flush();
+    (void)signal(SIGCHLD, SIG_DFL);
+    pid_t child = fork();
+    if (child == 0) {
+        (void)setsid();
+        (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+        exit(attempt(options, once));
+    }
+    if (child < 0) {
+        output_error("cannot start the copy: %s", strerror(errno));
+        return EXIT_FAILED;
+    }
+
+    int status = -1;
+    while (!interrupt_seen() && !waitpid(child, &status, WNOHANG))
+        interrupt_sleep(POLL_MS);
+    if (status == -1) {
+        (void)kill(child, SIGINT);
+        (void)waitpid(child, &status, 0);
+    }
+    return WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_FAILED;
+}
+
+static time_t next_attempt(bool nightly, int result)
+{
+    time_t now = time(NULL);
+    struct tm day;
+    if (!nightly)
+        return now + RETRY_SECONDS;
+    if (result != EXIT_OK || !localtime_r(&now, &day))
+        return now + NIGHTLY_RETRY_SECONDS;
+
+    return mktime(&(struct tm){.tm_year = day.tm_year,
+                               .tm_mon = day.tm_mon,
+                               .tm_mday = day.tm_mday + (day.tm_hour >= NIGHTLY_HOUR),
+                               .tm_hour = NIGHTLY_HOUR,
+                               .tm_isdst = -1});
+}
+
+/* Runs a copy that was set up by hand, which the package's units describe in their environment. */
+static int follow_by_hand(const struct offsite_options *options)
+{
+    char *source = getenv("SOURCE"), *target = getenv("TARGET");
+    if (!options->stamp || !source || !target || !getenv("LARDER_MASTER")) {
+        output_error("this machine has no copy to run. Create one with 'larder offsite setup'");
+        return EXIT_TROUBLE;
+    }
+    if (!offsite_lock(true) || !offsite_check_not_paused())
+        return EXIT_FAILED;
+
+    char *words[] = {"larder follow",
+                     options->once ? "--once" : "--no-once",
+                     "--stamp",
+                     options->stamp,
+                     source,
+                     target,
+                     NULL};
+    return follow_run(sizeof words / sizeof *words - 1, words);
+}
+
+int offsite_copy(const struct offsite_options *options)
+{
+    bool once = options->once || options->allow_deletions;
+    interrupt_watch();
+    do {
+        struct offsite_config config = {0};
+        bool is_loaded = offsite_config_load(&config);
+        bool is_set_up = config.origin == OFFSITE_SET_UP, nightly = config.nightly;
+        offsite_config_free(&config);
+        if (!is_loaded)
+            return EXIT_TROUBLE;
+        if (!is_set_up)
+            return follow_by_hand(options);
+
+        if (options->allow_deletions && !offsite_interrupt())
+            return EXIT_FAILED;
+        int result = attempt_in_child(options, once || nightly);
+        if (once)
+            return result;
+
+        /* An empty store is retried too, so that the copy continues after a restore. */
+        time_t next = next_attempt(nightly || result == EXIT_TROUBLE, result);
+        while (time(NULL) < next && !interrupt_seen())
+            interrupt_sleep(1000);
+    } while (!interrupt_seen());
+    return EXIT_OK;
+}

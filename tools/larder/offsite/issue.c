@@ -1,0 +1,107 @@
+/* Implements `larder offsite token`. Standard output gets only the token. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/access/offsite_key.h"
+#include "common/access/secret.h"
+#include "common/base/loop.h"
+#include "tools/larder/api/accounts.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/offsite/options.h"
+#include "tools/larder/offsite/restore_account.h"
+#include "tools/larder/offsite/store.h"
+#include "tools/larder/terminal/access_key.h"
+#include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/local_config.h"
+#include "tools/larder/terminal/output.h"
+
+#define CERTIFICATE_BEGIN "-----BEGIN CERTIFICATE-----"
+#define CERTIFICATE_END   "-----END CERTIFICATE-----"
+
+enum { RESTORE_KEY_MS = 24 * 60 * 60 * 1000 };
+
+/* Copies only the certificates, because a PEM file may also hold a TLS key. */
+static bool add_ca(struct offsite_token *token)
+{
+    const char *path = getenv("LARDER_TLS_CA");
+    if (!path || !*path)
+        path = local_config_ca();
+    if (!path || !strstr(buf_text(&token->masters), "https://"))
+        return true;
+
+    SCOPED_BUF text = BUF_INIT;
+    if (durable_read(AT_FDCWD, path, &text)) {
+        output_file_error("cannot read the CA certificate", path, strerror(errno));
+        return false;
+    }
+    for (const char *at = buf_text(&text), *end;
+         (at = strstr(at, CERTIFICATE_BEGIN)) && (end = strstr(at, CERTIFICATE_END)); at = end)
+        buf_addf(&token->ca, "%.*s" CERTIFICATE_END "\n", (int)(end - at), at);
+    return true;
+}
+
+/* Each token gets a new access key, so that it can be revoked without the others. */
+static bool add_access_key(struct client *admin, const struct offsite_options *options,
+                           struct offsite_token *token)
+{
+    SCOPED_ACCOUNT_TEXT wanted = {0}, stored = {0};
+    if (options->restore) {
+        if (!offsite_restore_account(admin, options->without_tags, &wanted))
+            return false;
+        wanted.expires_ms = loop_wall_ms() + RESTORE_KEY_MS;
+    } else {
+        wanted.permissions = RIGHT_READ | RIGHT_CIPHERTEXT;
+        buf_adds(&wanted.prefixes, OFFSITE_KEY_PREFIXES);
+    }
+
+    char suffix[IDENTITY_SIZE + 1];
+    if (durable_new_identity(suffix) || durable_new_identity(token->secret_key)) {
+        output_error("cannot generate an access key: the kernel provides no random bytes");
+        return false;
+    }
+    (void)snprintf(token->access_key, sizeof token->access_key, "%s-%.8s",
+                   options->restore ? "restore" : "offsite", suffix);
+    buf_adds(&wanted.secret, token->secret_key);
+
+    SCOPED_BUF why = BUF_INIT;
+    const struct account_change change = {
+        .action = ACCOUNT_ADD, .name = token->access_key, .wanted = &wanted, .generated = true};
+    if (accounts_apply(admin, &change, &(struct accounts_call){.retries = true}, &stored, &why))
+        return true;
+    output_error("cannot create the token's access key: %s", buf_text(&why));
+    return false;
+}
+
+static bool fill(struct offsite_token *token, const struct offsite_options *options)
+{
+    SCOPED_CLIENT *admin = offsite_admin_client();
+    if (!admin || !offsite_fetch_store_id(admin, token->store))
+        return false;
+
+    for (const char *const *master = client_masters(admin); *master; master++)
+        buf_addf(&token->masters, "%s%s", token->masters.len ? "," : "", *master);
+    if (!add_ca(token))
+        return false;
+
+    /* A store that has accepted an unsigned listing needs no access key. */
+    if (!secret_is_set() && !access_key_is_set())
+        return true;
+    return add_access_key(admin, options, token);
+}
+
+int offsite_issue_token(const struct offsite_options *options)
+{
+    struct offsite_token token = {.restores = options->restore};
+    SCOPED_BUF text = BUF_INIT;
+    if (fill(&token, options))
+        offsite_token_format(&token, &text);
+    offsite_token_free(&token);
+    if (!text.len || !buf_ok(&text))
+        return EXIT_FAILED;
+
+    say("%s\n", text.data);
+    return EXIT_OK;
+}

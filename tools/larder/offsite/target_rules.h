@@ -1,0 +1,29 @@
+/* Decides whether `larder offsite setup` may use a TARGET. It does no I/O. */
+#ifndef LARDER_TOOLS_OFFSITE_TARGET_RULES_H
+#define LARDER_TOOLS_OFFSITE_TARGET_RULES_H
+
+#include <stdbool.h>
+
+enum target_marker { MARKER_NONE, MARKER_OF_STORE, MARKER_OF_OTHER_STORE };
+
+struct target_facts {
+    enum target_marker marker;
+    bool is_configured; /* An earlier setup on this machine has written a marker there. */
+    /* These describe the top of TARGET. A stray folder has the name of no bucket in the store. */
+    bool has_files, has_folders, has_stray_folders;
+    bool is_store_empty;
+    bool takes_over;
+};
+
+enum target_verdict {
+    TARGET_USABLE,
+    TARGET_VANISHED,
+    TARGET_HAS_OTHER_FILES,
+    TARGET_AWAITS_RESTORE,
+    TARGET_OF_OTHER_STORE,
+    TARGET_MADE_BY_HAND
+};
+
+enum target_verdict target_rules_judge(const struct target_facts *facts);
+
+#endif
