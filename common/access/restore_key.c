@@ -3,6 +3,9 @@
 
 #include <string.h>
 
+#include "common/format/bucket_name.h"
+#include "common/format/objects/key.h"
+
 bool account_is_restore_key(const struct account *account)
 {
     if (!account)
@@ -22,4 +25,11 @@ bool restore_policy_closes(const char *policy)
 {
     return policy &&
            (!strcmp(policy, RESTORE_CLOSING_POLICY) || !strcmp(policy, RESTORE_MARKING_POLICY));
+}
+
+bool restore_is_bucket_name(const char *name)
+{
+    size_t len = strspn(name, BUCKET_NAME_LISTED);
+    bool is_dots = len <= 2 && strspn(name, ".") == len;
+    return !is_dots && len <= KEY_BUCKET_MAX && !name[len] && strcmp(name, "admin") != 0;
 }

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/access/restore_key.h"
 #include "common/base/log.h"
 #include "common/format/objects/properties.h"
 #include "common/format/objects/stored_headers.h"
@@ -129,6 +130,9 @@ static bool grantees_exist(const struct s3 *s3, struct acl acl, const char *owne
     struct credentials *credentials = s3->worker->master->credentials;
     struct acl_grant grant;
     struct account *account;
+    if (account_is_restore_key(s3->signer.account))
+        return true; /* The access keys are imported after the buckets. */
+
     for (size_t at = 0; acl_next(acl, &at, &grant);) {
         if (grant.grantee != ACL_ACCOUNT || !strcmp(grant.name, owner))
             continue;

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/access/payload.h"
+#include "common/access/restore_key.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/text.h"
 #include "common/format/xml.h"
@@ -91,6 +92,9 @@ const char *s3_quota_denial(const struct s3 *s3, const struct settings_change *c
     bool cleared = change->clear && s3_settings(s3)->text[SETTING_QUOTA];
     if ((!cleared && !change->text[SETTING_QUOTA]) ||
         account_may(s3->signer.account, RIGHT_ADMIN, "/", 1))
+        return NULL;
+    if (account_is_restore_key(s3->signer.account) &&
+        restore_policy_closes(s3_settings(s3)->text[SETTING_POLICY]))
         return NULL;
     return cleared ? "deleting a bucket that has a quota needs the admin permission for the whole "
                      "store"

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/restore_key.h"
 #include "master/buckets/access_settings.h"
 #include "master/context.h"
 #include "master/s3/allows.h"
@@ -60,6 +61,14 @@ static void prepared(struct s3 *s3, enum status st UNUSED)
     s3_find_bucket_eager(s3, &s3->key, false, mark_if_missing);
 }
 
+static bool accepts_name(const struct s3 *s3, const char *policy)
+{
+    char name[KEY_BUCKET_MAX + 1];
+    s3_bucket_name(s3, name);
+    return restore_policy_closes(policy) ? restore_is_bucket_name(name)
+                                         : s3_is_valid_bucket_name(s3);
+}
+
 /* Creates nothing while the policy is certain to fail, so that a later attempt can succeed. */
 static void open_missing(struct s3 *s3, enum status st)
 {
@@ -73,7 +82,7 @@ static void open_missing(struct s3 *s3, enum status st)
         s3_refuse(s3, S3_BucketAlreadyOwnedByYou, NULL);
     else if (st != ST_NOT_FOUND)
         s3_fail(s3, st, NULL);
-    else if (!s3_is_valid_bucket_name(s3))
+    else if (!accepts_name(s3, opening->policy))
         s3_refuse(s3, S3_InvalidBucketName, NULL);
     else if (settings->unknown)
         s3_fail(s3, ST_LAGGING, SETTINGS_UNKNOWN);
