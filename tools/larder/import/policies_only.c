@@ -2,6 +2,7 @@
 #include "tools/larder/import/policies_only.h"
 
 #include "common/format/xml.h"
+#include "tools/larder/import/digest.h"
 #include "tools/larder/import/history.h"
 #include "tools/larder/import/job.h"
 #include "tools/larder/import/settings.h"

@@ -6,10 +6,10 @@
 
 #include <inttypes.h>
 
-#include "common/base/hashes/crc.h"
 #include "common/base/json.h"
 #include "common/format/network/url.h"
 #include "common/format/xml.h"
+#include "tools/larder/import/digest.h"
 #include "tools/larder/import/job.h"
 #include "tools/larder/import/policy_refusals.h"
 #include "tools/larder/import/policy_translation.h"
@@ -179,42 +179,6 @@ static bool fetch(struct import_job *job, struct remote *remote, const struct se
             xml_add_element(out, root);
     }
     return buf_ok(out) || remote_reject(remote, status_text(ST_NO_MEMORY));
-}
-
-/* --- Comparing. MinIO returns tags and the lists of a policy in a random order. --- */
-
-static uint64_t digest_text(uint64_t seed, const char *text)
-{
-    return crc64nvme_update(seed, text, strlen(text) + 1);
-}
-
-static uint64_t digest_xml(const struct xml *element)
-{
-    uint64_t sum = digest_text(0, element->text);
-    for (const struct xml *child = element->first; child; child = child->next)
-        sum += digest_xml(child);
-    return digest_text(sum, element->name);
-}
-
-static void digest_json(void *total, const char *name, const struct json *value)
-{
-    if (!strcmp(name, "Sid")) /* MinIO leaves out an empty one. */
-        return;
-    uint64_t sum = json_text(value) ? digest_text(0, json_text(value))
-                                    : (uint64_t)json_int(value, json_bool(value, false));
-    json_each(value, digest_json, &sum);
-    for (size_t i = 0; i < json_count(value); i++)
-        digest_json(&sum, "", json_item(value, i));
-    *(uint64_t *)total += digest_text(sum, name);
-}
-
-uint64_t import_digest(const struct buf *document)
-{
-    SCOPED_XML *root = NULL;
-    SCOPED_JSON *json = json_parse(buf_text(document), document->len, NULL);
-    uint64_t sum = xml_parse(&root, buf_text(document), document->len) ? 0 : digest_xml(root);
-    digest_json(&sum, "", json);
-    return sum;
 }
 
 /* --- Copying --- */

@@ -3,7 +3,6 @@
 #define LARDER_TOOLS_IMPORT_SETTINGS_H
 
 #include <stdbool.h>
-#include <stdint.h>
 
 struct buf;
 struct import_job;
@@ -28,7 +27,5 @@ bool import_lift_quota(struct import_job *job);
 bool import_fetch_policy(struct import_job *job, struct remote *remote, struct buf *out);
 /* Replaces a policy of MinIO with its translation. Returns false after an error. */
 bool import_translate_policy(struct import_job *job, struct buf *policy, bool reports);
-/* Returns a checksum of an XML or JSON document that does not depend on the order of its parts. */
-uint64_t import_digest(const struct buf *document);
 
 #endif

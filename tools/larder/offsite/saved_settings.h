@@ -17,7 +17,8 @@ bool offsite_save_settings(struct client *client, const char *path, bool is_comp
 
 /* Sets *saved to the array, which the caller frees, or to NULL if TARGET has none. */
 bool offsite_load_settings(const char *path, struct json **saved) MUST_CHECK;
-/* Appends the object that describes a bucket of the store. */
-bool offsite_fetch_settings(struct client *client, const char *bucket, struct buf *out) MUST_CHECK;
+/* Sets *settings to the object that describes a bucket of the store. The caller frees it. */
+bool offsite_fetch_settings(struct client *client, const char *bucket,
+                            struct json **settings) MUST_CHECK;
 
 #endif

@@ -54,8 +54,7 @@ enum bucket_versioning settings_versioning(struct client *client, const char *pa
                                                        : BUCKET_UNVERSIONED;
 }
 
-/* Appends a line for each element below the root, indented by its depth. */
-static void add_outline(struct buf *out, const struct xml *root)
+void settings_add_outline(struct buf *out, const struct xml *root)
 {
     const struct xml *parents[XML_DEPTH_MAX];
     int depth = 0;
@@ -111,7 +110,7 @@ static bool fetch_one(struct client *client, const char *bucket, struct shown_se
         if (is_default_acl(root))
             buf_adds(&setting->text, "private\n");
         else if (root)
-            add_outline(&setting->text, root);
+            settings_add_outline(&setting->text, root);
         else
             add_lines(&setting->text, buf_text(&setting->document));
     } else if (too_new) {

@@ -11,6 +11,7 @@
 #include "common/format/objects/key.h"
 
 struct client;
+struct xml;
 
 enum { BUCKET_SETTINGS = 12 };
 
@@ -38,6 +39,8 @@ bool settings_is_in_bucket(const struct key *key) MUST_CHECK;
 bool settings_fetch(struct client *client, const char *bucket,
                     struct shown_settings *settings) MUST_CHECK;
 void settings_free(struct shown_settings *settings);
+/* Appends a line for each element below the root, indented by its depth. */
+void settings_add_outline(struct buf *out, const struct xml *root);
 
 enum bucket_versioning {
     BUCKET_ABSENT,  /* The path is in no bucket, or the master is too old for settings. */

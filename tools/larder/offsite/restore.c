@@ -1,0 +1,491 @@
+/*
+ * Runs `larder offsite restore`. It first examines the store and TARGET, and prints a plan. It then
+ * pauses the copy, and restores one bucket after the other. It never changes TARGET, and keeps no
+ * state of its own: a later run knows an unfinished bucket by the policy that closes it.
+ */
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/access/restore_key.h"
+#include "common/base/json.h"
+#include "common/base/loop.h"
+#include "common/base/table.h"
+#include "common/base/text.h"
+#include "common/format/iso_time.h"
+#include "common/format/past_time.h"
+#include "tools/larder/api/buckets/buckets.h"
+#include "tools/larder/api/s3_url.h"
+#include "tools/larder/offsite/config.h"
+#include "tools/larder/offsite/options.h"
+#include "tools/larder/offsite/restore_objects.h"
+#include "tools/larder/offsite/restore_rules.h"
+#include "tools/larder/offsite/restore_settings.h"
+#include "tools/larder/offsite/saved_settings.h"
+#include "tools/larder/offsite/schedule.h"
+#include "tools/larder/offsite/store.h"
+#include "tools/larder/offsite/target.h"
+#include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/output.h"
+#include "tools/larder/terminal/question.h"
+
+struct bucket {
+    char name[KEY_BUCKET_MAX + 1];
+    const struct json *saved; /* NULL if TARGET has no settings for the bucket. */
+    bool is_new;              /* This run or an unfinished one creates the bucket. */
+    struct restore_objects objects;
+};
+
+struct restore {
+    const struct offsite_options *options;
+    const char *path;   /* What to restore, as "BUCKET[/NAME]", or "" for everything. */
+    struct buf copy_of; /* What TARGET holds, in the same form, but without a final '/'. */
+    uint64_t at_ms;     /* 0 for the latest state. */
+
+    struct offsite_config config;
+    struct offsite_store store;
+    struct offsite_target target;
+    struct remote s3;
+    struct json *saved;
+
+    struct bucket *buckets;
+    size_t count, capacity;
+    bool needs_consent, is_unsafe;
+
+    struct restore_counts counts;
+    uint64_t created, omitted_settings;
+};
+
+static bool fail_for_memory(void)
+{
+    output_error("cannot restore: out of memory");
+    return false;
+}
+
+/* --- 1. The command line --- */
+
+static const char *without_root(const char *path)
+{
+    if (s3_url_is(path))
+        path += strlen("s3://");
+    return path + strspn(path, "/");
+}
+
+static bool read_arguments(struct restore *restore)
+{
+    const struct offsite_options *options = restore->options;
+    if (options->argument && !*options->argument) {
+        output_error("PATH is empty. To restore everything, leave it out");
+        return false;
+    }
+    restore->path = without_root(options->argument ? options->argument : "");
+
+    const char *why =
+        options->at ? past_time_parse(options->at, loop_wall_ms(), &restore->at_ms) : NULL;
+    if (why)
+        output_error("--at: '%s' %s", options->at, why);
+    return !why;
+}
+
+/* --- 2. TARGET --- */
+
+/* Makes every later rclone see TARGET as it was. Only its S3 backend can do that. */
+static bool go_back_in_time(struct restore *restore)
+{
+    SCOPED_BUF variable = BUF_INIT, path = BUF_INIT;
+    char time[ISO_TIME_TEXT];
+    const char *base = buf_text(&restore->target.base);
+    size_t len = strcspn(base, ":,");
+    if (!len || offsite_target_versions(&restore->target) != OFFSITE_VERSIONS_KEPT) {
+        output_error("cannot use --at, because TARGET keeps no old versions that rclone can read. "
+                     "That needs a configured S3 remote, and a bucket with versioning. To restore "
+                     "the latest copy, leave out --at");
+        return false;
+    }
+
+    buf_adds(&variable, "RCLONE_CONFIG_");
+    for (size_t i = 0; i < len; i++)
+        buf_addc(&variable, (char)toupper((unsigned char)base[i]));
+    buf_adds(&variable, "_VERSION_AT");
+    buf_adds(&path, buf_text(&restore->target.path));
+    if (!buf_ok(&variable) || !buf_ok(&path) ||
+        setenv(variable.data, iso_time_text(restore->at_ms, time), 1))
+        return fail_for_memory();
+
+    say("Reading the copy as it was at %s, without the versions that have expired since.\n", time);
+    offsite_target_free(&restore->target);
+    restore->target = (struct offsite_target){0};
+    return offsite_target_open(&restore->target, path.data);
+}
+
+static bool open_target(struct restore *restore)
+{
+    const struct offsite_options *options = restore->options;
+    const char *typed = options->from ? options->from : buf_text(&restore->config.target);
+    if (!*typed) {
+        output_error("no copy is set up on this machine. Name the copy's directory or rclone "
+                     "remote with --from TARGET");
+        return false;
+    }
+
+    /* A copy that was set up by hand may have a SOURCE such as "store:photos". */
+    struct buf *copy_of = &restore->copy_of;
+    const char *colon = strchr(buf_text(&restore->config.source), ':');
+    if (options->copy_of)
+        buf_adds(copy_of, without_root(options->copy_of));
+    else if (colon && !strcmp(typed, buf_text(&restore->config.target)))
+        buf_adds(copy_of, without_root(colon + 1));
+    while (copy_of->len && copy_of->data[copy_of->len - 1] == '/')
+        buf_truncate(copy_of, copy_of->len - 1);
+    if (!buf_ok(copy_of))
+        return fail_for_memory();
+
+    if (!offsite_target_open(&restore->target, typed))
+        return false;
+    if (copy_of->len && *restore->target.store) {
+        output_error("TARGET holds a whole store, so leave out --copy-of");
+        return false;
+    }
+    if (restore->at_ms && !go_back_in_time(restore))
+        return false;
+    if (options->without_settings)
+        return true;
+    return offsite_load_settings(restore->target.path.data, &restore->saved);
+}
+
+/* --- 3. The plan --- */
+
+/* Returns what `path` selects in the folder, or NULL if it lies elsewhere. */
+static const char *part_in(const char *path, const char *folder)
+{
+    const char *rest = *path ? text_after_prefix(path, folder) : "";
+    if (!rest || !*rest)
+        return rest;
+    return *rest == '/' ? rest + 1 : NULL;
+}
+
+/* Adds the bucket of a folder, unless PATH lies elsewhere, or the bucket is in the plan already. */
+static bool select_folder(struct restore *restore, const char *folder)
+{
+    struct bucket bucket = {.objects.only = part_in(restore->path, folder)};
+    int len = snprintf(bucket.name, sizeof bucket.name, "%.*s", (int)strcspn(folder, "/"), folder);
+    if (!bucket.objects.only)
+        return true;
+    if (len > KEY_BUCKET_MAX || !restore_is_bucket_name(bucket.name)) {
+        say("Skipping '%s' in TARGET, because no bucket can have that name.\n", folder);
+        return true;
+    }
+    for (size_t i = 0; i < restore->count; i++)
+        if (!strcmp(restore->buckets[i].name, bucket.name))
+            return true;
+
+    struct bucket *grown =
+        grow_list(restore->buckets, restore->count, &restore->capacity, sizeof bucket);
+    if (!grown)
+        return fail_for_memory();
+    restore->buckets = grown;
+
+    bucket.saved = json_find(restore->saved, "bucket", bucket.name);
+    offsite_target_join(restore->target.path.data, restore->copy_of.len ? "" : folder,
+                        &bucket.objects.from);
+    buf_addf(&bucket.objects.to, OFFSITE_REMOTE "%s", folder);
+    restore->buckets[restore->count++] = bucket;
+    if (!buf_ok(&bucket.objects.from) || !buf_ok(&bucket.objects.to))
+        return fail_for_memory();
+    return true;
+}
+
+static bool select_buckets(struct restore *restore)
+{
+    if (restore->copy_of.len)
+        return select_folder(restore, restore->copy_of.data);
+
+    bool good = true;
+    for (size_t i = 0; good && i < json_count(restore->saved); i++)
+        good = select_folder(restore, string_member(json_item(restore->saved, i), "bucket"));
+
+    char *rest = restore->target.entries.data;
+    for (char *entry; good && (entry = strsep(&rest, "\n")) && *entry;) {
+        char *slash = strchr(entry, '/');
+        if (slash) {
+            *slash = '\0';
+            good = select_folder(restore, entry);
+        } else if (!*restore->target.store) {
+            output_error("TARGET is not a copy of a whole store, because its file '%s' is in no "
+                         "bucket. If it holds one bucket or folder, name that with --copy-of",
+                         entry);
+            good = false;
+        }
+    }
+    return good;
+}
+
+static bool is_of_other_store(const struct restore *restore)
+{
+    return *restore->target.store && strcmp(restore->target.store, restore->store.token.store) != 0;
+}
+
+static void show_objects(const struct restore *restore, const struct bucket *bucket)
+{
+    const struct restore_objects *objects = &bucket->objects;
+    const uint64_t existing = objects->count - objects->absent;
+    SCOPED_BUF line = BUF_INIT;
+
+    progress_counts(&line, "add # object~ (", &objects->absent);
+    progress_bytes(&line, objects->absent_bytes);
+    buf_addc(&line, ')');
+    if (existing)
+        progress_counts(&line,
+                        restore->options->overwrite
+                            ? ", and overwrite those of # existing object~ that differ"
+                            : ", and keep # existing object~",
+                        &existing);
+
+    say("/%s/%s: %s%s\n", objects->to.data + strlen(OFFSITE_REMOTE), objects->only, buf_text(&line),
+        bucket->is_new ? " in a new bucket" : "");
+}
+
+static void check_tags(struct restore *restore, const struct bucket *bucket,
+                       const struct json *settings)
+{
+    if (restore->options->without_tags || !restore_depends_on_tags(settings))
+        return;
+
+    restore->is_unsafe = true;
+    output_error("cannot restore /%s/, because its policy or lifecycle rules depend on objects' "
+                 "tags, which the copy lacks. %s",
+                 bucket->name,
+                 bucket->is_new ? "With --without-tags, the bucket gets a policy that refuses "
+                                  "whatever tags would decide"
+                                : "Make sure that they neither expose nor expire an object "
+                                  "without tags, and then add --without-tags");
+}
+
+static void check_protection(struct restore *restore, const struct bucket *bucket,
+                             const struct json *present)
+{
+    SCOPED_BUF missing = BUF_INIT;
+    restore_add_missing_protection(&missing, bucket->saved, present);
+    if (!missing.len && buf_ok(&missing))
+        return;
+
+    restore->is_unsafe = true;
+    say("  The bucket lacks this saved protection:\n%s", buf_text(&missing));
+    output_error("cannot restore /%s/, because the bucket lacks a saved Deny or public access "
+                 "block. Set that again, or delete the bucket if it is empty. If you have lifted "
+                 "the protection on purpose, restore this bucket alone, with --without-settings",
+                 bucket->name);
+}
+
+/* Prints a bucket's part of the plan, and notes what speaks against it. */
+static void judge_bucket(struct restore *restore, const struct bucket *bucket,
+                         const struct json *present)
+{
+    const struct restore_objects *objects = &bucket->objects;
+    bool overwrites = restore->options->overwrite && objects->count > objects->absent;
+    show_objects(restore, bucket);
+    restore->needs_consent |= overwrites;
+
+    if (bucket->is_new && bucket->saved) {
+        restore->needs_consent |= restore_show_settings(bucket->saved);
+        check_tags(restore, bucket, bucket->saved);
+    } else if (bucket->is_new) {
+        say("  without saved settings. If it had a Deny, versioning or a default retention, first "
+            "create it with those yourself.\n");
+        restore->needs_consent = true;
+    } else {
+        restore_show_differences(bucket->saved, present);
+    }
+
+    if (!bucket->is_new && (objects->absent || overwrites)) {
+        check_tags(restore, bucket, present);
+        check_protection(restore, bucket, present);
+        restore->needs_consent |= is_of_other_store(restore);
+    }
+}
+
+/* Returns whether the bucket is more than an empty folder that rclone has left in TARGET. */
+static bool has_content(const struct bucket *bucket)
+{
+    return bucket->objects.count || (bucket->saved && !*bucket->objects.only);
+}
+
+static bool plan_bucket(struct restore *restore, struct bucket *bucket)
+{
+    SCOPED_BUF why = BUF_INIT;
+    SCOPED_JSON *present = NULL;
+    bool exists;
+    if (!buckets_exists(restore->store.client, bucket->name, &exists, &why)) {
+        output_error("could not look up the bucket /%s/%s", bucket->name, buf_text(&why));
+        return false;
+    }
+    if (exists && !offsite_fetch_settings(restore->store.client, bucket->name, &present))
+        return false;
+    bucket->is_new = !exists || restore_policy_closes(string_member(present, "policy"));
+
+    if (!restore->options->settings_only && !restore_objects_survey(&bucket->objects, exists))
+        return false;
+    if (has_content(bucket))
+        judge_bucket(restore, bucket, present);
+    return true;
+}
+
+static bool plan(struct restore *restore)
+{
+    bool has_any = false;
+    if (!select_buckets(restore))
+        return false;
+    if (is_of_other_store(restore))
+        say("The copy was made from another store than the one that receives it.\n");
+
+    for (size_t i = 0; i < restore->count; i++) {
+        if (!plan_bucket(restore, &restore->buckets[i]))
+            return false;
+        has_any |= has_content(&restore->buckets[i]);
+    }
+    if (!has_any) {
+        output_error("the copy has nothing at /%s. Check that name, and that TARGET is right and "
+                     "mounted. If a deletion has reached the copy, choose a time before it with "
+                     "--at",
+                     restore->path);
+        return false;
+    }
+
+    say("The copy has no old versions, empty folders or objects outside buckets, and no objects' "
+        "tags, locks, ACLs or Expires headers.\n");
+    return output_flush() && !restore->is_unsafe;
+}
+
+static bool get_consent(const struct restore *restore)
+{
+    if (!restore->needs_consent || restore->options->yes)
+        return true;
+
+    output_note("Check the plan, because whoever controls TARGET could have changed the copy.");
+    if (question_ask_tty("Restore this?"))
+        return true;
+    output_error("nothing was restored, because the plan was not confirmed. If it is right, add "
+                 "--yes");
+    return false;
+}
+
+/* --- 4. The changes --- */
+
+static bool restore_bucket(struct restore *restore, const struct bucket *bucket)
+{
+    bool overwrites = restore->options->overwrite;
+    if (!bucket->is_new)
+        return restore_objects_copy(&bucket->objects, overwrites, &restore->counts);
+
+    if (!restore_begin_bucket(&restore->s3, bucket->name, bucket->saved))
+        return false;
+    if (!restore_objects_copy(&bucket->objects, overwrites, &restore->counts)) {
+        output_error("/%s/ stays closed to clients until a restore succeeds. If some objects "
+                     "cannot be restored, open it by restoring any object that can",
+                     bucket->name);
+        return false;
+    }
+    if (!restore_finish_bucket(&restore->s3, bucket->name, bucket->saved,
+                               &restore->omitted_settings))
+        return false;
+
+    restore->created++;
+    return true;
+}
+
+static void summarize(const struct restore *restore)
+{
+    const struct restore_counts *counts = &restore->counts;
+    const struct {
+        uint64_t number;
+        const char *text;
+    } lines[] = {
+        {restore->created, "Created # bucket~."},
+        {counts->identical, "The store already had # identical object~."},
+        {counts->kept, "Kept # differing object~, which may be newer than the copy. To replace an "
+                       "object, restore it with --overwrite."},
+        {counts->unreadable,
+         "Could not read # existing object~. A disk may merely be offline, so check 'larder "
+         "status'. If an object is lost, restore it with --overwrite."},
+        {counts->failed, "Could not restore # object~."},
+        {restore->omitted_settings, "Left out # setting~, which the errors above show."},
+    };
+
+    progress_print("Restored and verified # object~.", &counts->restored);
+    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++)
+        if (lines[i].number)
+            progress_print(lines[i].text, &lines[i].number);
+}
+
+/* After a failure, the copy stays paused, because it would delete what has not come back yet. */
+static bool carry_out(struct restore *restore)
+{
+    bool pauses = !restore->options->settings_only && restore->config.origin != OFFSITE_NONE;
+    bool is_finished = true;
+    if (!remote_open(&restore->s3, &restore->store.s3) ||
+        setenv("RCLONE_S3_NO_CHECK_BUCKET", "true", 1) || setenv("RCLONE_TRANSFERS", "16", 0))
+        return fail_for_memory();
+    if (pauses && !offsite_pause())
+        return false;
+
+    for (size_t i = 0; i < restore->count && !interrupt_seen(); i++)
+        if (has_content(&restore->buckets[i]))
+            is_finished &= restore_bucket(restore, &restore->buckets[i]);
+    summarize(restore);
+
+    if (!is_finished || interrupt_seen()) {
+        output_error("the restore is not finished. Run the same command again to continue it%s",
+                     pauses ? ". Until then, the copy stays paused" : "");
+        return false;
+    }
+    if (pauses && !offsite_resume())
+        return false;
+
+    if (is_of_other_store(restore) && !*restore->path && !restore->options->settings_only)
+        say("Bring back the access keys with 'larder key import FILE'. If this store replaces the "
+            "old one, continue the copy with 'larder offsite setup TARGET --take-over'.\n");
+    return !restore->counts.unreadable && !restore->omitted_settings;
+}
+
+static bool run(struct restore *restore)
+{
+    if (!offsite_config_load(&restore->config))
+        return false;
+    if (!offsite_store_get_token(&restore->store, restore->options, true))
+        return false;
+    if (!offsite_store_connect(&restore->store))
+        return false;
+    if (!open_target(restore))
+        return false;
+
+    if (!plan(restore))
+        return false;
+    if (restore->options->dry_run) {
+        say("Nothing was changed, because this is a dry run.\n");
+        return true;
+    }
+    if (!get_consent(restore))
+        return false;
+    return carry_out(restore);
+}
+
+int offsite_restore(const struct offsite_options *options)
+{
+    struct restore restore = {.options = options};
+    if (!read_arguments(&restore))
+        return 2;
+
+    bool good = run(&restore);
+    good &= output_flush();
+
+    for (size_t i = 0; i < restore.count; i++)
+        restore_objects_free(&restore.buckets[i].objects);
+    free(restore.buckets);
+    json_free(restore.saved);
+    buf_free(&restore.copy_of);
+    remote_close(&restore.s3);
+    offsite_target_free(&restore.target);
+    offsite_store_close(&restore.store);
+    offsite_config_free(&restore.config);
+    return good ? 0 : 1;
+}

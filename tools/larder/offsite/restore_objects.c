@@ -1,0 +1,265 @@
+/* Runs rclone for a restore. Its listings are read line by line, and only hashes are kept. */
+#include "tools/larder/offsite/restore_objects.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "common/base/json.h"
+#include "common/base/table.h"
+#include "common/base/text.h"
+#include "common/protocol/restoring.h"
+#include "tools/larder/follow/follow_extras.h"
+#include "tools/larder/follow/rclone_run.h"
+#include "tools/larder/offsite/store.h"
+#include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/output.h"
+
+enum { WORDS_MAX = 24, LOGGED_ERRORS_MAX = 10 };
+
+static const char *folder_of(const struct restore_objects *objects)
+{
+    return objects->to.data + strlen(OFFSITE_REMOTE);
+}
+
+/* Runs rclone on the selected objects. Filters select them, because rclone would take a path for
+ * an object even if a folder has the same name. */
+static bool run_selected(const struct restore_objects *objects, struct rclone_run *run,
+                         const char *const *words)
+{
+    SCOPED_BUF object = BUF_INIT, folder = BUF_INIT, line = BUF_INIT;
+    const char *all[WORDS_MAX] = {"--no-unicode-normalization"};
+    size_t count = 1;
+
+    buf_adds(&object, "--include=/");
+    for (const char *at = objects->only; *at; at++)
+        buf_addf(&object, "%s%c", strchr("\\*?[]{}", *at) ? "\\" : "", *at);
+    bool is_folder = object.len && object.data[object.len - 1] == '/';
+    buf_addf(&folder, "%s%s**", buf_text(&object), is_folder ? "" : "/");
+    if (!buf_ok(&object) || !buf_ok(&folder))
+        return false;
+
+    all[count++] = *objects->only ? folder.data : "--exclude=/" RCLONE_STAGING "/**";
+    if (!is_folder)
+        all[count++] = object.data;
+    for (; *words; words++) {
+        assert(count + 1 < WORDS_MAX);
+        all[count++] = *words;
+    }
+
+    run->output = &line;
+    bool good = rclone_run(run, all);
+    run->output = NULL;
+    return good && buf_ok(&line);
+}
+
+/* --- The survey --- */
+
+static void note_present(void *arg, const char *name)
+{
+    struct restore_objects *objects = arg;
+    uint64_t hash = hash_bytes(objects->seed, name, strlen(name));
+    buf_add(&objects->present, &hash, sizeof hash);
+}
+
+static bool was_present(const struct restore_objects *objects, const char *name)
+{
+    uint64_t hash = hash_bytes(objects->seed, name, strlen(name));
+    size_t count = objects->present.len / sizeof hash;
+    return count && bsearch(&hash, objects->present.data, count, sizeof hash, hash_order);
+}
+
+/* Reads a line "SIZE;NAME". */
+static void note_saved(void *arg, const char *line)
+{
+    struct restore_objects *objects = arg;
+    const char *separator = strchr(line, ';');
+    uint64_t size;
+
+    objects->count++;
+    if (separator && was_present(objects, separator + 1))
+        return;
+    objects->absent++;
+    if (decimal_next(&line, &size))
+        objects->absent_bytes += size;
+}
+
+static bool list(struct restore_objects *objects, const struct buf *path, const char *format,
+                 rclone_listed *each)
+{
+    struct rclone_run run = {.on_line = each, .arg = objects, .noise = "directory not found"};
+    bool good =
+        run_selected(objects, &run,
+                     RCLONE_WORDS("lsf", "--recursive", "--files-only", format, "--", path->data));
+    if ((good || (run.found_no_directory && !objects->count)) && buf_ok(&objects->present))
+        return true;
+
+    output_error("rclone could not list /%s/ in %s", folder_of(objects),
+                 path == &objects->to ? "the store" : "TARGET");
+    return false;
+}
+
+bool restore_objects_survey(struct restore_objects *objects, bool bucket_exists)
+{
+    objects->seed = hash_seed();
+    if (bucket_exists && !list(objects, &objects->to, "--format=p", note_present))
+        return false;
+    if (objects->present.len)
+        qsort(objects->present.data, objects->present.len / sizeof(uint64_t), sizeof(uint64_t),
+              hash_order);
+
+    return list(objects, &objects->from, "--format=sp", note_saved);
+}
+
+/* --- Copying and verifying --- */
+
+/* The state of one run of rclone. */
+struct pass {
+    const struct restore_objects *objects;
+    struct progress *progress; /* May be NULL. */
+    struct buf *to_replace;    /* Unless it is NULL, this gets the names that would be kept. */
+    bool has_replaced;         /* Every object should be identical by now. */
+    uint64_t compared, errors;
+    struct restore_counts counts;
+};
+
+static void on_logged(void *arg, const char *line)
+{
+    struct pass *pass = arg;
+    SCOPED_JSON *json = json_parse(line, strlen(line), NULL);
+    const char *message = json ? string_member(json, "msg") : line;
+
+    if (pass->progress && strstr(message, "Copied ("))
+        progress_add(pass->progress, 1);
+    bool is_error = !json || !strcmp(string_member(json, "level"), "error");
+    if (is_error && pass->errors++ < LOGGED_ERRORS_MAX)
+        output_error("rclone: /%s/%s: %s", folder_of(pass->objects), string_member(json, "object"),
+                     message);
+}
+
+/* The header protects an object that a client writes after rclone has listed its folder. rclone's
+ * exit status is ignored, because the comparison finds whatever has not arrived. */
+static void copy_absent(const struct restore_objects *objects)
+{
+    static const char header[] = "--header=" HEADER_KEEP_EXISTING ":true";
+    struct pass pass = {objects, .progress = progress_new("restoring", "objects", objects->absent)};
+    struct rclone_run run = {.on_line = on_logged, .arg = &pass, .noise = "seek log file"};
+
+    /* Periodic statistics would keep rclone_run() from noticing a stall. */
+    (void)run_selected(objects, &run,
+                       RCLONE_WORDS("copy", "--metadata", "--ignore-existing", header,
+                                    "--quiet=false", "--log-level=INFO", "--stats=0",
+                                    "--use-json-log", "--log-file=/dev/stdout", "--",
+                                    objects->from.data, objects->to.data));
+    progress_free(pass.progress);
+}
+
+/* Reads a line "MARK NAME". The mark is '=' for an identical object, '*' for a different one, '+'
+ * for one that the store lacks, and '!' after an error. */
+static void on_compared(void *arg, const char *line)
+{
+    struct pass *pass = arg;
+    if (!line[0] || line[1] != ' ')
+        return;
+    const char *name = line + 2, *folder = folder_of(pass->objects);
+    bool is_old = was_present(pass->objects, name);
+
+    pass->compared++;
+    if (pass->progress)
+        progress_add(pass->progress, 1);
+
+    if (*line == '=') {
+        pass->counts.identical += is_old;
+        pass->counts.restored += !is_old;
+    } else if (!is_old || *line == '+' || pass->has_replaced) {
+        pass->counts.failed++;
+        say("not restored: /%s/%s\n", folder, name);
+    } else if (pass->to_replace) {
+        buf_addf(pass->to_replace, "%s\n", name);
+    } else if (*line == '*') {
+        pass->counts.kept++;
+        say("kept, although it differs: /%s/%s\n", folder, name);
+    } else {
+        pass->counts.unreadable++;
+        say("unreadable: /%s/%s\n", folder, name);
+    }
+}
+
+/* Returns whether every object has been compared. rclone also fails if it finds a difference. */
+static bool compare(struct pass *pass)
+{
+    const struct restore_objects *objects = pass->objects;
+    struct rclone_run run = {.on_line = on_compared, .arg = pass, .noise = "differ"};
+
+    pass->progress = progress_new("verifying", "objects", objects->count);
+    bool is_identical =
+        run_selected(objects, &run,
+                     RCLONE_WORDS("check", "--download", "--one-way", "--combined=-", "--",
+                                  objects->from.data, objects->to.data));
+    progress_free(pass->progress);
+
+    bool has_findings = pass->compared > pass->counts.identical + pass->counts.restored;
+    if (interrupt_seen())
+        return false;
+    if (pass->compared >= objects->count && (is_identical || has_findings))
+        return true;
+    output_error("could not verify all objects of /%s/, because rclone has failed or TARGET has "
+                 "changed",
+                 folder_of(objects));
+    return false;
+}
+
+static bool always(void *arg UNUSED, bool is_running UNUSED)
+{
+    return true;
+}
+
+/* Overwrites the named objects, and repeats the comparison `pass`. */
+static bool replace(struct pass *pass, const struct buf *names)
+{
+    const struct restore_objects *objects = pass->objects;
+    struct rclone_remotes remotes = {
+        .source = objects->from.data, .target = objects->to.data, .may_change = always};
+    if (!buf_ok(names) || !rclone_check_version(&remotes))
+        return false;
+    bool good = rclone_copy(&remotes, names, RCLONE_OVERWRITE);
+
+    uint64_t untouched = pass->counts.identical;
+    *pass = (struct pass){objects, .has_replaced = true};
+    good &= compare(pass);
+
+    if (pass->counts.identical > untouched) {
+        pass->counts.restored += pass->counts.identical - untouched;
+        pass->counts.identical = untouched;
+    }
+    return good;
+}
+
+/* An identical object is never overwritten, because it would lose its tags and its ACL. */
+bool restore_objects_copy(const struct restore_objects *objects, bool overwrites,
+                          struct restore_counts *total)
+{
+    SCOPED_BUF names = BUF_INIT;
+    struct pass pass = {objects, .to_replace = overwrites ? &names : NULL};
+    if (!objects->count)
+        return true;
+
+    if (objects->absent)
+        copy_absent(objects);
+    bool good = compare(&pass);
+    if (good && (names.len || !buf_ok(&names)))
+        good = replace(&pass, &names);
+
+    total->restored += pass.counts.restored;
+    total->identical += pass.counts.identical;
+    total->kept += pass.counts.kept;
+    total->unreadable += pass.counts.unreadable;
+    total->failed += pass.counts.failed;
+    return good && !pass.counts.failed;
+}
+
+void restore_objects_free(struct restore_objects *objects)
+{
+    buf_free(&objects->from);
+    buf_free(&objects->to);
+    buf_free(&objects->present);
+}

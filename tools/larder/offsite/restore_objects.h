@@ -1,0 +1,34 @@
+/* Has rclone count, copy and verify the objects that a restore brings into one bucket. */
+#ifndef LARDER_TOOLS_OFFSITE_RESTORE_OBJECTS_H
+#define LARDER_TOOLS_OFFSITE_RESTORE_OBJECTS_H
+
+#include "common/base/buf.h"
+
+/* The caller sets the first three members, and zeroes the rest. */
+struct restore_objects {
+    struct buf from, to; /* rclone's paths of the same folder in TARGET and in the store. */
+    /* The object or folder below these, or "" for everything. A final '/' excludes an object. */
+    const char *only;
+
+    uint64_t count;                /* The selected objects in TARGET. */
+    uint64_t absent, absent_bytes; /* Those that the store lacks. */
+    struct buf present;            /* The sorted hashes of the names that the store had. */
+    uint64_t seed;
+};
+
+struct restore_counts {
+    uint64_t restored, identical;
+    uint64_t kept, unreadable; /* The store had these objects, and they were not replaced. */
+    uint64_t failed;
+};
+
+/* Fills in the other members. Prints an error and returns false on failure. */
+bool restore_objects_survey(struct restore_objects *objects, bool bucket_exists) MUST_CHECK;
+/* Copies the absent objects, and compares every byte of all objects. It names those that are not
+ * identical, and adds to `total`. Returns whether all that should have arrived has been verified.
+ */
+bool restore_objects_copy(const struct restore_objects *objects, bool overwrites,
+                          struct restore_counts *total) MUST_CHECK;
+void restore_objects_free(struct restore_objects *objects);
+
+#endif

@@ -1,0 +1,26 @@
+/*
+ * Creates a bucket for a restore, and applies its saved settings, which may be NULL. See
+ * common/access/restore_key.h for closed buckets. A function that returns false has printed why.
+ */
+#ifndef LARDER_TOOLS_OFFSITE_RESTORE_SETTINGS_H
+#define LARDER_TOOLS_OFFSITE_RESTORE_SETTINGS_H
+
+#include "tools/larder/import/remote.h"
+
+struct json;
+
+/* Prints the settings for the plan. Returns whether any of them needs the user's consent. */
+bool restore_show_settings(const struct json *saved);
+/* Prints which saved settings an existing bucket does not have. */
+void restore_show_differences(const struct json *saved, const struct json *present);
+
+/* Creates the bucket closed, unless an earlier run has, and applies what must precede the objects.
+ */
+bool restore_begin_bucket(struct remote *store, const char *bucket,
+                          const struct json *saved) MUST_CHECK;
+/* Applies the other settings, and opens the bucket. If it is safe to leave out a setting that the
+ * store refuses, the function prints that setting, and counts it in *omitted. */
+bool restore_finish_bucket(struct remote *store, const char *bucket, const struct json *saved,
+                           uint64_t *omitted) MUST_CHECK;
+
+#endif

@@ -1,0 +1,140 @@
+/* Reads the buckets' settings from the store, and writes and reads their file in TARGET. */
+#include "tools/larder/offsite/saved_settings.h"
+
+#include <string.h>
+
+#include "common/access/restore_key.h"
+#include "common/base/json.h"
+#include "common/base/json_writer.h"
+#include "tools/larder/api/buckets/buckets.h"
+#include "tools/larder/offsite/restore_rules.h"
+#include "tools/larder/offsite/target.h"
+#include "tools/larder/terminal/output.h"
+
+#define SETTINGS_FILE OFFSITE_RESERVED "/settings.json"
+/* The file is completed under this name. rclone deletes the old file just before the rename. */
+#define NEXT_FILE OFFSITE_RESERVED "/settings.next"
+
+bool offsite_fetch_settings(struct client *client, const char *bucket, struct json **settings)
+{
+    struct shown_settings shown;
+    SCOPED_BUF text = BUF_INIT;
+    bool good = settings_fetch(client, bucket, &shown);
+
+    json_begin(&text);
+    json_put_text(&text, "bucket", bucket);
+    for (size_t i = 0; good && i < BUCKET_SETTINGS; i++) {
+        good = !shown.list[i].denied;
+        restore_put_setting(&text, shown.list[i].name, buf_text(&shown.list[i].document));
+    }
+    json_close_object(&text);
+
+    *settings = good && buf_ok(&text) ? json_parse(text.data, text.len, NULL) : NULL;
+    if (!*settings)
+        output_error("could not read the settings of /%s/%s", bucket, buf_text(&shown.why));
+    settings_free(&shown);
+    return *settings != NULL;
+}
+
+/* Leaves `text` empty if TARGET has no settings. */
+static bool read_file(const char *path, struct buf *text)
+{
+    static const char *const names[] = {SETTINGS_FILE, NEXT_FILE};
+    SCOPED_BUF file = BUF_INIT;
+
+    for (size_t i = 0; i < sizeof names / sizeof *names && !text->len; i++) {
+        const char *const words[] = {"cat", "--head=100000000", "--",
+                                     offsite_target_join(path, names[i], &file), NULL};
+        struct rclone_run run = {.output = text, .noise = "directory not found"};
+        bool has_read = rclone_run(&run, words);
+        if ((!has_read && !run.found_no_directory) || !buf_ok(text)) {
+            output_error("rclone could not read %s in TARGET", names[i]);
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool write_file(const char *path, const struct buf *text)
+{
+    SCOPED_BUF from = BUF_INIT, to = BUF_INIT;
+    if (!offsite_target_write(path, NEXT_FILE, text))
+        return false;
+
+    offsite_target_join(path, NEXT_FILE, &from);
+    offsite_target_join(path, SETTINGS_FILE, &to);
+    const char *const words[] = {"moveto", "--ignore-times", "--", from.data, to.data, NULL};
+    if (rclone_run(&(struct rclone_run){0}, words))
+        return true;
+    output_error("rclone could not replace " SETTINGS_FILE " in TARGET");
+    return false;
+}
+
+bool offsite_load_settings(const char *path, struct json **saved)
+{
+    SCOPED_BUF text = BUF_INIT;
+    if (!read_file(path, &text))
+        return false;
+
+    *saved = restore_parse_settings(buf_text(&text), text.len);
+    if (*saved || !text.len)
+        return true;
+    output_error("cannot restore the buckets' settings, because " SETTINGS_FILE " in TARGET is "
+                 "corrupt, or is from a later release. Choose an earlier state with --at, or "
+                 "create the buckets and their policies yourself, and add --without-settings");
+    return false;
+}
+
+static void add_bucket(struct buf *out, const struct json *settings)
+{
+    if (!settings)
+        return;
+    buf_adds(out, out->len > 1 ? ",\n" : "\n");
+    json_add_value(out, settings);
+}
+
+/* Keeps the `old` settings if the bucket's cannot be read, or if its restore is unfinished. */
+static bool add_current(struct buf *out, struct client *client, const char *bucket,
+                        const struct json *old)
+{
+    SCOPED_JSON *current = NULL;
+    bool good = offsite_fetch_settings(client, bucket, &current);
+    bool is_usable = good && !restore_policy_closes(string_member(current, "policy"));
+    add_bucket(out, is_usable ? current : old);
+    return good;
+}
+
+bool offsite_save_settings(struct client *client, const char *path, bool is_complete)
+{
+    SCOPED_BUF before = BUF_INIT, text = BUF_INIT, why = BUF_INIT;
+    struct bucket_list list;
+    if (!read_file(path, &before))
+        return false;
+    if (!buckets_summarize(client, NULL, &list, &why)) {
+        output_error("could not list the buckets%s", buf_text(&why));
+        buckets_free(&list);
+        return false;
+    }
+
+    SCOPED_JSON *saved = restore_parse_settings(buf_text(&before), before.len);
+    bool good = true;
+    buf_addc(&text, '[');
+    for (size_t i = 0; !is_complete && i < json_count(saved); i++)
+        add_bucket(&text, json_item(saved, i));
+    for (size_t i = 0; i < list.count; i++) {
+        const char *name = list.items[i].name;
+        const struct json *old = json_find(saved, "bucket", name);
+        if (restore_is_bucket_name(name) && (is_complete || !old))
+            good &= add_current(&text, client, name, old);
+    }
+    buf_adds(&text, "\n]\n");
+    buckets_free(&list);
+
+    if (!buf_ok(&text)) {
+        output_error("cannot save the buckets' settings: out of memory");
+        return false;
+    }
+    if (!buf_equal(&text, &before))
+        good &= write_file(path, &text);
+    return good;
+}
