@@ -39,6 +39,9 @@ class UnknownTest(OldDiskTest):
         c.start_master()
         return c.path("mount")
 
+    def verify_old(self, status, old):
+        return self.run_tool(self.c, status, "verify", "--settle", "1ms", "--old-disk", old).stdout.decode()
+
     def versions(self, bucket):
         return self.read_back(bucket, versions="").body
 
@@ -289,7 +292,11 @@ class Versions(UnknownTest):
         self.assertNotIn("--all-unknown", said)
 
         self.ok(self.hold("ON", versionId=version))
+        self.assertIn("lacks its tags", self.recovers(1, old))
+
+        self.ok(self.s3.put(self.k, tagging("first"), tagging=""))
         self.erase(self.recovers(0, old))
+        self.assertEqual(self.tags(self.k), ["first"])
         self.is_locked(version, {"x-amz-bypass-governance-retention": "true"})
 
     def test_a_later_lock_does_not_hide_lost_tags(self):
@@ -302,6 +309,26 @@ class Versions(UnknownTest):
 
         self.ok(self.s3.put(self.k, tagging("lost"), tagging=""))
         self.recovers(0, old)
+
+    def test_tags_that_do_not_fit_into_attributes(self):
+        def set_large_tags(letter):
+            tags = "".join(f"<Tag><Key>{n}</Key><Value>{letter * 256}</Value></Tag>" for n in range(10))
+            body = f"<Tagging><TagSet>{tags}</TagSet></Tagging>".encode()
+            self.patiently(lambda: self.s3.put(self.k, body, tagging=""), 200)
+            c.settle()
+
+        c = self.one_replica()
+        self.put()
+        self.ok(self.hold("ON"))
+        only_held = self.copy_of(c.volumes[0])
+        set_large_tags("ä")
+        tagged = self.lose()
+        self.recovers(0, only_held)
+
+        set_large_tags("ö")
+        self.assertIn("lacks its tags", self.recovers(1, tagged))
+        set_large_tags("ä")
+        self.recovers(0, tagged)
 
     def test_a_corrupt_sidecar_still_locks_and_a_replaced_one_stays_out(self):
         c = self.one_replica()
@@ -333,8 +360,10 @@ class Versions(UnknownTest):
         self.ok(self.s3.put(self.b, configuration(), object_lock=""))
         self.assertIn("changed the bucket's tagging, in", self.recovers(1, "--all-unknown", old))
         self.assertNotIn("--all-unknown", self.recovers(1, old))
+        self.assertIn("changed the bucket's tagging, in", self.verify_old(1, old))
 
         self.expect(self.s3.put(self.b, tagging("bucket"), tagging=""), 200, 204)
+        self.verify_old(0, old)
         self.erase(self.recovers(0, "--all-unknown", old))
         self.is_locked(version)
 
@@ -365,6 +394,7 @@ class Quarantine(UnknownTest):
         self.run_tool(c, 0, *self.rebuild_options(), "--replicas", "1")
         c.start_master()
         self.upload("/rewritten")
+        self.assertRegex(self.verify_old(1, old), f"unknown +{corrupt} .*quarantine")
 
         said = self.recovers(1, "--all-unknown", old)
         self.assertRegex(said, f"unknown +{corrupt} .*quarantine")
@@ -379,6 +409,20 @@ class Quarantine(UnknownTest):
 
 
 class Deletions(UnknownTest):
+    def test_verify_accepts_the_changes_in_an_unbroken_history(self):
+        def set_tags(value):
+            for path in self.b, self.k:
+                self.expect(self.s3.put(path, tagging(value), tagging=""), 200, 204)
+
+        c = self.one_replica()
+        self.put()
+        set_tags("earlier")
+        self.wait_for_owners()
+        c.settle()
+        old = self.copy_of(c.volumes[0])
+        set_tags("later")
+        self.verify_old(0, old)
+
     def test_only_an_unbroken_history_proves_a_deletion(self):
         c = self.one_replica()
         self.upload("/deleted", "/kept")

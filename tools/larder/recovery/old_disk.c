@@ -16,8 +16,9 @@
 #include <unistd.h>
 
 #include "common/format/objects/guard_keys.h"
-#include "common/format/objects/properties.h"
+#include "common/format/objects/stored_headers.h"
 #include "common/format/placement/placement.h"
+#include "common/http/client/http_fetch.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/recovery/examine.h"
 #include "tools/larder/recovery/inventory.h"
@@ -25,6 +26,7 @@
 #include "tools/larder/recovery/old_quarantine.h"
 #include "tools/larder/recovery/old_settings.h"
 #include "tools/larder/recovery/old_sidecar.h"
+#include "tools/larder/recovery/rescue/unbroken.h"
 #include "tools/larder/recovery/scan.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
@@ -33,12 +35,17 @@ enum { LOCATIONS_MAX = 4096 };
 
 struct comparison {
     const struct old_disk_hooks *hooks;
+    const struct inventory *inventory;
+    struct client *client;
+    struct http_fetcher *fetcher;
     struct scan_reader *store;
     struct stored_settings *settings;
     struct scan_group group;
     struct scan *unknown;
     struct location locations[LOCATIONS_MAX]; /* The directories that contain "aa/bb/NAME". */
     uint32_t location_count;
+    const char *span_location; /* The location to which `span` belongs. */
+    struct unbroken_span span;
     size_t dir_len;   /* The length of the current argument, without trailing slashes. */
     bool has_objects; /* Whether that directory has any. */
     bool has_volume;  /* Whether that directory has a volume that is not running. */
@@ -120,25 +127,9 @@ static void search_headers(void *arg, const struct scan_file *file)
     const char *md5 = scan_object_md5(file), *old_md5 = scan_object_md5(search->old);
     bool is_successor = *md5 && *old_md5 && strcmp(md5, old_md5) != 0;
     bool is_unlisted = *md5 && !file->headers; /* An older volume server lists no headers. */
-    if (is_successor || is_unlisted ||
-        !lacks_header(file->headers ? file->headers : "", search->old->headers))
-        search->are_safe = true;
-}
-
-/* A sidecar passes its properties on to its successor, unless the index had lost it. */
-static void search_lock(void *arg, const struct scan_file *file)
-{
-    struct header_search *search = arg;
-    struct object_lock ours, theirs;
-    if (!object_lock_read(&theirs, search->old->headers) ||
-        !object_lock_read(&ours, file->headers ? file->headers : ""))
-        return;
-
-    bool lacks_hold = theirs.hold == LEGAL_HOLD_ON && ours.hold == LEGAL_HOLD_UNSET;
-    bool lacks_retention = theirs.retention.until_ms > ours.retention.until_ms;
-    bool lacks_mode = theirs.retention.mode > ours.retention.mode;
-    bool lacks_property = lacks_header(file->headers ? file->headers : "", search->old->headers);
-    if (!lacks_hold && !lacks_retention && !lacks_mode && !lacks_property)
+    const char *ours = file->headers ? file->headers : "", *theirs = search->old->headers;
+    bool has_all = !lacks_header(ours, theirs) && !old_sidecar_lacks_access(ours, theirs);
+    if (is_successor || is_unlisted || has_all)
         search->are_safe = true;
 }
 
@@ -149,10 +140,9 @@ static enum status compare_headers(struct comparison *comparison, const struct s
 {
     const struct scan_group *store = &comparison->group;
     struct header_search search = {.old = old};
-    bool is_sidecar = key_is_sidecar(&store->key);
     bool is_same_version = key_is_client_object(&store->key) && !naming_is_marker(old->naming) &&
                            old->generation == store->record.generation;
-    if (!old->headers[0] || !(is_sidecar || is_same_version))
+    if (!old->headers[0] || !is_same_version)
         return ST_OK;
 
     /* If both namings give the same path, a decoded record has minikeyvalue's, but a scan does not.
@@ -160,8 +150,8 @@ static enum status compare_headers(struct comparison *comparison, const struct s
     struct record listed = store->record;
     if (listed.naming == NAMING_MKV && name_is_same_in_both(&store->key))
         listed.naming = NAMING_LARDER;
-    enum status st = scan_each_replica(comparison->store, &store->key, &listed,
-                                       is_sidecar ? search_lock : search_headers, &search);
+    enum status st =
+        scan_each_replica(comparison->store, &store->key, &listed, search_headers, &search);
     *is_needed = !search.are_safe;
     return st;
 }
@@ -183,6 +173,19 @@ static enum status enter_location(struct comparison *comparison, const char *pat
     return ST_OK;
 }
 
+/* Returns true if the index has certainly known the file, so that clients have made every
+ * difference. */
+static bool index_has_known(struct comparison *comparison, const struct scan_file *file)
+{
+    if (!file->created)
+        return false;
+    if (comparison->span_location != file->location) {
+        comparison->span_location = file->location;
+        comparison->span = unbroken_find(comparison->client, file->location);
+    }
+    return unbroken_covers(comparison->span, file);
+}
+
 /* Records a file of the last location, unless the store has that object or a newer one. */
 static enum status compare_object(struct comparison *comparison, const struct key *key,
                                   struct scan_file *file)
@@ -194,18 +197,25 @@ static enum status compare_object(struct comparison *comparison, const struct ke
     if (st)
         return st;
 
+    uint32_t location = comparison->location_count - 1;
+    file->location = comparison->locations[location].name;
     bool is_absent = !is_known(&comparison->group, file), is_needed = is_absent;
-    if (hooks && !hooks->take && key_is_settings(home))
+    if (key_is_settings(home) && !(hooks && hooks->take))
         is_needed = true; /* report_settings() decides, once the newest file is known. */
+    else if (!is_absent && key_is_sidecar(home))
+        is_needed = old_sidecar_is_needed(comparison->fetcher, comparison->inventory,
+                                          &comparison->group, file);
     else if (!is_absent)
         st = compare_headers(comparison, file, &is_needed);
     if (st || !is_needed)
         return st;
 
-    uint32_t location = comparison->location_count - 1;
-    file->location = comparison->locations[location].name;
-    if (hooks && hooks->is_obsolete(hooks->arg, home, file, is_absent))
-        return ST_OK;
+    if (index_has_known(comparison, file)) {
+        bool is_obsolete =
+            hooks ? hooks->is_obsolete(hooks->arg, home, file, is_absent) : !is_absent;
+        if (is_obsolete)
+            return ST_OK;
+    }
     return scan_add(comparison->unknown, SCAN_FILE, key, location, file);
 }
 
@@ -313,8 +323,7 @@ static enum status visit(struct comparison *comparison, FTS *tree, FTSENT *entry
         return compare_file(comparison, entry);
     case FTS_D:
         comparison->has_volume |= !strcmp(entry->fts_name, ".larder");
-        if ((!strcmp(entry->fts_name, ".larder") && (!comparison->hooks || !entry->fts_level)) ||
-            is_in_use(entry))
+        if ((!strcmp(entry->fts_name, ".larder") && !entry->fts_level) || is_in_use(entry))
             (void)fts_set(tree, entry, FTS_SKIP);
         else if (inventory_is_disk_name(entry->fts_name) && !fts_children(tree, FTS_NAMEONLY) &&
                  !errno)
@@ -526,17 +535,20 @@ static enum status report(const struct old_disks *disks, struct comparison *comp
     return comparison->is_incomplete ? ST_IO : ST_OK;
 }
 
-enum status old_disks_compare(const struct old_disks *disks, const struct inventory *inventory,
-                              const struct scan *store)
+enum status old_disks_compare(const struct old_disks *disks, struct client *client,
+                              const struct inventory *inventory, const struct scan *store)
 {
     struct comparison *comparison = calloc(1, sizeof *comparison);
     if (!comparison)
         return ST_NO_MEMORY;
     comparison->hooks = disks->hooks;
+    comparison->inventory = inventory;
+    comparison->client = client;
+    comparison->fetcher = http_fetcher_new();
     comparison->store = scan_reader_new(store);
     comparison->settings = stored_settings_new(inventory, store);
     enum status st = ST_NO_MEMORY;
-    if (comparison->store && comparison->settings)
+    if (comparison->fetcher && comparison->store && comparison->settings)
         st = scan_open_temporary(&comparison->unknown, disks->scratch, comparison->locations,
                                  LOCATIONS_MAX);
     for (size_t i = 0; i < disks->count && !st; i++)
@@ -546,6 +558,7 @@ enum status old_disks_compare(const struct old_disks *disks, const struct invent
     scan_group_free(&comparison->group);
     stored_settings_free(comparison->settings);
     scan_reader_free(comparison->store);
+    http_fetcher_free(comparison->fetcher);
     scan_discard(comparison->unknown);
     free(comparison);
     return st;

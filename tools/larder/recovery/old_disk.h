@@ -12,6 +12,7 @@
 #include "common/base/attr.h"
 #include "common/base/status.h"
 
+struct client;
 struct finding;
 struct inventory;
 struct key;
@@ -23,8 +24,8 @@ struct scan_reader;
 
 /* What `larder recover` adds to the comparison. */
 struct old_disk_hooks {
-    /* Returns true if the index has certainly known the file, so that clients have made every
-     * difference. `is_absent` is false if the store lacks only the file's headers. */
+    /* Receives each file that the index has certainly known, and returns true to leave it out.
+     * `is_absent` is false if the store lacks only the file's headers. */
     bool (*is_obsolete)(void *arg, const struct key *home, const struct scan_file *file,
                         bool is_absent);
     void (*stray)(void *arg, const char *path); /* Receives each file that is no object. */
@@ -42,8 +43,8 @@ struct old_disks {
     /* `home` is the home key of the file's version (history.h). */
     void (*report)(void *arg, const struct key *home, struct finding *finding);
     void *arg;
-    /* This may be NULL. With hooks, delete markers and quarantined files are reported too, and a
-     * volume without objects is no error, because it may have been drained. */
+    /* This may be NULL. With hooks, delete markers are reported too, and a volume without objects
+     * is no error, because it may have been drained. */
     const struct old_disk_hooks *hooks;
 };
 
@@ -61,7 +62,8 @@ bool old_disk_is_locked(const char *dir, const char *relative);
  * has overwritten. `store` has the files of the volumes with their headers, and each version's
  * record under its home key. Prints an error and fails if the comparison is incomplete. It changes
  * nothing. */
-enum status old_disks_compare(const struct old_disks *disks, const struct inventory *inventory,
+enum status old_disks_compare(const struct old_disks *disks, struct client *client,
+                              const struct inventory *inventory,
                               const struct scan *store) MUST_CHECK;
 
 #endif

@@ -1,13 +1,17 @@
-/* Reads a sidecar's properties from its file, and prints them. See old_sidecar.h. */
+/* Reads a sidecar's properties from its file, to compare or print them. See old_sidecar.h. */
 #include "tools/larder/recovery/old_sidecar.h"
 
 #include <fcntl.h>
 
 #include "common/base/durable.h"
+#include "common/base/text.h"
 #include "common/format/iso_time.h"
 #include "common/format/objects/guard_keys.h"
 #include "common/format/objects/properties.h"
+#include "common/format/objects/tags.h"
+#include "tools/larder/api/volume.h"
 #include "tools/larder/recovery/history.h"
+#include "tools/larder/recovery/inventory.h"
 #include "tools/larder/recovery/old_attributes.h"
 #include "tools/larder/recovery/scan.h"
 #include "tools/larder/terminal/output.h"
@@ -45,6 +49,69 @@ static bool read_properties(struct buf *lines, const struct key *sidecar, struct
         return true;
     buf_clear(lines);
     return !durable_read(AT_FDCWD, buf_text(&path), lines);
+}
+
+/* Returns true if `theirs` has the property, and `ours` lacks it or has another value. */
+static bool lacks_value(const char *ours, const char *theirs, const char *name)
+{
+    size_t our_len, len;
+    const char *our_value = stored_headers_find(ours, name, &our_len);
+    const char *value = stored_headers_find(theirs, name, &len);
+    if (!value || text_equals(value, len, TAGS_LOST))
+        return false;
+    return !our_value || our_len != len || memcmp(our_value, value, len) != 0;
+}
+
+bool old_sidecar_lacks_access(const char *ours, const char *theirs)
+{
+    /* A missing ACL is a value too, which makes the object private. */
+    return lacks_value(ours, theirs, PROPERTY_TAGS) || lacks_value(ours, theirs, PROPERTY_ACL) ||
+           lacks_value(theirs, ours, PROPERTY_ACL);
+}
+
+static bool has_weaker_lock(const char *our_lines, const char *their_lines)
+{
+    struct object_lock ours, theirs;
+    if (!object_lock_read(&ours, our_lines) || !object_lock_read(&theirs, their_lines))
+        return true;
+
+    bool lacks_hold = theirs.hold != LEGAL_HOLD_UNSET && ours.hold == LEGAL_HOLD_UNSET;
+    return lacks_hold || theirs.retention.until_ms > ours.retention.until_ms ||
+           theirs.retention.mode > ours.retention.mode;
+}
+
+/* Reads the content of the store's sidecar, because large properties are not among its headers. */
+static bool fetch_properties(struct buf *lines, struct http_fetcher *fetcher,
+                             const struct inventory *inventory, const struct scan_group *store)
+{
+    const struct record *record = &store->record;
+    char address[INVENTORY_LOCATION], why[VOLUME_WHY];
+    const struct volume_file replica = {address, &store->key, record->generation, record->naming,
+                                        REPLICA_LABEL};
+    for (size_t i = 0; i < record->location_count; i++) {
+        inventory_address(inventory, record->locations[i], address);
+        if (!volume_file_get(fetcher, &replica, lines, why))
+            return true;
+    }
+    return false;
+}
+
+bool old_sidecar_is_needed(struct http_fetcher *fetcher, const struct inventory *inventory,
+                           const struct scan_group *store, const struct scan_file *old)
+{
+    if (old->md5[0] && !strcmp(old->md5, store->record.md5))
+        return false;
+
+    SCOPED_BUF ours = BUF_INIT, theirs = BUF_INIT;
+    if (old->is_in_old_quarantine && old->headers[0])
+        buf_adds(&theirs, old->headers);
+    else if (!read_properties(&theirs, &store->key, *old))
+        return true;
+    if (!buf_ok(&theirs) || !fetch_properties(&ours, fetcher, inventory, store))
+        return true;
+
+    return has_weaker_lock(buf_text(&ours), buf_text(&theirs)) ||
+           old_sidecar_lacks_access(buf_text(&ours), buf_text(&theirs));
 }
 
 static void print_property(const char *lines, const char *name, const char *label)

@@ -1,10 +1,24 @@
-/* Describes an old disk's sidecars in the terms of an S3 client. */
+/* Compares an old disk's sidecars with the store, and describes them in the terms of an S3 client.
+ */
 #ifndef LARDER_TOOLS_OLD_SIDECAR_H
 #define LARDER_TOOLS_OLD_SIDECAR_H
 
+#include <stdbool.h>
+
 struct buf;
+struct http_fetcher;
+struct inventory;
 struct key;
 struct scan_file;
+struct scan_group;
+
+/* Returns true if the header lines `ours` lack the tags of `theirs`, or have another ACL. */
+bool old_sidecar_lacks_access(const char *ours, const char *theirs);
+
+/* Returns true unless the store's sidecar has the tags and the ACL of `old`, and a lock that is no
+ * weaker. A sidecar passes its properties on to its successor, unless the index had lost it. */
+bool old_sidecar_is_needed(struct http_fetcher *fetcher, const struct inventory *inventory,
+                           const struct scan_group *store, const struct scan_file *old);
 
 /* Works like history_full_name(), but names a sidecar after its object. */
 void old_sidecar_name(struct buf *out, const struct key *home);

@@ -613,7 +613,8 @@ static enum status verify_keys(struct verify *verify)
     if (st)
         return st;
     if (verify->old_disks.hooks && verify->old_disks.hooks->take)
-        return old_disks_compare(&verify->old_disks, verify->inventory, verify->scan);
+        return old_disks_compare(&verify->old_disks, verify->client, verify->inventory,
+                                 verify->scan);
 
     verify->has_results = !verify->visit;
     if (verify->json)
@@ -621,9 +622,9 @@ static enum status verify_keys(struct verify *verify)
     st = verify_suspects(verify);
     if (!st && !verify->missing_files)
         st = uncertain_find(verify->client, verify->inventory, report_uncertain, verify);
-    return st || !verify->has_old_disks
-               ? st
-               : old_disks_compare(&verify->old_disks, verify->inventory, verify->scan);
+    return st || !verify->has_old_disks ? st
+                                        : old_disks_compare(&verify->old_disks, verify->client,
+                                                            verify->inventory, verify->scan);
 }
 
 /* --- The command --- */
