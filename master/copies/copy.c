@@ -29,7 +29,9 @@
 #include "common/format/objects/import_stamp.h"
 #include "common/format/objects/lost_label.h"
 #include "common/format/objects/meta.h"
+#include "common/format/objects/properties.h"
 #include "common/format/objects/stored_headers.h"
+#include "common/format/objects/tags.h"
 #include "common/http/client/http_client.h"
 #include "common/http/client/last_modified.h"
 #include "common/http/http_batch_format.h"
@@ -208,6 +210,19 @@ static bool source_has_missing_label(const struct copy_job *job)
     return label && strcmp(label, LOST_LABEL) != 0 && lost_label_is_in(job->spec.meta->headers);
 }
 
+/* Returns true if the index has lost all headers, and the source has its original ones. */
+static bool source_has_missing_headers(const struct copy_job *job)
+{
+    if (strcmp(job->spec.meta->headers, PROPERTY_TAGS ": " TAGS_LOST "\n") != 0 ||
+        !http_call_header(job->call, "Content-MD5"))
+        return false;
+
+    SCOPED_BUF lines = BUF_INIT;
+    meta_add_type(&lines, http_call_header(job->call, "Content-Type"));
+    http_call_each_header(job->call, stored_headers_collect, &lines);
+    return lines.len > 0;
+}
+
 /* Chooses the headers of the new replicas. If the source's attributes are lost or corrupt, they
  * come from the index, because a rebuild would believe a replica that has an MD5 but no lock. */
 static void take_headers(struct copy_job *job)
@@ -217,6 +232,7 @@ static void take_headers(struct copy_job *job)
     buf_clear(&job->headers);
     job->index_headers =
         job->spec.meta && !job->index_headers_refused && !source_has_missing_label(job) &&
+        !source_has_missing_headers(job) &&
         (!http_call_header(job->call, "Content-MD5") || lacks_index_header(job, job->call));
     if (job->index_headers) {
         take_index_headers(job);

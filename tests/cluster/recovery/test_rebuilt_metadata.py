@@ -1,5 +1,6 @@
 """A rebuild or restore gives back the times, headers and locks that were acknowledged, or says so."""
 import os
+import pathlib
 import re
 import shutil
 import subprocess
@@ -7,7 +8,7 @@ import unittest
 
 from access import file_with
 from clocks import YEAR, Clock
-from harness import BIN, SLOW, build_release, fetch, from_release, poll, start_together
+from harness import BIN, SLOW, build_release, fetch, file_path, from_release, poll, start_together
 from locks import LATE, MODE, UNTIL, LockTest
 from s3 import endpoint_of, files_of, texts, with_endpoint
 from sessions import policy, statement
@@ -100,23 +101,55 @@ class LostAttributes(MetadataTest):
         self.patiently(lambda: c.get("/k"), 404)
         self.assertIn(b'"/k"', self.ok(fetch("GET", c.url + "/?unlinked")).body)
 
-    def test_lost_tags_do_not_lift_a_deny(self):
-        c = self.store(volumes=1)
-        self.put({"x-amz-tagging": "t=secret"})
-        copy_without_attributes(c.volumes[0])
+    def rebuild_with_a_deny(self, c, status=0):
+        """Returns an admin, and a user who may not read objects with the tag t=secret."""
         secret = {"StringEquals": {"s3:ExistingObjectTag/t": "secret"}}
         rules = policy(statement("s3:*", "*"),
                        statement("s3:GetObject", "*", Effect="Deny", Condition=secret))
         c.master.argv += ["--credentials", file_with(
             "root pw admin\nann pw download #+iam policies=p\n"
             f"policy#p unused download #+iam document={rules.replace(' ', '')}\n")]
-        self.rebuild(c, status=1)
-        root, ann = (endpoint_of(c.master, account=(name, "pw")) for name in ("root", "ann"))
+        self.rebuild(c, status)
+        return (endpoint_of(c.master, account=(name, "pw")) for name in ("root", "ann"))
 
-        self.patiently(lambda: root.get(self.k), 200)
-        self.assertIn(b"tags were lost", self.expect(ann.get(self.k), 403).body)
-        self.patiently(lambda: root.delete(self.k, tagging=""), 204)
-        self.ok(ann.get(self.k))
+    def assert_denied_until_untagged(self, c, key, status=0):
+        root, ann = self.rebuild_with_a_deny(c, status)
+        self.patiently(lambda: root.get(key), 200)
+        self.assertIn(b"tags were lost", self.expect(ann.get(key), 403).body)
+        self.patiently(lambda: root.delete(key, tagging=""), 204)
+        self.ok(ann.get(key))
+
+    def test_lost_tags_do_not_lift_a_deny(self):
+        c = self.store(volumes=1)
+        self.put({"x-amz-tagging": "t=secret"})
+        copy_without_attributes(c.volumes[0])
+        self.assert_denied_until_untagged(c, self.k, status=1)
+
+    def test_a_first_upload_does_not_pass_for_untagged(self):
+        c = self.new_cluster(**with_endpoint(volumes=1))
+        self.expect(c.put("/plain/other", b"value"), 201)  # Such a bucket has no internal object.
+        self.ok(endpoint_of(c.master).put("/plain/k", b"value", {"x-amz-tagging": "t=secret"}))
+        copy_without_attributes(c.volumes[0])
+        self.assert_denied_until_untagged(c, "/plain/k")
+
+    def store_of_bare_files(self, *keys):
+        """Returns a store whose disk no master has used."""
+        c = self.new_cluster(**with_endpoint(volumes=1), start=False)
+        for key in keys:
+            path = pathlib.Path(c.volumes[0].dir + "/sv00" + file_path(key))
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_bytes(b"" if key.startswith("/admin/") else b"value")
+        os.makedirs(c.path("index"), exist_ok=True)
+        c.volumes[0].start()
+        return c
+
+    def test_a_copy_without_the_hidden_directory_is_not_minikeyvalues(self):
+        c = self.store_of_bare_files("/plain/k", "/admin/s3/b/plain")
+        self.assert_denied_until_untagged(c, "/plain/k")
+
+    def test_minikeyvalues_objects_are_untagged(self):
+        _, ann = self.rebuild_with_a_deny(self.store_of_bare_files("/plain/k"))
+        self.patiently(lambda: ann.get("/plain/k"), 200)
 
     def test_a_version_whose_lock_is_lost_gets_a_hold(self):
         c = self.store(volumes=1)

@@ -49,6 +49,7 @@ struct metadata {
     const struct inventory *inventory;
     struct scan_reader *reader;
     struct stored_settings *settings;
+    bool is_from_mkv; /* No master has used the disks, so no object has ever had tags. */
     /* These members describe the current version. */
     const struct record *record;
     bool is_empty; /* The version is known to be empty. */
@@ -58,9 +59,20 @@ struct metadata {
     struct buf text;
     /* The totals. metadata_report() describes the counts. */
     struct last_time times;
-    uint64_t lost, held, without_attributes;
+    uint64_t lost, held, without_attributes, unknown_tags;
     struct buf notes;
 };
+
+/* The owners alone would not do, because a copy of a disk may lack its hidden directory. */
+static bool has_had_master(const struct inventory *inventory, const struct scan *scan)
+{
+    size_t count;
+    (void)inventory_volumes(inventory, &count);
+    for (size_t i = 0; i < count; i++)
+        if (inventory_volume(inventory, i)->has_owner)
+            return true;
+    return scan_has_larder_names(scan);
+}
 
 struct metadata *metadata_new(const struct inventory *inventory, const struct scan *scan)
 {
@@ -68,6 +80,7 @@ struct metadata *metadata_new(const struct inventory *inventory, const struct sc
     if (!metadata)
         return NULL;
     metadata->inventory = inventory;
+    metadata->is_from_mkv = !has_had_master(inventory, scan);
     metadata->reader = scan_reader_new(scan);
     metadata->settings = stored_settings_new(inventory, scan);
     if (metadata->reader && metadata->settings)
@@ -194,16 +207,20 @@ static enum status handle_doubt(struct metadata *metadata, const struct key *key
         return ST_OK;
 
     bool had_headers = metadata->evidence.bad_headers || lost_label_is_in(metadata->meta.headers);
-    if (verdict == META_NO_ATTRIBUTES && !record->generation && !had_headers) {
-        metadata->without_attributes++;
-        return ST_OK;
-    }
+    bool may_be_mkv = verdict == META_NO_ATTRIBUTES && !record->generation && !had_headers;
+    bool is_mkv = may_be_mkv && metadata->is_from_mkv;
 
     /* Without its tags, the object could escape a Deny that depends on them. */
     bool has_lost_tags = verdict == META_NO_ATTRIBUTES && metadata->evidence.may_have_had_tags &&
-                         !lost_label_is_in(metadata->meta.headers);
+                         !is_mkv && !lost_label_is_in(metadata->meta.headers);
     if (has_lost_tags && meta_mark_tags_lost(&metadata->meta, &metadata->text))
         return ST_NO_MEMORY;
+    metadata->unknown_tags += has_lost_tags;
+
+    if (may_be_mkv) {
+        metadata->without_attributes++;
+        return ST_OK;
+    }
 
     bool held = record->naming == NAMING_VERSION &&
                 stored_settings_may_lock(metadata->settings, &object) &&
@@ -297,6 +314,9 @@ void metadata_report(const struct metadata *metadata)
     if (metadata->lost)
         say("Objects whose metadata is lost%s:\n%s",
             metadata->lost > LOST_SHOWN ? " (first 20)" : "", buf_text(&metadata->notes));
+    if (metadata->unknown_tags)
+        say("The tags of objects without attributes are unknown. If a policy depends on an\n"
+            "object's tags, it refuses access until you set or delete those tags.\n");
     if (metadata->held)
         say("In buckets with object lock, a legal hold now protects each version whose lock is\n"
             "unknown. Set the version's retention again, and then lift the hold.\n");

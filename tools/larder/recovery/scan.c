@@ -44,7 +44,8 @@ struct scan {
     char *path;
     const struct location *locations;
     size_t location_count;
-    uint64_t round;          /* Records of earlier rounds are ignored. */
+    uint64_t round; /* Records of earlier rounds are ignored. */
+    _Atomic bool has_larder_names;
     pthread_mutex_t lock;    /* Protects the members below. */
     struct label_set labels; /* It no longer changes after the walk, so readers need no lock. */
     struct ldb_batch *batch;
@@ -272,11 +273,19 @@ enum status scan_add(struct scan *scan, enum scan_kind kind, const struct key *k
         label_set_add_code(&scan->labels, file->label.code);
         (void)pthread_mutex_unlock(&scan->lock);
     }
+    if (file->generation || label_is_fragment(file->label) || key_is_internal(key->bytes, key->len))
+        scan->has_larder_names = true;
+
     size_t size = stored_size(file->has_manifest);
     memcpy(value, file, size);
     if (file->headers)
         memcpy(value + size, file->headers, headers_size);
     return put(scan, entry, len, value, size + headers_size);
+}
+
+bool scan_has_larder_names(const struct scan *scan)
+{
+    return scan->has_larder_names;
 }
 
 enum status scan_add_record(struct scan *scan, const struct key *key, const struct record *record)

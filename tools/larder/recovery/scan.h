@@ -154,6 +154,8 @@ enum status scan_add_suspect(struct scan *scan, const struct key *key) MUST_CHEC
 enum status scan_add_record(struct scan *scan, const struct key *key,
                             const struct record *record) MUST_CHECK;
 enum status scan_flush(struct scan *scan) MUST_CHECK;
+/* Returns whether a file was added whose name minikeyvalue never writes. */
+bool scan_has_larder_names(const struct scan *scan) MUST_CHECK;
 /* Hides all records that have been added so far. No reader may exist during the call. */
 void scan_forget_records(struct scan *scan);
 
