@@ -127,6 +127,7 @@ static void examine_acls(void *arg, enum status st)
     list->acls = (struct window){.worker = list->worker,
                                  .count = list->page.count,
                                  .width = LOOKUPS_AT_ONCE,
+                                 .is_for_listing = true,
                                  .start = find_acl,
                                  .found = acl_found,
                                  .done = acls_examined,

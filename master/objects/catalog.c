@@ -241,6 +241,7 @@ static void page_read(void *arg, enum status st, const char *why)
         page->lookups = (struct window){.worker = worker,
                                         .count = page->count,
                                         .width = LOOKUPS_AT_ONCE,
+                                        .is_for_listing = true,
                                         .start = find_object,
                                         .found = object_found,
                                         .done = lookups_done,

@@ -57,6 +57,7 @@ struct lookup {
     size_t responses;       /* The number of volumes that have said whether they have the file. */
     size_t with_attributes; /* The number of votes from files that have their attributes. */
     bool unverified;        /* A volume could not confirm the size of its file. */
+    struct meta empty;      /* It has headers if a file was empty, and therefore got no vote. */
     struct locked_record entry; /* Used only while the metadata is saved. */
     void (*found)(void *arg, enum status st);
     void *arg;
@@ -383,8 +384,11 @@ static void add_vote(struct lookup *lookup, const struct http_call *call)
         return;
     /* Accept an empty file only if an MD5 shows that the object is empty. A crash can leave an
      * empty file on a server that does not sync. */
-    if (!meta.stored_size && strcmp(md5 ? md5 : lookup->object->rec.md5, MD5_OF_EMPTY) != 0)
+    if (!meta.stored_size && strcmp(md5 ? md5 : lookup->object->rec.md5, MD5_OF_EMPTY) != 0) {
+        lookup->empty = (struct meta){.time_ms = meta.time_ms, .headers = ""};
         return;
+    }
+
     bool unverified = http_call_header(call, HEADER_UNVERIFIED);
     bool has_attributes = !unverified && (md5 || http_call_header(call, HEADER_DIGEST));
     SCOPED_BUF lines = BUF_INIT;
@@ -450,6 +454,14 @@ static void head_done(void *arg, struct http_call *call, enum status st)
     head_next_replica(lookup);
 }
 
+/* An empty object that has lost its attributes must not keep its bucket from being listed. */
+static bool may_list_as_empty(const struct lookup *lookup)
+{
+    const struct stored *object = lookup->object;
+    return object->is_for_listing && lookup->empty.headers && !object->rec.md5[0] &&
+           lookup->responses == object->rec.location_count;
+}
+
 /* Asks every file in turn. A slow volume is asked only if it is needed. */
 static void head_next_replica(struct lookup *lookup)
 {
@@ -467,6 +479,12 @@ static void head_next_replica(struct lookup *lookup)
         count_votes(lookup);
         return;
     }
+    if (may_list_as_empty(lookup)) {
+        lookup->object->meta = lookup->empty; /* This is not saved, or reads would believe it. */
+        finish(lookup, ST_OK);
+        return;
+    }
+
     /* No replica gave the metadata. The object may have been deleted or moved meanwhile. */
     enum status st = stored_read(lookup->worker->master, lookup->object);
     if (st == ST_WRONG_SHARD)

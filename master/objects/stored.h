@@ -28,7 +28,7 @@ struct worker;
     "too few of the object's fragments can be read: they are missing or corrupt, or their "        \
     "volumes are down or cannot reach each other. Try again later; 'larder stat' lists them"
 
-/* Before the first lookup, set `key` and possibly the next four members, and zero the others. */
+/* Before the first lookup, set `key` and possibly the next five members, and zero the others. */
 struct stored {
     struct key key;            /* The object's key, even if a noncurrent version is looked up. */
     struct version_id version; /* The version to look up, or VERSION_NONE for the current one. */
@@ -37,6 +37,8 @@ struct stored {
     /* Makes stored_find_eager() wait for a pending MD5 (repair/late_md5.h). It then ends with
      * ST_BUSY if the MD5 takes too long. */
     bool needs_md5;
+    /* Describes an object as empty if it has only empty files, although they may be truncated. */
+    bool is_for_listing;
     /* The lookup has ended with ST_NOT_FOUND because it found a delete marker, which `rec` and
      * `meta` describe. */
     bool is_marker;

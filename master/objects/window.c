@@ -75,6 +75,7 @@ bool window_find_version(struct window *window, size_t i, const struct key *key,
     }
     *lookup = (struct lookup){
         window, i, {.key = *key, .version = version, .needs_md5 = window->needs_md5}};
+    lookup->object.is_for_listing = window->is_for_listing;
     stored_find_eager(window->worker, &lookup->object, looked_up, lookup);
     return true;
 }

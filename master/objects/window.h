@@ -12,9 +12,10 @@
  * The other members must start as zero. */
 struct window {
     struct worker *worker;
-    size_t count;   /* The number of objects. */
-    size_t width;   /* The maximum number of operations in progress. */
-    bool needs_md5; /* window_find() waits for pending MD5s. */
+    size_t count;        /* The number of objects. */
+    size_t width;        /* The maximum number of operations in progress. */
+    bool needs_md5;      /* window_find() waits for pending MD5s. */
+    bool is_for_listing; /* See struct stored. */
     /* Starts the operation on object `i`, or returns false if it starts none. An operation that was
      * started must end by calling window_finish(). Objects are passed in ascending order. */
     bool (*start)(void *arg, size_t i);

@@ -1,7 +1,10 @@
 """A store whose disks were copied without extended attributes becomes healthy again."""
 import os
 
+from coded_recovery import put_back, save
+from coding import files_of
 from corruption import strip
+from harness import SLOW, poll
 from locks import LATE, MODE, UNTIL
 from rebuilds import RebuildTest
 from s3 import texts
@@ -55,6 +58,36 @@ class CopiedDisks(RebuildTest):
         self.copy(c, c.volumes)
         self.assertNotIn("corrupt", self.rebuild(c))
         self.check_empty_internals(c)
+
+    def test_an_empty_file_is_listed_but_not_served(self):
+        c = self.store(volumes=1)
+        bucket = self.plain_bucket("/plain")
+        self.ok(self.s3.put(bucket + "/empty", b""))
+        self.ok(self.s3.put(bucket + "/full", b"v"))
+        c.settle()
+        self.copy(c, c.volumes)
+        self.assertIn("/plain/empty", self.rebuild(c, status=1))
+        self.assertEqual(texts(self.ok(self.s3.get(bucket)), "Contents/Size"), ["0", "1"])
+
+        self.repair(c, "--settle", "1ms", status=1)
+        self.assertEqual(texts(self.ok(self.s3.get(bucket, versions="")), "Version/Size"), ["0", "1"])
+        self.expect(self.s3.get(bucket + "/empty"), 503)
+
+    def test_a_move_keeps_the_attributes_that_have_returned(self):
+        c = self.store(volumes=1)
+        key = self.plain_bucket("/plain") + "/k"
+        self.ok(self.s3.put(key, b"v", DESCRIBED))
+        c.settle()
+        original = save(files_of(c, key))
+        self.copy(c, c.volumes)
+        self.rebuild(c)
+
+        put_back(original)
+        self.run_tool(c, 0, "add-volume", c.new_volume().address)
+        self.run_tool(c, 0, "drain", c.names()[0])
+        poll("the old replicas are gone", 30 * SLOW, lambda: not c.files(c.volumes[0]))
+        self.rebuild(c)
+        self.assertEqual(self.tags(key), ["kept"])
 
     def test_a_restore_keeps_the_metadata_in_the_backup(self):
         c = self.store(volumes=1)
