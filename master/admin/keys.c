@@ -12,6 +12,8 @@
 #include "common/base/json_writer.h"
 #include "common/format/json_key.h"
 #include "common/format/objects/key.h"
+#include "common/format/objects/lost_label.h"
+#include "common/format/objects/meta.h"
 #include "common/format/objects/record.h"
 #include "common/http/server/http_server.h"
 #include "common/http/server/http_text.h"
@@ -143,6 +145,15 @@ static void add_bad_replicas(struct buf *out, const char *name, const struct rec
     json_close_array(out);
 }
 
+static bool has_lost_label(struct index *index, const struct key *key, const struct record *rec)
+{
+    SCOPED_BUF text = BUF_INIT;
+    struct meta meta;
+    if (!rec->location_count || !index_has_encrypted(index))
+        return false;
+    return !index_get_meta(index, key, rec, &text, &meta) && lost_label_is_in(meta.headers);
+}
+
 /* Appends a record as a JSON object. Optional fields are omitted if they are empty or false. See
  * larder-protocol(7), 'Master requests'. */
 static void add_record(const struct master *master, struct buf *out, const struct key *key,
@@ -174,6 +185,8 @@ static void add_record(const struct master *master, struct buf *out, const struc
         json_put_bool(out, "few", true);
     if (rec->md5_pending)
         json_put_uint(out, "md5_pending", rec->md5_pending);
+    if (has_lost_label(master->index, key, rec))
+        json_put_bool(out, "lost_label", true);
     if (rec->suspect)
         json_put_bool(out, "suspect", true);
     add_bad_replicas(out, "missing", rec, rec->bad.missing);
@@ -370,7 +383,7 @@ static void keys_send(void *arg, enum status st, const char *why)
     free(keys);
 }
 
-/* Sends the record of one key. Like a GET, this runs on the event loop, because it needs only two
+/* Sends the record of one key. Like a GET, this runs on the event loop, because it needs only a few
  * index lookups. */
 static void send_record(struct worker *worker, struct http_request *req, const struct key *key)
 {

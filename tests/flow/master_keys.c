@@ -16,6 +16,11 @@ bool conversion_wants(const struct master *owner UNUSED, const struct key *wante
     return false;
 }
 
+bool index_has_encrypted(const struct index *index UNUSED)
+{
+    return false;
+}
+
 static void setup(void)
 {
     master_is_new();

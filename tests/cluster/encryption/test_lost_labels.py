@@ -9,6 +9,7 @@ from coded_recovery import put_back, save
 from coding import PAUSED, content, convert, files_of, labels_of, wait_labels
 from corruption import strip
 from harness import SLOW, poll
+from locks import versioning
 from s3 import endpoint_of, texts
 
 WHY = b"has lost its label"
@@ -80,6 +81,23 @@ class LostLabels(CiphertextTest):
         self.same(self.ok(self.s3.get(self.name, keyed())).body, self.value)
         self.assertTrue(self.verify(self.c)["ok"])
 
+    def test_verify_reports_a_label_that_only_the_index_has_lost(self):
+        self.ok(self.s3.put(self.b, versioning("Enabled"), versioning=""))
+        latest = self.put_keyed(self.name, b"latest")
+        paths = self.paths(self.name)
+        original = save(files_of(self.c, self.name))
+        strip(*paths)
+        self.rebuild(self.c, status=1)
+
+        put_back(original)
+        self.assertEqual(self.findings(), [("label", self.name)] * 2)
+        self.assertIn("rebuild the index", self.verify(self.c, 1)["findings"][0]["detail"])
+
+        self.rebuild(self.c)
+        self.same(self.ok(self.s3.get(self.name, keyed())).body, latest)
+        self.same(self.ok(self.s3.get(self.name, keyed(), versionId="null")).body, self.value)
+        self.assertTrue(self.verify(self.c)["ok"])
+
     def test_a_master_that_asks_the_volumes_for_the_metadata(self):
         paths = self.paths(self.name)
         stored = self.read(paths[0])
@@ -100,7 +118,7 @@ class LostLabels(CiphertextTest):
 
         put_back(original)
         os.remove(repaired)
-        self.c.larder("verify", "--repair", "--settle", "1ms")
+        self.repair(self.c, "--settle", "1ms", status=1)
         wait_labels(self.c, self.name, ["replica"] * 2)
         self.assertEqual(label_of(repaired), label_of(kept))
 
@@ -113,6 +131,7 @@ class LostLabels(CiphertextTest):
         original = save(files_of(c, name))
         strip(*self.paths(name))
         self.rebuild(c, status=1)
+        self.assertIn(b"fragments", self.expect(self.s3.get(name, keyed()), 503).body)
 
         put_back(original)
         poll("the master has the manifest", 60 * SLOW, every=0.2,

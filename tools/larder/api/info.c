@@ -182,6 +182,7 @@ static enum status parse_info(const struct json *json, struct info *info)
     info->under_replicated = json_int(json_member(json, "available"), -1) >= 0;
     info->available = json_unsigned(json, "available");
     info->awaits_conversion = json_bool(json_member(json, "awaits_conversion"), false);
+    info->has_lost_label = json_bool(json_member(json, "lost_label"), false);
     record->has_tombstone = json_int(json_member(json, "tombstone"), -1) >= 0;
     record->tombstone = json_unsigned(json, "tombstone");
     if (!st)

@@ -26,6 +26,7 @@ struct info {
     size_t available;
     bool is_unreadable;     /* Whether too few of the object's files are available to read it. */
     bool awaits_conversion; /* Whether --erasure asks for another form. */
+    bool has_lost_label;    /* Whether the index has the label of lost_label.h for the object. */
 };
 
 void info_init(struct info *info);

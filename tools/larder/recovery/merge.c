@@ -16,6 +16,7 @@
 #include "tools/larder/terminal/interrupt.h"
 
 struct merger {
+    struct scan *scan;
     struct keylist *list;
     struct scan_reader *reader;
     merge_visit *visit;
@@ -37,6 +38,21 @@ static bool is_history(const struct key *key)
     return version_key_split(key->bytes, key->len, &parts);
 }
 
+/* Reads the next record. If the index has lost its label, the version becomes a suspect here,
+ * because neither the record nor the files need show that. */
+static enum status read_record(struct keylist *list, struct scan *scan, struct info *info)
+{
+    enum status st = keylist_next(list, info);
+    if (st || !info->has_lost_label)
+        return st;
+
+    struct key object, space;
+    const struct record *record = &info->record;
+    (void)version_key_object(&object, &info->key);
+    return scan_add_suspect(scan,
+                            scan_home_key(&space, &object, record->generation, record->naming));
+}
+
 /* Copies records into the scan, and frees `list`. If `work` is set, it copies the records without
  * a version, which other listings omit. Otherwise it copies those of history keys. */
 static enum status copy_records(struct keylist *list, struct scan *scan, bool work)
@@ -46,7 +62,7 @@ static enum status copy_records(struct keylist *list, struct scan *scan, bool wo
     if (list && !work)
         keylist_seek(list, KEY_HISTORY);
     while (!st) {
-        st = interrupt_seen() ? ST_CLOSED : keylist_next(list, &info);
+        st = interrupt_seen() ? ST_CLOSED : read_record(list, scan, &info);
         if (st || (!work && !is_history(&info.key)))
             break;
         if (!work || !info_is_visible(&info.record))
@@ -58,10 +74,10 @@ static enum status copy_records(struct keylist *list, struct scan *scan, bool wo
 
 static enum status next_record(struct merger *merger)
 {
-    enum status st = keylist_next(merger->list, &merger->info);
+    enum status st = read_record(merger->list, merger->scan, &merger->info);
     if (!st && is_history(&merger->info.key)) {
         keylist_seek(merger->list, KEY_HISTORY "0"); /* '0' is the character after '/'. */
-        st = keylist_next(merger->list, &merger->info);
+        st = read_record(merger->list, merger->scan, &merger->info);
     }
     merger->list_ended = st == ST_NOT_FOUND;
     return merger->list_ended ? ST_OK : st;
@@ -156,7 +172,7 @@ static struct keylist *list_keys(struct client *client, bool restored)
 enum status merge_run(struct client *client, bool restored, struct scan *scan, merge_visit *visit,
                       void *arg)
 {
-    struct merger merger = {.visit = visit, .arg = arg};
+    struct merger merger = {.scan = scan, .visit = visit, .arg = arg};
     scan_forget_records(scan);
     enum status st = copy_records(list_keys(client, restored), scan, false);
     if (!st && restored)

@@ -21,7 +21,8 @@ typedef enum status merge_visit(void *arg, struct version_records records,
 /* Calls `visit`, in the order of the scan, for every version that is in the index or in `scan`. If
  * `restored` is set, it reads only the master's own index, and includes the records that have only
  * work for the janitor. Stops at the first error and returns it. If the index or the scan cannot be
- * read, an error has been printed. */
+ * read, an error has been printed. A version whose label the index has lost is added to the
+ * suspects of `scan`. */
 enum status merge_run(struct client *client, bool restored, struct scan *scan, merge_visit *visit,
                       void *arg) MUST_CHECK;
 
