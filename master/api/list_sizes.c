@@ -3,6 +3,7 @@
  * their sizes (catalog.h):
  *
  * - GET /PREFIX?list&sizes returns the page as JSON. It accepts start=, limit= and delimiter=.
+ *   With ?nowait, it leaves pending MD5s empty.
  * - GET /PREFIX?list&versions does the same for all versions and delete markers. With ?acls, it
  *   also marks those that have the default ACL.
  * - GET /admin/catalog and /admin/versions return the local shard's part of such a page, encoded as
@@ -161,7 +162,7 @@ static void start(struct worker *worker, struct http_request *req, bool rows, bo
     list->req = req;
     list->rows = rows;
     list->page.versions = versions;
-    list->page.needs_md5 = !rows;
+    list->page.needs_md5 = !rows && !http_request_has(req, "nowait");
     list->page.local = rows || http_request_has(req, "own");
     enum status st =
         rows ? parse_shard_query(req, &list->page) : input_prefix(req, &list->page.prefix);
