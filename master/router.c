@@ -29,6 +29,7 @@
 #include "common/protocol/routes.h"
 #include "master/admin/activity.h"
 #include "master/admin/admin.h"
+#include "master/admin/offsite_route.h"
 #include "master/admin/totals_page.h"
 #include "master/admin/traffic_page.h"
 #include "master/api/api.h"
@@ -157,6 +158,10 @@ static const struct route routes[] = {
      .reads_index = true},
     {POST, PERMIT_ADMIN, ROUTE_ACCOUNTS, accounts_edit,
      ON_ADMIN("merge group? rotate? discard? sealed? ")},
+    /* api/permit.c has rules of its own for this path. */
+    {GET, PERMIT_ADMIN, ROUTE_OFFSITE, offsite_route_start, .reads_index = true},
+    {POST, PERMIT_ADMIN, ROUTE_OFFSITE, offsite_route_start,
+     ON_ADMIN("name schedule age forget? ")},
     {GET, PERMIT_ADMIN, ROUTE_OIDC, .start = oidc_show},
     {POST, PERMIT_ADMIN, ROUTE_OIDC_CODE, oidc_redeem_code, ON_ADMIN("")},
     {POST, PERMIT_ADMIN, ROUTE_END_SESSIONS, oidc_end_sessions, ON_ADMIN("")},

@@ -129,7 +129,8 @@
 #define INDEX_REQUESTED "{\"requested\":true}"
 #define INDEX_TAKEOVER  "{\"takeover\":true}"
 
-#define INDEX_ROSTER "!roster" /* The machines of `larder server` (roster.h). */
+#define INDEX_ROSTER  "!roster"  /* The machines of `larder server` (roster.h). */
+#define INDEX_OFFSITE "!offsite" /* The offsite copies (offsite_copies.h). */
 
 /* An empty entry that sorts after all internal entries and before the keys of objects. It gives a
  * scan of INDEX_WORK an entry to stop at. Without it, LevelDB would search among the objects for

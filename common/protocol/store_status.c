@@ -424,6 +424,10 @@ static void wire_store_status(struct wire *wire, struct store_status *status)
             wire_webhook(wire, &status->webhooks[i]);
         wire_end_line(wire);
     }
+    if (!wire->out || status->offsite.count) {
+        wire_offsite_copies(wire, &status->offsite);
+        wire_break(wire);
+    }
     wire_note_presence(wire, "repair", &status->has_repair);
     wire_repair(wire, &status->repair, status->has_shards);
     wire_note_presence(wire, "sweep", &status->has_sweep);

@@ -4,15 +4,16 @@
  * reading, no text is NULL, and whatever was not sent is 0, false, "" or an empty list.
  *
  * In a store with shards, the master combines the statuses of all shards' leaders. `problems`,
- * `survives`, `census`, `erasure`, `buckets`, `webhooks`, `work`, `settled`, `repair`, `sweep`,
- * `audit` and the size of the objects then cover the whole store, and `rounds` and `finished` are
- * the lowest values of any shard. The other members, such as `ready` and `restored`, describe the
- * master that responded. With ?own, all members do.
+ * `survives`, `census`, `erasure`, `buckets`, `webhooks`, `offsite`, `work`, `settled`, `repair`,
+ * `sweep`, `audit` and the size of the objects then cover the whole store, and `rounds` and
+ * `finished` are the lowest values of any shard. The other members, such as `ready` and `restored`,
+ * describe the master that responded. With ?own, all members do.
  */
 #ifndef LARDER_COMMON_STORE_STATUS_H
 #define LARDER_COMMON_STORE_STATUS_H
 
 #include "common/format/erasure/code_set.h"
+#include "common/protocol/offsite_copies.h"
 #include "common/protocol/problems.h"
 #include "common/protocol/totals_report.h"
 
@@ -278,6 +279,7 @@ struct store_status {
     struct totals_report buckets; /* A short first page for "/". */
     struct status_webhook *webhooks;
     size_t webhook_count;
+    struct offsite_copies offsite;
     struct status_repair repair;
     struct status_sweep sweep;
     struct status_audit audit;

@@ -23,6 +23,7 @@
 #include "master/admin/availability.h"
 #include "master/admin/bucket_metrics.h"
 #include "master/admin/erasure_status.h"
+#include "master/admin/offsite_route.h"
 #include "master/admin/status_shards.h"
 #include "master/admin/survival.h"
 #include "master/admin/totals_page.h"
@@ -51,9 +52,9 @@ enum {
 
 /* --- Reading the roster --- */
 
-/* A request for a page. It first reads the roster on the thread pool. The pages are needed
- * most when the index disk hangs, so the read may outlast the response. The same job makes the
- * status's forecast, which takes many milliseconds in a large store. */
+/* A request for a page. It first reads the roster and the offsite copies on the thread pool. The
+ * pages are needed most when the index disk hangs, so the read may outlast the response. The same
+ * job makes the status's forecast, which takes many milliseconds in a large store. */
 struct page_request {
     struct worker *worker;
     struct http_request *req;
@@ -62,11 +63,13 @@ struct page_request {
     unsigned references;
     struct loop_timer *timeout; /* NULL once `respond` has been called. */
     struct pool_job job;
+    bool wants_roster;
     bool wants_forecast, is_read; /* `is_read` says that the job was done in time. */
     /* The remaining members belong to the job until it is done. */
     struct availability_input read;
     struct forecast forecast;
     bool has_forecast;
+    struct offsite_copies offsite;
 };
 
 static void release(struct page_request *request)
@@ -101,7 +104,9 @@ static void read_input(void *arg)
 {
     struct page_request *request = arg;
     struct master *master = request->worker->master;
-    availability_read(master, &request->read);
+    if (request->wants_roster)
+        availability_read(master, &request->read);
+    (void)offsite_route_read(master, &request->offsite);
     request->has_forecast = request->wants_forecast && make_forecast(master, &request->forecast);
 }
 
@@ -131,12 +136,12 @@ static void begin_page(struct worker *worker, struct http_request *req, bool wan
         .req = req,
         .respond = respond,
         .references = 1,
+        /* A shard that collects the parts of a status does not use the others' availability. */
+        .wants_roster = !http_request_has(req, "part"),
         .wants_forecast = wants_forecast,
         .timeout = loop_timer_new(worker->loop, stop_waiting, request),
         .job = {.run = read_input, .done = input_read, .arg = request, .loop = worker->loop}};
-    /* A shard that collects the parts of a status does not use the others' availability. */
-    if (request->timeout && !http_request_has(req, "part") &&
-        pool_submit(worker->master->pool, &request->job)) {
+    if (request->timeout && pool_submit(worker->master->pool, &request->job)) {
         request->references++;
         loop_timer_set(request->timeout, ROSTER_MS);
     } else {
@@ -318,6 +323,15 @@ static void add_requests(const struct master *master, struct status_requests *re
         requests->responses[i] = sum.responses[i];
 }
 
+static void add_offsite(const struct page_request *request, const struct shard_statuses *shards,
+                        struct offsite_copies *copies)
+{
+    if (request->is_read)
+        *copies = request->offsite;
+    for (size_t i = 0; shards && i < shards->count; i++)
+        offsite_copies_merge(copies, &shards->list[i].offsite);
+}
+
 /* Sends the status. `shards` is NULL to describe only this master. */
 static void reply_status(const struct page_request *request, const struct shard_statuses *shards)
 {
@@ -355,6 +369,7 @@ static void reply_status(const struct page_request *request, const struct shard_
     erasure_status_fill(master, shards, &census, &status);
     totals_page_fill_status(master, shards, &status);
     webhook_status_fill(master, shards, &status);
+    add_offsite(request, shards, &status.offsite);
     if (!shards)
         janitor_fill_status(master->janitor, &status);
     if (part)
@@ -608,6 +623,8 @@ static void reply_metrics(struct page_request *request)
     bucket_metrics(master, &text);
     traffic_metrics(&text);
     webhook_status_metrics(master, &text);
+    if (request->is_read)
+        offsite_route_add_metrics(&request->offsite, &text);
     http_text_reply(request->req, 200, HTTP_TEXT_METRICS, &text);
     release(request);
 }

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/offsite_key.h"
 #include "common/access/secret.h"
 #include "common/access/signature.h"
 #include "common/base/loop.h"
@@ -25,6 +26,7 @@
 #include "common/http/server/http_request.h"
 #include "common/http/server/http_trace.h"
 #include "common/protocol/headers.h"
+#include "common/protocol/offsite_copies.h"
 #include "common/protocol/refusals.h"
 #include "common/protocol/routes.h"
 #include "master/accounts/accounts.h"
@@ -458,6 +460,13 @@ static bool writes_records(const struct permit *permit)
            (has_path(permit, ROUTE_FINDINGS) && http_request_has(permit->req, "revival"));
 }
 
+static bool reports_offsite_copy(const struct permit *permit)
+{
+    enum http_method method = http_request_method(permit->req);
+    return has_path(permit, ROUTE_OFFSITE) && method != HTTP_GET && method != HTTP_HEAD &&
+           !http_request_has(permit->req, "forget");
+}
+
 /* This master may not know yet that the account has been removed. It must find out before it shows
  * current data, or redirects the request with a ticket, which the leader does not question. */
 static bool needs_confirmation(const struct permit *permit)
@@ -499,6 +508,9 @@ static void check_account(struct permit *permit)
         authorize_key(permit);
         return;
     }
+
+    bool is_offsite_copy =
+        has_path(permit, ROUTE_OFFSITE) && account_is_offsite_key(permit->account);
     if (permit->permission == PERMIT_METRICS && !account_may_read_metrics(permit->account))
         refuse(permit, ST_DENIED,
                "this request needs an access key with the metrics permission, or with the admin "
@@ -512,7 +524,10 @@ static void check_account(struct permit *permit)
             permit, ST_DENIED,
             "this request changes the index directly, so it needs the cluster secret. Run the "
             "command without an access key on one of the store's machines, or add --secret FILE");
-    else if (permit->permission == PERMIT_METRICS ||
+    else if (reports_offsite_copy(permit) && !is_offsite_copy)
+        refuse(permit, ST_DENIED,
+               "only the access key of 'larder offsite token' may report an offsite copy");
+    else if (permit->permission == PERMIT_METRICS || is_offsite_copy ||
              account_may(permit->account, RIGHT_ADMIN, "/", 1))
         pass_admin(permit);
     else

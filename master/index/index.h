@@ -116,6 +116,8 @@ enum status index_get_meta(struct index *index, const struct key *key, const str
 
 /* Reads the roster (roster.h). Returns ST_NOT_FOUND if there is none. May block on a disk read. */
 enum status index_get_roster(struct index *index, struct buf *text) MUST_CHECK;
+/* Does the same for INDEX_OFFSITE. */
+enum status index_get_offsite(struct index *index, struct buf *text) MUST_CHECK;
 
 /* Returns true once the index has received a version, or a bucket's versioning setting. Releases
  * without versioning cannot open it from then on. Thread-safe, and reads only memory. */
@@ -202,6 +204,7 @@ void index_change_reconciling(struct index_change *change);
 void index_change_owning(struct index_change *change);
 /* Sets the roster, which is JSON. */
 void index_change_roster(struct index_change *change, const char *roster);
+void index_change_offsite(struct index_change *change, const char *copies);
 /* Sets the shard map, which is JSON. */
 void index_change_shards(struct index_change *change, const char *map);
 

@@ -153,6 +153,11 @@ void index_change_roster(struct index_change *change, const char *roster)
     add_text(change, INDEX_ROSTER, "", roster);
 }
 
+void index_change_offsite(struct index_change *change, const char *copies)
+{
+    add_text(change, INDEX_OFFSITE, "", copies);
+}
+
 void index_change_shards(struct index_change *change, const char *map)
 {
     add_text(change, SHARD_MAP_ENTRY, "", map);

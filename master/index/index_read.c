@@ -144,6 +144,11 @@ enum status index_get_roster(struct index *index, struct buf *text)
     return index_get_text(index, INDEX_ROSTER, text);
 }
 
+enum status index_get_offsite(struct index *index, struct buf *text)
+{
+    return index_get_text(index, INDEX_OFFSITE, text);
+}
+
 enum status index_get_meta(struct index *index, const struct key *key, const struct record *rec,
                            struct buf *text, struct meta *meta)
 {

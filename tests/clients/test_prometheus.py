@@ -58,6 +58,8 @@ class Prometheus(ShardsTest):
         def write():
             self.expect(c.put(self.key(), b"value"), 201)
 
+        report = c.url + "/admin/offsite?name=usb&schedule=nightly&age="
+        self.expect(fetch("POST", report + "0"), 200)
         write()
         self.promtool("check", "config", FILES / "prometheus.yml")  # with its rules
         for server in (c.master, c.volumes[0]):
@@ -71,6 +73,9 @@ class Prometheus(ShardsTest):
             self.wait_for(selector)
         # The machine may be full, or slow.
         self.wait_for('absent(ALERTS{alertname!~"LarderRoomLow|LarderReadsSlow"})')
+
+        self.expect(fetch("POST", report + str(31 * 3600)), 200)
+        self.wait_for_alert(c, "The offsite copy usb is overdue")
 
         c.volumes[0].kill()
         self.wait_for('ALERTS{alertname="LarderVolumeDown",alertstate="firing",volume="%s"}' % c.names()[0])

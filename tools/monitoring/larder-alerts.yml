@@ -122,6 +122,15 @@ groups:
           summary: "{{ $labels.instance }} could not reload its credentials or certificates"
           description: "The old ones are still in use. Find the cause in the server's log, and correct the file."
 
+      # A shard that was down may have missed a report, so the best value counts.
+      - alert: LarderOffsiteOverdue
+        expr: min by (store, copy) (larder_offsite_overdue) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The offsite copy {{ $labels.copy }} is overdue"
+          description: "Run 'larder offsite status' on the machine that makes the copy."
+
       - alert: LarderEventsLate
         expr: max by (store, target) (larder_webhook_oldest_seconds) > 300
         for: 5m

@@ -118,3 +118,11 @@ void offsite_describe(struct buf *out, const struct offsite_copy *copy)
         buf_adds(out, ", and has not succeeded yet");
     }
 }
+
+void offsite_advise(struct buf *out, const struct offsite_copy *copy)
+{
+    buf_addf(out,
+             "Run 'larder offsite status' on the machine that makes the copy. If you no longer "
+             "want the copy, run 'larder offsite remove %s'",
+             copy->name);
+}

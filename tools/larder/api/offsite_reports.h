@@ -27,5 +27,7 @@ enum status offsite_forget(struct client *client, const char *name, struct buf *
 
 /* Appends a line's worth, such as "usb (nightly) last succeeded 5 hours ago", without a period. */
 void offsite_describe(struct buf *out, const struct offsite_copy *copy);
+/* Appends what to do about an overdue copy, without a final period. */
+void offsite_advise(struct buf *out, const struct offsite_copy *copy);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "tools/larder/api/report.h"
 #include "tools/larder/console/html.h"
+#include "tools/larder/console/offsite_section.h"
 #include "tools/larder/console/pages.h"
 #include "tools/larder/console/store.h"
 #include "tools/larder/console/traffic_section.h"
@@ -66,7 +67,7 @@ static void add_if_any(struct buf *out, const char *markup, struct buf *text)
 
 /* Starts the page with its heading. That says "Your data is safe" only if all keys have been
  * counted and have more than one replica, and no single disk is known to hold all the replicas of
- * a key. */
+ * a key, and no offsite copy is overdue. */
 static void add_heading(struct page *page, const struct store_status *status)
 {
     struct buf *out = &page->out;
@@ -107,7 +108,8 @@ static void add_heading(struct page *page, const struct store_status *status)
              "disks. Give each directory or volume a disk of its own.</p>",
              replicas, or_coded);
     } else {
-        page_begin_health(page, "good", "Your data is safe");
+        if (!offsite_section_begin_warning(page, &status->offsite))
+            page_begin_health(page, "good", "Your data is safe");
         html(out, "<p>Every object has $n available replicas$t. Reads and writes work.</p>",
              replicas, or_coded);
     }
@@ -153,6 +155,7 @@ static void add_health(struct page *page, const struct store_status *status,
         add_story(out, &story);
     else
         add_problems(out, status);
+    offsite_section_add(out, &status->offsite);
     report_describe_low_space(&text, volumes);
     add_if_any(out, "<p id=low-space class='problem care'><b>$s.</b></p>", &text);
     if (!has_story && status->has_survives)

@@ -171,8 +171,9 @@ void figures_add_wake_hours(struct buf *out, const struct store_status *status)
 
 /* The members of /admin/status that figures_print() or sections.c show. */
 static const char *const formatted[] = {
-    "census",   "room",         "repair",  "sweep",   "audit",  "ready", "verdict", "problems",
-    "survives", "availability", "erasure", "partial", "shards", "move",  "buckets", "webhooks"};
+    "census",  "room",     "repair",   "sweep",        "audit",   "ready",
+    "verdict", "problems", "survives", "availability", "erasure", "partial",
+    "shards",  "move",     "buckets",  "webhooks",     "offsite"};
 
 /* Prints a member of /admin/status, unless it is listed in `formatted`. A JSON object is printed
  * as a heading with its members indented below. */

@@ -10,6 +10,7 @@
 #include "common/base/buf.h"
 #include "common/format/network/address.h"
 #include "common/protocol/store_status.h"
+#include "tools/larder/api/offsite_reports.h"
 #include "tools/larder/api/report.h"
 #include "tools/larder/diagnosis/story.h"
 #include "tools/larder/status/leader.h"
@@ -69,6 +70,23 @@ static void print_statement(const struct status_statement *statement, const char
         section_line(columns, "  %s", statement->notes.list[i]);
 }
 
+static void print_offsite(const struct offsite_copies *copies, unsigned columns)
+{
+    for (size_t i = 0; i < copies->count; i++) {
+        const struct offsite_copy *copy = &copies->list[i];
+        SCOPED_BUF text = BUF_INIT, advice = BUF_INIT;
+
+        offsite_describe(&text, copy);
+        if (copy->overdue) {
+            offsite_advise(&advice, copy);
+            section_line(columns, "warning: the offsite copy %s", buf_text(&text));
+            section_line(columns, "  %s.", buf_text(&advice));
+        } else {
+            section_line(columns, "offsite copy: %s", buf_text(&text));
+        }
+    }
+}
+
 void section_health(const struct store_status *status, unsigned columns, bool verbose)
 {
     const struct status_problems *problems = &status->problems;
@@ -87,6 +105,7 @@ void section_health(const struct store_status *status, unsigned columns, bool ve
     }
     print_statement(&status->survives.statement, "survives", columns, verbose);
     print_statement(&status->availability.statement, "availability", columns, verbose);
+    print_offsite(&status->offsite, columns);
     const char *warning = status->erasure.warning;
     if (*warning)
         section_line(columns, "note: %s.", warning);
@@ -121,6 +140,7 @@ void section_story(const struct store_status *status, const struct story *story,
     }
     if (story->needs_availability)
         print_statement(&status->availability.statement, "availability", columns, false);
+    print_offsite(&status->offsite, columns);
     say("\n");
 }
 

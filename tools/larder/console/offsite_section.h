@@ -1,0 +1,15 @@
+/* The overview's lines about the store's offsite copies. */
+#ifndef LARDER_TOOLS_OFFSITE_SECTION_H
+#define LARDER_TOOLS_OFFSITE_SECTION_H
+
+#include "common/protocol/offsite_copies.h"
+
+struct page;
+
+/* Starts the page with a warning, and returns true, if a copy is overdue. */
+bool offsite_section_begin_warning(struct page *page,
+                                   const struct offsite_copies *copies) MUST_CHECK;
+/* Appends a paragraph for each copy. */
+void offsite_section_add(struct buf *out, const struct offsite_copies *copies);
+
+#endif
