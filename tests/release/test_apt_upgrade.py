@@ -119,7 +119,7 @@ class AptUpgradeTest(ContainerTest):
             larder get photos/large | cmp large; larder verify --deep"""),
                          r"(?s)store is removed.*You may erase.*Done: /srv/a is up.*all is well")
 
-    def test_a_store_in_var_tmp_is_rescued(self):
+    def upgrade_a_store_in_var_tmp(self):
         self.boot("--cap-add SYS_ADMIN")  # Without that capability, systemd ignores PrivateTmp=.
         self.job("""
             sed -i 's|^dir = .*|dir = /var/tmp/old|' /etc/larder/server.conf
@@ -127,6 +127,18 @@ class AptUpgradeTest(ContainerTest):
             LARDER_MASTER=127.0.0.1:3000 fill""")
 
         self.assertIn("Rescue a temporary directory", self.inside(UPGRADE + " 2>&1"))
+
+    def test_a_store_in_var_tmp_survives_the_removal_of_the_package(self):
+        self.upgrade_a_store_in_var_tmp()
+        self.inside("apt remove -y larder; " + UPGRADE)
+
+        saved = self.inside("journalctl -t larder-server | grep -o '/[a-z/]*/larder-rescued[^,]*'")
+        _, move = procedures.steps("tools/manual/larder-disks.7.md", "Rescue a temporary directory")
+        self.inside("\n".join([f"saved={saved}", *move]).replace("NAME", "old"))
+        self.job("intact")
+
+    def test_a_store_in_var_tmp_is_rescued(self):
+        self.upgrade_a_store_in_var_tmp()
         self.job("refuses 'will delete /var/tmp/old' larder disk add --allow-shared /srv/a")
         self.assertEqual(self.served_version(), "0.1.0")
 

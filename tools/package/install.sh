@@ -60,6 +60,7 @@ zsh=site-functions
 [ "$PREFIX" != /usr ] || zsh=vendor-completions
 place "$top/share/zsh/$zsh/_larder" 644 cat $here/completion.zsh
 place "$top/lib/larder/start-server" 755 cat $here/start-server.sh
+place "$top/lib/larder/keep-temporary" 755 cat $here/keep-temporary.sh
 place "$top/lib/systemd/system/larder-server.service" 644 unit server "object store" server
 place "$top/lib/systemd/system/larder-master.service" 644 unit master master master
 place "$top/lib/systemd/system/larder-volume.service" 644 unit volume volume volume
