@@ -33,21 +33,35 @@ bool is_disk_error(int err)
  */
 static enum read_result result_of_error(int err)
 {
+    if (err == ENOENT)
+        return READ_EMPTY;
+
     bool is_from_device = err == ENODATA || err == ETIMEDOUT || err == ENOLINK;
     return is_from_device || is_disk_error(err) ? READ_FAILED : READ_UNKNOWN;
 }
 
-static enum read_result read_first_block(int dir_fd, const char *path)
+/* Returns 0 or an errno. An empty file counts as missing. */
+static int read_uncached(int dir_fd, const char *path, bool is_direct)
 {
     _Alignas(BLOCK) char block[BLOCK];
-    int fd = openat(dir_fd, path, O_RDONLY | O_DIRECT | O_CLOEXEC);
+    int fd = openat(dir_fd, path, O_RDONLY | O_CLOEXEC | (is_direct ? O_DIRECT : 0));
     if (fd < 0)
-        return result_of_error(errno);
+        return errno;
 
+    int err = is_direct ? 0 : posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
     ssize_t got = pread(fd, block, sizeof block, 0);
-    int err = got < 0 ? errno : 0;
+    if (got <= 0)
+        err = got < 0 ? errno : ENOENT;
     (void)close(fd);
-    return got > 0 ? READ_PASSED : result_of_error(err);
+    return err;
+}
+
+static enum read_result read_first_block(int dir_fd, const char *path)
+{
+    int err = read_uncached(dir_fd, path, true);
+    if (err == EINVAL) /* The file system has no direct I/O. */
+        err = read_uncached(dir_fd, path, false);
+    return err ? result_of_error(err) : READ_PASSED;
 }
 
 /* --- The search for another file --- */
@@ -58,6 +72,7 @@ struct search {
     const char *bad_file;
     struct buf path; /* The current entry, and in the end the file that was read. */
     unsigned entries, failures;
+    bool has_unread_entry;
 };
 
 static enum read_result try_directory(struct search *search, unsigned depth);
@@ -68,18 +83,20 @@ static enum read_result try_entry(struct search *search, unsigned depth)
 {
     const char *path = buf_text(&search->path);
     struct stat info;
-    if (!buf_ok(&search->path) || strcmp(path, search->bad_file) == 0)
+    if (!buf_ok(&search->path))
         return READ_UNKNOWN;
+    if (strcmp(path, search->bad_file) == 0 || strstr(path, "/lost+found"))
+        return READ_EMPTY;
     if (fstatat(search->dir_fd, path, &info, AT_SYMLINK_NOFOLLOW))
         return result_of_error(errno);
     if (info.st_dev != search->device)
-        return READ_UNKNOWN;
+        return READ_EMPTY;
 
     if (S_ISDIR(info.st_mode) && depth < DEPTH_MAX)
         return try_directory(search, depth + 1);
     if (S_ISREG(info.st_mode) && info.st_blocks)
         return read_first_block(search->dir_fd, path);
-    return READ_UNKNOWN;
+    return READ_EMPTY;
 }
 
 /* Returns READ_PASSED if a file below the directory was read, and READ_FAILED if the directory
@@ -93,13 +110,13 @@ static enum read_result try_directory(struct search *search, unsigned depth)
 
     size_t len = search->path.len;
     unsigned failures = 0;
-    enum read_result result = READ_UNKNOWN;
+    enum read_result result = READ_EMPTY;
     while (result != READ_PASSED && failures < FAILURES_PER_DIRECTORY &&
            search->failures < FAILURES_MAX && search->entries < ENTRIES_MAX) {
         errno = 0;
         const struct dirent *entry = readdir(dir);
         if (!entry) {
-            result = result_of_error(errno);
+            result = errno ? result_of_error(errno) : READ_EMPTY;
             break;
         }
         if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
@@ -109,6 +126,7 @@ static enum read_result try_directory(struct search *search, unsigned depth)
         buf_truncate(&search->path, len);
         buf_addf(&search->path, "/%s", entry->d_name);
         result = try_entry(search, depth);
+        search->has_unread_entry |= result == READ_FAILED || result == READ_UNKNOWN;
         if (result == READ_FAILED) {
             failures++;
             search->failures++;
@@ -120,14 +138,14 @@ static enum read_result try_directory(struct search *search, unsigned depth)
 }
 
 static enum read_result find_substitute(int dir_fd, const char *directory, const char *bad_file,
-                                        struct buf *substitute)
+                                        unsigned failures, struct buf *substitute)
 {
     struct stat top;
     if (fstatat(dir_fd, directory, &top, 0))
         return result_of_error(errno);
 
     struct search search = {
-        .dir_fd = dir_fd, .device = top.st_dev, .bad_file = bad_file, .failures = 1};
+        .dir_fd = dir_fd, .device = top.st_dev, .bad_file = bad_file, .failures = failures};
     buf_adds(&search.path, directory);
     enum read_result result = try_directory(&search, 0);
     if (result == READ_PASSED) {
@@ -136,7 +154,9 @@ static enum read_result find_substitute(int dir_fd, const char *directory, const
     }
 
     buf_free(&search.path);
-    return search.failures >= FAILURES_MIN ? READ_FAILED : result;
+    if (search.failures >= FAILURES_MIN)
+        return READ_FAILED;
+    return result == READ_EMPTY && search.has_unread_entry ? READ_UNKNOWN : result;
 }
 
 enum read_result read_test_run(int dir_fd, const char *directory, struct buf *substitute)
@@ -148,7 +168,12 @@ enum read_result read_test_run(int dir_fd, const char *directory, struct buf *su
     char identity[PATH_SUBVOLUME_NAME + sizeof "/.larder/id"];
     (void)snprintf(identity, sizeof identity, "%s/.larder/id", directory);
     enum read_result result = read_first_block(dir_fd, identity);
-    if (result != READ_FAILED)
+    if (result == READ_PASSED)
         return result;
-    return find_substitute(dir_fd, directory, identity, substitute);
+    if (result == READ_FAILED)
+        return find_substitute(dir_fd, directory, identity, 1, substitute);
+
+    /* A disk can have objects before it has an identity. That is no bad sector to avoid. */
+    SCOPED_BUF other = BUF_INIT;
+    return find_substitute(dir_fd, directory, identity, 0, &other);
 }

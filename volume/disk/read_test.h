@@ -15,7 +15,8 @@
 #include "common/base/buf.h"
 
 enum read_result {
-    READ_UNKNOWN, /* The disk has too few files, or no direct I/O. */
+    READ_UNKNOWN, /* The test could not be made, for example for lack of file descriptors. */
+    READ_EMPTY,   /* There is no file to read, so no object depends on the result. */
     READ_PASSED,
     READ_FAILED
 };

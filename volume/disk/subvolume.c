@@ -1020,10 +1020,13 @@ static void test_reads(struct subvolume *sub, struct disk_queue *queue)
         enum read_result result = run_read_test(sub);
         set_checking(sub, queue, 0);
 
+        /* A test that could not be made leaves the time of the last one, so commands keep waiting.
+         */
         test = (struct shared_read_test){.device = sub->device,
-                                         .began_ms = now,
+                                         .began_ms = result == READ_UNKNOWN ? sub->tested_ms : now,
                                          .ended_ms = loop_now_ms(),
-                                         .is_conclusive = result != READ_UNKNOWN};
+                                         .is_conclusive =
+                                             result == READ_PASSED || result == READ_FAILED};
         test.failed = test.is_conclusive ? result == READ_FAILED : sub->unreadable;
         disk_queue_set_read_test(queue, test);
     }

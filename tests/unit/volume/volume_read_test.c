@@ -6,6 +6,7 @@
 
 #include "tests/unit/rows.h"
 #include "tests/unit/volume/volume_dir.h"
+#include "volume/disk/subvolume.h"
 
 static const char *bad_paths; /* Opening a file fails if its path contains this text. */
 static int error;
@@ -17,8 +18,8 @@ int __wrap_openat(int dir_fd, const char *path, int flags, ...);
 int __wrap_openat(int dir_fd, const char *path, int flags, ...)
 {
     if (!(flags & O_DIRECT) || !strstr(path, bad_paths))
-        return __real_openat(dir_fd, path, flags & ~O_DIRECT, 0);
-    failures++;
+        return __real_openat(dir_fd, path, flags & ~O_DIRECT, 0600);
+    failures += error != EINVAL && error != ENOENT;
     errno = error;
     return -1;
 }
@@ -42,8 +43,10 @@ static const struct {
     {"a dead disk", "", EIO, 1, READ_FAILED},
     {"a dead disk with many files", "", EIO, 20, READ_FAILED},
     {"a bad medium", "", ENODATA, 1, READ_FAILED},
-    {"no second file", "", EIO, 0, READ_UNKNOWN},
-    {"no direct I/O", "", EINVAL, 1, READ_UNKNOWN},
+    {"no second file", "", EIO, 0, READ_EMPTY},
+    {"no direct I/O", "", EINVAL, 1, READ_PASSED},
+    {"objects without an identity", "/id", ENOENT, 1, READ_PASSED},
+    {"a new disk", "/id", ENOENT, 0, READ_EMPTY},
     {"no descriptors", "", EMFILE, 1, READ_UNKNOWN},
 };
 
@@ -85,9 +88,35 @@ START_TEST(only_a_disk_that_reads_nothing_fails)
 }
 END_TEST
 
+static uint64_t time_of_test(void)
+{
+    struct subvolume_report report;
+    struct subvolume *sub = subvolumes_find(all, 0);
+    ck_assert(subvolume_check(sub, false));
+    subvolume_report(sub, &report);
+    return report.tested_ms;
+}
+
+START_TEST(a_test_that_could_not_be_made_does_not_count)
+{
+    bad_paths = "";
+    error = EMFILE;
+    dir_make();
+    write_file("sv00/aa/bb/object", "content");
+    dir_open();
+    ck_assert_uint_eq(time_of_test(), 0);
+
+    bad_paths = "nothing";
+    ck_assert_uint_gt(time_of_test(), 0);
+    dir_close();
+    dir_remove();
+}
+END_TEST
+
 int main(void)
 {
-    const TTest *const tests[] = {only_a_disk_that_reads_nothing_fails, NULL};
+    const TTest *const tests[] = {only_a_disk_that_reads_nothing_fails,
+                                  a_test_that_could_not_be_made_does_not_count, NULL};
     Suite *suite = suite_create("volume_read_test");
     (void)suite_case(suite, "read_test", tests);
     return suite_run(suite);
