@@ -42,9 +42,7 @@ bool departure_fetch_rest(struct departure *departure, struct client *client,
                           enum status *st) MUST_CHECK;
 void departure_free(struct departure *departure);
 
-/* A volume or disk that has died counts as running until it has been checked again. This wakes the
- * disks that sleep, and waits until every volume has been checked, and every disk has been read or
- * is down. It prints an error and returns false if a disk is still untested after a minute. */
+/* Calls disk_checks_await(), and prints its error. */
 bool departure_await_checks(struct client *client);
 /* Does that only if disks may sleep. This is enough before work in which the master confirms the
  * other replicas, because it then needs only to know which disks have been dead for a while. */
