@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "common/access/account_merge.h"
 #include "common/access/credentials.h"
 #include "common/base/text.h"
 
@@ -139,4 +140,12 @@ bool account_marks_mistyped_in_comment(const char *comment)
         if (introduces_details(at))
             return true;
     return false;
+}
+
+const char *account_marks_correct_root(const char *comment)
+{
+    /* The comment begins with the preceding mark if that is mistyped, or has no space after it. */
+    const char *after_keys = after_mark(comment, CREDENTIALS_KEYS_MARK);
+    const char *rest = account_marks_value(after_keys ? after_keys : comment, ACCOUNT_ROOT_MARK);
+    return rest && !*rest ? ACCOUNT_ROOT_MARK : comment;
 }

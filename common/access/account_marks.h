@@ -25,4 +25,8 @@ bool account_marks_mistyped_in_prefixes(const char *text) MUST_CHECK;
 /* Examines the text that the parser has taken for a comment. */
 bool account_marks_mistyped_in_comment(const char *comment) MUST_CHECK;
 
+/* Returns ACCOUNT_ROOT_MARK if the comment is some spelling of it, and otherwise the comment. Such
+ * a line is corrected instead of disabled, because only the mark keeps its secret key revoked. */
+const char *account_marks_correct_root(const char *comment) MUST_CHECK;
+
 #endif

@@ -301,7 +301,9 @@ static void normalize_stored(struct account_table *table, const char *name, cons
     const char *stored = account_table_line(table, name);
     SCOPED_ACCOUNT_TEXT account = {0};
     SCOPED_BUF line = BUF_INIT;
-    if (stored && (strstr(stored, DETAILS_MARK) || strstr(given, DETAILS_PREFIX)) &&
+    if (stored &&
+        (strstr(stored, DETAILS_MARK) || strstr(given, DETAILS_PREFIX) ||
+         account_line_is_root(given)) &&
         strcmp(stored, given) != 0 && !account_request_find(table, name, &account))
         account_text_compose(&line, name, &account, &account);
     if (line.len && buf_ok(&line) && has_space_for(table, name, line.data))

@@ -208,11 +208,35 @@ START_TEST(a_mirror_agrees_with_a_mistyped_line_that_is_stored)
 }
 END_TEST
 
+static bool is_stored_as_root(const char *pattern, unsigned *seed)
+{
+    struct account_table table = {0};
+    SCOPED_BUF file = BUF_INIT, why = BUF_INIT;
+    type_file(&file, pattern, seed);
+    ck_assert(!account_merge(&table, &file, SOURCE_MIRROR, &why));
+
+    bool is_root = account_line_is_root(account_table_line(&table, "root"));
+    account_table_free(&table);
+    return is_root;
+}
+
+START_TEST(every_spelling_marks_the_root_key)
+{
+    unsigned seed = 1;
+    for (int round = 0; round < 300; round++)
+        ck_assert(is_stored_as_root("root s admin #[+keys #root-user ]", &seed));
+
+    ck_assert(!is_stored_as_root("root s admin # root user", NULL));
+    ck_assert(!is_stored_as_root("root s admin # root-user of the old store", NULL));
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {only_the_mistyped_line_is_disabled,
                                   no_spelling_of_a_mark_grants_more,
-                                  a_mirror_agrees_with_a_mistyped_line_that_is_stored, NULL};
+                                  a_mirror_agrees_with_a_mistyped_line_that_is_stored,
+                                  every_spelling_marks_the_root_key, NULL};
     Suite *suite = suite_create("account_marks");
     suite_case(suite, "account_marks", tests);
     return suite_run(suite);
