@@ -16,6 +16,7 @@
 #include "master/index/clock.h"
 #include "master/index/trust.h"
 #include "master/objects/settings_change.h"
+#include "master/shards/old_servers.h"
 #include "master/shards/settings_copies.h"
 #include "master/timed_job.h"
 
@@ -120,6 +121,21 @@ static enum status store(struct accounts_change *change, uint64_t base, bool may
                            change);
 }
 
+/* A shard without a reserve would refuse this table and all later ones, and so miss revocations. */
+static enum status check_shards_have_reserve(const struct accounts_change *change, struct buf *why)
+{
+    unsigned shard = old_servers_shard_without_reserve(change->worker->master);
+    if (!shard)
+        return ST_OK;
+
+    buf_addf(
+        why,
+        "nothing was changed, because the access keys would exceed the size that release 1.5.0 "
+        "accepts. Run a later release on shard %u, or remove some access keys, and try again",
+        shard);
+    return ST_TOO_LARGE;
+}
+
 static void confirmed(void *arg, enum status st)
 {
     finish(arg, st, st ? NOT_ON_ALL_SHARDS : NULL);
@@ -149,6 +165,7 @@ static void attempt(void *arg)
     change->table = stored.table;
     change->table.size_limit = change->is_full ? ACCOUNTS_TABLE_MAX : 0;
 
+    bool was_over_limit = is_over_limit(&change->table);
     size_t old_demand = account_space_demand(&change->table);
     if (!st && change->edit)
         st = change->edit(change->arg, &change->table, &why);
@@ -162,6 +179,9 @@ static void attempt(void *arg)
         st = ST_NO_MEMORY;
 
     bool may_use_reserve = account_space_demand(&change->table) <= old_demand;
+    if (!st && may_use_reserve && !was_over_limit && is_over_limit(&change->table))
+        st = check_shards_have_reserve(change, &why);
+
     bool must_store = change->table.changed || stored.needs_reencryption;
     if (!st && must_store)
         st = store(change, stored.number, may_use_reserve, &why);

@@ -93,12 +93,14 @@ enum status old_servers_check(struct master *master, char why[OLD_SERVERS_WHY])
 struct abilities {
     bool fragments, client_keys;
     enum policy_level policy_level;
+    bool key_reserve;
 };
 
 static bool suffices(struct abilities announced, struct abilities needed)
 {
     return announced.fragments >= needed.fragments && announced.client_keys >= needed.client_keys &&
-           announced.policy_level >= needed.policy_level;
+           announced.policy_level >= needed.policy_level &&
+           announced.key_reserve >= needed.key_reserve;
 }
 
 /* Returns the name of another shard that has not announced the abilities, or 0. */
@@ -112,7 +114,7 @@ static unsigned shard_without(struct shards *shards, struct abilities needed)
         const struct peer_status *status = &shards->peers[i].status;
         if (map->shards[i].name != map->self &&
             !suffices((struct abilities){status->knows_fragments, status->knows_client_keys,
-                                         status->policy_level},
+                                         status->policy_level, status->has_key_reserve},
                       needed))
             name = map->shards[i].name;
     }
@@ -127,7 +129,7 @@ static bool all_have(const struct master *master, struct abilities needed, const
     unsigned shard = shard_without(master->shards, needed);
     const struct abilities own = {cluster_knows_fragments(master->cluster),
                                   cluster_knows_client_keys(master->cluster),
-                                  cluster_policy_level(master->cluster)};
+                                  cluster_policy_level(master->cluster), true};
     if (shard)
         (void)snprintf(where, sizeof where, "shard %u", shard);
     else if (suffices(own, needed))
@@ -188,4 +190,9 @@ bool old_servers_allow_client_keys(const struct master *master, char why[OLD_SER
                    "server', or every larder-master, with --client-keys. In a container, set "
                    "LARDER_CLIENT_KEYS=on");
     return false;
+}
+
+unsigned old_servers_shard_without_reserve(const struct master *master)
+{
+    return shard_without(master->shards, (struct abilities){.key_reserve = true});
 }

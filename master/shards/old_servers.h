@@ -35,4 +35,8 @@ bool old_servers_allow_groups(const struct master *master, char why[OLD_SERVERS_
 bool old_servers_allow_client_keys(const struct master *master,
                                    char why[OLD_SERVERS_WHY]) MUST_CHECK;
 
+/* Returns another shard whose leader has not announced that it accepts access keys beyond
+ * ACCOUNTS_TABLE_MAX, or 0. */
+unsigned old_servers_shard_without_reserve(const struct master *master) MUST_CHECK;
+
 #endif

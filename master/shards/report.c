@@ -75,6 +75,7 @@ void report_write(struct shards *shards, const struct shard_report *requester, s
                                   .volumes_digest = shards->volumes_digest,
                                   .owning_ms = index_owning_ms(master->index)};
     report.knows_versions = true;
+    report.has_key_reserve = true;
     report.knows_fragments = cluster_knows_fragments(master->cluster);
     report.knows_client_keys = cluster_knows_client_keys(master->cluster);
     report.policy_level = cluster_policy_level(master->cluster);

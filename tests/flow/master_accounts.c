@@ -12,6 +12,7 @@
 #include "master/index/trust.h"
 #include "master/objects/settings_change.h"
 #include "master/objects/sign_in_secret.h"
+#include "master/shards/old_servers.h"
 #include "master/shards/settings_copies.h"
 #include "tests/flow/fake_loop.h"
 #include "tests/unit/common/access/token_fixture.h"
@@ -397,6 +398,64 @@ START_TEST(a_repeated_revocation_fails_while_a_shard_refuses_the_reserve)
 }
 END_TEST
 
+static unsigned old_shard;
+
+FAKE(unsigned, old_servers_shard_without_reserve, const struct master *master UNUSED)
+{
+    return old_shard;
+}
+
+static enum status rotate_all(void *arg UNUSED, struct account_table *table, struct buf *why UNUSED)
+{
+    for (struct account_entry *entry = table->first; entry; entry = entry->next) {
+        SCOPED_BUF line = BUF_INIT;
+        buf_addf(&line, "%s %032d%s", entry->name, 2,
+                 entry->line + account_line_length(entry->line, ACCOUNT_SECRET));
+        account_table_import(table, entry->name, buf_text(&line));
+    }
+    return ST_OK;
+}
+
+START_TEST(the_table_stays_within_the_limit_of_an_old_shard)
+{
+    static const struct {
+        const char *name;
+        size_t percent;
+        unsigned old_shard;
+        bool rotates;
+        enum status st;
+    } rows[] = {
+        {"a rotation that needs the reserve", 95, 2, true, ST_TOO_LARGE},
+        {"the same after the upgrade", 95, 0, true, ST_OK},
+        {"a rotation that fits", 10, 2, true, ST_OK},
+        {"a removal", 95, 2, false, ST_OK},
+        {"a removal from a table that is too large already", 110, 2, false, ST_OK},
+    };
+    FOR_EACH (row, rows) {
+        SCOPED_BUF table = BUF_INIT;
+        buf_adds(&table, "1800000000000 0\n50 0 0 a 1 read\n");
+        for (int i = 0; table.len < ACCOUNTS_TABLE_MAX * row->percent / 100; i++)
+            buf_addf(&table, "1800000000000 0 0 user%d 1 read /%0300d\n", i, i);
+        start(buf_text(&table), INTACT, OWN_FILE, SOURCE_SEPARATE);
+        old_shard = row->old_shard;
+
+        enum status st = ST_OK;
+        uint64_t before = settings.number;
+        struct accounts_change change = {.worker = &fake_worker,
+                                         .edit = row->rotates ? rotate_all : remove_a,
+                                         .done = changed,
+                                         .arg = &st};
+        ck_assert(!accounts_change(&change));
+        for (int turn = 0; turn < 3; turn++) {
+            time_passes(1);
+            complete_change(ST_OK);
+        }
+        ck_trace("done ");
+        ck_assert_msg(st == row->st && settings.number == before + !st, "%s", row->name);
+    }
+}
+END_TEST
+
 START_TEST(when_the_sign_in_secret_is_replaced)
 {
 #define OLD_SECRET WEB_SECRET_ENTRY " old download"
@@ -443,6 +502,7 @@ int main(void)
         {after_a_new_cluster_secret_a_master_catches_up_first, 1},
         {a_revocation_succeeds_only_if_it_is_stored, 1},
         {a_repeated_revocation_fails_while_a_shard_refuses_the_reserve, 1},
+        {the_table_stays_within_the_limit_of_an_old_shard, 1},
         {when_the_sign_in_secret_is_replaced, 1},
         {NULL, 0}};
     return play_all("accounts", tests, be_quiet, stop);

@@ -230,6 +230,7 @@ void peer_status_from_report(struct peer_status *news, const struct shard_report
     news->knows_versions = report->knows_versions;
     news->knows_fragments = report->knows_fragments;
     news->knows_client_keys = report->knows_client_keys;
+    news->has_key_reserve = report->has_key_reserve;
     news->policy_level = report->policy_level;
     news->has_events = report->has_events;
     memcpy(news->old_master, report->old_master, SHARD_ADDRESS);

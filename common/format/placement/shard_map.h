@@ -201,6 +201,7 @@ struct shard_report {
     bool knows_fragments;   /* true if all masters of the sender's shard understand fragments */
     bool knows_client_keys; /* likewise for encrypted objects */
     enum policy_level policy_level; /* the highest level that they all understand */
+    bool has_key_reserve; /* true if the sender accepts access keys beyond ACCOUNTS_TABLE_MAX */
     bool has_events; /* true if the sender is leaving, and may have undelivered notifications */
     char old_master[SHARD_ADDRESS]; /* a master of the sender's cluster that is too old, or "" */
     /* The digest of the sender's copy of the first shard's volume list, or 0 if it has no copy. */
@@ -221,6 +222,7 @@ struct peer_status {
     uint64_t number, volumes_digest, buckets_digest, owning_ms;
     uint64_t our_incarnation; /* this shard's incarnation according to the peer */
     bool stale, ready, sent_all, knows_versions, knows_fragments, knows_client_keys, has_events;
+    bool has_key_reserve;
     enum policy_level policy_level;
     char old_master[SHARD_ADDRESS];
     /* `sent` is the peer's own `sent` position. `taken` is the position up to which the peer has

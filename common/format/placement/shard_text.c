@@ -80,6 +80,8 @@ void shard_report_write(const struct shard_report *report, struct buf *out)
         json_put_bool(out, "conditions", true);
     if (report->policy_level >= POLICY_LEVEL_1_5)
         json_put_bool(out, "if_match", true);
+    if (report->has_key_reserve)
+        json_put_bool(out, "key_reserve", true);
     if (report->has_events)
         json_put_bool(out, "events", true);
     if (report->old_master[0])
@@ -190,6 +192,7 @@ bool shard_report_read(struct shard_report *report, const struct json *json)
     report->knows_versions = json_bool(json_member(json, "versions"), false);
     report->knows_fragments = json_bool(json_member(json, "fragments"), false);
     report->knows_client_keys = json_bool(json_member(json, "client_keys"), false);
+    report->has_key_reserve = json_bool(json_member(json, "key_reserve"), false);
     report->policy_level = json_bool(json_member(json, "if_match"), false)     ? POLICY_LEVEL_1_5
                            : json_bool(json_member(json, "conditions"), false) ? POLICY_LEVEL_1_4
                                                                                : POLICY_LEVEL_1_3;
