@@ -5,6 +5,7 @@
 
 #include "common/base/text.h"
 #include "common/format/network/origin.h"
+#include "common/http/server/http_rebinding.h"
 #include "common/http/server/http_request.h"
 #include "common/protocol/headers.h"
 #include "master/config.h"
@@ -91,4 +92,17 @@ bool cors_is_foreign_change(const struct http_request *req)
     if (site && !strcmp(site, "same-origin"))
         return false;
     return origin_is_foreign(origin, http_request_header(req, "Host"));
+}
+
+bool cors_is_unknown_host(const struct config *config, const struct http_request *req)
+{
+    const char *host = http_rebinding_suspect(req);
+    if (!host || options_list_has(&config->cors, "*"))
+        return false;
+
+    for (size_t i = 0; i < config->cors.count; i++)
+        if (origin_is_within(host, config->cors.items[i]))
+            return false;
+    return !origin_is_within(host, config->listen) && !origin_is_within(host, config->advertise) &&
+           !origin_is_within(host, config->s3_domain) && !origin_is_within(host, config->s3_url);
 }

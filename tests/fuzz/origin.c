@@ -17,6 +17,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
         check(strlen(normal) <= strlen(text), "a domain does not grow");
     if (text && origin_is_foreign(text, text))
         check(origin_is_foreign(text, NULL), "a Host header makes no page foreign");
+    if (origin_may_be_rebound(text, text))
+        check(origin_may_be_rebound(NULL, text), "a page gains nothing by omitting its origin");
     free(text);
     return 0;
 }

@@ -97,7 +97,7 @@ const char *origin_domain(const char *text, char domain[ORIGIN_SIZE])
 
 static bool read_host(struct address *address, const char *text)
 {
-    if (!text || address_parse(address, text, strlen(text), ADDRESS_ANY_SCHEME))
+    if (!text || address_parse(address, text, strlen(text), ADDRESS_ANY_SCHEME | ADDRESS_PATH))
         return false;
     return strchr(address->host, ':') || !normalize_name(address->host);
 }
@@ -117,4 +117,52 @@ bool origin_is_foreign(const char *origin, const char *host)
     if (address_is_loopback(page.host) || (top_level && !strcmp(top_level, ".localhost")))
         return false;
     return !read_host(&server, host) || strcasecmp(page.host, server.host) != 0;
+}
+
+static bool is_in_domain(const char *name, const char *domain)
+{
+    while (strcmp(name, domain) != 0) {
+        const char *dot = strchr(name, '.');
+        if (!dot)
+            return false;
+        name = dot + 1;
+    }
+    return true;
+}
+
+static bool is_public_name(const char *name)
+{
+    static const char *const private_domains[] = {"localhost", "localdomain", "local",
+                                                  "internal",  "lan",         "home",
+                                                  "corp",      "home.arpa",   "test"};
+    for (size_t i = 0; i < sizeof private_domains / sizeof private_domains[0]; i++)
+        if (is_in_domain(name, private_domains[i]))
+            return false;
+
+    /* No top-level domain begins with a digit, so that is an IP address. */
+    const char *last_dot = strrchr(name, '.');
+    return last_dot && !isdigit((unsigned char)last_dot[1]);
+}
+
+bool origin_may_be_rebound(const char *origin, const char *host)
+{
+    /* Browsers accept more characters in a name than larder does. */
+    struct address page, server;
+    if (!read_host(&server, host))
+        return host != NULL;
+
+    bool names_page = origin && strstr(origin, "://");
+    if (names_page && (!read_host(&page, origin) || strcmp(page.host, server.host) != 0))
+        return false;
+    return is_public_name(server.host);
+}
+
+bool origin_is_within(const char *host, const char *url)
+{
+    struct address given, known;
+    if (!read_host(&given, host) || !read_host(&known, url))
+        return false;
+
+    /* A machine's short name, such as "store", may also be a top-level domain. */
+    return strchr(known.host, '.') && is_in_domain(given.host, known.host);
 }

@@ -23,4 +23,12 @@ const char *origin_domain(const char *text, char domain[ORIGIN_SIZE]) MUST_CHECK
  * machine nor from the host in the Host header. Either header may be NULL. */
 bool origin_is_foreign(const char *origin, const char *host) MUST_CHECK;
 
+/* Returns whether the Host header has a name that a stranger could own in the public DNS, unless
+ * the Origin header shows that the page comes from another host. Either header may be NULL. */
+bool origin_may_be_rebound(const char *origin, const char *host) MUST_CHECK;
+
+/* Returns whether the Host header names the host in `url`, or one of its subdomains. `url` needs no
+ * scheme, and may be NULL. */
+bool origin_is_within(const char *host, const char *url) MUST_CHECK;
+
 #endif

@@ -97,6 +97,11 @@ bool s3_cors_respond(struct s3 *s3)
         s3_refuse(s3, S3_AccessDenied, CORS_FOREIGN_CHANGE);
         return true;
     }
+    if (!master->credentials && cors_is_unknown_host(master->config, s3->req) &&
+        !(s3_header(s3, "Origin") && allows_origin(s3, rules))) {
+        s3_refuse(s3, S3_AccessDenied, CORS_UNKNOWN_HOST);
+        return true;
+    }
 
     const char *origin = rules ? s3_header(s3, "Origin") : NULL;
     if (!origin)
