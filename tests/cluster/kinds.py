@@ -85,6 +85,7 @@ KINDS = [
     Kind("equal parts", [PART, PART], CHECKSUM),
     Kind("unequal parts", [PART + 1, PART, 3], HEADERS | TAGS),
     Kind("unfinished upload", [100], HEADERS, suffix=LONG, is_finished=False),
+    Kind("unfinished large upload", [PART, MIB + 1], is_finished=False),  # On ext4, it has stubs.
     Kind("old version", 100, HEADERS | TAGS, VERSIONED, later_tags={"a": "1"}, then=overwrite),
     Kind("deleted version", headers=GOVERNED | {MODE: "COMPLIANCE"}, bucket=VERSIONED, then=delete),
     Kind("locked", headers=GOVERNED | {HOLD: "ON"}, bucket=VERSIONED),

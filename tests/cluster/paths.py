@@ -159,7 +159,8 @@ def encode(store):
     store.larder("rebalance")
     store.cluster.settle()
     replicated = {sample.kind.name for sample in store.samples} - store.coded_kinds()
-    never_coded = {"empty", "folder", "folder with versioning", "large metadata", "unfinished upload"}
+    never_coded = {"empty", "folder", "folder with versioning", "large metadata", "unfinished upload",
+                   "unfinished large upload"}
     store.test.assertEqual(replicated, never_coded)
 
 
@@ -325,6 +326,26 @@ def copy_object(store):
     for sample in store.current_samples():
         client_keys = keyed() | keyed(source=True) if sample.client_key else {}
         succeeded(store.s3.copy(sample.key, sample.key_in(store.suffix), client_keys))
+
+
+def upload_part_copy(store):
+    """Each copy has the same parts as its source."""
+    store.create_other_buckets("-parts")
+    for sample in store.current_samples():
+        key = sample.key_in(store.suffix)
+        upload = text(succeeded(store.s3.post(key, None, sample.client_key, uploads="")), "UploadId")
+        headers = keyed() | keyed(source=True) if sample.client_key else {}
+
+        listed, start = "", 0
+        for number, size in enumerate(sample.kind.sizes, 1):
+            if len(sample.kind.sizes) > 1:
+                headers["x-amz-copy-source-range"] = f"bytes={start}-{start + size - 1}"
+            response = succeeded(store.s3.copy(sample.key, key, headers, uploadId=upload, partNumber=number))
+            listed += f"<Part><PartNumber>{number}</PartNumber><ETag>{text(response, 'ETag')}</ETag></Part>"
+            start += size
+
+        completion = f"<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>".encode()
+        succeeded(store.s3.post(key, completion, sample.client_key, uploadId=upload))
 
 
 def cp(store):

@@ -4,6 +4,7 @@ import os
 
 import means  # noqa: F401  first: it says where the harness is
 from layout import key_of_path
+from placed_parts import abandoned
 
 import fragments
 from history import FOUND, GET
@@ -52,7 +53,8 @@ def complaints_about(store, listed):
 
 
 def left_over(store):
-    """Temp files."""
+    """Temp files, and the places of parts that are gone."""
+    places = ["a place is left in " + upload for volume in store.volumes for upload in abandoned(volume)]
     return ["temp files are left in %s: %s" % (folder, names[:5])
             for volume in store.volumes for folder, _, names in os.walk(volume.dir)
-            if folder.endswith("/.larder/tmp") and names]
+            if folder.endswith("/.larder/tmp") and names] + places

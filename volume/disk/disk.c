@@ -177,13 +177,27 @@ static int real_set_attribute(int fd, const char *name, const void *value, size_
     return fsetxattr(fd, name, value, len, 0);
 }
 
+/* Most other file systems can share blocks between files, which is simpler. */
+static bool real_places_parts(int fd)
+{
+    struct statfs fs;
+    return fstatfs(fd, &fs) == 0 && fs.f_type == EXT4_SUPER_MAGIC;
+}
+
+static int real_link(int from_dir, const char *from, int to_dir, const char *to)
+{
+    return linkat(from_dir, from, to_dir, to, 0);
+}
+
 /* The members that both tables share. */
 #define REAL_CALLS                                                                                 \
     .open = real_open, .open_cached = real_open_cached, .close = close, .write = write,            \
     .read = real_read, .read_cached = real_read_cached, .set_direct = real_set_direct,             \
     .drop_cache = real_drop_cache, .cached = real_cached, .rename = renameat,                      \
     .unlink = real_unlink, .mkdir = mkdirat, .stat = fstat, .stat_at = real_stat_at,               \
-    .set_attribute = real_set_attribute, .get_attribute = fgetxattr, .list_attributes = flistxattr
+    .set_attribute = real_set_attribute, .get_attribute = fgetxattr,                               \
+    .list_attributes = flistxattr, .places_parts = real_places_parts, .link = real_link,           \
+    .allocate = fallocate, .truncate = ftruncate
 
 const struct disk disk_real = {
     REAL_CALLS,

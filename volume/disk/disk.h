@@ -82,6 +82,12 @@ struct disk {
     int (*set_attribute)(int fd, const char *name, const void *value, size_t len);
     ssize_t (*get_attribute)(int fd, const char *name, void *to, size_t max);
     ssize_t (*list_attributes)(int fd, char *names, size_t max);
+    /* Returns true if parts are written in place (volume/objects/in_place.h) on the file system of
+     * `fd`. If it is NULL, they never are, and the remaining functions are not called. */
+    bool (*places_parts)(int fd);
+    int (*link)(int from_dir, const char *from, int to_dir, const char *to);
+    int (*allocate)(int fd, int mode, off_t offset, off_t len);
+    int (*truncate)(int fd, off_t size);
 };
 
 extern const struct disk disk_real;

@@ -182,8 +182,8 @@ static enum check_result read_more(struct backfill *backfill, const struct store
     char *buffer = malloc(READ_BYTES);
     enum check_result result = buffer ? CHECK_GOOD : CHECK_FAILED;
     /* The kernel reads the next step's bytes while this step hashes. */
-    (void)posix_fadvise(object->fd, (off_t)(backfill->offset + STEP_BYTES), STEP_BYTES,
-                        POSIX_FADV_WILLNEED);
+    (void)posix_fadvise(object->fd, (off_t)(object->base + backfill->offset + STEP_BYTES),
+                        STEP_BYTES, POSIX_FADV_WILLNEED);
     for (int i = 0; i < STEP_READS && result == CHECK_GOOD && backfill->offset < object->size;
          i++) {
         uint64_t left = object->size - backfill->offset;

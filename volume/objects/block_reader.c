@@ -96,6 +96,7 @@ static bool read_directly(struct block_reader *reader, uint64_t offset, char *to
     const struct store_op *op = reader->op;
     const struct disk *disk = subvolume_disk(subvolumes_find(op->disks, op->subvolume));
     int fd = reader->object->fd;
+    offset += reader->object->base;
     reader->direct = !disk->set_direct(fd, true) && disk->read(fd, to, len, offset) == (ssize_t)len;
     (void)disk->set_direct(fd, false);
     return reader->direct;

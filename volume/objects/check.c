@@ -65,7 +65,7 @@ enum check_result check_read(const struct store_op *op, const struct store_objec
 {
     const struct disk *disk = subvolume_disk(subvolumes_find(op->disks, op->subvolume));
     for (size_t got = 0; got < len;) {
-        ssize_t n = disk->read(object->fd, to + got, len - got, offset + got);
+        ssize_t n = disk->read(object->fd, to + got, len - got, object->base + offset + got);
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0 && errno == ENOMEM)

@@ -12,7 +12,7 @@
 #include "volume/objects/writing.h"
 
 enum {
-    DEPOSITS_MAX = 1024, /* Each keeps up to three files open. */
+    DEPOSITS_MAX = 1024, /* Each keeps up to four files open. */
     /* How long a deposit waits to be adopted. This covers the follower's waits for the slowest
      * volume server and for a leader, and the leader's wait for the key's lock. */
     DEPOSIT_KEEP_MS = 90000

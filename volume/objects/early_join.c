@@ -11,17 +11,14 @@
 #include "common/base/text.h"
 #include "common/base/thread.h"
 #include "common/format/objects/key.h"
+#include "common/format/objects/part_stub.h"
 #include "volume/disk/path.h"
 #include "volume/disk/subvolume.h"
 #include "volume/disk/subvolumes.h"
 #include "volume/objects/local_copy.h"
 #include "volume/objects/writing.h"
 
-/* The key of a part is this prefix, the name of its upload, and its number. */
-#define PART_PREFIX KEY_INTERNAL "p/"
-
 enum {
-    NUMBER_DIGITS = 5,
     JOINS = 4,      /* The limit on early joins at one time. */
     FIRST = 32,     /* Only a part up to this number starts an early join, which needs part 1. */
     WINDOW = 256,   /* The limit on parts that wait to be appended. */
@@ -290,12 +287,7 @@ void early_joins_free(struct early_joins *joins)
 static uint64_t parse_part(const struct path *path, struct key *upload)
 {
     size_t prefix;
-    uint64_t number;
-    if (path_key(path, upload, &prefix) || upload->len <= strlen(PART_PREFIX) + NUMBER_DIGITS ||
-        memcmp(upload->bytes, PART_PREFIX, strlen(PART_PREFIX)) != 0)
-        return 0;
-    upload->len -= NUMBER_DIGITS;
-    return decimal_parse_bytes(upload->bytes + upload->len, NUMBER_DIGITS, &number) ? number : 0;
+    return path_key(path, upload, &prefix) ? 0 : part_split_key(upload);
 }
 
 static struct early_join *find(const struct early_joins *joins, unsigned subvolume,
@@ -350,16 +342,16 @@ static bool any_running(struct early_joins *joins)
 }
 
 void early_joins_note_put(struct early_joins *joins, struct subvolumes *disks,
-                          const struct path *path, uint64_t size)
+                          const struct path *path, uint64_t size, bool is_placed)
 {
     struct key upload;
-    bool large = size > CHECKSUMS_ABOVE;
-    uint64_t number = large || any_running(joins) ? parse_part(path, &upload) : 0;
-    if (!number)
+    bool may_start = size > CHECKSUMS_ABOVE && !is_placed;
+    uint64_t number = may_start || any_running(joins) ? parse_part(path, &upload) : 0;
+    if (!number || (is_placed && number == 1))
         return;
     (void)pthread_mutex_lock(&joins->lock);
     struct early_join *join = find(joins, path->subvolume, &upload);
-    if (!join && large && number <= FIRST && !joins->stopped)
+    if (!join && may_start && number <= FIRST && !joins->stopped)
         join = start(joins, disks, path->subvolume, &upload);
     if (join) {
         char **file = &join->waiting[number % WINDOW];

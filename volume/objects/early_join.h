@@ -44,9 +44,10 @@ bool early_joins_wait(struct early_joins *joins, unsigned timeout_ms) MUST_CHECK
 void early_joins_free(struct early_joins *joins);
 
 /* These functions report that an object has been stored or is being deleted. They ignore objects
- * that are not parts. */
+ * that are not parts. A placed part (in_place.h) only continues an early join that an ordinary
+ * first part has begun. */
 void early_joins_note_put(struct early_joins *joins, struct subvolumes *disks,
-                          const struct path *path, uint64_t size);
+                          const struct path *path, uint64_t size, bool is_placed);
 void early_joins_note_delete(struct early_joins *joins, const struct path *path);
 
 /* Ends the early join that began with parts[0]. If it holds a prefix of `parts`, this returns its

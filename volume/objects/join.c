@@ -2,10 +2,13 @@
 #include "volume/objects/join.h"
 
 #include <string.h>
+#include <unistd.h>
 
+#include "common/format/objects/part_stub.h"
 #include "volume/disk/path.h"
 #include "volume/objects/early_join.h"
 #include "volume/objects/local_copy.h"
+#include "volume/objects/writing.h"
 
 typedef enum status part_action(struct join *join, const struct store_op *op,
                                 const struct store_object *part);
@@ -16,11 +19,29 @@ static enum status add_bytes(struct join *join, const struct store_op *op,
     return local_copy_append(join->copy, op, part, 0, part->size);
 }
 
-static enum status add_size(struct join *join, UNUSED const struct store_op *op,
+static void count_if_placed(struct join *join, const struct store_op *op,
+                            const struct store_object *part)
+{
+    struct part_name name;
+    if (!part->is_stub || part->base != join->size || part_name_parse(op->file, &name))
+        return;
+
+    if (!join->upload[0])
+        memcpy(join->upload, name.upload, sizeof join->upload);
+    if (!strcmp(join->upload, name.upload)) {
+        join->placed++;
+        join->placed_size += part->size;
+    }
+}
+
+static enum status add_size(struct join *join, const struct store_op *op,
                             const struct store_object *part)
 {
     struct early_part identity = early_part_of(part);
     buf_add(&join->identities, &identity, sizeof identity);
+    count_if_placed(join, op, part);
+
+    join->is_unaligned |= join->size % WRITING_BLOCK != 0;
     join->size += part->size;
     join->parts++;
     memcpy(join->md5, part->attributes.md5, sizeof join->md5);
@@ -63,8 +84,9 @@ static enum status with_each_part(struct join *join, part_action *action)
 
 enum status join_measure(struct join *join)
 {
-    join->size = 0;
-    join->parts = 0;
+    join->size = join->placed_size = 0;
+    join->parts = join->placed = 0;
+    buf_clear(&join->identities);
     return with_each_part(join, add_size);
 }
 
@@ -77,6 +99,26 @@ struct writing *join_adopt(struct join *join, struct early_joins *early)
     for (size_t i = 0; i < join->adopted; i++)
         join->adopted_size += parts[i].file.size;
     return writing;
+}
+
+/* The parts are counted again under the lock. Each placed part has a claim of its own, so equal
+ * numbers prove that the shared file has no other part, and no writer. */
+enum status join_take_placed(struct join *join, struct writing *writing)
+{
+    int lock = writing_lock_upload(writing, join->upload);
+    enum status st = lock < 0 ? ST_NOT_FOUND : join_measure(join);
+    if (!st)
+        st = writing_take_placed(writing, lock, join->placed, join->size);
+    if (lock >= 0)
+        (void)close(lock);
+    if (st != ST_NOT_FOUND)
+        return st;
+
+    /* A missing part may have cut the count short. */
+    st = join_measure(join);
+    join->placed = 0;
+    join->placed_size = 0;
+    return st;
 }
 
 enum status join_parts(struct join *join)

@@ -9,6 +9,7 @@
 #ifndef LARDER_VOLUME_JOIN_H
 #define LARDER_VOLUME_JOIN_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -30,6 +31,11 @@ struct join {
     uint64_t size; /* The total size of the parts. */
     size_t parts;
     char md5[MD5_HEX + 1]; /* The MD5 of the last part. */
+    bool is_unaligned;     /* A part begins inside a block, so its blocks cannot be shared. */
+    /* The parts that are in their places in the shared file of one upload (in_place.h). */
+    char upload[MD5_HEX + 1];
+    size_t placed;
+    uint64_t placed_size;
     struct buf identities; /* A struct early_part for each part. The caller frees this. */
     /* The parts that the new object already has, and their size. Set by join_adopt(). */
     size_t adopted;
@@ -43,6 +49,10 @@ enum status join_measure(struct join *join) MUST_CHECK;
 /* Returns the write of an early join (early_join.h) that holds the first parts, or NULL. Call this
  * after join_measure(). */
 struct writing *join_adopt(struct join *join, struct early_joins *early) MUST_CHECK;
+
+/* Makes a new write continue the shared file of the placed parts. Call this after join_measure().
+ * If all parts must be copied, it still succeeds, but sets `placed` and `placed_size` to 0. */
+enum status join_take_placed(struct join *join, struct writing *writing) MUST_CHECK;
 
 /* Appends the parts to the new object, except for those that were adopted. */
 enum status join_parts(struct join *join) MUST_CHECK;

@@ -69,7 +69,8 @@ static enum status status_of(const struct range *range, enum check_result result
 static enum status append(struct range *range, const char *data, size_t len)
 {
     const struct local_copy *copy = range->copy;
-    enum status st = writing_copy(copy->writing, range->source->fd, range->next, data, len);
+    enum status st = writing_copy(copy->writing, range->source->fd,
+                                  range->source->base + range->next, data, len);
     range->next += len;
     return st ? st : copy->progress(copy->arg, len);
 }
@@ -83,7 +84,7 @@ static size_t chunk_length(uint64_t start, uint64_t end)
 static void read_ahead(const struct range *range)
 {
     uint64_t left = range->end - range->next;
-    (void)posix_fadvise(range->source->fd, (off_t)range->next,
+    (void)posix_fadvise(range->source->fd, (off_t)(range->source->base + range->next),
                         (off_t)(left < READ_AHEAD ? left : READ_AHEAD), POSIX_FADV_WILLNEED);
 }
 
@@ -126,7 +127,7 @@ static bool is_cached(const struct range *range, uint64_t offset, size_t len)
 {
     const struct store_op *op = range->op;
     const struct disk *disk = subvolume_disk(subvolumes_find(op->disks, op->subvolume));
-    return disk->cached(range->source->fd, offset, len) == 1;
+    return disk->cached(range->source->fd, range->source->base + offset, len) == 1;
 }
 
 /* Reads, verifies and appends one buffer, or takes a step towards the missing checksums. Bytes that
@@ -188,7 +189,8 @@ static enum status share_blocks(struct range *range, int checksums)
         uint64_t left = (range->end - range->next) / CHECKSUM_BLOCK;
         size_t blocks = left < SHARE_BLOCKS ? (size_t)left : SHARE_BLOCKS;
         if (!load_pages(range, checksums, blocks) ||
-            !writing_share(copy->writing, range->source->fd, range->next, copy->chunk, blocks))
+            !writing_share(copy->writing, range->source->fd, range->source->base + range->next,
+                           copy->chunk, blocks))
             break;
         range->next += blocks * CHECKSUM_BLOCK;
         st = copy->progress(copy->arg, blocks * CHECKSUM_BLOCK);

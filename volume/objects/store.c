@@ -34,6 +34,7 @@
 #include "volume/objects/attribute_fields.h"
 #include "volume/objects/checksum_file.h"
 #include "volume/objects/fragment_file.h"
+#include "volume/objects/in_place.h"
 #include "volume/objects/verified_cache.h"
 
 enum subvolume_use store_use_of_reserve(const struct store_op *op)
@@ -270,6 +271,8 @@ static void copy_stat(struct store_object *object, const struct stat *info)
     object->size = (uint64_t)info->st_size;
     object->modified = info->st_mtime;
     object->index_time_ms = 0;
+    object->is_stub = false;
+    object->base = 0;
     object->device = info->st_dev;
     object->inode = info->st_ino;
     object->changed = info->st_ctim;
@@ -313,6 +316,25 @@ enum status store_describe(struct subvolume *sub, int fd, const struct store_op 
     return describe(sub, &info, op, object);
 }
 
+enum status store_follow_stub(const struct store_op *op, int root, struct store_object *object)
+{
+    struct subvolume *sub = subvolumes_find(op->disks, op->subvolume);
+    int shared;
+    int err = part_stub_follow(root, op->file, object->fd, object->size, &shared, &object->base);
+    object->corrupt = err == ENODATA;
+    object->is_stub = object->corrupt || shared >= 0;
+    if (object->corrupt)
+        return ST_NOT_FOUND;
+    if (err)
+        return subvolume_error(sub, op->request, "open the shared file of", op->file, err);
+
+    if (object->is_stub) {
+        (void)subvolume_disk(sub)->close(object->fd);
+        object->fd = shared;
+    }
+    return ST_OK;
+}
+
 enum status store_open(const struct store_op *op, struct store_object *object)
 {
     struct subvolume *sub;
@@ -321,16 +343,19 @@ enum status store_open(const struct store_op *op, struct store_object *object)
     int root = store_enter(op, SUBVOLUME_READ, &sub, &st);
     if (root < 0)
         return st;
+
     struct stat info;
     object->fd = open_file(sub, root, op, &info, &st);
-    (void)subvolume_disk(sub)->close(root);
-    if (object->fd < 0)
-        return st;
-    st = describe(sub, &info, op, object);
+    if (!st)
+        st = describe(sub, &info, op, object);
     object->corrupt = !st && !has_right_size(op, object);
     if (object->corrupt)
         st = ST_NOT_FOUND;
-    if (st)
+    if (!st)
+        st = store_follow_stub(op, root, object);
+
+    (void)subvolume_disk(sub)->close(root);
+    if (st && object->fd >= 0)
         (void)subvolume_disk(sub)->close(object->fd);
     return st;
 }
@@ -439,6 +464,7 @@ void store_restore_attributes(const struct store_op *op, const struct store_obje
     if (!memcmp(&now, &verified, sizeof now) &&
         write_attribute(disk, fd, STORE_UNLINKED_ATTRIBUTE,
                         object->attributes.unlinked ? "1" : "") &&
+        write_attribute(disk, fd, PART_STUB_ATTRIBUTE, object->is_stub ? "1" : "") &&
         write_attribute(disk, fd, "user.larder.size", size) &&
         write_attribute(disk, fd, MANIFEST_ATTRIBUTE, object->attributes.manifest) &&
         write_attribute(disk, fd, "user.larder.type", object->attributes.type) &&
@@ -519,6 +545,8 @@ void store_delete_many(const struct store_op *const *ops, enum status *results, 
             results[i] = d->parents.result;
         if (!results[i])
             checksum_file_remove(ops[i], d->root);
+        if (d->root >= 0 && (!results[i] || results[i] == ST_NOT_FOUND))
+            in_place_release(ops[i], d->root);
         if (d->root >= 0)
             (void)subvolume_disk(d->sub)->close(d->root);
     }

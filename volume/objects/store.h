@@ -87,6 +87,10 @@ struct verified_file {
 
 struct store_object {
     int fd; /* The open file, which the caller must close. */
+    /* If the file is a stub (in_place.h), `fd` is the shared file, in which the bytes begin at
+     * `base`. All other members describe the stub. */
+    bool is_stub;
+    uint64_t base;
     uint64_t size;
     time_t modified; /* The mtime, as Unix time in seconds. */
     /* The object's time in the index, if a master was asked about the file, and otherwise 0. */
@@ -94,7 +98,7 @@ struct store_object {
     dev_t device; /* The device and inode identify the file even if its path is reused. */
     ino_t inode;
     struct timespec changed; /* The ctime, which changes whenever the data or attributes do. */
-    bool corrupt;            /* True if the file has the wrong size. It is not open in that case. */
+    bool corrupt;            /* See store_open(). */
     struct store_attributes attributes;
     /* The stored headers in the format of common/format/objects/stored_headers.h, or "". */
     char headers[STORED_HEADERS_MAX + 1];
@@ -169,14 +173,19 @@ bool store_is_header_value(const char *text) MUST_CHECK;
  * Opens an object and reads all of its attributes. Returns ST_CONFLICT if the path is a directory,
  * or ST_NOT_FOUND if there is no such object.
  *
- * A file of the wrong size also gives ST_NOT_FOUND. In that case object->corrupt is set, and
- * `object` describes the file although it is not open.
+ * A file of the wrong size, or a stub without its bytes, also gives ST_NOT_FOUND. In that case
+ * object->corrupt is set, and `object` describes the file although it is not open.
  */
 enum status store_open(const struct store_op *op, struct store_object *object) MUST_CHECK;
 
 /* Fills in `object` for the operation's file, which is open as `fd`. Does not check its size. */
 enum status store_describe(struct subvolume *sub, int fd, const struct store_op *op,
                            struct store_object *object) MUST_CHECK;
+
+/* If the described file is a stub, replaces object->fd with the shared file. Returns ST_NOT_FOUND,
+ * and sets object->corrupt, if the bytes are missing. The caller closes object->fd in any case. */
+enum status store_follow_stub(const struct store_op *op, int root,
+                              struct store_object *object) MUST_CHECK;
 
 /* Opens an object without waiting for the disk, so it may be called on an event loop. This works
  * only if `cache` has the object and its attributes. Otherwise it returns false and leaves nothing

@@ -56,6 +56,7 @@
 #include "volume/objects/checksum_file.h"
 #include "volume/objects/checksums.h"
 #include "volume/objects/fragment_file.h"
+#include "volume/objects/in_place.h"
 
 /* Writeback is started after every WRITEBACK_BYTES, so that the final fsync of a large object is
  * quick. */
@@ -72,6 +73,9 @@ struct writing {
     int root; /* The disk's root directory. */
     int fd;   /* The temporary file, or -1 once it is closed. */
     char temp[SUBVOLUME_TEMP_NAME];
+    struct place place;    /* If this has a file, the data goes there, and `fd` becomes a stub. */
+    bool has_placed_parts; /* True if `fd` is the shared file of an upload. */
+    bool has_just_shared;
     bool has_temp;     /* True while the temporary file exists. */
     bool has_md5;      /* True if the file system stored the MD5 attribute. */
     bool direct;       /* True while writes bypass the page cache. */
@@ -103,7 +107,8 @@ enum status writing_begin(struct writing **writing, const struct store_op *op)
     struct writing *w = malloc(sizeof *w);
     if (!w)
         return ST_NO_MEMORY;
-    *w = (struct writing){.op = op, .fd = -1, .md5 = md5_new(), .sums = checksums_new()};
+    *w = (struct writing){
+        .op = op, .fd = -1, .place.fd = -1, .md5 = md5_new(), .sums = checksums_new()};
     w->root = w->md5 && w->sums ? store_enter(op, SUBVOLUME_WRITE, &w->sub, &st) : -1;
     if (w->root >= 0) {
         w->disk = subvolume_disk(w->sub);
@@ -121,11 +126,50 @@ enum status writing_begin(struct writing **writing, const struct store_op *op)
     return st;
 }
 
+void writing_try_in_place(struct writing *w, uint64_t size)
+{
+    w->place = in_place_begin(w->op, w->root, w->temp, size);
+}
+
+int writing_lock_upload(const struct writing *w, const char *upload)
+{
+    return in_place_lock(w->root, upload);
+}
+
+enum status writing_take_placed(struct writing *w, int lock, size_t count, uint64_t size)
+{
+    char temp[SUBVOLUME_TEMP_NAME];
+    subvolume_name_temp(w->sub, temp);
+    int shared = in_place_take(w->sub, w->root, lock, count, temp);
+    if (shared < 0)
+        return ST_NOT_FOUND;
+
+    (void)w->disk->close(w->fd);
+    if (w->disk->unlink(w->root, w->temp))
+        subvolume_remove_temp_later(w->sub, w->temp);
+
+    memcpy(w->temp, temp, sizeof temp);
+    w->fd = shared;
+    w->has_placed_parts = true;
+    writing_bypass_cache(w);
+    return w->disk->truncate(shared, (off_t)size) ? failed(w, "truncate", errno) : ST_OK;
+}
+
 /* --- Adding --- */
+
+static bool is_placed(const struct writing *w)
+{
+    return w->place.fd >= 0;
+}
+
+static int data_file(const struct writing *w)
+{
+    return is_placed(w) ? w->place.fd : w->fd;
+}
 
 void writing_bypass_cache(struct writing *w)
 {
-    w->direct = w->disk->set_direct(w->fd, true) == 0;
+    w->direct = w->disk->set_direct(data_file(w), true) == 0;
 }
 
 void writing_skip_md5(struct writing *w)
@@ -146,7 +190,7 @@ void writing_defer_md5(struct writing *w, uint64_t size)
 /* Switches back to writing through the page cache. */
 static void end_direct(struct writing *w)
 {
-    (void)w->disk->set_direct(w->fd, false); /* If this fails, the next write fails too. */
+    (void)w->disk->set_direct(data_file(w), false); /* If this fails, the next write fails too. */
     w->direct = false;
 }
 
@@ -156,7 +200,7 @@ static enum status write_all(struct writing *w, const char *data, size_t len)
         /* O_DIRECT needs an aligned address and length, which the end of an object rarely has. */
         if (w->direct && ((uintptr_t)data | len) % WRITING_BLOCK != 0)
             end_direct(w);
-        ssize_t n = w->disk->write(w->fd, data, len);
+        ssize_t n = w->disk->write(data_file(w), data, len);
         /* The file system does not support O_DIRECT. */
         if (n < 0 && errno == EINVAL && w->direct) {
             end_direct(w);
@@ -199,7 +243,9 @@ static enum status after_write(struct writing *w)
     }
     if (w->direct || w->written - w->spread < WRITEBACK_BYTES)
         return ST_OK;
-    if (w->disk->start_writeback(w->fd, w->spread, w->written - w->spread) && errno != ENOSYS &&
+
+    uint64_t start = w->spread + (is_placed(w) ? w->place.offset : 0);
+    if (w->disk->start_writeback(data_file(w), start, w->written - w->spread) && errno != ENOSYS &&
         errno != EINVAL && errno != ESPIPE && errno != EOPNOTSUPP && errno != EPERM)
         return failed(w, "sync_file_range", errno);
     w->spread = w->written;
@@ -210,9 +256,22 @@ enum status writing_add(struct writing *w, const void *data, size_t len)
 {
     if (w->written + len > LARGE)
         disk_queue_note_large_write(subvolume_queue(w->sub));
+    if (is_placed(w))
+        in_place_allocate(&w->place, w->written + len);
+
+    w->has_just_shared = false;
     hash(w, data, len);
     enum status st = write_all(w, data, len);
     return st ? st : after_write(w);
+}
+
+/* Returns true if the bytes at `offset` in `fd` are the very ones that come next in this file. */
+static bool is_in_place(const struct writing *w, int fd, uint64_t offset)
+{
+    struct stat ours, theirs;
+    if (!w->has_placed_parts || offset != w->written || fstat(w->fd, &ours) || fstat(fd, &theirs))
+        return false;
+    return ours.st_dev == theirs.st_dev && ours.st_ino == theirs.st_ino;
 }
 
 /* Appends a range of another file by sharing its blocks. After a failure, the caller writes the
@@ -221,12 +280,17 @@ static bool share_range(struct writing *w, int fd, uint64_t offset, size_t len)
 {
     const struct file_clone_range range = {
         .src_fd = fd, .src_offset = offset, .src_length = len, .dest_offset = w->written};
-    if (w->cannot_share || len == 0 || (offset | len | w->written) % WRITING_BLOCK != 0)
+    if (!is_in_place(w, fd, offset)) {
+        if (w->cannot_share || len == 0 || (offset | len | w->written) % WRITING_BLOCK != 0)
+            return false;
+        w->cannot_share = ioctl(w->fd, FICLONERANGE, &range) != 0;
+        if (w->cannot_share)
+            return false;
+    }
+    if (lseek(w->fd, (off_t)(w->written + len), SEEK_SET) < 0)
         return false;
-    w->cannot_share = ioctl(w->fd, FICLONERANGE, &range) != 0 ||
-                      lseek(w->fd, (off_t)(w->written + len), SEEK_SET) < 0;
-    if (w->cannot_share)
-        return false;
+
+    w->has_just_shared = true;
     w->written += len;
     w->counted += len; /* Shared blocks take no space. */
     return true;
@@ -253,6 +317,11 @@ bool writing_share(struct writing *w, int fd, uint64_t offset, const char *pages
 bool writing_may_share(const struct writing *w)
 {
     return !w->cannot_share;
+}
+
+bool writing_has_just_shared(const struct writing *w)
+{
+    return w->has_just_shared;
 }
 
 void writing_reassign(struct writing *w, const struct store_op *op)
@@ -398,6 +467,12 @@ static enum status set_time(struct writing *w, uint64_t time_ms)
     return failed(w, "set the time", errno);
 }
 
+static enum status make_stub(struct writing *w)
+{
+    int err = in_place_make_stub(&w->place, w->op->file, w->fd);
+    return err ? failed(w, "write the stub", err) : ST_OK;
+}
+
 static enum status check_digest(struct writing *w, struct writing_end *end)
 {
     checksums_digest(w->sums, end->digest);
@@ -451,6 +526,8 @@ static void sync_files(struct writing_item *list, unsigned count)
         items[i]->result = files[i].err ? subvolume_sync_error(w->sub, w->op->request, "fsync",
                                                                w->op->file, files[i].err)
                                         : close_file(w);
+        if (!items[i]->result && is_placed(w))
+            items[i]->result = in_place_sync(&w->place, w->op);
         w->ready = items[i]->result == ST_OK;
     }
 }
@@ -471,6 +548,8 @@ static enum status write_out(struct writing *w)
     int err = planted("skip-write-out")
                   ? 0
                   : disk_queue_write_out(subvolume_queue(w->sub), w->disk, w->fd);
+    if (!err && is_placed(w))
+        err = disk_queue_write_out(subvolume_queue(w->sub), w->disk, w->place.fd);
     if (err)
         return subvolume_sync_error(w->sub, w->op->request, "sync_file_range", w->op->file, err);
     note_inode(w);
@@ -630,6 +709,8 @@ void writing_abort(struct writing *w)
         return;
     if (w->fd >= 0)
         (void)w->disk->close(w->fd); /* The file is being discarded, so an error does not matter. */
+    if (is_placed(w))
+        in_place_end(&w->place);
     if (w->has_temp && w->disk->unlink(w->root, w->temp)) {
         (void)failed(w, "remove the temp file", errno);
         subvolume_remove_temp_later(w->sub, w->temp);
@@ -647,7 +728,10 @@ void writing_finish_many(struct writing_item *list, unsigned count)
     for (unsigned i = 0; i < count; i++) {
         struct writing_item *item = &list[i];
         item->end->stored.inode = 0;
+        item->end->is_placed = is_placed(item->writing);
         item->result = check_digest(item->writing, item->end);
+        if (!item->result && item->end->is_placed)
+            item->result = make_stub(item->writing);
         if (!item->result)
             item->result = set_attributes(item->writing, item->end);
         if (!item->result)
@@ -664,6 +748,8 @@ void writing_finish_many(struct writing_item *list, unsigned count)
         struct writing *w = list[i].writing;
         if (!list[i].result) {
             subvolume_note_written(w->sub, w->written - w->counted);
+            if (!is_placed(w))
+                in_place_release(w->op, w->root);
             list[i].result = save_checksums(w, list[i].end);
         }
         writing_abort(w);

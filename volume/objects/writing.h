@@ -35,6 +35,21 @@ void writing_bypass_cache(struct writing *writing);
  * writing_end.given_md5. */
 void writing_skip_md5(struct writing *writing);
 
+/* Sends the `size` bytes to their place in the future object, if they are a suitable part
+ * (in_place.h). Call this before writing_bypass_cache(). */
+void writing_try_in_place(struct writing *writing, uint64_t size);
+
+/* Calls in_place_lock() on the disk of the write. */
+int writing_lock_upload(const struct writing *writing, const char *upload) MUST_CHECK;
+/* Replaces the empty file with the shared file of the locked upload, which must have `count`
+ * claims, and cuts or extends that file to `size`. Appending a part that is in its place then
+ * writes nothing. Returns ST_NOT_FOUND, and leaves the write as it was, if all parts must be
+ * copied. */
+enum status writing_take_placed(struct writing *writing, int lock, size_t count,
+                                uint64_t size) MUST_CHECK;
+/* Returns true if the bytes that were appended last took no space. */
+bool writing_has_just_shared(const struct writing *writing) MUST_CHECK;
+
 /* Appends data. After a failure, the caller must call writing_abort(). */
 enum status writing_add(struct writing *writing, const void *data, size_t len) MUST_CHECK;
 
@@ -76,6 +91,7 @@ struct writing_end {
     char digest[BLOCK_DIGEST_HEX + 1]; /* Output: the block digest of the data. */
     char md5[MD5_HEX + 1];             /* Output: the MD5 of the data, or "" if it is pending. */
     bool replaced;                     /* Output: true if an existing object was replaced. */
+    bool is_placed;                    /* Output: true if the file is a stub (in_place.h). */
     /* Output: identifies the new file for the verified cache. Its inode is 0 if the file could not
      * be identified, for example because another write has already replaced it. */
     struct verified_file stored;

@@ -67,7 +67,7 @@ static void respond(void *arg)
     } else {
         atomic_fetch_add(&service->counters.bytes_written, adoption->upload.size);
         early_joins_note_put(service->early_joins, service->disks, flow->path,
-                             adoption->upload.size);
+                             adoption->upload.size, adoption->end.is_placed);
         http_reply_header(flow->req, "Content-MD5", adoption->end.md5);
         http_reply(flow->req, adoption->end.replaced ? 204 : 201, NULL, 0);
     }

@@ -303,8 +303,8 @@ static bool plan_reading_ahead(struct get *get)
     struct memory_budget *budget = get->flow.service->budget;
     if (get->plan.length < LONG_RESPONSE || !memory_budget_is_plentiful(budget))
         return false;
-    bool cold =
-        get_disk(get)->cached(get->object.fd, block_start(get->plan.offset), CHECKSUM_BLOCK) == 0;
+    uint64_t start = get->object.base + block_start(get->plan.offset);
+    bool cold = get_disk(get)->cached(get->object.fd, start, CHECKSUM_BLOCK) == 0;
     size_t capacity = cold ? DIRECT_CHUNK : CHUNK;
     if (cold && get->plan.length >= HUGE_RESPONSE && memory_budget_is_nearly_unused(budget))
         capacity = HUGE_CHUNK;
@@ -527,7 +527,7 @@ static void get_read(void *arg)
     atomic_fetch_add(&get->flow.service->counters.reads_verified, 1);
     /* The checksum file has matched the file's own MD5 attribute, so get_cached() may use it. */
     if (get->blocks && !block_reader_verified_all(get->blocks) && !get->needs_lookup &&
-        get->object.attributes.md5[0]) {
+        get->object.attributes.md5[0] && !get->object.is_stub) {
         struct verified_file file = store_identify(&get->object);
         verified_cache_add(get->flow.service->verified, &file, &get->object, loop_now_ms());
     }
@@ -817,7 +817,8 @@ static void get_send_file(struct get *get)
         disclaim_seal(get);
     if (plan->status / 100 == 2) {
         get->object.fd = -1;
-        http_reply_file_eager(req, plan->status, fd, plan->offset, plan->length, get_sent, get);
+        http_reply_file_eager(req, plan->status, fd, get->object.base + plan->offset, plan->length,
+                              get_sent, get);
         return;
     }
     response_without_object(plan, req);

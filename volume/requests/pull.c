@@ -135,6 +135,7 @@ struct pull {
     _Atomic enum gather_trouble trouble; /* What the gather for `plan` has reported. */
     struct subvolume *claimed_disk; /* The disk on which `claimed` bytes are set aside, or NULL. */
     uint64_t claimed;
+    bool must_share; /* The disk has space for the join only if it shares the parts' blocks. */
     struct pull *next;
     char expected[MD5_HEX + 1]; /* The MD5 of the whole source, or "" if it is unknown. */
     /* The source's URL or local path, which points into the request header. NULL for a join. */
@@ -711,7 +712,11 @@ static enum status copy_progress(void *arg, size_t added)
 {
     struct pull *pull = arg;
     pull->length += added;
-    enum status st = flow_admit(&pull->flow, SUBVOLUME_WRITE, added);
+    if (pull->must_share && !writing_may_share(pull->writing))
+        return ST_NO_SPACE;
+
+    size_t needed = writing_has_just_shared(pull->writing) ? 0 : added;
+    enum status st = flow_admit(&pull->flow, SUBVOLUME_WRITE, needed);
     return st ? st : advance(pull, PULL_RUNNING);
 }
 
@@ -745,21 +750,42 @@ static void inherit_md5(struct pull *pull, const char md5[MD5_HEX + 1])
     writing_skip_md5(pull->writing);
 }
 
+/* Begins the write, and asks for only as much space as the parts that must be copied will take. */
+static enum status begin_join(struct pull *pull, struct join *join, bool defers_md5)
+{
+    if (is_too_large(pull, join->size))
+        return ST_TOO_LARGE;
+
+    bool is_mostly_placed = join->placed_size > join->size / 2;
+    if (defers_md5 && join->parts > 1 && !is_mostly_placed)
+        pull->writing = join_adopt(join, pull->flow.service->early_joins);
+    if (pull->writing)
+        return flow_admit(&pull->flow, SUBVOLUME_WRITE, join->size - join->adopted_size);
+
+    if (!join->placed) {
+        pull->must_share = !join->is_unaligned && flow_check_space(&pull->flow, join->size);
+        return begin_writing(pull, pull->must_share ? 0 : join->size);
+    }
+
+    enum status st = begin_writing(pull, join->size - join->placed_size);
+    if (!st)
+        st = join_take_placed(join, pull->writing);
+    return st ? st : flow_check_space(&pull->flow, join->size - join->placed_size);
+}
+
 static enum status join_local_parts(struct pull *pull)
 {
     struct local_copy copy = local_copy_for(pull);
     struct join join = {.op = &pull->flow.op, .copy = &copy, .list = buf_text(&pull->flow.body)};
     enum status st = join_measure(&join);
     bool later = header_is(pull, HEADER_MD5, "later");
-    if (!st && later && join.parts > 1 && !is_too_large(pull, join.size))
-        pull->writing = join_adopt(&join, pull->flow.service->early_joins);
-    buf_free(&join.identities);
-    pull->length = join.adopted_size;
     if (!st)
-        st = pull->writing ? flow_admit(&pull->flow, SUBVOLUME_WRITE, join.size - join.adopted_size)
-                           : begin_writing(pull, join.size);
+        st = begin_join(pull, &join, later);
+    buf_free(&join.identities);
     if (st)
         return st;
+
+    pull->length = join.adopted_size;
     copy.writing = pull->writing;
     if (join.parts == 1)
         inherit_md5(pull, join.md5);

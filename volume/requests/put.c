@@ -378,8 +378,10 @@ static enum status put_write_chunk(struct put *put)
         if (!st && put->trailer_size)
             writing_skip_md5(put->writing);
         if (!st && is_direct(put)) {
-            writing_bypass_cache(put->writing);
             st = flow_check_space(&put->flow, (uint64_t)put->length);
+            if (!st)
+                writing_try_in_place(put->writing, (uint64_t)put->length);
+            writing_bypass_cache(put->writing);
         }
     }
     /* If the length is unknown, free space must be checked for every chunk. */
@@ -535,7 +537,7 @@ static void put_finish(void *arg)
     } else {
         atomic_fetch_add(&put->flow.service->counters.bytes_written, put->received);
         early_joins_note_put(put->flow.service->early_joins, put->flow.op.disks, put->flow.path,
-                             put->received);
+                             put->received, put->end.is_placed);
         http_reply_header(req, "Content-MD5", put->end.md5);
         http_reply(req, put->end.replaced ? 204 : 201, NULL, 0);
     }

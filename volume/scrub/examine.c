@@ -76,7 +76,7 @@ static enum examine_result unreadable(struct examine *examine, int err)
 /*
  * Classifies a failure of store_open():
  *
- * - If store_open() found that the file has the wrong size, the object is corrupt.
+ * - If store_open() found a wrong size or a stub without bytes, the object is corrupt.
  * - If the file is gone or is now a directory, the result is EXAMINE_GONE.
  * - ST_IO may be a disk error, or something else such as a permission error. After a disk error,
  *   store_open() has marked the disk as failed. So the object counts as unreadable only if the disk
@@ -92,9 +92,13 @@ static enum examine_result open_failed(struct examine *examine, struct subvolume
         examine->device = object->device;
         examine->inode = object->inode;
         examine->bytes = object->size;
-        (void)snprintf(examine->reason, sizeof examine->reason,
-                       "it has %" PRIu64 " bytes but should have %" PRIu64, object->size,
-                       object->attributes.size);
+        if (object->is_stub)
+            (void)snprintf(examine->reason, sizeof examine->reason,
+                           "it is a stub whose bytes cannot be found in .larder/parts");
+        else
+            (void)snprintf(examine->reason, sizeof examine->reason,
+                           "it has %" PRIu64 " bytes but should have %" PRIu64, object->size,
+                           object->attributes.size);
         return EXAMINE_CORRUPT;
     }
     if (st == ST_NOT_FOUND || st == ST_CONFLICT)
@@ -189,8 +193,10 @@ static enum examine_result read_all(struct examine *examine, struct subvolume *s
         examine->inode = object.inode;
         examine->bytes = object.size;
         ssize_t n = same && object.size > 0
-                        ? read_some(disk, object.fd, examine->buffer, offset, direct)
+                        ? read_some(disk, object.fd, examine->buffer, object.base + offset, direct)
                         : 0;
+        if (object.is_stub && n > 0 && (uint64_t)n > object.size - offset)
+            n = (ssize_t)(object.size - offset);
         int err = errno;
         (void)disk->close(object.fd);
         if (n < 0)

@@ -259,34 +259,34 @@ static int open_latest(const struct store_op *op, int root)
                : -1;
 }
 
-/* Returns a descriptor for the file that .HASH.latest names, or -1. */
-static int enter_and_open(const struct store_op *op, struct subvolume **sub)
-{
-    enum status st;
-    int root = store_enter(op, SUBVOLUME_READ, sub, &st);
-    if (root < 0)
-        return -1;
-    int fd = open_latest(op, root);
-    (void)subvolume_disk(*sub)->close(root);
-    return fd;
-}
-
 enum status quarantine_open(const struct store_op *op, struct store_object *object)
 {
     struct subvolume *sub;
-    int fd = enter_and_open(op, &sub);
-    if (fd < 0)
+    enum status st;
+    int root = store_enter(op, SUBVOLUME_READ, &sub, &st);
+    if (root < 0)
         return ST_NOT_FOUND;
-    enum status st = store_describe(sub, fd, op, object);
-    if (st)
+
+    int fd = open_latest(op, root);
+    st = fd < 0 ? ST_NOT_FOUND : store_describe(sub, fd, op, object);
+    if (!st)
+        st = store_follow_stub(op, root, object);
+    if (st && fd >= 0)
         (void)close(fd);
+    (void)subvolume_disk(sub)->close(root);
     return st;
 }
 
 bool quarantine_can_salvage(const struct store_op *op)
 {
     struct subvolume *sub;
-    int fd = enter_and_open(op, &sub);
+    enum status st;
+    int root = store_enter(op, SUBVOLUME_READ, &sub, &st);
+    if (root < 0)
+        return false;
+
+    int fd = open_latest(op, root);
+    (void)subvolume_disk(sub)->close(root);
     if (fd >= 0)
         (void)close(fd);
     return fd >= 0;

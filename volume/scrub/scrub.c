@@ -52,6 +52,7 @@
 #include "volume/disk/subvolume.h"
 #include "volume/disk/subvolumes.h"
 #include "volume/objects/checksum_file.h"
+#include "volume/objects/in_place.h"
 #include "volume/scrub/examine.h"
 #include "volume/scrub/quarantine.h"
 #include "volume/scrub/report_damage.h"
@@ -483,6 +484,7 @@ static bool refresh(struct lane *lane, struct scrub_disk *disk, bool loaded)
         if (scrub_position_load(&position, &op))
             return false;
         quarantine_complete(&op);
+        in_place_sweep(&op, quarantine_can_salvage);
         disk->saved_at = loop_now_ms();
         (void)pthread_mutex_lock(&scrub->lock);
         disk->position = position;
@@ -825,19 +827,19 @@ static bool may_clean_up(void *arg)
 }
 
 /*
- * Removes checksum files whose object is gone. They are left behind if an object is removed by
- * hand, by an earlier release of larder, or just before a crash.
+ * Removes the checksum files and the places of parts whose object is gone. They are left behind if
+ * an object is removed by hand, by an earlier release of larder, or just before a crash.
  *
  * A complete round rewrites the checksum file of every large object that it verifies. This function
  * therefore removes all checksum files that are older than the round's start, less MARGIN_MS for
  * coarse file timestamps. An object that the round skipped loses its checksum file too, but that
  * file is recreated when needed.
  */
-static void remove_stale_checksums(struct lane *lane, const struct scrub_disk *disk,
-                                   uint64_t started_ms)
+static void remove_leftovers(struct lane *lane, const struct scrub_disk *disk, uint64_t started_ms)
 {
     enum { MARGIN_MS = 2000 };
     const struct store_op op = op_for(lane->scrub, disk, "");
+    in_place_sweep(&op, quarantine_can_salvage);
     if (started_ms > MARGIN_MS)
         checksum_files_remove_older(&op, started_ms - MARGIN_MS, may_clean_up, lane);
 }
@@ -859,7 +861,7 @@ static void read_round(struct lane *lane, struct scrub_disk *disk)
     }
     bool finished = read_directory(lane, disk, &path, p.after[0] ? p.after : NULL, 0);
     if (finished)
-        remove_stale_checksums(lane, disk, p.started);
+        remove_leftovers(lane, disk, p.started);
     (void)pthread_mutex_lock(&scrub->lock);
     p = disk->position;
     bool same_disk = disk->present && disk->loaded;

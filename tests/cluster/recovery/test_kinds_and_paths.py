@@ -33,7 +33,7 @@ Absent = collections.namedtuple("Absent", "status is_named")
 LEFT_BEHIND, REFUSED = Absent(404, is_named=False), Absent(404, is_named=True)
 
 IN_PLACE = "mv_and_back undo_overwrite"
-ELSEWHERE = "copy_object cp larder_import off_site_and_back zip_and_upload"
+ELSEWHERE = "copy_object upload_part_copy cp larder_import off_site_and_back zip_and_upload"
 COPIES = f"{IN_PLACE} {ELSEWHERE}"
 
 # The paths, a pattern for the objects' labels, and what differs. Each row must apply to each of its paths.
@@ -52,6 +52,9 @@ DIFFERENCES = [
     # See larder-offsite(7), 'What is not copied'. rclone adds the attributes of its files as metadata.
     ("off_site_and_back", ".", [TAGS, CHECKSUM, "expires|-meta-([abm]time|mode|[ug]id)"]),
     ("off_site_and_back", "folder", LEFT_BEHIND),
+
+    # UploadPartCopy copies only bytes.
+    ("upload_part_copy", ".", [HEADERS, TAGS, LOCK, PARTS]),
 
     # An archive has only names and bytes.
     ("zip_and_upload", ".", [HEADERS, TAGS, CHECKSUM]),
@@ -174,6 +177,9 @@ class Full(Journey):
 
     def test_cp_and_mv(self):
         self.travel("cp", "mv_and_back")
+
+    def test_upload_part_copy(self):
+        self.travel("upload_part_copy")
 
     def test_unlink_and_zip(self):
         self.travel("undo_unlink", "rebuild", "zip_and_upload")

@@ -10,6 +10,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "common/format/objects/part_stub.h"
 #include "tools/larder/recovery/rescue/live_disks.h"
 #include "tools/larder/terminal/interrupt.h"
 
@@ -47,14 +48,23 @@ static int open_parent(const struct rescued_file *file, int dir, bool creates)
     return fd;
 }
 
-/* Computes the MD5 of `from`, and also writes its bytes to `to` unless that is -1. */
-static int transfer(int from, int to, char hex[MD5_HEX + 1])
+static ssize_t read_chunk(const struct rescued_file *file, char chunk[CHUNK], off_t at)
+{
+    if (file->shared < 0)
+        return pread(file->source, chunk, CHUNK, at);
+
+    off_t left = file->stat.st_size - at;
+    return pread(file->shared, chunk, left < CHUNK ? (size_t)left : CHUNK, (off_t)file->base + at);
+}
+
+/* Computes the MD5 of the source, and also writes its bytes to `to` unless that is -1. */
+static int transfer(const struct rescued_file *file, int to, char hex[MD5_HEX + 1])
 {
     char chunk[CHUNK];
     struct md5 *md5 = md5_new();
     int error = md5 ? 0 : ENOMEM;
     ssize_t len;
-    for (off_t at = 0; !error && (len = pread(from, chunk, sizeof chunk, at)); at += len) {
+    for (off_t at = 0; !error && (len = read_chunk(file, chunk, at)); at += len) {
         if (len < 0 || (to >= 0 && durable_write_all(to, chunk, (size_t)len)))
             error = errno;
         else if (interrupt_seen())
@@ -77,7 +87,13 @@ int rescued_file_read(struct rescued_file *file, int dir)
     if (file->source < 0 || fstat(file->source, &file->stat))
         return errno;
     (void)fcntl(file->source, F_SETFL, O_NOATIME);
-    return S_ISREG(file->stat.st_mode) ? transfer(file->source, -1, file->md5) : EINVAL;
+    if (!S_ISREG(file->stat.st_mode))
+        return EINVAL;
+
+    replace_fd(&file->shared, -1);
+    int error = part_stub_follow(dir, buf_text(&file->path), file->source,
+                                 (uint64_t)file->stat.st_size, &file->shared, &file->base);
+    return error ? error : transfer(file, -1, file->md5);
 }
 
 /* The object may have been unlinked since the old disk left, so the index decides that mark. */
@@ -90,7 +106,7 @@ static int copy_attributes(int from, int to, bool is_unlinked)
         return errno;
     for (const char *name = names; name - names < total; name += strlen(name) + 1) {
         if (strncmp(name, ATTRIBUTE_PREFIX, strlen(ATTRIBUTE_PREFIX)) != 0 ||
-            !strcmp(name, unlinked))
+            !strcmp(name, unlinked) || !strcmp(name, PART_STUB_ATTRIBUTE))
             continue;
         ssize_t len = fgetxattr(from, name, value, sizeof value);
         if (len < 0 || fsetxattr(to, name, value, (size_t)len, 0))
@@ -119,7 +135,7 @@ int rescued_file_copy(struct rescued_file *file, const struct live_disk *disk, b
     const struct timespec times[2] = {file->stat.st_mtim, file->stat.st_mtim};
     char md5[MD5_HEX + 1] = "";
     int error = create_copy(file, disk);
-    if (error || (error = transfer(file->source, file->copy, md5)) ||
+    if (error || (error = transfer(file, file->copy, md5)) ||
         (error = copy_attributes(file->source, file->copy, is_unlinked)))
         return error;
     if (strcmp(md5, file->md5) != 0) /* A failing disk can return other bytes on each read. */
@@ -151,6 +167,7 @@ void rescued_file_close(struct rescued_file *file)
 {
     replace_fd(&file->source, -1);
     replace_fd(&file->copy, -1);
+    replace_fd(&file->shared, -1);
     replace_fd(&file->parent, -1);
     buf_free(&file->path);
     *file = RESCUED_FILE_INIT;

@@ -9,6 +9,7 @@
 #define LARDER_TOOLS_RESCUED_FILE_H
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <sys/stat.h>
 
 #include "common/base/buf.h"
@@ -21,9 +22,12 @@ struct rescued_file {
     int source, copy, parent; /* `parent` is the directory that receives the copy. */
     struct stat stat;         /* This and `md5` describe the source. */
     char md5[MD5_HEX + 1];
+    int shared; /* If the source is a stub (part_stub.h), this file has its bytes at `base`. */
+    uint64_t base;
     bool replaces; /* The caller sets this if an existing file must give way to the copy. */
 };
-#define RESCUED_FILE_INIT ((struct rescued_file){.source = -1, .copy = -1, .parent = -1})
+#define RESCUED_FILE_INIT                                                                          \
+    ((struct rescued_file){.source = -1, .copy = -1, .parent = -1, .shared = -1})
 
 /* Opens the source below `dir`, and reads all of it. */
 int rescued_file_read(struct rescued_file *file, int dir) MUST_CHECK;

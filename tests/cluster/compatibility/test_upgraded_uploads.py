@@ -1,0 +1,38 @@
+"""A multipart upload that release 1.5.0 began can be completed during and after an upgrade."""
+from harness import build_release, from_release, start_together
+from placed_parts import MIB, content
+from s3 import S3Test, with_endpoint
+
+PARTS = [content(1), content(2), content(3, MIB + 1)]
+
+
+class UpgradedUploads(S3Test):
+    def finish(self, key, upload):
+        for number, part in enumerate(PARTS[1:], 2):
+            self.ok(self.s3.put(key, part, uploadId=upload, partNumber=number))
+        self.ok(self.s3.complete(key, upload, PARTS))
+        self.has(key, b"".join(PARTS))
+
+    def test_after_each_server(self):
+        release = build_release("4fd1e56f")
+        cluster = self.new_cluster(**with_endpoint(volumes=2, replicas=2, start=False))
+        servers = cluster.volumes[0], cluster.master, cluster.volumes[1]
+        new_commands = [server.argv for server in servers]
+        for server in servers:
+            server.argv = from_release(release, server.argv)
+
+        start_together(cluster.volumes)
+        cluster.start_master()
+        self.enter(cluster.master)
+        uploads = [self.upload(f"{self.b}/{server.name}", PARTS[:1]) for server in servers]
+
+        for server, command, upload in zip(servers, new_commands, uploads):
+            cluster.client.close()
+            server.stop()
+            server.argv = command
+            server.start()
+            cluster.settle()
+            self.finish(f"{self.b}/{server.name}", upload)
+
+        self.wait_no_uploads(cluster)
+        cluster.larder("verify", "--deep").check_returncode()

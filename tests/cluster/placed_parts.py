@@ -1,0 +1,41 @@
+"""Reads the parts that were written in place, without larder; see larder-files(5), 'Parts in place'."""
+import glob
+import os
+import random
+import re
+
+MIB = 1024 * 1024
+SIZE = 5 * MIB
+NOISE = random.Random(5).randbytes(7 * MIB)
+
+
+def content(variant, size=SIZE):
+    """Returns up to 6 MiB, which differ for each variant below 2 ** 20."""
+    return NOISE[variant:variant + size]
+
+
+def uploads_on(volume):
+    return [path for disk in ("", "/sv*")
+            for path in glob.glob(glob.escape(volume.dir) + disk + "/.larder/parts/*")]
+
+
+def claims_of(upload):
+    return glob.glob(glob.escape(upload) + "/[0-9]*")
+
+
+def has_stub(claim):
+    """The stub may be in the quarantine."""
+    try:
+        with open(claim, "rb") as file:
+            line = re.match(rb"larder-stub 1 \d+ (.+)\n", file.read(4096))
+            if os.fstat(file.fileno()).st_nlink > 1:
+                return bool(line)
+    except FileNotFoundError:
+        return False
+    return bool(line) and os.path.exists(claim.rpartition(".larder/")[0] + os.fsdecode(line[1]))
+
+
+def abandoned(volume):
+    """Returns the uploads that take space for a part which does not exist."""
+    return [upload for upload in uploads_on(volume)
+            if not claims_of(upload) or not all(map(has_stub, claims_of(upload)))]

@@ -1,0 +1,80 @@
+"""Multipart uploads that are drawn from a seed give the right object, and leave nothing behind.
+
+Parts arrive out of order, twice, at once, late, with gaps and in unequal sizes. On ext4, many of them are
+written in place. CLUSTER_ROUNDS sets the number of uploads.
+"""
+import os
+import random
+from concurrent.futures import ThreadPoolExecutor
+
+from harness import SLOW, poll, seed
+from placed_parts import MIB, SIZE, content, uploads_on
+from s3 import S3Test, etag, parts_document, texts
+
+ODDITIES = "gap", "unequal", "twice", "subset", "late", "broken off", "abort", "none"
+
+
+def draw_parts(rng, oddities):
+    """Returns pairs of a number and its bytes, in the order in which they are sent."""
+    numbers = sorted(rng.sample(range(1, 5), 3)) if "gap" in oddities else [1, 2, 3]
+    sizes = [SIZE, SIZE, rng.choice((9, MIB, MIB + 1, 2 * MIB, SIZE))]
+    if "unequal" in oddities:
+        sizes[rng.randrange(3)] = SIZE + rng.choice((1, 4096, MIB))
+
+    plan = list(zip(numbers, sizes))
+    if "twice" in oddities:
+        plan.append(rng.choice(plan))
+    rng.shuffle(plan)
+    return [(number, content(rng.randrange(MIB), size)) for number, size in plan]
+
+
+class DrawnUploads(S3Test):
+    def send(self, key, upload, parts, threads):
+        """Returns the parts that the store has kept, in order."""
+        def put(part):
+            return self.s3.put(key, part[1], uploadId=upload, partNumber=part[0])
+
+        with ThreadPoolExecutor(threads) as pool:
+            for response in pool.map(put, parts):
+                self.ok(response)
+
+        kept = texts(self.ok(self.s3.get(key, uploadId=upload)), "Part/ETag")
+        self.assertEqual(len(kept), len(dict(parts)))
+        return sorted(part for part in parts if etag(part[1]) in kept)
+
+    def run_upload(self, key, rng, oddities):
+        """Returns the object's bytes, or None after an abort."""
+        upload, stray = self.upload(key), content(rng.randrange(MIB))
+        if "broken off" in oddities:
+            self.held(key, stray, uploadId=upload, partNumber=rng.randint(1, 4)).close()
+        parts = self.send(key, upload, draw_parts(rng, oddities), threads=rng.choice((1, 4)))
+        if "subset" in oddities:
+            parts = sorted(rng.sample(parts, rng.randint(1, 2)))
+        if "late" in oddities:
+            late = self.held(key, stray, uploadId=upload, partNumber=rng.randint(1, 4))
+
+        if "abort" in oddities:
+            self.expect(self.s3.delete(key, uploadId=upload), 204)
+        else:
+            self.ok(self.s3.post(key, parts_document(parts), uploadId=upload))
+
+        if "late" in oddities:
+            self.expect(late.send(stray[-1:]).answer(), 200, 404)
+        return None if "abort" in oddities else b"".join(data for _, data in parts)
+
+    def test_uploads(self):
+        rng = random.Random(seed(1))
+        cluster = self.store(volumes=1, replicas=1)
+        for number in range(int(os.environ.get("CLUSTER_ROUNDS") or len(ODDITIES))):
+            key = f"{self.b}/{number}"
+            oddities = {ODDITIES[number % len(ODDITIES)], *rng.sample(ODDITIES[:-2], rng.randint(0, 2))}
+            print(key, sorted(oddities))
+            expected = self.run_upload(key, rng, oddities)
+
+            self.wait_no_uploads(cluster)
+            poll("the shared file is gone", 20 * SLOW, lambda: not uploads_on(cluster.volumes[0]))
+            if expected is None:
+                self.expect(self.s3.get(key), 404)
+            else:
+                self.has(key, expected)
+                self.expect(self.s3.delete(key), 204)

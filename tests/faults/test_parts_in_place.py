@@ -1,0 +1,189 @@
+"""On ext4, parts are written in their places in the future object, and a join needs no second copy."""
+import os
+import shutil
+
+import means  # The import makes the harness available, so it comes first.
+from corruption import flip_in_file, strip
+from harness import SLOW, Raw, file_path, md5, poll, start_together
+from placed_parts import MIB, SIZE, abandoned, claims_of, content, uploads_on
+from power import disks_for
+from s3 import S3Test, parts_document, with_endpoint
+from volume_requests import VolumeTest
+
+PARTS = [content(1), content(2), content(3, MIB + 1)]
+
+
+def part_path(number):
+    return file_path(f"/admin/s3/p/bucket/name\1{0:032}/{number:05}")
+
+
+class InPlace(VolumeTest):
+    def setUp(self):
+        directory = disks_for(self, "ext4").place("volume", "200M")
+        self.volume = self.start_volume(self.new_cluster(volumes=1), directory)
+
+    def put_part(self, number, data):
+        self.expect(self.ask("PUT", part_path(number), body=data), 201, 204)
+        return md5(data), part_path(number)
+
+    def upload(self):
+        return [self.put_part(number, data) for number, data in enumerate(PARTS, 1)]
+
+    def begin_part(self, number, size=SIZE):
+        """Returns the connection of a part of which 3 MiB have been sent."""
+        connection = Raw(self.volume.port, 60)
+        self.addCleanup(connection.close)
+        head = f"PUT {part_path(number)} HTTP/1.1\r\nHost: test\r\nContent-Length: {size}\r\n\r\n"
+        connection.send(head.encode() + content(9, 3 * MIB))
+        poll("the part is being written", 20 * SLOW,
+             lambda: abandoned(self.volume) and claims_of(uploads_on(self.volume)[0]) and self.space())
+        return connection
+
+    def shared_file(self):
+        [upload] = uploads_on(self.volume)
+        return upload + "/data"
+
+    def space(self):
+        return os.stat(self.shared_file()).st_blocks * 512
+
+    def complete(self, parts, data, is_taken, name="joined", later=True):
+        path = self.path(name)
+        self.expect(self.join(parts, path, later), 201)
+        self.assertEqual(os.path.samefile(self.shared_file(), self.volume.dir + path), is_taken)
+        self.expect_content(path, b"".join(data))
+        return path
+
+    def delete_parts(self):
+        for number in range(1, 5):
+            self.expect(self.ask("DELETE", part_path(number)), 204, 404)
+        self.assertEqual(uploads_on(self.volume), [])
+
+    def bytes_written(self):
+        with open(f"/proc/{self.volume.pid}/io") as file:
+            return int(dict(line.split() for line in file)["write_bytes:"])
+
+    def test_late_parts_do_not_change_the_object(self):
+        before = self.bytes_written()
+        parts = self.upload()
+        path = self.complete(parts, PARTS, is_taken=True)
+        self.assertLess(self.bytes_written() - before, 1.15 * sum(map(len, PARTS)))
+        self.complete(parts, PARTS, is_taken=False, name="again")
+
+        self.expect(self.ask("DELETE", part_path(2)), 204)
+        for number in 1, 2, 4:
+            self.put_part(number, content(9))
+        self.delete_parts()
+        self.expect_content(path, b"".join(PARTS))
+        self.assertEqual(os.stat(self.volume.dir + path).st_nlink, 1)
+
+    def test_a_part_in_progress_or_left_out_keeps_its_place(self):
+        parts = self.upload()
+        late = self.begin_part(4)
+        self.complete(parts, PARTS, is_taken=False)
+
+        self.expect(late.send(content(9)[3 * MIB:]).answer(), 201)
+        self.complete(parts, PARTS, is_taken=False, name="again")
+        self.expect_content(part_path(4), content(9))
+
+    def test_only_a_replaced_part_is_copied(self):
+        parts = self.upload()
+        parts[1] = self.put_part(2, content(9))
+        self.assertLess(self.space(), 7 * MIB)
+        self.complete(parts, [PARTS[0], content(9), PARTS[2]], is_taken=True, later=False)
+
+    def test_a_refused_or_killed_part_frees_its_place(self):
+        parts = [self.put_part(1, PARTS[0])]
+        self.expect(self.ask("PUT", part_path(2), {"Content-MD5": md5(b"")}, content(9)), 400, 422)
+        self.begin_part(3)
+        self.volume.kill()
+        self.volume.start()
+        poll("the places are free", 20 * SLOW, lambda: not abandoned(self.volume) and self.space() < 6 * MIB)
+
+        parts += [self.put_part(2, PARTS[1]), self.put_part(3, PARTS[2])]
+        self.assertGreater(self.space(), 11 * MIB)
+        self.complete(parts, PARTS, is_taken=True)
+
+    def test_a_stalled_part_holds_little_space(self):
+        connection = self.begin_part(1, 100 * MIB)
+        self.assertLess(self.space(), 9 * MIB)
+        connection.close()
+        poll("the shared file is gone", 20 * SLOW, lambda: not uploads_on(self.volume))
+
+    def test_a_copy_without_links_or_attributes_works(self):
+        parts = self.upload()
+        self.volume.stop()
+        os.rename(self.volume.dir, self.volume.dir + ".old")
+        means.run("cp", "-r", "--sparse=never", self.volume.dir + ".old", self.volume.dir)
+        self.volume.start()
+
+        self.expect_content(part_path(2), PARTS[1])
+        self.complete(parts, PARTS, is_taken=False)
+        self.delete_parts()
+
+    def test_a_stub_without_its_bytes_is_missing(self):
+        parts = self.upload()
+        strip(self.volume.dir + part_path(2))
+        shutil.rmtree(uploads_on(self.volume)[0])
+        self.put_part(4, content(9))  # The new shared file has zeros in the old places.
+
+        self.expect(self.join(parts[:1], self.path("joined")), 404)
+        for _, path in parts:
+            self.expect(self.ask("GET", path, {"Larder-Check": "none"}), 404)
+            self.expect_quarantine(path)
+
+    def test_a_part_that_looks_like_a_stub_is_data(self):
+        self.put_part(1, PARTS[0])
+        with open(self.volume.dir + part_path(1), "rb") as file:
+            stub = file.read()
+        self.put_part(1, stub)
+        self.expect_content(part_path(1), stub)
+
+    def test_a_quarantined_stub_can_be_salvaged(self):
+        checksum, path = self.upload()[1]
+        for _ in range(2):  # A second read of an ordinary file would use the verified cache.
+            response = self.expect(self.ask("GET", path, {"Range": "bytes=5-9"}), 206)
+            self.assertEqual(response.body, PARTS[1][5:10])
+
+        flip_in_file(self.shared_file(), SIZE)
+        self.expect(self.ask("GET", path), 404)
+        self.expect_quarantine(path)
+        self.begin_part(4)
+        self.volume.kill()
+        self.volume.start()
+        poll("the sweep has run", 20 * SLOW, lambda: not abandoned(self.volume))
+
+        response = self.ask("GET", f"{path}?salvage={SIZE}&md5={checksum}", {"Range": "bytes=-9"})
+        self.assertEqual(self.expect(response, 206).body, PARTS[1][-9:])
+        self.delete_parts()
+
+
+class NearlyFull(S3Test):
+    def upload_most_of_the_free_space(self, kind):
+        directory = disks_for(self, kind).place("volume")
+        options = with_endpoint(volumes=1, replicas=1, volume_options=["--reserve=1M"], start=False)
+        cluster = self.new_cluster(**options)
+        [volume] = cluster.volumes
+        volume.argv[volume.argv.index("--dir") + 1] = volume.dir = directory
+
+        disk = os.path.dirname(directory)
+        means.run("fallocate", "-l", str(shutil.disk_usage(disk).free - 42 * MIB), disk + "/filler")
+        start_together(cluster.volumes)
+        cluster.start_master()
+        self.enter(cluster.master)
+
+        key, parts = self.b + "/large", [content(number) for number in range(5)] + [b"end"]
+        upload = self.upload(key, parts)
+        if kind == "ext4":  # Without the first part, all others would have to move.
+            self.expect(self.s3.post(key, parts_document(enumerate(parts[1:], 2)), uploadId=upload), 507)
+            cluster.settle()
+        cluster.larder("scrub", "--wait").check_returncode()
+
+        self.ok(self.s3.complete(key, upload, parts))
+        self.wait_no_uploads(cluster)
+        self.has(key, b"".join(parts))
+
+    def test_ext4(self):
+        self.upload_most_of_the_free_space("ext4")
+
+    def test_xfs(self):
+        self.upload_most_of_the_free_space("xfs")

@@ -1,0 +1,106 @@
+"""Power cuts on ext4, during parts, joins and the removal of parts, lose neither data nor free space.
+
+Each cut discards a random part of the disk's write cache. FAULTS_ROUNDS sets the number of cuts.
+"""
+import contextlib
+import http.client
+import os
+import random
+import shutil
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import means  # The import makes the harness available, so it comes first.
+from harness import SLOW, file_path, md5, poll
+from placed_parts import MIB, SIZE, content, uploads_on
+from power import disks_for
+from volume_requests import VolumeTest
+
+STEPS = "first part", "other parts", "join", "removal"
+
+
+class PartsPower(VolumeTest):
+    def requests_of(self, step):
+        """Returns the methods and paths of the requests that the step sends at once."""
+        puts = [("PUT", path) for path in self.parts]
+        return {"first part": puts[:1], "other parts": puts[1:], "join": [("POST", self.joined)],
+                "removal": [("DELETE", path) for path in self.parts]}[step]
+
+    def send(self, method, path):
+        """Keeps the statuses that a GET of the path may have up to date."""
+        self.allowed[path] = (200, 404)
+        if method == "POST":
+            response = self.join([(md5(data), part) for part, data in self.parts.items()], path)
+        else:
+            response = self.ask(method, path, body=self.parts[path] if method == "PUT" else None)
+
+        if response.status in (201, 204):
+            self.allowed[path] = (404,) if method == "DELETE" else (200,)
+        return response
+
+    def cut_during(self, step, rng):
+        """The power fails in one of the next flushes, or right after the step's last response."""
+        disk = self.disks.disks["volume"]
+        last_flush = disk.counts()["flushes"] + rng.randrange(6)
+        with ThreadPoolExecutor() as pool:
+            sent = [pool.submit(self.send, *request) for request in self.requests_of(step)]
+
+            def wait_until(condition):
+                while not condition() and not all(request.done() for request in sent):
+                    time.sleep(0.001)
+
+            wait_until(lambda: disk.counts()["flushes"] >= last_flush)
+            disk.hold_next_flush()
+            wait_until(disk.is_holding)
+            self.volume.pause(wait=False)
+            disk.cut(rng.choice((0, 50, 90)))
+            self.volume.kill()
+
+        for request in sent:
+            with contextlib.suppress(OSError, http.client.HTTPException):
+                request.result()
+        disk.mount_again()
+
+    def restart_and_check(self):
+        """A file with a name must be intact, even if it has not been acknowledged."""
+        present = {path for path in self.allowed if os.path.exists(self.volume.dir + path)}
+        self.volume.start(wait=False).wait_ready()
+        for path, allowed in self.allowed.items():
+            self.assertIn(200 if path in present else 404, allowed, path)
+            if path in present:
+                self.expect_content(path, self.parts.get(path) or b"".join(self.parts.values()))
+        return present
+
+    def run_upload(self, number, rng):
+        sizes = rng.choice(((SIZE, MIB + 1), (SIZE, SIZE, 9), (SIZE, SIZE, MIB + 1)))
+        self.parts = {file_path(f"/admin/s3/p/bucket/name\1{0:032}/{part:05}"):
+                      content(rng.randrange(MIB), size) for part, size in enumerate(sizes, 1)}
+        self.joined, self.allowed = self.path("joined"), {}
+
+        for step in STEPS:
+            requests = self.requests_of(step)
+            if step == STEPS[number % len(STEPS)]:
+                self.cut_during(step, rng)
+                print(number, step, "unanswered:", list(self.allowed.values()).count((200, 404)))
+                present = self.restart_and_check()
+                requests = [(method, path) for method, path in requests
+                            if (path in present) == (method == "DELETE")]
+            for request in requests:
+                self.expect(self.send(*request), 201, 204)
+
+        poll("the shared file is gone", 20 * SLOW, lambda: not uploads_on(self.volume))
+        self.expect_content(self.joined, b"".join(self.parts.values()))
+        self.expect(self.send("DELETE", self.joined), 204)
+
+    def test_ext4(self):
+        seed = means.seed()
+        print(f"FAULTS_SEED={seed}")
+        rng = random.Random(seed)
+        self.disks = disks_for(self, "ext4", slow=True)
+        directory = self.disks.place("volume", megabytes=128, flush_ms=4)
+        self.volume = self.start_volume(self.new_cluster(volumes=1), directory)
+        used = shutil.disk_usage(directory).used
+
+        for number in range(int(os.environ.get("FAULTS_ROUNDS") or means.rounds(len(STEPS), 200))):
+            self.run_upload(number, rng)
+        poll("the space is free again", 30 * SLOW, lambda: shutil.disk_usage(directory).used < used + MIB)

@@ -1,0 +1,453 @@
+/*
+ * Claims and frees the places of parts (in_place.h). A lock on an upload's directory guards its
+ * claims and its state. A failure to free a place is ignored, because the next sweep tries again.
+ */
+#include "volume/objects/in_place.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/text.h"
+#include "volume/disk/disk.h"
+#include "volume/disk/disk_queue.h"
+#include "volume/disk/subvolumes.h"
+
+#define STATE_ATTRIBUTE "user.larder.parts"
+#define SHARED_FILE_MAX (UINT64_C(1) << 41) /* Every ext4 with extents allows this size. */
+
+enum {
+    MIB = 1024 * 1024,
+    PART_MIN = 5 * MIB,
+    PARTS_AHEAD = 64,
+    ALLOCATION = 8 * MIB, /* A stalled client holds at most this much more than it has sent. */
+    STATE_TEXT = 32,
+    UPLOAD_PATH = sizeof PART_UPLOADS "/" + MD5_HEX
+};
+
+/* The values are the letters in STATE_ATTRIBUTE. */
+enum stage {
+    OPEN = 'o',   /* Parts are placed. */
+    CLOSED = 'c', /* No more parts are placed, but a join may take the file. */
+    FINAL = 'f'   /* The file may be an object, and is only read. */
+};
+
+/* An upload whose directory is locked. */
+struct upload {
+    const struct disk *disk;
+    int root, dir;
+    int shared; /* This is -1 if the file cannot be opened. */
+    enum stage stage;
+    uint64_t part_size;
+    uint64_t used; /* The bytes that the shared file takes on the disk. */
+};
+
+/* --- Rules --- */
+
+/* An upload's last part, which may be shorter, is rarely a whole number of MiB. */
+bool in_place_sets_size(uint64_t size)
+{
+    return size >= PART_MIN && size % MIB == 0;
+}
+
+/* A part that is far ahead would leave a huge hole, which a copy of the disk might fill. */
+bool in_place_fits(unsigned number, uint64_t size, uint64_t part_size, uint64_t used)
+{
+    if (size <= CHECKSUMS_ABOVE || size > part_size)
+        return false;
+    return number <= SHARED_FILE_MAX / part_size && number <= PARTS_AHEAD + 2 * (used / part_size);
+}
+
+/* --- An upload's directory --- */
+
+static const struct disk *disk_of(const struct store_op *op)
+{
+    return subvolume_disk(subvolumes_find(op->disks, op->subvolume));
+}
+
+static bool places_parts(const struct disk *disk, int fd)
+{
+    return disk->places_parts && disk->places_parts(fd);
+}
+
+static bool has_journal(const struct disk *disk, int fd)
+{
+    return disk->has_journal && disk->has_journal(fd);
+}
+
+static const char *upload_path(const char *upload, char path[UPLOAD_PATH])
+{
+    (void)snprintf(path, UPLOAD_PATH, PART_UPLOADS "/%.32s", upload);
+    return path;
+}
+
+int in_place_lock(int root, const char *upload)
+{
+    int dir = part_open_upload(root, upload);
+    if (dir < 0)
+        return -1;
+
+    /* A disk may have been copied to a file system without locks, which only frees places. */
+    if (flock(dir, LOCK_EX) && places_parts(&disk_real, dir)) {
+        (void)close(dir);
+        return -1;
+    }
+    return dir;
+}
+
+/* Opens the shared file and reads the state, which is FINAL in case of any doubt. */
+static struct upload load(const struct disk *disk, int root, int dir)
+{
+    struct upload upload = {.disk = disk, .root = root, .dir = dir, .stage = FINAL};
+    struct stat info;
+    upload.shared = disk->open(dir, PART_SHARED_FILE, O_RDWR | O_NOFOLLOW, 0);
+    if (upload.shared < 0 || disk->stat(upload.shared, &info) || info.st_nlink != 1 ||
+        !places_parts(disk, dir))
+        return upload;
+    upload.used = (uint64_t)info.st_blocks * 512;
+
+    char text[STATE_TEXT] = "";
+    (void)disk->get_attribute(dir, STATE_ATTRIBUTE, text, sizeof text - 1);
+    if ((text[0] == OPEN || text[0] == CLOSED) && decimal_parse(text + 1, &upload.part_size))
+        upload.stage = (enum stage)text[0];
+    return upload;
+}
+
+static bool set_stage(struct upload *upload, enum stage stage)
+{
+    char text[STATE_TEXT];
+    (void)snprintf(text, sizeof text, "%c%" PRIu64, (char)stage, upload->part_size);
+    if (upload->disk->set_attribute(upload->dir, STATE_ATTRIBUTE, text, strlen(text)))
+        return false;
+
+    upload->stage = stage;
+    return true;
+}
+
+/* Returns the part's number, or 0 if the name is not that of a claim. */
+static unsigned number_of(const char *claim)
+{
+    uint64_t number;
+    return strlen(claim) == PART_DIGITS && decimal_parse(claim, &number) ? (unsigned)number : 0;
+}
+
+static bool has_exactly(const struct upload *upload, size_t claims)
+{
+    DIR *list = disk_list(upload->dir, ".", 0);
+    if (!list)
+        return false;
+
+    size_t found = 0;
+    errno = 0;
+    for (const struct dirent *entry; found <= claims && (entry = readdir(list));)
+        found += number_of(entry->d_name) != 0;
+    bool matches = !errno && found == claims;
+    (void)closedir(list);
+    return matches;
+}
+
+/* Removes the upload's directory if it has no claims, and unlocks it. */
+static void leave(const struct upload *upload, const char *name)
+{
+    char path[UPLOAD_PATH];
+    if (has_exactly(upload, 0)) {
+        (void)upload->disk->unlink(upload->dir, PART_SHARED_FILE);
+        (void)unlinkat(upload->root, upload_path(name, path), AT_REMOVEDIR);
+    }
+
+    (void)close(upload->dir);
+    if (upload->shared >= 0)
+        (void)upload->disk->close(upload->shared);
+}
+
+/* --- Freeing places --- */
+
+static void free_place(struct upload *upload, const char *claim, bool may_have_had_name)
+{
+    if (may_have_had_name && upload->stage == OPEN && !set_stage(upload, CLOSED))
+        return;
+    if (upload->disk->unlink(upload->dir, claim))
+        return;
+
+    /* The bytes of a part that is still being read stay until the upload ends. */
+    unsigned number = number_of(claim);
+    if (upload->stage != FINAL && !part_is_in_use(upload->shared, number, PART_READING))
+        (void)upload->disk->allocate(upload->shared, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                                     (off_t)((number - 1) * upload->part_size),
+                                     (off_t)upload->part_size);
+}
+
+/* A claim is kept if the disk has its stub, or if `keeps` returns true for the stub's path. */
+struct exception {
+    bool (*keeps)(const struct exception *exception, const char *path);
+    const struct store_op *op;
+    bool (*is_quarantined)(const struct store_op *op);
+};
+
+static bool may_have_writer(const struct upload *upload, const char *claim)
+{
+    struct stat info;
+    if (upload->shared >= 0)
+        return part_is_in_use(upload->shared, number_of(claim), PART_WRITING);
+    return !upload->disk->stat_at(upload->dir, PART_SHARED_FILE, &info) || errno != ENOENT;
+}
+
+/* Frees a place if it is certain that nobody needs it. `exception` may be NULL. */
+static void review(struct upload *upload, const char *claim, const struct exception *exception)
+{
+    if (may_have_writer(upload, claim))
+        return;
+
+    /* The claim of a part that never arrived completely is still empty. */
+    struct part_stub claimed, named;
+    int err = part_stub_read(upload->dir, claim, &claimed);
+    if (err == ENOMSG || err == ENODATA)
+        free_place(upload, claim, err == ENODATA);
+    if (err)
+        return;
+
+    err = part_stub_read(upload->root, claimed.path, &named);
+    bool is_replaced = err == ENOMSG;
+    bool is_gone = err == ENOENT && !(exception && exception->keeps(exception, claimed.path));
+    if (is_replaced || is_gone)
+        free_place(upload, claim, true);
+}
+
+static void review_part(const struct disk *disk, int root, const struct part_name *name,
+                        const struct exception *exception)
+{
+    int dir = in_place_lock(root, name->upload);
+    if (dir < 0)
+        return;
+
+    struct upload upload = load(disk, root, dir);
+    review(&upload, name->claim, exception);
+    leave(&upload, name->upload);
+}
+
+static bool is_other_generation(const struct exception *exception, const char *path)
+{
+    struct part_name name;
+    bool is_corrupt = part_name_parse(path, &name) == ENOENT;
+    return !is_corrupt && strcmp(path, exception->op->file) != 0;
+}
+
+void in_place_release(const struct store_op *op, int root)
+{
+    const struct exception exception = {.keeps = is_other_generation, .op = op};
+    struct part_name name;
+    if (!part_name_parse(op->file, &name))
+        review_part(disk_of(op), root, &name, &exception);
+}
+
+static bool is_in_quarantine(const struct exception *exception, const char *path)
+{
+    struct store_op stub = *exception->op;
+    stub.file = path;
+    return exception->is_quarantined(&stub);
+}
+
+static void sweep_upload(int root, const char *name, const struct exception *exception)
+{
+    int dir = in_place_lock(root, name);
+    if (dir < 0)
+        return;
+
+    struct upload upload = load(disk_of(exception->op), root, dir);
+    DIR *list = disk_list(dir, ".", 0);
+    for (const struct dirent *entry; list && (entry = readdir(list));)
+        if (number_of(entry->d_name))
+            review(&upload, entry->d_name, exception);
+
+    if (list)
+        (void)closedir(list);
+    leave(&upload, name);
+}
+
+void in_place_sweep(const struct store_op *op, bool (*is_quarantined)(const struct store_op *op))
+{
+    struct subvolume *sub;
+    enum status st;
+    int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st);
+    if (root < 0)
+        return;
+
+    const struct exception exception = {is_in_quarantine, op, is_quarantined};
+    DIR *list = disk_list(root, PART_UPLOADS, O_NOFOLLOW);
+    for (const struct dirent *entry; list && (entry = readdir(list));)
+        if (strlen(entry->d_name) == MD5_HEX)
+            sweep_upload(root, entry->d_name, &exception);
+
+    if (list)
+        (void)closedir(list);
+    (void)subvolume_disk(sub)->close(root);
+}
+
+/* --- Writing a part --- */
+
+/* If claims have lost their shared file, a new file would give their stubs zeros. */
+static void create_shared_file(struct upload *upload, uint64_t part_size)
+{
+    if (!in_place_sets_size(part_size) || !has_exactly(upload, 0))
+        return;
+
+    upload->part_size = part_size;
+    upload->shared =
+        upload->disk->open(upload->dir, PART_SHARED_FILE, O_RDWR | O_CREAT | O_EXCL, 0644);
+    if (upload->shared >= 0)
+        (void)set_stage(upload, OPEN);
+}
+
+/* On success, the upload's descriptor of the shared file moves to the place. */
+static void claim_place(struct upload *upload, struct place *place, const char *temp)
+{
+    unsigned number = place->name.number;
+    if (upload->stage != OPEN ||
+        !in_place_fits(number, place->size, upload->part_size, upload->used))
+        return;
+
+    place->offset = (number - 1) * upload->part_size;
+    if (lseek(upload->shared, (off_t)place->offset, SEEK_SET) < 0)
+        return;
+    if (upload->disk->link(upload->root, temp, upload->dir, place->name.claim))
+        return;
+    if (!part_announce_use(upload->shared, number, PART_WRITING)) {
+        free_place(upload, place->name.claim, false);
+        return;
+    }
+
+    place->fd = upload->shared;
+    upload->shared = -1;
+}
+
+struct place in_place_begin(const struct store_op *op, int root, const char *temp, uint64_t size)
+{
+    const struct disk *disk = disk_of(op);
+    struct place place = {.fd = -1, .disk = disk, .root = root, .size = size};
+    if (part_name_parse(op->file, &place.name) || !places_parts(disk, root))
+        return place;
+
+    /* A claim knows its stub only by the path, so a file that replaces another is ordinary. */
+    struct stat info;
+    if (!disk->stat_at(root, op->file, &info) || errno != ENOENT)
+        return place;
+
+    char path[UPLOAD_PATH];
+    if (in_place_sets_size(size)) {
+        (void)disk->mkdir(root, PART_UPLOADS, 0755);
+        (void)disk->mkdir(root, upload_path(place.name.upload, path), 0755);
+    }
+    int dir = in_place_lock(root, place.name.upload);
+    if (dir < 0)
+        return place;
+
+    struct upload upload = load(disk, root, dir);
+    if (upload.shared < 0)
+        create_shared_file(&upload, size);
+    claim_place(&upload, &place, temp);
+    leave(&upload, place.name.upload);
+    return place;
+}
+
+/* Concurrent writes to allocated blocks neither wait for each other nor fragment the file. If the
+ * disk is full or faulty, the write reports that. */
+void in_place_allocate(struct place *place, uint64_t end)
+{
+    assert(end <= place->size);
+    while (place->allocated < end) {
+        uint64_t left = place->size - place->allocated;
+        uint64_t len = left < ALLOCATION ? left : ALLOCATION;
+        (void)place->disk->allocate(place->fd, 0, (off_t)(place->offset + place->allocated),
+                                    (off_t)len);
+        place->allocated += len;
+    }
+}
+
+int in_place_make_stub(const struct place *place, const char *path, int fd)
+{
+    /* A deposit may be adopted with another generation, but not as another part. */
+    struct part_name name;
+    if (part_name_parse(path, &name) || name.number != place->name.number ||
+        strcmp(name.upload, place->name.upload) != 0)
+        return EINVAL;
+
+    char line[PART_STUB_LINE];
+    part_stub_format(place->offset, path, line);
+    for (size_t done = 0; done < sizeof line;) {
+        ssize_t n = place->disk->write(fd, line + done, sizeof line - done);
+        if (n > 0)
+            done += (size_t)n;
+        else if (n == 0 || errno != EINTR)
+            return n ? errno : EIO;
+    }
+
+    if (place->disk->truncate(fd, (off_t)place->size))
+        return errno;
+    return place->disk->set_attribute(fd, PART_STUB_ATTRIBUTE, "1", 1) ? errno : 0;
+}
+
+static enum status sync_file(struct subvolume *sub, const char *request, int fd)
+{
+    int err = disk_queue_sync_one(subvolume_queue(sub), subvolume_disk(sub), fd);
+    return err ? subvolume_sync_error(sub, request, "fsync", PART_UPLOADS, err) : ST_OK;
+}
+
+enum status in_place_sync(const struct place *place, const struct store_op *op)
+{
+    /* A journal has the claim and its directories ahead of the stub's name. */
+    struct subvolume *sub = subvolumes_find(op->disks, op->subvolume);
+    enum status st = sync_file(sub, op->request, place->fd);
+    if (st || has_journal(place->disk, place->fd))
+        return st;
+
+    char path[UPLOAD_PATH];
+    const char *const directories[] = {upload_path(place->name.upload, path), PART_UPLOADS,
+                                       ".larder"};
+    for (size_t i = 0; i < sizeof directories / sizeof *directories && !st; i++) {
+        int dir = place->disk->open(place->root, directories[i], O_RDONLY | O_DIRECTORY, 0);
+        if (dir < 0)
+            return subvolume_error(sub, op->request, "open", directories[i], errno);
+        st = sync_file(sub, op->request, dir);
+        (void)place->disk->close(dir);
+    }
+    return st;
+}
+
+void in_place_end(const struct place *place)
+{
+    (void)place->disk->close(place->fd);
+    review_part(place->disk, place->root, &place->name, NULL);
+}
+
+/* --- Joining --- */
+
+/* The stage becomes durable no later than the object, so no part is placed in it after a crash. */
+static bool finalize(struct upload *upload, struct subvolume *sub)
+{
+    if (!set_stage(upload, FINAL))
+        return false;
+    if (has_journal(upload->disk, upload->dir))
+        return true;
+    return sync_file(sub, "-", upload->dir) == ST_OK;
+}
+
+int in_place_take(struct subvolume *sub, int root, int lock, size_t count, const char *temp)
+{
+    const struct disk *disk = subvolume_disk(sub);
+    struct upload upload = load(disk, root, lock);
+    bool may_take = upload.stage != FINAL && has_exactly(&upload, count);
+    if (may_take)
+        may_take = finalize(&upload, sub);
+    if (may_take && disk->link(lock, PART_SHARED_FILE, root, temp) == 0)
+        return upload.shared;
+
+    if (upload.shared >= 0)
+        (void)disk->close(upload.shared);
+    return -1;
+}

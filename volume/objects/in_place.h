@@ -1,0 +1,64 @@
+/*
+ * Writes the parts of a multipart upload straight to their *places* in the future object, so that a
+ * join on ext4 need not copy them. larder-files(5), 'Parts in place', defines the shared file, the
+ * stubs and the claims. All state is on the disk, so an upload continues after a restart.
+ *
+ * 1. Only the holder of a claim writes to its place, and only before its stub has a name.
+ * 2. Once a stub that may have had a name loses its claim, the upload places no further parts.
+ * 3. A join takes the shared file only if the object has every claimed place where it is. From then
+ *    on, nobody else changes the file.
+ *
+ * The functions block, and are thread-safe. `root` is the open root directory of the disk.
+ */
+#ifndef LARDER_VOLUME_IN_PLACE_H
+#define LARDER_VOLUME_IN_PLACE_H
+
+#include "common/format/objects/part_stub.h"
+#include "volume/objects/store.h"
+
+/* --- Rules --- */
+
+/* Returns true if a part of this size may set the part size of its upload. */
+bool in_place_sets_size(uint64_t size) MUST_CHECK;
+/* Returns true if a part suits a shared file that takes `used` bytes on the disk. */
+bool in_place_fits(unsigned number, uint64_t size, uint64_t part_size, uint64_t used) MUST_CHECK;
+
+/* --- Writing a part --- */
+
+struct place {
+    int fd; /* The shared file, or -1 if the part is an ordinary file. */
+    const struct disk *disk;
+    int root;
+    struct part_name name;
+    uint64_t offset, size, allocated;
+};
+
+/* Claims the place of a part for the empty file `temp`, and positions the shared file there. If
+ * that is impossible for any reason, the result has no file. */
+struct place in_place_begin(const struct store_op *op, int root, const char *temp, uint64_t size);
+/* Call this before writing up to byte `end` of the part. */
+void in_place_allocate(struct place *place, uint64_t end);
+/* Turns the empty file `fd` into the stub for `path`. Returns 0 or an errno. */
+int in_place_make_stub(const struct place *place, const char *path, int fd) MUST_CHECK;
+/* Syncs all but the stub and its directory, which must follow. */
+enum status in_place_sync(const struct place *place, const struct store_op *op) MUST_CHECK;
+/* Closes the shared file, and frees the place unless its stub has a name. */
+void in_place_end(const struct place *place);
+
+/* --- Joining --- */
+
+/* Keeps the claims of an upload from changing. Returns a descriptor to close, or -1. */
+int in_place_lock(int root, const char *upload) MUST_CHECK;
+/* If the locked upload has exactly `count` claims, links its shared file as `temp`, and returns a
+ * descriptor for writing. Otherwise returns -1. */
+int in_place_take(struct subvolume *sub, int root, int lock, size_t count,
+                  const char *temp) MUST_CHECK;
+
+/* --- Freeing places --- */
+
+/* Frees the place of a file that has been deleted or replaced durably, if that was a stub. */
+void in_place_release(const struct store_op *op, int root);
+/* Frees the places of stubs that are gone, for example after a crash, unless `is_quarantined`. */
+void in_place_sweep(const struct store_op *op, bool (*is_quarantined)(const struct store_op *op));
+
+#endif
