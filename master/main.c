@@ -19,12 +19,12 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
-#include "common/base/file_advice.h"
 #include "common/base/file_watch.h"
 #include "common/base/idle.h"
 #include "common/base/log.h"
 #include "common/base/notify.h"
 #include "common/base/reload.h"
+#include "common/base/service_tmp.h"
 #include "common/format/network/address.h"
 #include "common/format/network/scheme.h"
 #include "common/format/network/volumes_option.h"
@@ -215,7 +215,7 @@ static int wait_for_exit(struct server *server, const sigset_t *signals, pid_t c
 /* Runs the master until it is stopped, and returns the exit status. */
 static int serve(struct config *config, const char *self, bool rebalance)
 {
-    if (!file_advice_check_lasting("larder-master", config->db))
+    if (!service_tmp_check("larder-master", config->db))
         return EXIT_USAGE;
 
     sigset_t signals;

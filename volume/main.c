@@ -13,11 +13,11 @@
 
 #include "common/access/secret.h"
 #include "common/base/buf.h"
-#include "common/base/file_advice.h"
 #include "common/base/file_watch.h"
 #include "common/base/log.h"
 #include "common/base/notify.h"
 #include "common/base/reload.h"
+#include "common/base/service_tmp.h"
 #include "common/http/http_local.h"
 #include "volume/config.h"
 #include "volume/disk/disk.h"
@@ -84,7 +84,7 @@ static int wait_for_stop(const struct config *config, const sigset_t *wanted)
  * requests had to be aborted, because every acknowledged write is already durable. */
 static int run(const struct config *config, const sigset_t *wanted)
 {
-    if (!file_advice_check_lasting("larder-volume", config->dir))
+    if (!service_tmp_check("larder-volume", config->dir))
         return EXIT_USAGE;
 
     struct server *server;

@@ -20,9 +20,8 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
-#include "common/base/text.h"
 
-enum { USER_SIZE = 64, SEARCH_DEPTH = 2, SHORTEST_SECRET = 8 };
+enum { USER_SIZE = 64, SEARCH_DEPTH = 2 };
 
 static const char *user_name(uid_t uid, char name[USER_SIZE])
 {
@@ -87,51 +86,6 @@ const char *file_advice_unreadable(const char *path, int err)
     }
     (void)snprintf(text, sizeof text, "%s", buf_ok(&out) ? buf_text(&out) : strerror(err));
     return text;
-}
-
-/* Undoes the conversion of a relative path to an absolute one. */
-static const char *without_working_directory(const char *path)
-{
-    char here[PATH_MAX];
-    if (!getcwd(here, sizeof here))
-        return path;
-
-    size_t len = strcmp(here, "/") == 0 ? 0 : strlen(here);
-    return strncmp(path, here, len) == 0 && path[len] == '/' ? path + len + 1 : path;
-}
-
-static bool has_file_extension(const char *text)
-{
-    static const char *const extensions[] = {".pem", ".crt", ".key", ".txt", ".conf", ".json"};
-    const char *dot = strrchr(text, '.');
-    for (size_t i = 0; dot && i < sizeof extensions / sizeof *extensions; i++)
-        if (strcasecmp(dot, extensions[i]) == 0)
-            return true;
-    return false;
-}
-
-/* A secret in base64 can have slashes, but it has capitals too, and starts with no file's name. */
-static bool is_surely_path(const char *text)
-{
-    if (strlen(text) < SHORTEST_SECRET || has_file_extension(text))
-        return true;
-    if (*text == '/' && !text[strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789/._-")])
-        return true;
-
-    char first[PATH_MAX];
-    struct stat info;
-    size_t slashes = strspn(text, "/");
-    (void)snprintf(first, sizeof first, "%.*s", (int)(slashes + strcspn(text + slashes, "/")),
-                   text);
-    return lstat(first, &info) == 0;
-}
-
-const char *file_advice_secret_name(const char *path)
-{
-    int saved = errno;
-    bool is_shown = is_surely_path(without_working_directory(path));
-    errno = saved;
-    return is_shown ? path : "*** (hidden, in case it is a secret instead of a file's name)";
 }
 
 /* --- Data directories --- */
@@ -273,43 +227,4 @@ bool file_advice_directory(const char *dir, const char *subdir, enum status st, 
     }
     return stat(dir, &info) == 0 ? explain_present(&diagnosis, subdir)
                                  : explain_absent(&diagnosis, errno);
-}
-
-/* --- Temporary directories --- */
-
-bool file_advice_is_private_tmp(const char *path)
-{
-    char visible[PATH_MAX], resolved[PATH_MAX];
-    struct stat info;
-    (void)snprintf(visible, sizeof visible, "%s", path);
-    find_visible(visible, &info);
-    FILE *table = realpath(visible, resolved) ? fopen("/proc/self/mountinfo", "re") : NULL;
-    if (!table)
-        return false;
-
-    /* The last mount above the path counts. Only this table has the source of a bind mount. */
-    bool is_private = false;
-    char *line = NULL, source[1024], point[1024];
-    for (size_t size = 0; getline(&line, &size, table) > 0;) {
-        if (sscanf(line, "%*s %*s %*s %1023s %1023s", source, point) != 2)
-            continue;
-        const char *rest = text_after_prefix(resolved, point);
-        if (rest && (!*rest || *rest == '/'))
-            is_private = strstr(source, "/systemd-private-") != NULL;
-    }
-
-    free(line);
-    (void)fclose(table);
-    return is_private;
-}
-
-bool file_advice_check_lasting(const char *program, const char *dir)
-{
-    if (access(dir, F_OK) == 0 || !file_advice_is_private_tmp(dir))
-        return true;
-    (void)fprintf(stderr,
-                  "%s: cannot use %s, because systemd would delete it whenever the service stops "
-                  "(PrivateTmp=). Give a directory below /var/lib/larder\n",
-                  program, dir);
-    return false;
 }

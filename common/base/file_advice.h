@@ -27,10 +27,4 @@ const char *file_advice_secret_name(const char *path);
 bool file_advice_directory(const char *dir, const char *subdir, enum status st, struct buf *cause,
                            struct buf *remedy) MUST_CHECK;
 
-/* Returns whether the path, which need not exist, is in the /tmp or /var/tmp that PrivateTmp= has
- * given this process. systemd deletes those directories whenever the service stops. */
-bool file_advice_is_private_tmp(const char *path) MUST_CHECK;
-/* Prints an error and returns false if a server would have to create its directory there. */
-bool file_advice_check_lasting(const char *program, const char *dir) MUST_CHECK;
-
 #endif

@@ -209,6 +209,17 @@ const char *files_make_absolute(const char *typed, bool resolve, char path[DISK_
     return why;
 }
 
+bool files_is_inside(const char *path, const char *top)
+{
+    if (*path != '/' || *top != '/')
+        return false;
+
+    size_t len = strlen(top);
+    while (len && top[len - 1] == '/')
+        len--;
+    return strncmp(path, top, len) == 0 && (!path[len] || path[len] == '/');
+}
+
 bool files_absolute(const char *typed, bool resolve, char path[DISK_PATH_SIZE])
 {
     const char *why = files_make_absolute(typed, resolve, path);

@@ -42,6 +42,10 @@ bool files_are_same(int fd, const char *name, int other_fd, const char *other_na
 /* Returns whether the file exists, and the other file is older or missing. */
 bool files_is_newer(const char *path, const char *other) MUST_CHECK;
 
+/* Returns whether `path` is the directory `top`, or is below it. It compares only the texts, and
+ * returns false unless both paths are absolute. */
+bool files_is_inside(const char *path, const char *top) MUST_CHECK;
+
 /* Converts a path that the user typed to an absolute one. If `resolve` is set, symbolic links are
  * resolved as far as the path exists. On failure, it prints an error and returns false. */
 bool files_absolute(const char *typed, bool resolve, char path[DISK_PATH_SIZE]) MUST_CHECK;

@@ -1,23 +1,19 @@
 /* Implements the rules in disk_rules.h. */
 #include "tools/larder/service/disk_rules.h"
 
+#include <limits.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "common/protocol/store_status.h"
 #include "common/protocol/volume_list.h"
 #include "tools/larder/server/disks/membership.h"
+#include "tools/larder/server/files.h"
 #include "tools/larder/service/service.h"
-
-static bool is_below(const char *path, const char *top, size_t len)
-{
-    while (len && top[len - 1] == '/')
-        len--;
-    return *top == '/' && strncmp(path, top, len) == 0 && (!path[len] || path[len] == '/');
-}
 
 bool disk_rules_is_below(const char *path, const char *top)
 {
-    return is_below(path, top, strlen(top));
+    return files_is_inside(path, top);
 }
 
 bool disk_rules_is_writable(const char *path, const char *writable)
@@ -26,7 +22,9 @@ bool disk_rules_is_writable(const char *path, const char *writable)
         bool is_quoted = *at == '"';
         at += strspn(at, "\"-+");
         size_t len = strcspn(at, is_quoted ? "\"" : " ");
-        if (is_below(path, at, len))
+        char top[PATH_MAX];
+        (void)snprintf(top, sizeof top, "%.*s", (int)len, at);
+        if (files_is_inside(path, top))
             return true;
         at += len + (at[len] != 0);
     }
@@ -35,8 +33,8 @@ bool disk_rules_is_writable(const char *path, const char *writable)
 
 bool disk_rules_seems_unmounted(const char *path, bool has_mounted_neighbor)
 {
-    return disk_rules_is_below(path, "/mnt") || disk_rules_is_below(path, "/media") ||
-           (has_mounted_neighbor && !disk_rules_is_below(path, SERVICE_STATE_DIR));
+    return files_is_inside(path, "/mnt") || files_is_inside(path, "/media") ||
+           (has_mounted_neighbor && !files_is_inside(path, SERVICE_STATE_DIR));
 }
 
 bool disk_rules_is_refilling(const struct store_status *status, const struct volume_list *volumes)

@@ -107,7 +107,7 @@ static bool check_path(const struct service *service, const char *path)
     const char *slash = strrchr(path, '/');
     if (!files_absolute(path, true, other))
         return false;
-    if (disk_rules_is_below(path, "/dev") && !disk_rules_is_below(path, "/dev/shm"))
+    if (files_is_inside(path, "/dev") && !files_is_inside(path, "/dev/shm"))
         output_error("%s is a device. Format and mount it, and give a directory on it; see "
                      "larder-disks(7), 'Format and mount a disk'",
                      path);
@@ -123,8 +123,8 @@ static bool check_path(const struct service *service, const char *path)
         output_error("cannot use %s, because %s is in /etc/fstab, but is not mounted. Run 'mount "
                      "%s' first",
                      path, other, other);
-    else if (disk_rules_is_below(path, "/home") || disk_rules_is_below(path, "/root") ||
-             disk_rules_is_below(path, "/tmp") || disk_rules_is_below(path, "/var/tmp"))
+    else if (files_is_inside(path, "/home") || files_is_inside(path, "/root") ||
+             files_is_inside(path, "/tmp") || files_is_inside(path, "/var/tmp"))
         output_error("cannot use %s, because systemd hides that directory from the service. Mount "
                      "the disk below /mnt, /srv or /media",
                      path);
@@ -199,7 +199,7 @@ static bool check_neighbors(const struct service *service, const struct disk_sur
         dev_t other = 0;
         if (strcmp(dir->path, path) == 0)
             continue;
-        if (disk_rules_is_below(path, dir->path) || disk_rules_is_below(dir->path, path)) {
+        if (files_is_inside(path, dir->path) || files_is_inside(dir->path, path)) {
             output_error("one of %s and %s is inside the other. Give each disk a separate "
                          "directory",
                          path, dir->path);

@@ -291,7 +291,7 @@ static bool say_if_needed(const char *dir, const char *option, const char *file)
     char resolved[DISK_PATH_SIZE];
     if (!file || *file != '/' || files_make_absolute(file, true, resolved))
         return false;
-    if (!disk_rules_is_below(file, dir) && !disk_rules_is_below(resolved, dir))
+    if (!files_is_inside(file, dir) && !files_is_inside(resolved, dir))
         return false;
 
     say("Keep %s, because the option '%s' needs %s. Move that file, change the option, and "

@@ -31,12 +31,6 @@ bool inspection_is_listed(const struct option_list *list, const char *path)
 
 /* --- Collecting the paths --- */
 
-static bool is_inside(const char *inner, const char *outer)
-{
-    size_t len = strlen(outer);
-    return strncmp(inner, outer, len) == 0 && inner[len] == '/';
-}
-
 /* MinIO expands {1...4} itself. Here it would become one directory, and a store with one disk. */
 static bool check_no_range(const char *typed, const char *path)
 {
@@ -77,7 +71,7 @@ static bool add_path(struct inspection *inspection, const struct server_options 
             dir->replace = dir->replace || replace;
             return true;
         }
-        if (is_inside(dir->path, path) || is_inside(path, dir->path)) {
+        if (files_is_inside(dir->path, path) || files_is_inside(path, dir->path)) {
             output_error("one of %s and %s is inside the other. %s", dir->path, path,
                          replace ? "Give --replace the same path as in the list of directories"
                                  : "Give separate directories");

@@ -12,8 +12,7 @@
 /* The root is left out, because it is always mounted. */
 static bool contains(const char *point, const char *path)
 {
-    size_t len = strlen(point);
-    return len > 1 && strncmp(path, point, len) == 0 && (!path[len] || path[len] == '/');
+    return strcmp(point, "/") != 0 && files_is_inside(path, point);
 }
 
 /* systemd mounts each directory in ReadWritePaths= on itself, which does not make it a disk. The

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "common/base/file_advice.h"
+#include "common/base/service_tmp.h"
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/terminal/output.h"
 
@@ -26,7 +26,7 @@ void private_tmp_warn(const char *path)
 
 static bool check_directory(const char *path, bool is_new)
 {
-    if (!*path || !file_advice_is_private_tmp(path))
+    if (!*path || !service_tmp_contains(path))
         return true;
     if (is_new)
         private_tmp_refuse(path);

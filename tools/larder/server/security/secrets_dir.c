@@ -68,9 +68,7 @@ static bool is_inside(const char *typed, const char *dir)
 {
     for (int resolves = 0; resolves <= 1; resolves++) {
         char path[DISK_PATH_SIZE];
-        const char *rest =
-            files_make_absolute(typed, resolves, path) ? NULL : text_after_prefix(path, dir);
-        if (rest && (!*rest || *rest == '/'))
+        if (!files_make_absolute(typed, resolves, path) && files_is_inside(path, dir))
             return true;
     }
     return false;
