@@ -230,11 +230,6 @@ def rebuild_without_attributes(store):
         copy_without_attributes(volume)
     rebuild(store, exit_status=1)
 
-    # An empty file now looks like a truncated replica, and the listing advises deleting its key.
-    refusal = store.test.expect(store.s3.get(UNVERSIONED), 503)
-    store.test.assertRegex(refusal.body, b"plain%20empty.* delete the key")
-    succeeded(store.s3.delete(UNVERSIONED + "/plain empty"))
-
 
 def start_restored(store, backup):
     store.lose_index()

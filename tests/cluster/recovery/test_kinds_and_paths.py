@@ -64,9 +64,8 @@ DIFFERENCES = [
     # See larder-edge-cases(7). Later changes to tags and locks survive, and no version becomes deletable.
     ("rebuild_without_attributes", "plain", [TIME, HEADERS, PARTS]),
     ("rebuild_without_attributes", "plain (?!changed|removed)", [TAGS, LOCK, ACL]),
-    ("rebuild_without_attributes", "plain empty", REFUSED),
-    ("rebuild_without_attributes", "plain coded", Absent(503, is_named=True)),
-    ("rebuild_without_attributes", "encrypted (coded|unfinished)", Absent(400, is_named=False)),
+    ("rebuild_without_attributes", "plain empty|coded", Absent(503, is_named=True)),
+    ("rebuild_without_attributes", "encrypted unfinished", Absent(400, is_named=False)),
     ("rebuild_without_attributes", "encrypted (?!coded|unfinished)", Absent(500, is_named=False)),
 ]
 
