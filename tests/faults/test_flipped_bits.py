@@ -84,9 +84,10 @@ class FlippedBitsTest(S3Test):
         self.record("aws s3 mv")
 
     def test_joins(self):
-        """Each part is corrupt on a different volume, so that only one volume can join them."""
+        """Each part is corrupt on a different volume, so that only one volume can join them. With
+        these sizes, no part is written in place."""
         for name, data in self.objects.items():
-            key, parts = "%s/joined/%s" % (self.b, name), [data[:5 * MIB], data[5 * MIB:]]
+            key, parts = "%s/joined/%s" % (self.b, name), [data[:5 * MIB + 1], data[5 * MIB + 1:]]
             upload = self.upload(key, parts)
             paths = files_of(self.c, "/admin/s3/p" + self.b)
             for part, volume in zip(parts, self.rng.sample(self.c.volumes, 2)):
@@ -98,6 +99,22 @@ class FlippedBitsTest(S3Test):
             self.wait_no_uploads(self.c)
         self.expect_intact_replicas("joined")
         self.record("CompleteMultipartUpload")
+
+    def test_joins_without_reading(self):
+        """Two replicas may inherit a corrupt block, from a shared file on ext4 or from a part on XFS."""
+        key, data = self.b + "/joined/0", self.objects["0"]
+        self.objects, parts = {"0": data}, [data[:5 * MIB], data[5 * MIB:]]
+        upload = self.upload(key, parts)
+        for volume in self.rng.sample(self.c.volumes, 2):
+            shared = glob.glob(volume.dir + "/*/.larder/parts/*/data")
+            own = [path for path in files_of(self.c, "/admin/s3/p") if path.startswith(volume.dir + "/")]
+            damage((shared or own)[0], self.rng, "flip")
+
+        self.ok(self.s3.complete(key, upload, parts))
+        self.has(key, data)
+        self.wait_no_uploads(self.c)
+        self.assertEqual(self.c.larder("scrub", "--wait").returncode, 0)
+        self.expect_intact_replicas("joined")
 
 
 if __name__ == "__main__":

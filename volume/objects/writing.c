@@ -26,6 +26,9 @@
  * the rename. Any commit that includes the rename therefore makes the complete file durable,
  * whoever causes it. Both syncs still precede the response, so an acknowledged object does not
  * depend on that order.
+ *
+ * For a part that is written in place (in_place.h), the data goes to the upload's shared file, and
+ * the temporary file becomes the stub. write_out and sync_files then apply to both files.
  */
 #include "volume/objects/writing.h"
 

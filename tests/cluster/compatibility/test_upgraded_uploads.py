@@ -1,7 +1,7 @@
 """A multipart upload that release 1.5.0 began can be completed during and after an upgrade."""
 from harness import build_release, from_release, start_together
-from placed_parts import MIB, content
-from s3 import S3Test, with_endpoint
+from placed_parts import MIB, content, uploads_on
+from s3 import S3Test, text, with_endpoint
 
 PARTS = [content(1), content(2), content(3, MIB + 1)]
 
@@ -12,6 +12,22 @@ class UpgradedUploads(S3Test):
             self.ok(self.s3.put(key, part, uploadId=upload, partNumber=number))
         self.ok(self.s3.complete(key, upload, PARTS))
         self.has(key, b"".join(PARTS))
+
+    def test_a_downgrade_never_joins_stubs(self):
+        cluster = self.store(volumes=1, replicas=1)
+        [volume] = cluster.volumes
+        self.put_in_parts(self.b + "/finished", PARTS)
+        upload = self.upload(self.b + "/open", PARTS)
+        has_stubs = bool(uploads_on(volume))
+
+        volume.stop()
+        volume.argv = from_release(build_release("4fd1e56f"), volume.argv)
+        volume.start()
+        cluster.settle()
+
+        self.has(self.b + "/finished", b"".join(PARTS))
+        response = self.s3.complete(self.b + "/open", upload, PARTS)
+        self.assertEqual(text(response, "Code"), "InvalidPart" if has_stubs else None)
 
     def test_after_each_server(self):
         release = build_release("4fd1e56f")
