@@ -1,4 +1,4 @@
-"""The procedures of larder-offsite(7), as written, between stores of `larder server`."""
+"""A copy that was set up by hand, with the commands in the manual of release 1.5.0."""
 import gzip
 import os
 import pathlib
@@ -7,19 +7,21 @@ import string
 import subprocess
 import time
 
-import procedures
 from following import Follower
 from harness import BIN, ROOT, SLOW, patience, poll
 from s3 import texts
 from store import ODD_NAMES
 from supervised import ServerTest
 
-PAGE = "tools/manual/larder-offsite.7.md"
-SETUP, RESTORE, BRING_BACK = "Set up the copy", "Restore the objects", "Bring the objects back"
-NIGHTLY, SINGLE, FOLDER = "Copy once a night instead", "Make a single copy", "Restore one folder"
-ALLOW = "Let the second site write to the store"
-BACKUP = "Back up the index"  # test_services.py runs this one.
-ACCESS_KEYS = "Restore the access keys"  # test_restored_keys.py runs this one.
+REMOTE = "rclone config create %s s3 provider=Other endpoint=%s access_key_id=%s secret_access_key=%s"
+REMOTES = [REMOTE % ("store", "STORE_URL", "reader", "READER_SECRET"),
+           REMOTE % ("offsite", "OFFSITE_URL", "writer", "WRITER_SECRET"),
+           "rclone config create vault crypt remote=offsite:copy password=PASSPHRASE --obscure"]
+SETTINGS = "LARDER_MASTER=MASTER_URLS\nLARDER_CREDENTIALS=/etc/larder/reader\n"
+COPY = "rclone copy --metadata --no-unicode-normalization"
+CHECK = "rclone check --download --no-unicode-normalization"
+CHOOSE_TIME = "export RCLONE_CONFIG_OFFSITE_VERSION_AT=TIME"
+EQUAL = " 0 differences found"
 HEADERS = {"Content-Type": "application/x-ledger", "Cache-Control": "max-age=60", "x-amz-meta-owner": "Ann"}
 GZIPPED = "/files/page.js"
 OBJECTS = {"/photos/empty": b"", "/photos/2030/large": os.urandom(300000), "/files/deleted": b"confidential",
@@ -39,32 +41,32 @@ class OffsiteTest(ServerTest):
         return machine
 
     def localize(self, text):
-        """Fills in the page's placeholders, and moves its paths into the test's directory."""
+        """Fills in the placeholders, and moves the paths into the test's directory."""
         text = re.sub(r"(?<==)[A-Z_]+\b(?!=)|READER_SECRET", lambda word: self.values[word[0]], text)
         text = re.sub(r"/etc/larder|/(run|var/lib)/larder-offsite", str(self.home), text)
         return text.replace("/usr/bin/larder", BIN + "/larder")
 
     def install_units(self):
-        """Installs the package's units into the test's directory, with the page's settings."""
+        """Installs the package's units into the test's directory, with their settings."""
         env = dict(os.environ, BIN=BIN, DESTDIR=str(self.home / "package"), PREFIX="/usr", SYSCONFDIR="/etc")
         subprocess.run(["tools/package/install.sh", "install"], cwd=ROOT, env=env, check=True)
         for unit in self.home.glob("package/usr/lib/systemd/system/larder-offsite*"):
             (self.home / unit.name).write_text(self.localize(unit.read_text()))
         self.assertNotIn("offsite", self.follow(["cd; systemd-analyze --man=no verify ./larder-offsite*"]))
-        (name, text), = re.findall(r"(?s)```ini\n +# (\S+)\n(.*?)```", pathlib.Path(ROOT, PAGE).read_text())
-        pathlib.Path(self.localize(name)).write_text(self.localize(text))
+        (self.home / "offsite.env").write_text(self.localize(SETTINGS))
 
     def start_service(self, name):
         unit = (self.home / f"{name}.service").read_text().replace("\\\n", " ")
         unit = dict(re.findall(r"(?m)^(\w+)=(.*)", unit))
-        settings = unit["Environment"].split() + pathlib.Path(unit["EnvironmentFile"]).read_text().split()
-        env = {"HOME": str(self.home), "PATH": "/usr/bin:/bin", "LARDER_CONFIG_DIR": "",
+        file = pathlib.Path(unit["EnvironmentFile"].lstrip("-"))
+        settings = unit["Environment"].split() + file.read_text().split()
+        env = {"HOME": str(self.home), "PATH": "/usr/bin:/bin", "LARDER_CONFIG_DIR": str(self.home),
                **dict(setting.split("=") for setting in settings)}
         argv = [string.Template(word).substitute(env) for word in unit["ExecStart"].split()]
         return Follower(self, argv, env, self.home / "stamp")
 
     def follow(self, lines, machine=None):
-        """Runs lines of the page. `larder` uses the machine's store."""
+        """Runs lines of shell. `larder` uses the machine's store."""
         script = self.localize("\n".join(lines))
         self.assertNotIn("systemctl", script)
         env = {"HOME": str(self.home), "PATH": BIN + ":/usr/bin:/bin", "LARDER_CONFIG_DIR": "",
@@ -92,8 +94,6 @@ class OffsiteTest(ServerTest):
         return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(moment))
 
     def test_the_copy_survives_damage_to_the_store(self):
-        self.assertEqual(procedures.headings(PAGE),
-                         [BACKUP, SETUP, NIGHTLY, SINGLE, ALLOW, FOLDER, RESTORE, ACCESS_KEYS, BRING_BACK])
         source, offsite, new = self.store(), self.store(), self.store()
         self.home, self.values = offsite.root, {"PASSPHRASE": "for-this-test"}
         self.values["MASTER_URLS"] = source.settings["master"]
@@ -104,14 +104,16 @@ class OffsiteTest(ServerTest):
         for key, body in OBJECTS.items():
             self.expect(s3.request("PUT", key, body, headers_of(key)), 200)
 
-        reader, writer, remotes, save_key, _, (enable,), check = procedures.steps(PAGE, SETUP)
+        reader = ["larder key add reader --permissions read,ciphertext"]
+        writer = ["larder bucket copy --create --versioning on --expire-old 30d",
+                  "larder key add writer --bucket copy"]
+        check = [CHECK + " store: vault:"]
         self.create_key(reader, source, "STORE_URL", "READER_SECRET")
         self.create_key(writer, offsite, "OFFSITE_URL", "WRITER_SECRET")
-        self.follow(remotes + save_key)
-        self.assertEqual(enable, "systemctl enable --now larder-offsite")
+        self.follow([*REMOTES, "echo reader READER_SECRET read >/etc/larder/reader"])
         service = self.start_service("larder-offsite")
         service.wait_for_stamp(1)
-        procedures.assert_shown(PAGE, SETUP, self.follow(check))
+        self.assertIn(EQUAL, self.follow(check))
         service.wait_for_change(
             lambda: self.expect(s3.request("PUT", GZIPPED, OBJECTS[GZIPPED], headers_of(GZIPPED)), 200))
         copy = self.contents(offsite)
@@ -128,14 +130,14 @@ class OffsiteTest(ServerTest):
 
         self.restore_folder(source, service)
 
-        stop, _, choose_time, restore = procedures.steps(PAGE, RESTORE)
-        self.assertEqual(stop, ["systemctl disable --now larder-offsite larder-offsite-nightly.timer"])
+        restore = [COPY + " vault: new:", CHECK + " --one-way vault: new:"]
         self.assertEqual(self.start_service("larder-offsite-nightly").exit_status(), 1)  # It gets no lock.
         service.stop()
         self.copy_at_night(source, check)
-        procedures.assert_shown(PAGE, SINGLE, self.follow(procedures.steps(PAGE, SINGLE)[1]))
+        once = "larder follow --once --master=MASTER_URLS --credentials=/etc/larder/reader store: vault:"
+        self.assertIn("event=complete", self.follow([once]))
         self.allow_writing(new)
-        procedures.assert_shown(PAGE, RESTORE, self.follow(choose_time + restore))
+        self.assertIn(EQUAL, self.follow([CHOOSE_TIME, *restore]))
         self.assertEqual(self.contents(new), OBJECTS)
         for key in OBJECTS:
             found = new.s3().request("HEAD", key).headers
@@ -144,11 +146,24 @@ class OffsiteTest(ServerTest):
         self.follow(restore)
         self.assertEqual(self.contents(new), {**OBJECTS, **self.contents(source)})
         self.bring_back(new)
+        self.take_over(source)
+
+    def take_over(self, machine):
+        """The history continues, so a deletion since the last copy is not withheld."""
+        self.expect(machine.s3().request("DELETE", "/files/by-day"), 204)
+        setup = "LARDER_CONFIG_DIR=/etc/larder larder offsite setup vault: --nightly"
+        self.assertIn("add --take-over", self.follow(["! " + setup], machine))
+        self.assertIn("0 objects copied, 1 deleted", self.follow([setup + " --take-over"], machine))
+
+        self.follow(["larder key remove reader", "echo x | larder put files/by-day"], machine)
+        job = self.start_service("larder-offsite-nightly")
+        self.assertEqual(job.exit_status(), 0, job.log())
+        self.assertEqual(self.follow(["rclone cat vault:files/by-day"]), "x\n")
 
     def allow_writing(self, machine):
-        add_key, remote = procedures.steps(PAGE, ALLOW)
+        add_key = ["larder key add restorer --permissions read,write,ciphertext"]
         self.create_key(add_key, machine, "NEW_URL", "RESTORER_SECRET")
-        self.follow(remote)
+        self.follow([REMOTE % ("new", "NEW_URL", "restorer", "RESTORER_SECRET"), "rclone lsd new:"])
 
     def restore_folder(self, machine, service):
         """The deletion has reached the copy. The folder's neighbour must stay deleted."""
@@ -159,10 +174,13 @@ class OffsiteTest(ServerTest):
         service.wait_for_change(lambda: self.expect(s3.request("PUT", "/files/last", b"x"), 200))
         self.assertNotIn("2030", self.follow(["rclone lsf -R --files-only vault:"]))
         self.allow_writing(machine)
-        _, choose_time, copy, check = procedures.steps(PAGE, FOLDER)
+        choose_time = [CHOOSE_TIME, "rclone ls vault:photos/2030/"]
+        copy = [COPY + " --ignore-existing vault:photos/2030/ new:photos/2030/"]
+        check = [CHECK + " --one-way vault:photos/2030/ new:photos/2030/"]
         said = self.follow(choose_time + copy + check)
         self.assertIn(" 5 may/small\n", said)
-        procedures.assert_shown(PAGE, FOLDER, said)
+        self.assertIn(EQUAL, said)
+        self.assertIn(" 2 matching files", said)
         self.assertEqual(self.contents(machine), before)
         self.assertEqual(s3.request("HEAD", "/photos/2030/large").headers["x-amz-meta-owner"], "Ann")
         self.expect(s3.request("PUT", "/photos/2030/large", b"newer"), 200)
@@ -170,12 +188,12 @@ class OffsiteTest(ServerTest):
         self.assertEqual(self.contents(machine), {**before, "/photos/2030/large": b"newer"})
 
     def copy_at_night(self, machine, check):
-        _, (_, enable), (start, _) = procedures.steps(PAGE, NIGHTLY)
-        self.assertIn("OnCalendar=03:00", (self.home / enable.split()[-1]).read_text())
+        self.assertIn("\nRestart=on-failure\n", (self.home / "larder-offsite-nightly.service").read_text())
+        self.assertIn("OnCalendar=03:00", (self.home / "larder-offsite-nightly.timer").read_text())
         self.expect(machine.s3().request("PUT", "/files/by-day", b"x"), 200)
-        job = self.start_service(start.split()[-1])
+        job = self.start_service("larder-offsite-nightly")
         self.assertEqual(job.exit_status(), 0, job.log())
-        procedures.assert_shown(PAGE, NIGHTLY, job.log())
+        self.assertIn("event=complete", job.log())
         self.assertIn(" 0 differences found", self.follow(check))
 
     def bring_back(self, machine):
@@ -183,8 +201,10 @@ class OffsiteTest(ServerTest):
         before, s3 = self.contents(machine), machine.s3()
         self.expect(s3.request("DELETE", "/photos/2030/large"), 204)
         self.expect(s3.request("PUT", "/files/last", b"outdated"), 200)
-        _, _, copy_missing, (find,), _, (copy_listed, _), check = procedures.steps(PAGE, BRING_BACK)
+        copy_missing, find = [COPY + " --ignore-existing vault: new:"], CHECK + " --differ list vault: new:"
+        copy_listed = COPY + " --ignore-times --files-from-raw list vault: new:"
+        check = [CHECK + " --one-way vault: new:"]
         self.follow(["cd", *copy_missing, find + " || test $? = 1"])  # It exits with 1 for a difference.
         self.assertEqual((self.home / "list").read_text(), "files/last\n")
-        procedures.assert_shown(PAGE, BRING_BACK, self.follow(["cd", copy_listed, *check]))
+        self.assertIn(EQUAL, self.follow(["cd", copy_listed, *check]))
         self.assertEqual(self.contents(machine), before)

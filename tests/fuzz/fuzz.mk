@@ -21,6 +21,8 @@ build/fuzz/receipt: build/fuzz/obj/master/s3/objects/receipt.o
 build/fuzz/oidc_token build/fuzz/oidc_keys build/fuzz/oidc_discovery: \
 	$(patsubst %,build/fuzz/obj/master/oidc/%.o,token jws discovery)
 build/fuzz/callback: build/fuzz/obj/tools/larder/console/callback.o
+build/fuzz/offsite_token: build/fuzz/obj/tools/larder/offsite/token.o
+build/fuzz/saved_settings: $(patsubst %,build/fuzz/obj/tools/larder/%.o,offsite/restore_rules import/digest import/minio_policy)
 build/fuzz/mc_admin: build/fuzz/obj/master/s3/mc_admin/mc_body.o
 build/fuzz/import_page: build/fuzz/obj/tools/larder/import/page.o
 build/fuzz/minio_policy: $(patsubst %,build/fuzz/obj/tools/larder/import/%.o,policy_translation minio_policy)

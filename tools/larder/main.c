@@ -60,7 +60,8 @@ static const struct command commands[] = {
     {"repair", "add replicas to under-replicated objects", repair_run},
     {"verify", "compare the index with the volumes", verify_run},
     {"lost", "list the objects that cannot be read, or acknowledge their loss", lost_run},
-    {"follow", "keep a copy of the objects at another site, with rclone", follow_run},
+    {"offsite", "back up the store to a disk or a second site, and restore it", offsite_run},
+    {"follow", "keep a copy of a bucket or a folder, with rclone", follow_run},
     {"backup", "save the index of a running master to a file", backup_run},
     {"restore", "restore the index from a backup", restore_run},
     {"rebuild", "create a new index from the files on the volumes", rebuild_run},
@@ -81,7 +82,7 @@ static const struct {
     {"bucket", "Manage buckets and users"},
     {"disk", "Add and remove disks and machines"},
     {"scrub", "Check and repair"},
-    {"follow", "Back up and recover"},
+    {"offsite", "Back up and recover"},
     {"confirm-clock", "Other commands"},
 };
 

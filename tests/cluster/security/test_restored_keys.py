@@ -1,14 +1,16 @@
-"""The procedure of larder-offsite(7) that restores the access keys into a new store, as written."""
+"""The lines of a saved credentials file restore the access keys, as the manual of release 1.5.0 says."""
 import json
 import shlex
 import subprocess
 
-import procedures
 from harness import BIN, SLOW, patience
 from sessions import policy, statement
 from supervised import Endpoint, ServerTest
 
-PAGE, HEADING = "tools/manual/larder-offsite.7.md", "Restore the access keys"
+APPEND = ["file=/mnt/disk1/larder/security/credentials",
+          "lines=$(awk 'FILENAME == ARGV[1] {have[$1]; next}",
+          "    !/^#/ && !/ #root-user$/ && !($1 in have)' $file SAVED)",
+          "printf '\\n%s\\n' \"$lines\" >>$file"]
 ARN, PATHS = "arn:aws:s3:::photos/", ("/photos/2030/a", "/photos/private/a")
 EDITOR = policy(statement("s3:*", ARN + "*"), statement("s3:PutObject", ARN + "private/*", "Deny"))
 BUCKET_POLICY = policy(statement("s3:GetObject", ARN + "private/*", "Deny", Principal={"AWS": "reader"}))
@@ -44,7 +46,6 @@ class RestoredKeys(ServerTest):
 
     def follow(self, store, lines, saved):
         script = "\n".join(lines).replace("/mnt/disk1/larder", str(store.home))
-        script = script.replace("/var/lib/larder", str(store.top))
         done = subprocess.run(["sh", "-ec", script.replace("SAVED", shlex.quote(str(saved)))],
                               env={"PATH": BIN + ":/usr/bin:/bin", "LARDER_CONFIG_DIR": "",
                                    "LARDER_STORE": str(store.home)},
@@ -66,11 +67,11 @@ class RestoredKeys(ServerTest):
         old.stop()
 
         new = self.store("the-new-password")
-        _, append, _, confirm = procedures.steps(PAGE, HEADING)
-        self.follow(new, append, saved)
+        self.follow(new, APPEND, saved)
         new.until("the access keys are back", lambda: "\nann " in new.larder("key", "list"))
         self.assertCountEqual(json.loads(new.larder("key", "list", "--json")), listed)
         self.assertEqual(self.access(new), EXPECTED)
         self.assertEqual(self.statuses(new, "owner", "the-new-password"), [200] * 4)
         self.assertEqual(self.statuses(new, "owner", "the-old-password"), [403] * 4)
-        procedures.assert_shown(PAGE, HEADING, self.follow(new, confirm, saved))
+        for row in "former +read,write +disabled", "guest +read,write +expired", "ann .*policies: editor":
+            self.assertRegex(new.larder("key", "list"), row)

@@ -121,10 +121,13 @@ static bool prepare(struct copy *copy)
         !offsite_target_open(&copy->target, copy->config.target.data))
         return false;
 
-    /* New buckets' settings precede their objects, in case the copy never completes. */
-    if (!may_begin(copy))
+    if (strcmp(copy->target.store, copy->store.token.store) != 0 && !may_begin(copy))
         return false;
-    return offsite_save_settings(copy->store.client, copy->target.path.data, false);
+
+    /* New buckets' settings precede their objects, in case the copy never completes. A failure
+     * must not keep the objects from being copied, and end_round() tries again. */
+    (void)!offsite_save_settings(copy->store.client, copy->target.path.data, false);
+    return true;
 }
 
 static int attempt(const struct offsite_options *options, bool once)

@@ -1,0 +1,174 @@
+"""`larder offsite` sets up, runs and removes a copy, and no mistake makes it delete anything."""
+import base64
+import json
+import os
+import re
+import subprocess
+import unittest
+
+import procedures
+from failover import FailoverTest
+from following import Follower
+from harness import BIN, COMPLAINTS, SLOW, patience
+from prerequisites import version_of
+from supervised import LARDER, Endpoint, ServerTest, objects, snapshot
+
+PAGE = "tools/manual/larder-offsite.7.md"
+ROOT_KEY = ["LARDER_ROOT_USER=owner", "LARDER_ROOT_PASSWORD=for-this-test"]
+
+
+@unittest.skipIf(version_of("rclone") < (1, 60), "needs rclone 1.60 or later")
+class Site:
+    """The machine that makes the copy. In its shell, `ssh store1` reaches the store `self.source`."""
+
+    def store(self, stored):
+        machine = self.local_machine()
+        machine.start("a", env=ROOT_KEY)
+        self.fill(machine, stored)
+        return machine
+
+    def prepare(self, source):
+        self.source, self.home = source, source.root / "site"
+        self.target = self.home / "copy"
+        self.home.mkdir()
+        self.env = {"HOME": str(self.home), "PATH": BIN + ":" + os.environ["PATH"],
+                    "LARDER_CONFIG_DIR": str(self.home / "etc"), "RCLONE_CONFIG": str(self.home / "remotes"),
+                    **{name: os.environ[name] for name in os.environ if name.endswith("SAN_OPTIONS")}}
+
+    def shell(self, script, status=0, store=None):
+        ssh = f'ssh() {{ shift; LARDER_STORE={self.source.home} "$@"; }}\n'
+        done = subprocess.run(["bash", "-ec", ssh + script], cwd=self.home, stdin=subprocess.DEVNULL,
+                              env={**self.env, "LARDER_STORE": str((store or self.source).home)}, text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              timeout=180 * SLOW * patience())
+        self.assertEqual(done.returncode, status, script + "\n" + done.stdout)
+        self.assertNotRegex(done.stdout, COMPLAINTS)
+        return done.stdout
+
+    def refused(self, script, message, **how):
+        before = snapshot(self.target)
+        self.assertIn(message, self.shell(script, 1, **how))
+        self.assertEqual(snapshot(self.target), before)
+
+    def copied(self):
+        return {f"/photos/{path.name}": path.read_bytes() for path in self.target.glob("photos/*")}
+
+    def start_service(self):
+        stamp = self.home / "stamp"
+        service = Follower(self, [LARDER, "offsite", "run", "--stamp", stamp], self.env, stamp)
+        service.wait_for_stamp(1)
+        return service
+
+
+class Setup(Site, ServerTest):
+    def setUp(self):
+        super().setUp()
+        self.prepare(self.store(objects(3)))
+
+    def test_a_nightly_copy_from_setup_to_removal(self):
+        said = self.shell("larder offsite setup ./copy --nightly --name usb")
+        for part in "no old versions, so", "larder key export", "3 objects copied, 0 deleted", "offsite run":
+            self.assertIn(part, said)
+        self.assertEqual((self.home / "etc/offsite.json").stat().st_mode & 0o777, 0o600)
+        self.assertIn("usb (nightly) last succeeded", self.shell("larder offsite status"))
+
+        # A second setup keeps the history, and replaces the access key.
+        self.source.larder("rm", "photos/2")
+        self.assertIn("0 objects copied, 1 deleted", self.shell("larder offsite setup ./copy/ --nightly"))
+        self.assertEqual(self.source.larder("key", "list").count("offsite-"), 1)
+
+        self.shell(re.search("'(larder key remove .*?)'", self.shell("larder offsite remove"))[1])
+        self.assertNotIn("offsite-", self.source.larder("key", "list"))
+        self.assertIn("knows of no copy", self.shell("larder offsite status", 1))
+        self.assertEqual(self.copied(), objects(2))
+
+    def test_a_token_can_only_read(self):
+        token = json.loads(base64.b64decode(self.shell("larder offsite token").partition(":")[2]))
+        self.assertEqual(set(token), {"store", "masters", "ca", "access_key", "secret_key", "restores"})
+        s3 = Endpoint(self.source.settings["s3"], (token["access_key"], token["secret_key"]))
+        self.assertEqual([s3.request(method, "/photos/0").status for method in ("GET", "PUT", "DELETE")],
+                         [200, 403, 403])
+
+        self.refused("larder offsite token --restore | larder offsite setup ./copy", "meant for a restore")
+        self.refused("false | larder offsite setup ./copy", "standard input has no token")
+
+    def test_an_unsuitable_target_is_refused(self):
+        self.shell("mkdir -p copy/taxes; echo mine >copy/taxes/2030")
+        self.refused("larder offsite setup ./copy --take-over", "other files than the store's buckets")
+        self.refused(f"larder offsite setup {self.source.home}/copy", "inside the store")
+
+        self.shell(f"rclone config create same s3 provider=Other endpoint={self.source.settings['s3']} "
+                   "access_key_id=owner secret_access_key=for-this-test")
+        self.refused("larder offsite setup same:photos/copy", "inside the store")
+        self.assertEqual(self.source.larder("ls", "photos/").split(), list(objects(3)))
+        self.assertNotIn("offsite-", self.source.larder("key", "list"))
+
+    def test_mistakes_leave_the_copy_alone(self):
+        self.shell("larder offsite setup ./copy --nightly")
+        self.refused("larder offsite setup ./other", "already copies to another TARGET")
+
+        self.target.rename(self.home / "unmounted")
+        for action in "run --once", "setup ./copy", "status":
+            self.refused("larder offsite " + action, "not mounted")
+        (self.home / "unmounted").rename(self.target)
+
+        other = self.store({})
+        self.refused("larder offsite setup ./copy --take-over", "run 'larder offsite restore", store=other)
+        stored = self.fill(other, {"/photos/0": b"of the other store"})
+        self.refused("larder offsite setup ./copy", "copy of another store", store=other)
+
+        # Even a user who insists loses nothing without a further option.
+        said = self.shell("larder offsite setup ./copy --take-over", 1, store=other)
+        self.assertEqual(self.copied(), objects(3))
+        self.shell(" ".join(re.search(r"run '(.*?)' once with (--allow-deletions \d+)", said).groups()))
+        self.assertEqual(self.copied(), stored)
+
+    def test_a_continuous_copy_waits_for_its_disk(self):
+        self.shell("larder offsite setup ./copy")
+        service = self.start_service()
+        self.refused("larder offsite run --once", "already running")
+
+        self.target.rename(self.home / "unmounted")
+        self.fill(self.source, {"/photos/3": objects(4)["/photos/3"]})
+        service.wait("the copy fails", lambda: "not mounted" in service.log())
+        self.assertFalse(self.target.exists())
+
+        (self.home / "unmounted").rename(self.target)
+        service.wait("the copy continues", lambda: service.log().count("The copy is complete") == 2)
+        service.stop()
+        self.assertEqual(self.copied(), objects(4))
+
+    def test_the_manual_copies_to_a_second_site_and_replaces_the_store(self):
+        second = self.store({})
+        bucket, remotes, setup = map("\n".join, procedures.steps(PAGE, "Copy to a second site"))
+        secret = re.search(r"Secret key: +(\S+)", self.shell(bucket, store=second))[1]
+        self.shell(remotes.replace("OFFSITE_URL", second.settings["s3"]).replace("WRITER_SECRET", secret))
+        self.assertIn("TARGET keeps old versions", self.shell(setup, store=second))
+
+        before = second.larder("ls", "--versions", "copy/")
+        wrong = "export RCLONE_CONFIG_VAULT_PASSWORD=$(rclone obscure wrong) LARDER_CONFIG_DIR=$HOME/new\n"
+        self.assertIn("passphrase is wrong", self.shell(wrong + setup, 1))
+        self.assertEqual(second.larder("ls", "--versions", "copy/"), before)
+
+        self.source.stop()
+        self.source = self.store({})
+        _, restore, _, take_over = map("\n".join, procedures.steps(PAGE, "Replace a lost store"))
+        self.shell(restore, store=second)
+        self.assert_readable(self.source, objects(3))
+        self.assertIn("0 objects copied, 0 deleted", self.shell(take_over, store=second))
+
+
+class ThreeMachines(Site, FailoverTest):
+    def test_the_copy_uses_a_machine_that_is_up(self):
+        """The store has TLS, and only the token supplies its CA."""
+        first, second, _ = self.start_cluster()
+        self.prepare(first)
+        self.shell("ssh store1 larder offsite token | larder offsite setup ./copy")
+        service = self.start_service()
+
+        first.stop()
+        self.assert_serves(second)
+        service.wait("the copy continues", lambda: service.log().count("The copy is complete") == 2)
+        service.stop()
+        self.shell("larder offsite run --once")
+        self.assertEqual(self.copied(), self.stored)
