@@ -24,7 +24,6 @@
 #include "tools/larder/recovery/old_disk.h"
 #include "tools/larder/recovery/rescue/rescue.h"
 #include "tools/larder/recovery/rescue/revive.h"
-#include "tools/larder/recovery/rescue/unbroken.h"
 #include "tools/larder/recovery/scan.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
@@ -48,8 +47,6 @@ struct recover {
     struct buf names; /* What the verdict is about. */
     struct buf stray; /* The first file in an old volume that is no object. */
     /* The remaining members belong to the current comparison of the old disks with the store. */
-    struct buf span_volume;
-    struct unbroken_span span;
     uint64_t deleted;
     uint64_t cannot_return; /* How many of the unknown files no option brings back. */
 };
@@ -112,13 +109,6 @@ static bool is_obsolete(void *arg, const struct key *home, const struct scan_fil
                         bool is_absent)
 {
     struct recover *recover = arg;
-    if (strcmp(buf_text(&recover->span_volume), file->location) != 0) {
-        buf_clear(&recover->span_volume);
-        buf_adds(&recover->span_volume, file->location);
-        recover->span = unbroken_find(recover->client, file->location);
-    }
-    if (!unbroken_covers(recover->span, file))
-        return false;
     if (!is_absent)
         return true;
 
@@ -150,7 +140,6 @@ static struct verify_result compare(struct recover *recover, char *const *dirs, 
 {
     const struct old_disk_hooks hooks = {is_obsolete, note_stray, note_cannot_return, take,
                                          recover};
-    buf_clear(&recover->span_volume);
     recover->deleted = recover->cannot_return = 0;
     return verify_old_disks(&recover->plan, dirs, count, &hooks);
 }
@@ -391,7 +380,6 @@ static int run(void *arg, char *const *dirs, int count)
     buf_free(&recover->rescue.old.paths);
     buf_free(&recover->names);
     buf_free(&recover->stray);
-    buf_free(&recover->span_volume);
     free(recover->choice.named);
     live_disks_free(&recover->rescue.live);
     client_free(recover->client);
