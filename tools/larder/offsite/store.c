@@ -28,7 +28,8 @@
 #include "tools/larder/terminal/proxy.h"
 #include "tools/larder/terminal/running_store.h"
 
-#define LINEAGE_PATH   "/?list&limit=1&lineage"
+/* Any prefix has the lineage. A bucket policy can deny listing "/", as it does during a restore. */
+#define LINEAGE_PATH   "/%40larder/?list&limit=1&lineage"
 #define REMOTE_SETTING "RCLONE_CONFIG_LARDERSTORE_"
 
 enum { SILENT_WAIT_MS = 10 * 1000, MEMORY_PATH_SIZE = 64 };

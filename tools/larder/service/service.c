@@ -19,8 +19,8 @@
 #include <unistd.h>
 
 #include "common/base/durable.h"
+#include "tools/larder/server/files.h"
 #include "tools/larder/server/processes/child.h"
-#include "tools/larder/service/disk_rules.h"
 #include "tools/larder/service/signals.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/local_config.h"
@@ -28,7 +28,7 @@
 
 #define LOCK_FILE "/run/larder-command.lock"
 
-enum { OUTPUT_MAX = 16384, NOT_EXECUTED = 127, SERVICE_UMASK = 027 };
+enum { OUTPUT_MAX = 512 * 1024, NOT_EXECUTED = 127, SERVICE_UMASK = 027 };
 
 /* --- Identities --- */
 
@@ -122,9 +122,10 @@ bool service_run(const struct service *service, struct child *command, const str
     while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR) {
     }
     if (output && out >= 0) {
-        char text[OUTPUT_MAX];
-        ssize_t len = pread(out, text, sizeof text, 0);
-        buf_add(output, text, len > 0 ? (size_t)len : 0);
+        char text[BUFSIZ];
+        for (ssize_t at = 0, len; at < OUTPUT_MAX && (len = pread(out, text, sizeof text, at)) > 0;
+             at += len)
+            buf_add(output, text, (size_t)len);
         (void)close(out);
     }
     if (in >= 0)
@@ -221,8 +222,8 @@ void service_close(struct service *service)
 enum lifetime service_lifetime_of(const struct service *service, const char *path)
 {
     SCOPED_BUF value = BUF_INIT, pattern = BUF_INIT;
-    const char *top = disk_rules_is_below(path, "/tmp") ? "/tmp" : "/var/tmp";
-    if (!disk_rules_is_below(path, top))
+    const char *top = files_is_inside(path, "/tmp") ? "/tmp" : "/var/tmp";
+    if (!files_is_inside(path, top))
         return PATH_LASTS;
 
     /* Find the place where systemd keeps the service's own copy of that directory. */
