@@ -1,4 +1,4 @@
-"""larder and MinIO on simulated machines, with TLS. Each machine has several disks with XFS."""
+"""larder and MinIO on simulated machines, with TLS. Each machine has its own disks."""
 import base64
 import contextlib
 import http.client
@@ -12,7 +12,7 @@ import sys
 import time
 from pathlib import Path
 
-from measure import xfs
+from measure import loop_disk
 from servers import ACCESS_KEY, CLUSTER_SECRET, KIB, SECRET_KEY, Failure, Store, family, retry, run
 from stores import MINIO_SETTINGS
 from workload import exactly
@@ -24,6 +24,11 @@ S3_PORT, NATIVE_PORT = 9000, 3000
 CODE, FRAGMENTS = "4+2", 6  # larder-erasure(7) recommends this for three machines with two disks each.
 # A small SSD for the index, and large hard disks. larder fills disks in proportion to their sizes.
 FIRST_SLOW_MEGABYTES, OTHER_SLOW_MEGABYTES = 2 << 10, 64 << 10
+
+
+def device_counters(disk):
+    device = disk.stat().st_dev
+    return Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat").read_text().split()
 
 
 class Cluster(Store):
@@ -47,7 +52,7 @@ class Cluster(Store):
         return [disk for disks in self.disks.values() for disk in disks]
 
     def mount_image(self, disk):
-        self.mounts.enter_context(xfs(disk))
+        self.mounts.enter_context(loop_disk(disk, self.layout.file_system))
         # Otherwise, the image's page cache would serve the reads that should reach the disk.
         run("losetup", "--direct-io=on", run("findmnt", "-no", "SOURCE", disk).strip())
         return disk
@@ -75,9 +80,16 @@ class Cluster(Store):
     @staticmethod
     def accesses(disk):
         """Returns how many reads, writes, discards and flushes have reached a disk's device."""
-        device = disk.stat().st_dev
-        fields = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat").read_text().split()
+        fields = device_counters(disk)
         return sum(int(fields[n]) for n in (0, 4, 11, 15) if n < len(fields))
+
+    def disk_bytes(self):
+        """Returns how many bytes the devices of all disks have read, and how many they have written."""
+        devices = [device_counters(disk) for disk in self.all_disks()]
+        return [512 * sum(int(fields[n]) for fields in devices) for n in (2, 6)]
+
+    def require_md5s(self):
+        """Fails while the MD5 of an object is still to be computed. Only larder postpones that."""
 
     def finish_writeback(self):
         """Freezes each disk for a moment. Even after a sync, XFS would write for another 90 seconds."""
@@ -160,6 +172,10 @@ class LarderCluster(Cluster):
         account = base64.b64encode(f"{ACCESS_KEY}:{SECRET_KEY}".encode()).decode()
         return self.fetch(host, NATIVE_PORT, "/admin/" + page, Authorization="Basic " + account)
 
+    def require_md5s(self):
+        if '"md5_pending"' in self.admin(self.leader or self.hosts[0], "keys?work&limit=1000"):
+            raise Failure("some are still pending")
+
     def require_failover(self):
         self.pids()
         for host in self.hosts:
@@ -191,6 +207,13 @@ class SleepingCluster(LarderCluster):
     def start_machine(self, machine, log, *options):
         hours = "2-6" if time.localtime().tm_hour >= 12 else "14-18"
         super().start_machine(machine, log, "--wake-hours", hours, *options)
+
+
+class TwoReplicaCluster(LarderCluster):
+    """Writes as many bytes as MinIO, and also survives the loss of one machine."""
+
+    def start_machine(self, machine, log, *options):
+        super().start_machine(machine, log, "--replicas", 2, *options)
 
 
 class MinioCluster(Cluster):
@@ -228,4 +251,4 @@ class MinioCluster(Cluster):
 
 
 CLUSTERS = {"larder": LarderCluster, "base": LarderCluster, "minio": MinioCluster,
-            "larder-sleep": SleepingCluster}
+            "larder-sleep": SleepingCluster, "larder-two": TwoReplicaCluster}

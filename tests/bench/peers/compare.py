@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from itertools import product
 from pathlib import Path
 
+import clients
 import idle
 import limits
 import load
@@ -21,10 +22,10 @@ import switch
 import usage
 import workload
 from clusters import CLUSTERS, slow_disk
-from measure import measure_store, start, stop, xfs
+from measure import loop_disk, measure_store, start, stop
 from servers import MIB, Failure, run
 from stores import STORES
-from tables import CLUSTER, SETUPS, SLEEPING, Results
+from tables import CLUSTER, SETUPS, SLEEPING, TWO_REPLICAS, Results
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 import processor  # noqa: E402
@@ -55,9 +56,9 @@ def number(variable, kind, default):
 def find_programs(known, notes):
     """Returns the directory of the programs for each chosen store that is installed."""
     default = ["larder", *(["base"] if os.environ.get("BENCH_BASE") else []), "minio", "garage", "weed",
-               SLEEPING]
+               SLEEPING, TWO_REPLICAS]
     variables = {"larder": "LARDER_BIN", "larder-nosync": "LARDER_BIN", SLEEPING: "LARDER_BIN",
-                 "base": "BENCH_BASE"}
+                 TWO_REPLICAS: "LARDER_BIN", "base": "BENCH_BASE"}
     found = {}
     for name in names("STORES", known, [name for name in default if name in known]):
         kind, directory = STORES[name], os.environ.get(variables.get(name, "PEERS"))
@@ -74,13 +75,27 @@ def find_programs(known, notes):
     return found
 
 
+def rows_of(store, rows, layout):
+    """Returns the rows that a store runs on a layout."""
+    if store == SLEEPING:
+        rows = [row for row in rows if row.unit == workload.IDLE_DISKS]
+    if store == TWO_REPLICAS:
+        rows = [row for row in rows if row.name in workload.TWO_REPLICA_TARGETS]
+    return [row for row in rows if row.layout == layout]
+
+
+def clients_of(rows):
+    return sorted({row.job["Client"] for row in rows if "Client" in row.job})
+
+
 class Comparison:
     def __init__(self, prefixes, quick):
         self.notes = ["This was a quick run with small sizes, so its figures mean little."] if quick else []
         self.turns = number("BENCH_TURNS", int, 1 if quick else 3)
         self.time_limit = 60 * number("BENCH_MINUTES", float, 60)
         seconds = number("BENCH_SECONDS", float, 0.1 if quick else 1)
-        keys, self.large, self.xfs_size = (100, 16 * MIB, 32 * MIB) if quick else (1000, 256 * MIB, 1 << 30)
+        keys, self.xfs_size = (100, 32 * MIB) if quick else (1000, 1 << 30)
+        self.large = MIB * number("BENCH_MIB", int, 16 if quick else 256)
         self.idle_settle, self.idle_span = (1, 1) if quick else (idle.SETTLE_SECONDS, idle.SPAN_SECONDS)
         setups = names("SETUPS", [*SETUPS, CLUSTER], SETUPS)
         self.switch = None
@@ -99,9 +114,9 @@ class Comparison:
                 known = ", ".join(row.name for row in rows + xfs_rows)
                 raise Failure(f"no row starts with '{prefix}'. The rows are: {known}.")
         rows = workload.select(rows, prefixes)
-        counts_accesses = any(row.unit == workload.IDLE_DISKS for row in rows)
-        known = [name for name in (CLUSTERS if self.switch else STORES)
-                 if name != SLEEPING or counts_accesses]
+        has_rows = {SLEEPING: any(row.unit == workload.IDLE_DISKS for row in rows),
+                    TWO_REPLICAS: self.switch and rows_of(TWO_REPLICAS, rows, workload.Layout())}
+        known = [name for name in (CLUSTERS if self.switch else STORES) if has_rows.get(name, True)]
         self.programs = find_programs(known, self.notes)
         columns = [(name, setup) for setup in setups for name in self.programs]
         if any(row.layout.slow for row in rows) and (reason := slow_disk.missing()):
@@ -112,11 +127,18 @@ class Comparison:
             self.notes.append("The row `syscalls` is left out, because it needs `perf` or `strace`.")
             print(self.notes[-1], file=sys.stderr)
             rows = [row for row in rows if not row.counts_calls]
+        for client in clients_of(rows):
+            if not clients.find(client):
+                self.notes.append(f"The rows of `{client}` are left out, because it is not installed. "
+                                  "See 'Uploads from real clients' in tests/bench/README.md.")
+                print(self.notes[-1], file=sys.stderr)
+                rows = [row for row in rows if row.job.get("Client") != client]
         self.results = Results(columns, rows, workload.select(xfs_rows, prefixes))
 
     def describe(self, data):
         versions = [f"{STORES[name].title} {stores.version(name, programs, data)}"
-                    for name, programs in self.programs.items() if name != SLEEPING]
+                    for name, programs in self.programs.items() if name not in (SLEEPING, TWO_REPLICAS)]
+        versions += [clients.version(client, data) for client in clients_of(self.results.rows)]
         if "base" in self.programs:
             self.notes.append(f"The earlier larder is {os.environ.get('BASE')}.")
         file_system = self.results.file_system = run("df", "--output=fstype", data).split()[-1]
@@ -124,7 +146,8 @@ class Comparison:
                        f"Processor: {processor.describe()}.",
                        f"The servers and the load generator share these cores and one {file_system} "
                        "file system.",
-                       "Each machine uses TLS, and its disks are loop devices with XFS." if self.switch else
+                       "Each machine uses TLS, and its disks are loop devices, with XFS unless a row says "
+                       "otherwise." if self.switch else
                        "larder runs with `--subvolumes 1`, as it does under `larder server`."]
 
     def new_store(self, column, layout, parent, turn):
@@ -146,13 +169,14 @@ class Comparison:
         print(f"{store.directory.name}: {time.monotonic() - began:.0f} s", file=sys.stderr)
 
     def run_turn(self, turn, rows, data):
-        columns = [column for column in self.results.columns if column[0] != SLEEPING]
+        columns = self.results.columns
         if not self.switch and any(row.name in limits.ROWS for row in rows):
             self.results.limits.append(limits.measure(data, self.large))
         with self.switch or contextlib.nullcontext(), load.Load(OUTPUT / "s3load", self.large) as generator:
             for layout in dict.fromkeys(row.layout for row in rows):
                 for column in columns if turn % 2 else reversed(columns):
-                    self.measure(column, turn, [row for row in rows if row.layout == layout], generator, data)
+                    if own := rows_of(column[0], rows, layout):
+                        self.measure(column, turn, own, generator, data)
 
     def run_turns(self, rows, data):
         began = time.monotonic()
@@ -167,8 +191,7 @@ class Comparison:
         watched = {}  # This maps each cluster to its column and its rows.
         with self.switch, load.Load(OUTPUT / "s3load", MIB) as generator, contextlib.ExitStack() as cleanups:
             for layout, column in product(dict.fromkeys(row.layout for row in rows), self.results.columns):
-                own = [row.name for row in rows if row.layout == layout
-                       and (column[0] != SLEEPING or row.unit == workload.IDLE_DISKS)]
+                own = [row.name for row in rows_of(column[0], rows, layout)]
                 if own:
                     cluster = self.new_store(column, layout, data, "idle")
                     cleanups.callback(stop, cluster, OUTPUT / "logs")
@@ -185,7 +208,7 @@ class Comparison:
 
     def run_xfs(self, data):
         try:
-            with xfs(data / "xfs"), load.Load(OUTPUT / "s3load", self.xfs_size) as generator:
+            with loop_disk(data / "xfs"), load.Load(OUTPUT / "s3load", self.xfs_size) as generator:
                 for column in self.results.columns:
                     if column[0] == "larder":
                         self.measure(column, "xfs", self.results.xfs_rows, generator, data / "xfs")

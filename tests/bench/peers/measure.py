@@ -4,8 +4,12 @@ import os
 import shutil
 
 import usage
+from clients import source_of, upload
 from servers import KIB, Failure, retry, run
 from workload import LEAST_WRITE_RATE, exactly
+
+# By default, ext4 would initialize its inode tables in the background, during the rows.
+MKFS_OPTIONS = {"xfs": ["-m", "reflink=1"], "ext4": ["-E", "lazy_itable_init=0,lazy_journal_init=0"]}
 
 
 def start(store, load):
@@ -33,6 +37,20 @@ def require_progress(writers, result):
         raise Failure(f"the writers made only {rate:.1f} PUTs per second")
 
 
+def measure_upload(store, load, job, source):
+    """Runs a job on a cluster, and waits for the work that the cluster has postponed."""
+    read_before, written_before = store.disk_bytes()
+    result = upload(store, job, source) if source else load.run(store, job)
+    read_at_response, _ = store.disk_bytes()
+    cpu_at_response = store.cpu_seconds()
+
+    retry("the late MD5s", 600, store.require_md5s, pause=0.5)
+    store.settle()
+    read, written = store.disk_bytes()
+    return result | {"written": written - written_before, "read": read_at_response - read_before,
+                     "late_read": read - read_at_response, "late_cpu": store.cpu_seconds() - cpu_at_response}
+
+
 def measure_row(store, load, row):
     if row.flush_ms:
         store.delay_flushes(*row.flush_ms)
@@ -47,13 +65,17 @@ def measure_row(store, load, row):
         store.settle()
     if row.cold:
         store.evict()
+    source = source_of(store, row.job) if "Client" in row.job else None
     with usage.watch_memory(store.machine_pids()) as peaks:
         cpu_before = store.cpu_seconds()
         if row.counts_calls:
             result = usage.syscall_counter()(store.pids(), lambda: load.run(store, row.job))
+        elif row.counts_bytes:
+            result = measure_upload(store, load, row.job, source)
         else:
             result = load.run(store, row.job)
-        if row.job["Op"] in ("put", "multipart", "copy", "delete", "delete-one") or "Beside" in row.job:
+        writes = row.job["Op"] in ("put", "multipart", "copy", "delete", "delete-one") or "Beside" in row.job
+        if writes and not row.counts_bytes:
             store.settle()
         result["cpu"] = store.cpu_seconds() - cpu_before
     result["machine_memory"] = peaks
@@ -87,15 +109,15 @@ def measure_store(store, load, rows, logs):
 
 
 @contextlib.contextmanager
-def xfs(directory):
-    """Mounts a new XFS file system on a loop device at `directory`."""
-    if os.getuid() != 0 or not shutil.which("mkfs.xfs"):
-        raise Failure("they need root and mkfs.xfs")
+def loop_disk(directory, file_system="xfs"):
+    """Mounts a new file system on a loop device at `directory`."""
+    if os.getuid() != 0 or not shutil.which(f"mkfs.{file_system}"):
+        raise Failure(f"they need root and mkfs.{file_system}")
     image = directory.with_suffix(".image")
     directory.mkdir()
     with open(image, "wb") as file:
         file.truncate(32 << 30)
-    run("mkfs.xfs", "-q", "-m", "reflink=1", image, timeout=120)
+    run(f"mkfs.{file_system}", "-q", *MKFS_OPTIONS[file_system], image, timeout=120)
     run("mount", "-o", "loop", image, directory)
     try:
         yield

@@ -51,6 +51,12 @@ class SleepingLarder(Larder):
     title = "larder --wake-hours"
 
 
+class TwoReplicaLarder(Larder):
+    """Only simulated machines run this store, and only for large uploads."""
+
+    title = "larder --replicas 2"
+
+
 class Minio(Store):
     title, redundancy, synced = "MinIO", "2+2", "files"
     program, version_argument, version_pattern = "minio", "--version", r"RELEASE\S+"
@@ -149,7 +155,8 @@ class Seaweed(Store):
 
 
 STORES = {"larder": Larder, "base": EarlierLarder, "minio": Minio, "garage": Garage,
-          "larder-nosync": UnsyncedLarder, "larder-sleep": SleepingLarder, "weed": Seaweed}
+          "larder-nosync": UnsyncedLarder, "larder-sleep": SleepingLarder, "larder-two": TwoReplicaLarder,
+          "weed": Seaweed}
 
 
 def version(name, programs, home):

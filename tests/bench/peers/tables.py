@@ -7,11 +7,13 @@ import idle
 from servers import MIB, Failure
 from stores import STORES
 from workload import (CLUSTER_TARGETS, IDLE_BASE, IDLE_CPU, IDLE_DISKS, IDLE_TARGETS, LATENCY, MEMORY_TARGET,
-                      MULTIPART_TARGET, PUT_CPU_TARGET, SYSCALL_TARGET, XFS_TARGET)
+                      MULTIPART_TARGET, ONE_DISK, PUT_CPU_TARGET, READ_TARGET, SYSCALL_TARGET,
+                      TWO_REPLICA_TARGETS, WRITTEN_TARGET, XFS_TARGET)
 
 SETUPS = ("one", "redundant")
 CLUSTER = "cluster"  # This setup has its own rows and targets.
 SLEEPING = "larder-sleep"  # This store runs only for the disk accesses while idle.
+TWO_REPLICAS = "larder-two"
 
 
 def figure(number):
@@ -122,6 +124,11 @@ class Results:
                 lines.append(detail(row, "PUTs/s", lambda r: r["beside"]["ops"] / r["beside"]["seconds"]))
             else:
                 lines.append(milliseconds(row, "CPU, ms/op", lambda r: r["cpu"] / r["ops"]))
+            if row.counts_bytes:
+                lines += [milliseconds(row, "of that, afterwards", lambda r: r["late_cpu"] / r["ops"]),
+                          detail(row, "written per byte", row.per_byte("written")),
+                          detail(row, "read per byte, meanwhile", row.per_byte("read")),
+                          detail(row, "read per byte, afterwards", row.per_byte("late_read"))]
         if self.columns[0][1] == CLUSTER:
             lines.append(line("**peak memory of each machine**", "MiB", self.memory_per_machine))
         else:
@@ -129,9 +136,9 @@ class Results:
         lines.append(line("turns", "", lambda c: str(self.turns(c))))
         return table(["Row", "Unit", *(heading(*column) for column in self.columns)], lines)
 
-    def ratio(self, row, store, setup):
+    def ratio(self, row, store, setup, larder="larder"):
         """Returns larder's figure divided by that of the other store, or None if either is missing."""
-        own, other = (self.average((name, setup), row) for name in ("larder", store))
+        own, other = (self.average((name, setup), row) for name in (larder, store))
         return own / other if own is not None and other else None
 
     def ratios(self, others):
@@ -158,6 +165,14 @@ class Results:
             elif target:
                 yield line(f"{row.title}, ratio to MinIO", self.ratio(row, "minio", column[1]),
                            f"at least {target}", lambda ratio, target=target: ratio >= target)
+            if (TWO_REPLICAS, column[1]) in self.columns and (target := TWO_REPLICA_TARGETS.get(row.name)):
+                yield line(f"{row.title}, with two replicas, ratio to MinIO",
+                           self.ratio(row, "minio", column[1], TWO_REPLICAS),
+                           f"at least {target}", lambda ratio, target=target: ratio >= target)
+            if row.layout == ONE_DISK:
+                for name, limit in ("written", WRITTEN_TARGET), ("read", READ_TARGET):
+                    yield line(f"{row.title}, {name} per byte", self.average(column, row, row.per_byte(name)),
+                               f"at most {limit}", lambda share, limit=limit: share <= limit)
             if target := IDLE_TARGETS.get(row.name):
                 comparable = f"/{IDLE_BASE}" in os.environ.get("BENCH_BASE", "")
                 ratio = self.ratio(row, "base", column[1]) if comparable else None
@@ -196,7 +211,7 @@ class Results:
                       "turns. Memory is the highest of all turns. tests/bench/README.md describes the "
                       "method."]
         others = [c for c in self.columns
-                  if c[0] not in ("larder", SLEEPING) and ("larder", c[1]) in self.columns]
+                  if c[0] not in ("larder", SLEEPING, TWO_REPLICAS) and ("larder", c[1]) in self.columns]
         if self.rows and others:
             parts += ["## larder's figure divided by the other store's", self.ratios(others)]
         targets = [line for c in self.columns if c[0] == "larder" for line in self.target_lines(c)]

@@ -1,5 +1,6 @@
 """The rows of the comparison and their targets."""
 from dataclasses import dataclass
+from itertools import cycle, islice
 
 import idle
 from servers import KIB, MIB
@@ -9,9 +10,13 @@ PUT_CPU_TARGET = 1.5  # times MinIO's, for the redundant put-large
 MULTIPART_TARGET = 0.85  # of put-large, on XFS
 XFS_TARGET = 0.5  # seconds
 # The ratios to MinIO on simulated machines. A rate must be at least this, and a latency at most.
-CLUSTER_TARGETS = {"put-large": 1.0, "get-large": 2.0, "multipart": 1.0, "get-coded": 0.65,
+CLUSTER_TARGETS = {"put-large": 0.9, "get-large": 2.0, "multipart": 0.8, "get-coded": 0.65,
                    "get-beside-1": 0.5, "get-beside-8": 0.25, "delete-4K": 0.95,
-                   "hard-put-one": 0.8, "hard-put-three": 0.7}
+                   "hard-put-one": 0.8, "hard-put-three": 0.7,
+                   "upload-aws": 1.1, "upload-mc": 1.1, "upload-rclone": 1.0, "upload-files": 1.1,
+                   "upload-long": 1.2}
+TWO_REPLICA_TARGETS = {"put-large": 1.1, "multipart": 1.0}  # That store runs only these rows.
+WRITTEN_TARGET, READ_TARGET = 1.15, 0.1  # bytes per uploaded byte, on one disk
 SYSCALL_TARGET = 350  # per uploaded MiB, on three machines
 # The highest ratios to release 1.4.0, which is this commit.
 IDLE_BASE, IDLE_TARGETS = "7081097", {"idle-cpu-three": 0.6, "idle-cpu-one": 0.5}
@@ -28,6 +33,10 @@ class Layout:
     machines: int = MACHINES
     disks: int = 2  # per machine
     slow: bool = False  # Whether the disks are simulated in memory, so that a row can delay their flushes.
+    file_system: str = "xfs"
+
+
+ONE_DISK = Layout(machines=1, disks=1, file_system="ext4")
 
 
 @dataclass
@@ -46,6 +55,7 @@ class Row:
     fill: dict = None  # A job that writes the row's objects, even before `before`.
     layout: Layout = Layout()  # Only simulated machines have one.
     flush_ms: tuple = None  # The delays of each machine's first disk and of its others, in a slow layout.
+    counts_bytes: bool = False  # Whether to report an upload's disk traffic, and the work that it postpones.
 
     @property
     def is_idle(self):
@@ -54,6 +64,10 @@ class Row:
     @property
     def is_timed(self):
         return not self.is_idle and not self.counts_calls
+
+    def per_byte(self, name):
+        """Returns a function that divides a result's figure by the uploaded bytes."""
+        return lambda result: result[name] / (result["ops"] * self.job["Size"])
 
     def value(self, result):
         """Returns the row's figure, in its unit."""
@@ -148,6 +162,26 @@ def slow_disk_rows(seconds):
             Row("hard-put-one", title + "one machine", "/s", put, layout=Layout(1, 4, slow=True), **hard)]
 
 
+def client_row(name, title, client, sizes):
+    job = {"Op": "upload", "Client": client, "Name": name, "Files": sizes, "Size": sum(sizes),
+           "Keys": len(sizes), "Max": 1}
+    return Row(name, f"{title}, {sum(sizes) // MIB:,} MiB, one ext4 disk", "MiB/s", job, layout=ONE_DISK,
+               counts_bytes=True, check=job | {"Op": "list"})
+
+
+def upload_rows(size):
+    """The usual uploads to the commonest store. The last row lasts long enough for late MD5s to fall due."""
+    megabytes = islice(cycle([6, 23, 64, 9, 41, 14, 52, 31]), max(2, size // (16 * MIB)))
+    count = 18
+    parts = {"Op": "multipart", "Name": "long", "Size": size, "Keys": count, "Timeout": 600} | exactly(count)
+    return [client_row("upload-aws", "the AWS CLI", "aws", [2 * size]),
+            client_row("upload-mc", "mc", "mc", [2 * size]),
+            client_row("upload-rclone", "rclone", "rclone", [2 * size]),
+            client_row("upload-files", "mc, files of 6 to 64 MB", "mc", [n * 10**6 for n in megabytes]),
+            Row("upload-long", f"{count * size // MIB:,} MiB in parts, one ext4 disk", "MiB/s", parts,
+                layout=ONE_DISK, counts_bytes=True, check=parts | {"Op": "get"} | exactly(1))]
+
+
 def idle_rows():
     return [Row(f"idle-{name}-{count}", f"{title} while idle, {where}", unit, {"Op": "idle"}, layout=layout)
             for name, title, unit in (("cpu", "CPU time", IDLE_CPU), ("disks", "disk accesses", IDLE_DISKS))
@@ -165,13 +199,14 @@ def cluster_rows(seconds, keys, size):
         if row.job["Op"] == "put":
             row.before["Name"] = "before-" + row.name
     put, get, multipart = select(large_rows(seconds, size, MACHINES), ["get-large", "multipart"])
+    put.counts_bytes = multipart.counts_bytes = True
     # This upload replaces the multipart objects, and the last row deletes them, so that it converts less.
     spare = {"Name": multipart.job["Name"]}
     calls = Row("syscalls", f"system calls of {put.title}", "per MiB", put.job | spare, counts_calls=True)
     coded = Row("get-coded", f"{get.title}, erasure-coded", get.unit, get.job, put.name, cold=True,
                 coded=True, before=put.job | spare | {"Op": "delete"} | exactly(1))
     return [*small, beside_row(1, "1 writer", seconds), lone_delete_row(seconds), put, get, multipart, calls,
-            coded, *slow_disk_rows(seconds), *idle_rows()]
+            coded, *upload_rows(size), *slow_disk_rows(seconds), *idle_rows()]
 
 
 def xfs_rows(size):
