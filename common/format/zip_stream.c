@@ -1,6 +1,7 @@
 /* See zip_stream.h. */
 #include "common/format/zip_stream.h"
 
+#include <isa-l/crc.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -113,7 +114,7 @@ bool zip_stream_is_complete(const struct zip_stream *zip)
 
 uint32_t zip_crc32_update(uint32_t crc, const void *data, size_t len)
 {
-    return (uint32_t)crc32_z(crc, data, len);
+    return crc32_gzip_refl(crc, data, len); /* ISA-L is several times as fast as zlib. */
 }
 
 uint32_t zip_crc32_combine(uint32_t first, uint32_t second, uint64_t second_len)

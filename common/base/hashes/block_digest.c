@@ -6,9 +6,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
-/* This header redirects the XXH3 calls to versions that use AVX2 or AVX-512 if the CPU has them. */
-#if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
-#include <xxh_x86dispatch.h>
+
+/* Without optimization, or with a sanitizer, the library is many times faster than our own copy. */
+#if defined(__x86_64__) && defined(__OPTIMIZE__) && !defined(__SANITIZE_ADDRESS__) &&              \
+    !defined(__SANITIZE_THREAD__)
+#define WITH_AVX2
+__attribute__((target("avx2"))) static uint64_t hash64_avx2(const void *data, size_t len,
+                                                            uint64_t seed);
 #endif
 
 struct block_digest {
@@ -71,11 +75,18 @@ void block_digest_add(struct block_digest *digest, const void *data, size_t len)
     while (len > 0) {
         size_t missing = BLOCK_DIGEST_BLOCK - digest->filled;
         size_t piece = len < missing ? len : missing;
-        (void)XXH3_64bits_update(digest->block, next, piece);
-        digest->filled += piece;
+        if (piece == BLOCK_DIGEST_BLOCK) {
+            char sum[BLOCK_DIGEST_SUM];
+            block_digest_hash64(next, piece, 0, sum);
+            block_digest_add_sum(digest, sum);
+        } else {
+            (void)XXH3_64bits_update(digest->block, next, piece);
+            digest->filled += piece;
+        }
+
         next += piece;
         len -= piece;
-        if (piece == missing)
+        if (digest->filled == BLOCK_DIGEST_BLOCK)
             end_block(digest);
     }
 }
@@ -92,10 +103,19 @@ void block_digest_finish(struct block_digest *digest, char hex[BLOCK_DIGEST_HEX 
     format(XXH3_128bits_digest(digest->sums), hex);
 }
 
+static uint64_t hash64(const void *data, size_t len, uint64_t seed)
+{
+#ifdef WITH_AVX2
+    if (__builtin_cpu_supports("avx2"))
+        return hash64_avx2(data, len, seed);
+#endif
+    return XXH3_64bits_withSeed(data, len, seed);
+}
+
 void block_digest_hash64(const void *data, size_t len, uint64_t seed, char sum[BLOCK_DIGEST_SUM])
 {
     XXH64_canonical_t bytes;
-    XXH64_canonicalFromHash(&bytes, XXH3_64bits_withSeed(data, len, seed));
+    XXH64_canonicalFromHash(&bytes, hash64(data, len, seed));
     memcpy(sum, &bytes, BLOCK_DIGEST_SUM);
 }
 
@@ -103,3 +123,35 @@ void block_digest_hash128(const void *data, size_t len, char hex[BLOCK_DIGEST_HE
 {
     format(XXH3_128bits(data, len), hex);
 }
+
+/*
+ * The rest of this file compiles the implementation in xxHash's header for AVX2. It must come last,
+ * because XXH_INLINE_ALL redirects all later calls of the library.
+ *
+ * Do not use the library's dispatcher instead. It prefers AVX-512, which is hardly faster here, and
+ * slows a Skylake Xeon's whole core down by a quarter, including MD5, TLS and the kernel.
+ */
+#ifdef WITH_AVX2
+#include <immintrin.h>
+
+#ifdef __clang__
+#pragma clang attribute push(__attribute__((target("avx2"))), apply_to = function)
+#else
+#pragma GCC target("avx2")
+#endif
+
+#define XXH_INLINE_ALL
+#define XXH_VECTOR XXH_AVX2
+#include <xxhash.h>
+
+static uint64_t hash64_avx2(const void *data, size_t len, uint64_t seed)
+{
+    uint64_t hash = XXH3_64bits_withSeed(data, len, seed);
+    _mm256_zeroupper(); /* GCC omits this here, which would slow down later SSE code. */
+    return hash;
+}
+
+#ifdef __clang__
+#pragma clang attribute pop
+#endif
+#endif

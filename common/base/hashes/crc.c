@@ -8,6 +8,9 @@
 #include <endian.h>
 #include <pthread.h>
 #include <string.h>
+#ifdef __x86_64__
+#include <wmmintrin.h>
+#endif
 
 enum { CRC32C, CRC64NVME, KINDS };
 
@@ -60,6 +63,35 @@ __attribute__((target("sse4.2"))) static uint64_t update_sse42(uint64_t crc,
     }
     return update(CRC32C, crc, at, len);
 }
+
+enum { FOLD_LANES = 4, FOLD_BYTES = FOLD_LANES * sizeof(__m128i), FOLD_MIN = 2 * FOLD_BYTES };
+
+/* Shortens the message without changing its remainder: each step multiplies the first 64 bytes by
+ * x^512, and adds them to the next 64. The tables get what is left. ISA-L has this CRC only from
+ * version 2.31 on. */
+__attribute__((target("pclmul"))) static uint64_t fold_crc64(uint64_t crc, const unsigned char *at,
+                                                             size_t len)
+{
+    /* x^511 and x^575 modulo the polynomial. A reflected product gains the missing factor x. */
+    const __m128i powers = _mm_set_epi64x(0x62242240ace5045a, 0x0c32cdb31e18a84a);
+
+    __m128i lanes[FOLD_LANES];
+    memcpy(lanes, at, FOLD_BYTES);
+    lanes[0] ^= _mm_cvtsi64_si128((long long)crc);
+    at += FOLD_BYTES;
+    len -= FOLD_BYTES;
+
+    for (; len >= FOLD_BYTES; len -= FOLD_BYTES, at += FOLD_BYTES) {
+#pragma GCC unroll 4
+        for (size_t i = 0; i < FOLD_LANES; i++)
+            lanes[i] = _mm_clmulepi64_si128(lanes[i], powers, 0x00) ^
+                       _mm_clmulepi64_si128(lanes[i], powers, 0x11) ^
+                       _mm_loadu_si128((const void *)(at + i * sizeof(__m128i)));
+    }
+
+    crc = update(CRC64NVME, 0, (const unsigned char *)lanes, FOLD_BYTES);
+    return update(CRC64NVME, crc, at, len);
+}
 #endif
 
 uint32_t crc32c_update(uint32_t crc, const void *data, size_t len)
@@ -73,6 +105,10 @@ uint32_t crc32c_update(uint32_t crc, const void *data, size_t len)
 
 uint64_t crc64nvme_update(uint64_t crc, const void *data, size_t len)
 {
+#ifdef __x86_64__
+    if (len >= FOLD_MIN && __builtin_cpu_supports("pclmul"))
+        return ~fold_crc64(~crc, data, len);
+#endif
     return ~update(CRC64NVME, ~crc, data, len);
 }
 
