@@ -42,6 +42,7 @@
 #include "master/repair/attempts.h"
 #include "master/repair/audit/audit.h"
 #include "master/repair/key_walk.h"
+#include "master/repair/large_uploads.h"
 #include "master/repair/late_md5.h"
 #include "master/repair/queue_count.h"
 #include "master/repair/repair_key.h"
@@ -73,9 +74,10 @@ enum {
     NEW_LEADER_MS = 10000, /* How long a new leader waits before its first round. */
 
     /* A pending MD5 is computed once clients have sent no request for MD5_QUIET_MS, or once it has
-     * been pending for MD5_DELAY_MAX_MS. */
+     * been pending for MD5_DELAY_MAX_MS. During large uploads, the limit is MD5_YIELD_MAX_MS. */
     MD5_QUIET_MS = 1000,
     MD5_DELAY_MAX_MS = 15000,
+    MD5_YIELD_MAX_MS = 10 * 60 * 1000,
 };
 
 /* What a key needs: only removal of its garbage, repair as well, or only its MD5. REPAIR_SMALL is
@@ -100,7 +102,7 @@ struct round {
     bool repairs_reported; /* Also repair the replicas that `larder verify` has reported. */
     uint64_t unrepairable; /* Keys for which place_copies_is_hopeless() was true. */
     uint64_t wall_ms;      /* The wall-clock time that decides which garbage is due. */
-    bool quiet;            /* Clients have sent no request for MD5_QUIET_MS. */
+    unsigned md5_delay_ms; /* The age at which a pending MD5 is due. */
     unsigned first, pass;  /* The first and the current pass; see pass_of(). */
     /* The thread pool updates the remaining members while it reads a page. */
     uint64_t keys;      /* Keys with work, including garbage that is not due yet. */
@@ -176,8 +178,7 @@ static unsigned pass_of(const struct janitor *janitor, const struct record *work
 static bool is_md5_due(const struct round *round, const struct record *work)
 {
     int64_t age_ms = (int64_t)(round->wall_ms - work->md5_pending);
-    return work->md5_pending && (age_ms >= (round->quiet ? MD5_QUIET_MS : MD5_DELAY_MAX_MS) ||
-                                 age_ms < -MD5_DELAY_MAX_MS);
+    return work->md5_pending && (age_ms >= round->md5_delay_ms || age_ms < -MD5_DELAY_MAX_MS);
 }
 
 static bool is_small(struct index *index, const struct index_cursor *entry)
@@ -377,6 +378,20 @@ static bool is_settled_leader(struct janitor *janitor)
     return !master->cluster || loop_now_ms() - janitor->leader_since_ms >= NEW_LEADER_MS;
 }
 
+/* Returns the age at which a pending MD5 is due now. */
+static unsigned md5_delay_ms(const struct janitor *janitor)
+{
+    /* Reading objects back would take much of the disks' time from uploads. But erasure coding must
+     * keep up with them to free space, and cannot convert an object without its MD5. */
+    if (large_uploads_are_active() && !janitor->worker->master->config->erasure.data)
+        return MD5_YIELD_MAX_MS;
+
+    /* Ticks are counted because the clock also advances while the master is starting or stalled,
+     * when it cannot see the clients' requests. */
+    bool is_quiet = janitor->quiet_ticks >= MD5_QUIET_MS / WATCH_MS;
+    return is_quiet ? MD5_QUIET_MS : MD5_DELAY_MAX_MS;
+}
+
 static void begin_round(void *arg)
 {
     struct janitor *janitor = arg;
@@ -400,9 +415,7 @@ static void begin_round(void *arg)
         attempts_begin_round(janitor->attempts, now);
     bool by_urgency = repairs && (round->to_repair || round->outdated);
     *round = (struct round){.began_ms = now, .wall_ms = loop_wall_ms(), .repairs = repairs};
-    /* Ticks are counted because the clock also advances while the master is starting or stalled,
-     * when it cannot see the clients' requests. */
-    round->quiet = janitor->quiet_ticks >= MD5_QUIET_MS / WATCH_MS;
+    round->md5_delay_ms = md5_delay_ms(janitor);
     round->repairs_reported = atomic_exchange(&janitor->repairs_reported, false);
     round->swept = sweep_loss_count_done(janitor->sweep);
     round->first = round->pass = by_urgency ? 1 : master->config->replicas;

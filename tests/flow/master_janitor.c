@@ -1,6 +1,7 @@
 /* The janitor's rounds, over fakes: how many keys at once, in which order, pauses, stopping. */
 #include "master/repair/audit/audit.h"
 #include "master/repair/janitor.h"
+#include "master/repair/large_uploads.h"
 #include "master/repair/repair_key.h"
 #include "master/repair/sweep.h"
 #include "master/volumes/volumes.h"
@@ -385,6 +386,44 @@ START_TEST(an_md5_waits_for_a_quiet_second)
 }
 END_TEST
 
+static const struct {
+    unsigned upload_ms;
+    bool is_deposited, has_code;
+    const char *other_work;
+    unsigned due_ms;
+} beside_uploads[] = {
+    {30000, .other_work = "", .due_ms = 32000},
+    {30000, .is_deposited = true, .other_work = "", .due_ms = 35000},
+    {601000, .other_work = "", .due_ms = 600000},
+    {30000, .has_code = true, .other_work = "", .due_ms = 1000},
+    {30000, .other_work = "suspect\n", .due_ms = 500},
+};
+enum { BESIDE_UPLOADS = sizeof beside_uploads / sizeof beside_uploads[0] };
+
+START_TEST(an_md5_waits_for_large_uploads)
+{
+    static char work[64];
+    (void)snprintf(work, sizeof work, "W1\n%smd5-pending %" PRIu64 "\n",
+                   beside_uploads[_i].other_work, loop_wall_ms());
+    keys_are(1, work);
+    fake_config.erasure.data = beside_uploads[_i].has_code ? 4 : 0;
+
+    unsigned started_ms = 0;
+    large_uploads_begin();
+    for (unsigned ms = 500; ms <= beside_uploads[_i].upload_ms + 6000; ms += 500) {
+        time_passes(500);
+        round_ends(REPAIR_KEY_DONE);
+        if (repairs.started && !started_ms)
+            started_ms = ms;
+        if (ms == beside_uploads[_i].upload_ms)
+            large_uploads_end(beside_uploads[_i].is_deposited);
+    }
+
+    ck_assert_uint_ge(started_ms, beside_uploads[_i].due_ms);
+    ck_assert_uint_le(started_ms, beside_uploads[_i].due_ms + 500);
+}
+END_TEST
+
 /* What cannot be settled now is asked for less and less often, up to every four seconds. */
 START_TEST(pauses_grow_while_nothing_can_be_settled)
 {
@@ -628,6 +667,7 @@ int main(void)
                                    {works_on_a_few_at_once, 1},
                                    {clients_are_busy, 1},
                                    {an_md5_waits_for_a_quiet_second, 1},
+                                   {an_md5_waits_for_large_uploads, BESIDE_UPLOADS},
                                    {pauses_grow_while_nothing_can_be_settled, 1},
                                    {repairs_have_a_pause_of_their_own, 1},
                                    {a_due_repair_does_not_wait_for_much_garbage, 1},

@@ -43,6 +43,7 @@
 #include "master/objects/reader.h"
 #include "master/objects/stored.h"
 #include "master/repair/erasure/conversion.h"
+#include "master/repair/large_uploads.h"
 
 /* A PUT is refused if the key has more replicas than this waiting to be removed. */
 enum { GARBAGE_MAX = 2000 };
@@ -132,6 +133,18 @@ static enum status put_check(void *arg)
     return too_large ? ST_TOO_LARGE : st;
 }
 
+/* Counts the PUT as a large upload until it is freed. A chunked body counts once enough of it has
+ * arrived. */
+void put_count_if_large(struct put *put)
+{
+    bool is_large = put->length >= LARGE_UPLOAD_MIN || put->received >= LARGE_UPLOAD_MIN;
+    if (!is_large || put->is_counted)
+        return;
+
+    put->is_counted = true;
+    large_uploads_begin();
+}
+
 void put_begin(void *arg)
 {
     struct put *put = arg;
@@ -153,6 +166,7 @@ void put_begin(void *arg)
                  rec->garbage.count);
         st = ST_BUSY;
     } else {
+        put_count_if_large(put);
         st = put_choose_candidates(put);
     }
     put_save_intent(put, st);
@@ -177,6 +191,9 @@ void put_end(struct put *put, enum status st)
 void put_free(void *arg)
 {
     struct put *put = arg;
+    if (put->is_counted)
+        large_uploads_end(put->op.adopts);
+
     replicate_free(put->rep);
     put_release_intent(put);
     volume_copy_free(put->copy);

@@ -51,6 +51,7 @@ struct put {
     /* Holds `op.headers` if the bucket's default retention or `op.tags` had to be added. */
     struct buf headers;
     uint64_t received;
+    bool is_counted; /* The PUT has called large_uploads_begin(). */
     bool large_tags; /* `op.tags` did not fit into `op.headers`. */
     /* These two are used if only one machine has stored the object. */
     struct crowded_upload crowded;
@@ -97,6 +98,7 @@ static inline bool put_has_yielded(const struct put *put)
 void put_move(struct put *put, enum put_state to);
 enum status put_set_headers(struct put *put, const char *headers);
 bool put_is_too_large(const struct put *put, uint64_t stored_size) MUST_CHECK;
+void put_count_if_large(struct put *put);
 void put_begin(void *arg);
 void put_end(struct put *put, enum status st);
 void put_free(void *arg);

@@ -5,6 +5,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import SLOW, free_port, poll
+from http11 import Raw
 from late_md5 import MD5, PARTS, WHOLE, LateTest
 from masters import MastersTest, have_etcd
 from s3 import PART, endpoint_of, etag, files_of, joined_etag, text, with_endpoint
@@ -57,6 +58,18 @@ class RequestTest(LateTest):
         self.assertEqual([(data["key"], '"%s"' % data["md5"]) for _, _, data in watch.events],
                          [(key, etag(WHOLE)), (key + "2", etag(b"later"))])
         self.assert_finished(c, key)
+
+    def test_only_the_janitor_waits_for_a_large_upload(self):
+        c = self.store(volumes=2)
+        with Raw(c.master.port) as upload:
+            upload.send(b"PUT /large HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2000000\r\n\r\nfirst")
+            poll("the upload has begun", 20 * SLOW, lambda: self.work(c, "/large"))
+            waiting, wanted = self.pending(c, "waiting"), self.pending(c, "wanted")
+            self.assertEqual(c.record(wanted)["md5"], MD5)
+
+            time.sleep(3.5)  # Without the upload, the janitor would start after two seconds.
+            self.assert_pending(c, waiting)
+        self.assert_finished(c, waiting)
 
     def test_overwrite_and_delete(self):
         c = self.store(volumes=2)
