@@ -154,10 +154,10 @@ static const struct route routes[] = {
     {GET, PERMIT_ADMIN, ROUTE_EVENTS, .start = watch_feed},
     {GET, PERMIT_ADMIN, ROUTE_SHARDS, .start = shards_show},
     /* api/permit.c also requires the keys permission for this path. */
-    {GET, PERMIT_ADMIN, ROUTE_ACCOUNTS, accounts_show, ON_ADMIN("revision? sealed? "),
+    {GET, PERMIT_ADMIN, ROUTE_ACCOUNTS, accounts_show, ON_ADMIN("revision? export? sealed? "),
      .reads_index = true},
     {POST, PERMIT_ADMIN, ROUTE_ACCOUNTS, accounts_edit,
-     ON_ADMIN("merge group? rotate? discard? sealed? ")},
+     ON_ADMIN("merge group? rotate? discard? import? force? sealed? ")},
     /* api/permit.c has rules of its own for this path. */
     {GET, PERMIT_ADMIN, ROUTE_OFFSITE, offsite_route_start, .reads_index = true},
     {POST, PERMIT_ADMIN, ROUTE_OFFSITE, offsite_route_start,

@@ -1,7 +1,9 @@
 /*
  * Handles ROUTE_ACCOUNTS; see larder-api(7) and larder-protocol(7), 'Master requests'. A GET lists
- * the accounts or, with ?revision, describes the stored ones. A POST changes one account or group
- * (?group), merges a file (?merge), rotates all (?rotate) or discards all (?discard).
+ * the accounts or, with ?revision, describes the stored ones, or exports them (?export). A POST
+ * changes one account or group
+ * (?group), merges a file (?merge), imports an export (?import), rotates all (?rotate) or discards
+ * all (?discard).
  *
  * Secret keys cross the network in these requests. They therefore need TLS or loopback, unless the
  * client has the cluster secret and encrypts the bodies with it (?sealed).
@@ -22,6 +24,7 @@
 #include "common/http/server/http_text.h"
 #include "master/accounts/accounts.h"
 #include "master/accounts/edits.h"
+#include "master/accounts/exports.h"
 #include "master/accounts/rotation.h"
 #include "master/admin/admin.h"
 #include "master/config.h"
@@ -158,12 +161,42 @@ static void add_list(const struct master *master, struct account_table *table, s
     add_groups(out, table, NULL);
 }
 
+/* The response has the secret keys, so only the cluster secret may open it. */
+static void show_export(const struct master *master, struct http_request *req)
+{
+    SCOPED_BUF text = BUF_INIT, out = BUF_INIT;
+    if (!is_encrypted(req)) {
+        http_reply_status(req, ST_DENIED,
+                          "an export needs the cluster secret; use 'larder key export'");
+        return;
+    }
+
+    const char *why = accounts_export(master, &text);
+    if (why) {
+        http_reply_status(req, ST_LAGGING, why);
+        return;
+    }
+
+    log_event(LOG_INFO, "master", "request=%s peer=%s event=accounts-exported",
+              http_request_id(req), http_request_peer(req));
+    json_begin(&out);
+    json_put_text(&out, EXPORT_MEMBER, buf_text(&text));
+    json_close_object(&out);
+    out.failed |= !buf_ok(&text);
+    respond(req, &out);
+}
+
 void accounts_show(struct worker *worker, struct http_request *req)
 {
     const struct master *master = worker->master;
     bool lists = !http_request_has(req, "revision");
     if (lists && !check_privacy(req))
         return;
+    if (lists && http_request_has(req, "export")) {
+        show_export(master, req);
+        return;
+    }
+
     struct stored_accounts stored = {0};
     SCOPED_BUF out = BUF_INIT;
     const char *why = accounts_read_stored(master, &stored);
@@ -191,6 +224,7 @@ struct editing {
     int source;                     /* The enum account_source of a file that is merged. */
     struct account_request request; /* For a group, it has only the name of the entry. */
     struct group_change group;
+    struct account_import import;
     struct wire_memory memory;
 };
 
@@ -198,6 +232,7 @@ static void editing_free(struct editing *editing)
 {
     buf_free(&editing->body);
     account_request_free(&editing->request);
+    account_import_clear(&editing->import);
     wire_memory_free(&editing->memory);
     free(editing);
 }
@@ -236,6 +271,21 @@ static enum status rotate_all(void *arg, struct account_table *table, struct buf
     return accounts_rotate(editing->change.worker->master, table, &editing->body, why);
 }
 
+static enum status import_export(void *arg, struct account_table *table, struct buf *why)
+{
+    struct editing *editing = arg;
+    if (!check_era(editing, why))
+        return ST_LAGGING;
+    return accounts_import(editing->change.worker->master, table, &editing->import, why);
+}
+
+static void describe_import(struct import_report report, struct buf *out)
+{
+    struct wire wire = wire_writer(out);
+    wire_import_report(&wire, &report);
+    wire_end_line(&wire);
+}
+
 static void describe_result(const struct editing *editing, const struct account_table *table,
                             struct buf *out)
 {
@@ -258,10 +308,17 @@ static void describe_result(const struct editing *editing, const struct account_
         event = "accounts-discarded";
     else if (editing->change.edit == rotate_all)
         event = "accounts-rotated";
+    else if (editing->change.edit == import_export)
+        event = "accounts-imported";
     log_event(LOG_INFO, "master", "request=%s peer=%s event=%s account=%s",
               http_request_id(editing->req), http_request_peer(editing->req), event,
               *name ? name : "-");
     request_log_note_change(editing->req, event, name);
+    if (editing->change.edit == import_export) {
+        describe_import(editing->import.report, out);
+        return;
+    }
+
     json_begin(out);
     if (editing->change.edit == rotate_all)
         accounts_add_unchanged(editing->change.worker->master, table, out);
@@ -310,6 +367,12 @@ static const char *parse(struct editing *editing, const struct buf *text)
         return "the body is not encrypted with this master's cluster secret";
     if (http_request_has(req, "rotate")) {
         editing->change.edit = rotate_all;
+        return NULL;
+    }
+    if (http_request_has(req, "import")) {
+        editing->change.edit = import_export;
+        editing->import.file = &editing->body;
+        editing->import.force = http_request_has(req, "force");
         return NULL;
     }
     if (http_request_has(req, GROUP_QUERY)) {

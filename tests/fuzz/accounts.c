@@ -1,11 +1,12 @@
-/* Any input is tried as a stored table, a credentials file, a request and an encrypted text.
- * Whatever is accepted can be stored and read again. */
+/* Any input is tried as a stored table, a credentials file, an export, a request and an encrypted
+ * text. Whatever is accepted can be stored and read again. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "common/access/account_export.h"
 #include "common/access/account_groups.h"
 #include "common/access/account_merge.h"
 #include "common/access/account_request.h"
@@ -84,6 +85,22 @@ static void try_groups(const struct buf *input, struct buf *why)
     wire_memory_free(&memory);
 }
 
+static void try_import(const struct buf *input, bool force, struct buf *why)
+{
+    struct account_table table = {0};
+    struct account_import import = {.file = input, .guards = "", .force = force};
+    SCOPED_BUF before = BUF_INIT, after = BUF_INIT;
+    check(account_table_parse(&table, START), "the first table is valid");
+    account_table_add_lines(&table, false, &before);
+
+    bool accepted = !account_import(&import, &table, why);
+    account_table_add_lines(&table, false, &after);
+    check(strncmp(before.data, after.data, before.len) == 0, "an import only appends");
+
+    account_import_clear(&import);
+    finish(&table, accepted);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     struct account_table table = {0};
@@ -104,6 +121,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     finish(&table, !account_request_parse(&request, &input) &&
                        !account_request_apply(&request, &table, &(struct account_table){0}, &why));
     try_groups(&input, &why);
+    try_import(&input, false, &why);
+    try_import(&input, true, &why);
     check(!secret_decrypt(&opened, "fuzz", buf_text(&input), len),
           "only an encrypted text can be opened");
     check(secret_encrypt(&encrypted, "fuzz", &input) &&

@@ -184,7 +184,12 @@ class StoreTest(ClusterTest):
             volume.start()
         c.start_master()
         self.expect(c.put("/k", "x"), 201)
-        self.enterContext(Console(c)).shows("Your data is safe")
+        console = self.enterContext(Console(c))
+        console.shows("Your data is safe")
+
+        self.expect(fetch("POST", c.url + "/admin/offsite?name=usb&schedule=nightly&age=200000"), 200)
+        console.shows("The store works, but its offsite copy is overdue")
+        console.shows("usb (nightly) is overdue: it last succeeded 2 days ago")
 
     def test_a_frozen_master_holds_up_nothing_else(self):
         c = self.new_cluster(volumes=1)

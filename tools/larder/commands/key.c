@@ -32,6 +32,7 @@
 #include "tools/larder/api/account_options.h"
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/commands/key_export.h"
 #include "tools/larder/commands/key_group.h"
 #include "tools/larder/commands/key_policy.h"
 #include "tools/larder/commands/key_rotation.h"
@@ -68,7 +69,7 @@ struct key_command {
     struct key_group group;
     const struct json *stored_groups; /* This is set only while the access keys are listed. */
     char *const *policy_args;         /* The words after "policy". */
-    const char *output;               /* The FILE of "rotate-all". */
+    const char *keys_file;            /* The FILE of "rotate-all", "export" or "import". */
     const char *name;
     const char *path;           /* The credentials file, or NULL if there is none. */
     const char *used_store;     /* The directory in --store or LARDER_STORE, if it is used. */
@@ -483,9 +484,25 @@ static void exchange_local_mirror(struct key_command *key)
 static bool rotate_all(struct key_command *key)
 {
     exchange_local_mirror(key);
-    bool ok = key_rotation_run(key->client, key->output, key->json, print_list, key, &key->why);
+    bool ok = key_rotation_run(key->client, key->keys_file, key->json, print_list, key, &key->why);
     if (ok)
         exchange_file(key);
+    return ok;
+}
+
+/* --- larder key export and import --- */
+
+static bool export_accounts(struct key_command *key)
+{
+    exchange_local_mirror(key);
+    return key_export_run(key->client, key->keys_file, &key->why);
+}
+
+static bool import_accounts(struct key_command *key)
+{
+    exchange_local_mirror(key);
+    bool ok = key_import_run(key->client, key->keys_file, key->force, &key->why);
+    exchange_file(key); /* An incomplete import has added entries too. */
     return ok;
 }
 
@@ -843,6 +860,10 @@ static bool check_options(struct key_command *key, key_action *action)
         return !key->force || refuse("'policy' has no --force");
     if (action == rotate_all)
         return !key->force || refuse("'rotate-all' has no --force");
+    if (action == export_accounts)
+        return !(key->force || key->json) || refuse("'export' has no --force and no --json");
+    if (action == import_accounts)
+        return !key->json || refuse("'import' has no --json");
     if (action == end_sessions)
         return !(key->force || key->json) || refuse("'end-sessions' has no --force and no --json");
     if (action == discard_accounts)
@@ -958,7 +979,7 @@ static int refuse_verb(const char *word)
         if (text_is_one_of(synonyms[i][0], word))
             buf_addf(&hint, ". Did you mean 'larder key %s'?", synonyms[i][1]);
     output_error("key: the first argument must be add, list, remove, policy, group, rotate-all, "
-                 "end-sessions or discard; see 'larder key --help'%s",
+                 "export, import, end-sessions or discard; see 'larder key --help'%s",
                  buf_text(&hint));
     return EXIT_TROUBLE;
 }
@@ -974,9 +995,12 @@ static int run(struct key_command *key, char *const *args, int count)
                          : strcmp(word, "group") == 0        ? manage_groups
                          : strcmp(word, "end-sessions") == 0 ? end_sessions
                          : strcmp(word, "rotate-all") == 0   ? rotate_all
+                         : strcmp(word, "export") == 0       ? export_accounts
+                         : strcmp(word, "import") == 0       ? import_accounts
                                                              : NULL;
-    int expected =
-        action == add_account || action == remove_account || action == rotate_all ? 2 : 1;
+    bool takes_file =
+        action == rotate_all || action == export_accounts || action == import_accounts;
+    int expected = action == add_account || action == remove_account || takes_file ? 2 : 1;
     if (!action)
         return refuse_verb(word);
     if (action == add_account && count == 3) {
@@ -994,15 +1018,14 @@ static int run(struct key_command *key, char *const *args, int count)
         key->group = (struct key_group){args + 1, count - 1, &key->wanted, key->update, key->json};
     } else if (!arguments_check_count("larder key", count, expected, expected)) {
         return EXIT_TROUBLE;
-    } else if (action == rotate_all) {
-        key->output = args[1];
+    } else if (takes_file) {
+        key->keys_file = args[1];
     } else if (count == 2) {
         key->name = is_anonymous(args[1]) ? ANONYMOUS : args[1];
     }
     if (!check_options(key, action) ||
         choose_location(key, action == discard_accounts || action == manage_policies ||
-                                 action == manage_groups || action == end_sessions ||
-                                 action == rotate_all))
+                                 action == manage_groups || action == end_sessions || takes_file))
         return EXIT_TROUBLE;
     bool ok = action(key);
     edited_file_close(&key->edited);
@@ -1052,7 +1075,8 @@ int key_run(int argc, char **argv)
         {"rotate", 0, OPTION_FLAG, &key.rotate, 0, 0, NULL, NULL,
          "give an existing access key a new secret key"},
         {"force", 0, OPTION_FLAG, &key.force, 0, 0, NULL, NULL,
-         "allow removing or restricting the last access key with admin or keys"},
+         "allow removing or restricting the last access key with admin or keys; import despite "
+         "missing bucket policies or tags"},
         {"json", 0, OPTION_FLAG, &key.json, 0, 0, NULL, NULL,
          "print JSON (add, list and rotate-all)"},
     };
@@ -1063,6 +1087,7 @@ int key_run(int argc, char **argv)
         "   or: larder key group add NAME [USER]... [--policy LIST] [--status WORD]\n"
         "   or: larder key group remove NAME [USER]... | show NAME | list\n"
         "   or: larder key rotate-all FILE [--json]\n"
+        "   or: larder key export FILE\n   or: larder key import FILE [--force]\n"
         "   or: larder key end-sessions\n   or: larder key discard --force",
         "Manages the store's access keys. 'add' creates the access key NAME and prints its secret\n"
         "key once. To let anyone download from a bucket, run 'larder bucket NAME --public on'.\n"
@@ -1072,6 +1097,8 @@ int key_run(int argc, char **argv)
         "'end-sessions' signs out everyone who has used single sign-on, and needs only admin.\n"
         "'rotate-all' gives all access keys new secret keys, saves them in FILE, and ends all\n"
         "sessions. If it is interrupted, run it again; it keeps an earlier FILE as FILE.old-N.\n"
+        "'export' saves the access keys, groups and policies in a new FILE, and needs the cluster\n"
+        "secret. 'import' adds those that the store lacks; run it after 'larder offsite restore'.\n"
         "Away from the store's machines, give --master, and set LARDER_ACCESS_KEY and\n"
         "LARDER_SECRET_KEY to an access key with the keys permission.\n"
         "For permissions, policies, limits and the credentials file, see larder-security(7).\n"

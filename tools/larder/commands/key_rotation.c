@@ -78,17 +78,18 @@ static bool check_path(const char *path, struct buf *why)
         *strrchr(dir, '/') = 0;
     if (*dir)
         buf_addf(why,
-                 "%s is in the data directory %s, so a lost disk would give away the new secret "
+                 "%s is in the data directory %s, so a lost disk would give away the secret "
                  "keys. Name a file on another disk",
                  path, dir);
     return !*dir;
 }
 
-static bool open_file(struct edited_file *file, const char *path, struct buf *why)
+bool key_open_secret_file(struct edited_file *file, const char *path, const char *heading,
+                          struct buf *why)
 {
     if (!check_path(path, why) || !edited_file_open(file, path, true, why))
         return false;
-    if (file->content.len && strncmp(file->content.data, HEADING, strlen(HEADING)) != 0) {
+    if (file->content.len && strncmp(file->content.data, heading, strlen(heading)) != 0) {
         buf_addf(why, "%s exists, and this command has not written it; name a new file", path);
         return false;
     }
@@ -333,7 +334,7 @@ bool key_rotation_run(struct client *client, const char *path, bool json,
 {
     struct rotation rotation = {.client = client, .file.dir_fd = -1, .why = why};
     SCOPED_BUF out = BUF_INIT;
-    bool ok = open_file(&rotation.file, path, why) && rotate(&rotation);
+    bool ok = key_open_secret_file(&rotation.file, path, HEADING, why) && rotate(&rotation);
     if (ok) {
         describe(&rotation, json, &out);
         say("%s", buf_text(&out));

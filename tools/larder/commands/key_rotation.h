@@ -8,6 +8,7 @@
 
 struct buf;
 struct client;
+struct edited_file;
 struct json;
 
 /* Prints the access keys in a master's list, like `larder key list`. */
@@ -17,5 +18,10 @@ typedef bool key_list_printer(void *arg, const struct json *list);
  * appends the reason to `why`. */
 bool key_rotation_run(struct client *client, const char *path, bool json,
                       key_list_printer *print_list, void *arg, struct buf *why) MUST_CHECK;
+
+/* Opens and locks a file for secret keys, which only the caller will be able to read. It refuses a
+ * path in a data directory, and a file that has content but does not start with `heading`. */
+bool key_open_secret_file(struct edited_file *file, const char *path, const char *heading,
+                          struct buf *why) MUST_CHECK;
 
 #endif

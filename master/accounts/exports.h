@@ -1,0 +1,16 @@
+/* Exports and imports the access keys of this master's store (common/access/account_export.h). */
+#ifndef LARDER_MASTER_ACCOUNTS_EXPORTS_H
+#define LARDER_MASTER_ACCOUNTS_EXPORTS_H
+
+#include "common/access/account_export.h"
+
+struct master;
+
+/* Appends the export. Returns NULL, or why it cannot be made at present. */
+const char *accounts_export(const struct master *master, struct buf *out) MUST_CHECK;
+/* Call this in the `edit` of accounts_change(). It supplies the guards, and replaces the results of
+ * an earlier attempt. On failure, it appends the reason to `why`. */
+enum status accounts_import(const struct master *master, struct account_table *table,
+                            struct account_import *import, struct buf *why) MUST_CHECK;
+
+#endif

@@ -1,0 +1,124 @@
+/* Saves the master's export of the access keys in a file, and sends such a file to a master. */
+#include "tools/larder/commands/key_export.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "common/access/account_export.h"
+#include "common/access/secret.h"
+#include "common/base/durable.h"
+#include "common/base/file_advice.h"
+#include "common/base/json.h"
+#include "common/protocol/wire.h"
+#include "tools/larder/api/accounts.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/commands/key_rotation.h"
+#include "tools/larder/files/edited_file.h"
+#include "tools/larder/terminal/output.h"
+
+static struct json *call_store(struct client *client, const char *query, const struct buf *body,
+                               struct buf *why)
+{
+    struct accounts_call call = {
+        .query = query, .body = body, .is_repeatable = true, .retries = true};
+    struct json *json = accounts_call(client, &call, why);
+
+    if (!json && client_status(client) == 400)
+        buf_adds(why, ". If the master's release is 1.5.0 or earlier, upgrade it first");
+    return json;
+}
+
+/* On a new store, 'export' instead of 'import' must not destroy the only copy of the access keys.
+ */
+static bool check_is_new(const struct edited_file *file, struct buf *why)
+{
+    if (file->content.len)
+        buf_addf(why,
+                 "%s has an earlier export, which may be the only copy of its access keys. Name a "
+                 "new file, or restore those access keys with 'larder key import'",
+                 file->path);
+    return !file->content.len;
+}
+
+static bool save_export(struct client *client, const struct edited_file *file, struct buf *why)
+{
+    SCOPED_BUF text = BUF_INIT;
+    SCOPED_JSON *json = call_store(client, "export", NULL, why);
+    if (!json)
+        return false;
+
+    buf_adds(&text, string_member(json, EXPORT_MEMBER));
+    if (!text.len || !buf_ok(&text)) {
+        buf_addf(why, "%s sent no export. Upgrade that master", client_responder(client));
+        return false;
+    }
+    return edited_file_replace(file, &text, why);
+}
+
+bool key_export_run(struct client *client, const char *path, struct buf *why)
+{
+    if (!secret_is_set()) {
+        buf_adds(why, "an export has all secret keys, so it needs the cluster secret. Run the "
+                      "command without an access key on one of the store's machines, or add "
+                      "--secret FILE");
+        return false;
+    }
+
+    struct edited_file file = {.dir_fd = -1};
+    bool ok = key_open_secret_file(&file, path, EXPORT_HEADING, why);
+    if (ok)
+        ok = check_is_new(&file, why);
+    if (ok)
+        ok = save_export(client, &file, why);
+    edited_file_close(&file);
+
+    if (ok)
+        say("Saved the access keys, groups and policies in %s, except for any root access key\n"
+            "and offsite tokens. The file has the secret keys, so keep it in a safe place, apart\n"
+            "from the store and its offsite copy. Export again after you change an access key.\n",
+            path);
+    return ok;
+}
+
+static void print_report(const struct import_report *report)
+{
+    say("%s", report->notes);
+    say("Access keys, groups and policies: %" PRIu64 " added, %" PRIu64 " already present, %" PRIu64
+        " revoked, %" PRIu64 " refused.\n",
+        report->added, report->kept, report->revoked, report->refused);
+
+    if (report->added)
+        output_note("A new store knows no revocations. If you have removed, rotated or restricted "
+                    "an access key since the export, do that again now; see 'larder key list'.");
+}
+
+bool key_import_run(struct client *client, const char *path, bool force, struct buf *why)
+{
+    SCOPED_BUF file = BUF_INIT;
+    enum status st = durable_read(AT_FDCWD, strcmp(path, "-") == 0 ? "/dev/stdin" : path, &file);
+    if (st) {
+        buf_addf(why, "cannot read %s: %s", path,
+                 st == ST_CORRUPT ? "it is too large for an export"
+                                  : file_advice_unreadable(path, errno));
+        return false;
+    }
+
+    SCOPED_JSON *json = call_store(client, force ? "import&force" : "import", &file, why);
+    if (!json)
+        return false;
+
+    struct wire_memory memory = {0};
+    struct wire wire = wire_reader(json, &memory);
+    struct import_report report = {0};
+    wire_import_report(&wire, &report);
+    print_report(&report);
+    wire_memory_free(&memory);
+
+    if (report.refused)
+        buf_adds(why, "the import is incomplete, because the refused entries could allow more than "
+                      "before. Correct the causes and run the command again, or create those "
+                      "access keys with 'larder key add'");
+    return !report.refused;
+}

@@ -1,0 +1,17 @@
+/* Implements `larder key export` and `larder key import`; see common/access/account_export.h. */
+#ifndef LARDER_TOOLS_KEY_EXPORT_H
+#define LARDER_TOOLS_KEY_EXPORT_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct buf;
+struct client;
+
+/* Both print a report. On failure, they append the reason to `why`. */
+bool key_export_run(struct client *client, const char *path, struct buf *why) MUST_CHECK;
+bool key_import_run(struct client *client, const char *path, bool force,
+                    struct buf *why) MUST_CHECK;
+
+#endif
