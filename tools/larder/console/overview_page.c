@@ -461,6 +461,7 @@ void page_overview(struct page *page, const struct survey *survey)
     const struct store_status *status = &survey->status;
     add_health(page, status, volumes);
     add_figures(out, status);
+    traffic_section_add(out, survey);
     html(out, "<section id=upkeep><h2>Maintenance</h2><div class=card>");
     for (const struct survey_volume *entry = survey->volumes;
          entry < survey->volumes + survey->count; entry++)
@@ -476,6 +477,5 @@ void page_overview(struct page *page, const struct survey *survey)
         html(out, "</div></section><section id=volumes><h2>Volumes</h2><div class=card>"
                   "<p class=empty>The store has no volumes yet.</p>");
     html(out, "</div></section>");
-    traffic_section_add(out, survey);
     html(out, "<footer>larder $t at $t</footer></main>\n", status->version, page->master);
 }
