@@ -354,6 +354,8 @@ void router_handle(struct http_request *req, void *arg)
             &(struct permit_next){pass_gate, dispatch, route, stays_here(req, route)});
     else if (cors_is_foreign_change(req) && !cors_origin(worker->master->config, req))
         http_reply_status(req, ST_FORBIDDEN, CORS_FOREIGN_CHANGE);
+    else if (cors_is_unknown_host(worker->master->config, req))
+        http_reply_status(req, ST_FORBIDDEN, CORS_UNKNOWN_HOST);
     else
         pass_gate(worker, req, route);
 }
