@@ -77,7 +77,8 @@ class InstallTest(CloneTest):
         self.assertEqual((self.home / "control/conffiles").read_text().split(),
                          ["/etc/larder/master.conf", "/etc/larder/server.conf", "/etc/larder/volume.conf"])
         self.assertRegex((self.home / "control/control").read_text(),
-                         r"\nDepends: libargon2.*libc6 \(>=.*libevent.*libisal.*ssl.*libzip.*, libjose0,")
+                         r"\nDepends: libargon2.*libc6 \(>=.*libevent.*libisal.*ssl.*libunistring"
+                         r".*libzip.*, libjose0,")
 
     def test_a_later_commit_has_a_higher_package_version(self):
         release, plain, *later = self.shell("""

@@ -280,6 +280,7 @@ class Objects(PageTest):
         self.assertEqual(self.run_here("larder", "ls").stdout.split(),
                          [b"/docs/kitten.jpg", b"/docs/welcome", b"/www/css/main.css", b"/www/index.html"])
         self.assert_prints("cmp cat.jpg copy.jpg; diff -r site restored; larder get docs/welcome", "hello")
+        self.assertRegex(self.follow("Find objects"), r"^(/docs/kitten.jpg\n){2} +47K .* /docs/kitten.jpg\n")
 
         (self.home / "site/index.html").write_text("<h1>Hello</h1>\n")
         self.assertEqual(self.follow("Upload what has changed"), "/www/index.html\n")

@@ -2,7 +2,7 @@
 # Checks that each third-party header is used in exactly one .c file, and that includes only point
 # to lower layers.
 bad=0
-for header in $(grep -rhoE '#include <(curl|event2|leveldb|jansson|expat|zlib|xxh|argon2|zip|isa-l)[^>]*>' common master volume tools |
+for header in $(grep -rhoE '#include <(curl|event2|leveldb|jansson|expat|zlib|xxh|argon2|zip|isa-l|unic|uninorm|unistr)[^>]*>' common master volume tools |
     sed 's/.*<\(.*\)>/\1/' | sort -u); do
     users=$(grep -rlF "#include <$header>" common master volume tools)
     if [ "$(echo "$users" | wc -l)" -ne 1 ]; then

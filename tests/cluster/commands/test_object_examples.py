@@ -32,6 +32,7 @@ class Examples(ServerTest):
         (self.store / "photos/cat.jpg").write_text("cat")
         (self.store / "report.pdf").write_text("report")
         self.run_examples("bucket", "put", "sync", "get", "ls", "du", "stat", "share", "cp", "mv", "unlink")
+        self.run_examples("find")
         self.assertEqual((self.store / "restored/cat.jpg").read_text(), "cat")
         self.store.larder("rm", "docs/report.pdf", "docs/photos/cat.jpg")
         self.run_examples("undo", "rm")

@@ -45,6 +45,8 @@ static void add_query(const struct object_list *list, const char *start, struct 
         url_put_flag(path, list->versions ? "versions" : "sizes");
     if (list->acls)
         url_put_flag(path, "acls");
+    if (list->nowait)
+        url_put_flag(path, "nowait");
     url_put_uint(path, "limit", 1000);
     url_put_flag(path, "start=");
     if (list->unlinked && !key_from_path(&key, start, strlen(start)))

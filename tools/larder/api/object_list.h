@@ -21,6 +21,7 @@ struct object_list {
     bool retry;               /* Retry after temporary failures, such as a busy master. */
     bool versions;            /* List all versions and delete markers, each key's newest first. */
     bool acls;                /* With `versions`, ask which of them have the default ACL. */
+    bool nowait;              /* Do not wait for pending MD5s. */
     bool unlinked;            /* List the unlinked keys instead, without sizes, times or MD5s. */
     const char *start;        /* The first key to list, percent-encoded, or NULL. */
     struct json *page;
@@ -37,6 +38,12 @@ struct listed_object {
     bool latest, marker;
     bool has_default_acl; /* This is false if the master has not examined the ACL. */
 };
+
+/* Returns whether the object only marks a folder, as S3 clients and the console create it. */
+static inline bool object_is_folder_marker(const struct listed_object *object)
+{
+    return !object->size && object->key.bytes[object->key.len - 1] == '/';
+}
 
 struct json;
 

@@ -8,22 +8,19 @@
  * By default, each key is printed percent-encoded on its own line, so that spaces and newlines in
  * keys cannot confuse a script.
  */
-#include <inttypes.h>
 #include <stdbool.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "common/base/buf.h"
-#include "common/base/json_writer.h"
 #include "common/base/options.h"
-#include "common/format/json_key.h"
 #include "common/format/objects/key.h"
 #include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/api/object_list.h"
 #include "tools/larder/api/s3_url.h"
+#include "tools/larder/commands/objects/key_printer.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
@@ -31,153 +28,13 @@
 struct ls {
     char *master;
     bool unlinked;
-    bool long_format;
-    bool sizes;
-    bool human_readable;
-    bool has_headings;
-    bool has_size_columns; /* Unless `sizes` is set too, it is no error if sizes are unavailable. */
-    bool versions;
-    bool json;
-    bool raw;         /* Keys in the output and in PREFIX are not percent-encoded. */
-    bool null;        /* Like `raw`, but each key is followed by a NUL. */
-    uint64_t count;   /* The number of keys printed so far. */
-    bool has_records; /* Whether the keys come from /admin/keys. */
+    bool sizes; /* Unless this is set, it is no error if sizes are unavailable. */
+    struct key_printer printer;
     struct object_list objects;
     enum status objects_st;
     struct listed_object object;
     bool sized; /* Whether `object` describes the key that is being printed. */
 };
-
-/* Appends a key as a JSON object. */
-static void add_json(const struct ls *ls, const struct info *info, struct buf *out)
-{
-    const struct record *record = &info->record;
-    json_begin(out);
-    json_put_key(out, "key", info->key.bytes, info->key.len);
-    json_put_text(out, "state", key_state_text(record->state));
-    if (ls->has_records)
-        json_put_uint(out, "generation", record->generation);
-    else
-        json_put_raw(out, "generation", "null");
-    json_put_text(out, "md5", record->md5);
-    json_open_array(out, "volumes");
-    for (size_t i = 0; i < record->location_count; i++)
-        json_put_text(out, NULL, record->locations[i]);
-    json_close_array(out);
-    if (record_has_fragments(record)) {
-        char label[LABEL_TEXT];
-        json_open_array(out, "labels");
-        for (size_t i = 0; i < record->location_count; i++)
-            json_put_text(out, NULL, label_text(record->labels[i], label));
-        json_close_array(out);
-    }
-    if (ls->has_records)
-        json_put_bool(out, "few", record->under_replicated || info->under_replicated);
-    else
-        json_put_raw(out, "few", "null");
-    if (ls->sized) {
-        json_put_uint(out, "size", ls->object.size);
-        json_put_uint(out, "time", ls->object.time_ms);
-    }
-    json_close_object(out);
-}
-
-static void add_size(const struct ls *ls, struct buf *out)
-{
-    time_t when = (time_t)(ls->object.time_ms / 1000);
-    struct tm tm;
-    char date[32];
-    SCOPED_BUF size = BUF_INIT;
-    if (ls->human_readable)
-        progress_bytes(&size, ls->object.size);
-    else
-        buf_addf(&size, "%" PRIu64, ls->object.size);
-    if (ls->sized && localtime_r(&when, &tm) && strftime(date, sizeof date, "%F %T", &tm))
-        buf_addf(out, "%13s %s ", buf_text(&size), date);
-    else
-        buf_addf(out, "%13s %10s %8s ", "-", "-", "-");
-}
-
-static void add_version_json(const struct listed_object *object, struct buf *out)
-{
-    char id[VERSION_ID_TEXT];
-    json_begin(out);
-    json_put_key(out, "key", object->key.bytes, object->key.len);
-    json_put_text(out, "version", version_id_text(object->version, id));
-    json_put_bool(out, "latest", object->latest);
-    json_put_bool(out, "marker", object->marker);
-    json_put_text(out, "md5", object->md5);
-    json_put_uint(out, "size", object->size);
-    json_put_uint(out, "time", object->time_ms);
-    json_close_object(out);
-}
-
-static void add_version_columns(const struct ls *ls, struct buf *out)
-{
-    static const char *const states[2][2] = {{"old", "current"}, {"marker", "deleted"}};
-    const struct listed_object *object = &ls->object;
-    char id[VERSION_ID_TEXT];
-    buf_addf(out, "%-14s %-7s ", version_id_text(object->version, id),
-             states[object->marker][object->latest]);
-    if (ls->long_format)
-        buf_addf(out, "%-32s ", object->md5[0] ? object->md5 : "-");
-}
-
-static void add_headings(const struct ls *ls, struct buf *out)
-{
-    if (ls->versions)
-        buf_addf(out, "%-14s %-7s ", "ID", "STATE");
-    else if (ls->long_format)
-        buf_addf(out, "%-8s %13s ", "STATE", "GENERATION");
-    if (ls->long_format)
-        buf_addf(out, "%-32s %s", "MD5", ls->versions ? "" : "COPIES ");
-    if (ls->has_size_columns)
-        buf_addf(out, "%13s %-10s %-8s ", "SIZE", "DATE", "TIME");
-    buf_adds(out, "KEY\n");
-}
-
-/* Appends a key as a line of text. The key is the last column, because its length varies. */
-static void add_line(const struct ls *ls, const struct info *info, struct buf *out)
-{
-    const struct record *record = &info->record;
-    if (ls->versions)
-        add_version_columns(ls, out);
-    else if (ls->long_format)
-        buf_addf(out, "%-8s %13" PRIu64 " %-32s %*zu%s ", key_state_text(record->state),
-                 record->generation, record->md5[0] ? record->md5 : "-", ls->has_headings ? 5 : 2,
-                 info->under_replicated
-                     ? info->available
-                     : form_strength(record->labels, record->location_count, ALL_FILES),
-                 record->under_replicated || info->under_replicated ? "!" : " ");
-    if (ls->has_size_columns)
-        add_size(ls, out);
-    if (ls->raw || ls->null)
-        buf_add(out, info->key.bytes, info->key.len);
-    else
-        key_encode(out, info->key.bytes, info->key.len);
-    buf_addc(out, ls->null ? '\0' : '\n');
-}
-
-/* Prints one key and counts it. In JSON, every key except the first is preceded by a comma. */
-static enum status print_key(struct ls *ls, const struct info *info)
-{
-    SCOPED_BUF line = BUF_INIT;
-    if (ls->json) {
-        buf_adds(&line, ls->count ? ",\n" : "\n");
-        if (ls->versions)
-            add_version_json(&ls->object, &line);
-        else
-            add_json(ls, info, &line);
-    } else {
-        if (ls->has_headings && !ls->count)
-            add_headings(ls, &line);
-        add_line(ls, info, &line);
-    }
-    ls->count++;
-    enum status st = buf_ok(&line) ? ST_OK : ST_NO_MEMORY;
-    output_bytes(buf_text(&line), line.len);
-    return st;
-}
 
 /* Advances the object listing to `key`, and sets `sized` if the key is there. This works because
  * both listings are in the same order. */
@@ -205,9 +62,9 @@ static enum status print_records(struct ls *ls, struct client *client, const str
         }
         if (info.record.state != wanted)
             continue;
-        if ((ls->has_size_columns || ls->json) && !ls->unlinked)
+        if ((ls->printer.has_size_columns || ls->printer.json) && !ls->unlinked)
             find_size(ls, &info.key);
-        st = print_key(ls, &info);
+        st = key_printer_add_record(&ls->printer, &info, ls->sized ? &ls->object : NULL);
     }
     keylist_free(list);
     return (!st || st == ST_NOT_FOUND) && ls->sizes ? ls->objects_st : st;
@@ -215,17 +72,10 @@ static enum status print_records(struct ls *ls, struct client *client, const str
 
 static enum status print_objects(struct ls *ls)
 {
-    struct info info;
     enum status st = ST_OK;
-    info_init(&info);
-    info.record.state = KEY_LIVE;
     ls->objects.quiet = false;
-    ls->sized = true;
-    while (!st && !(st = object_list_next(&ls->objects, &ls->object))) {
-        info.key = ls->object.key;
-        memcpy(info.record.md5, ls->object.md5, MD5_HEX);
-        st = print_key(ls, &info);
-    }
+    while (!st && !(st = object_list_next(&ls->objects, &ls->object)))
+        st = key_printer_add_object(&ls->printer, &ls->object);
     return st;
 }
 
@@ -245,11 +95,11 @@ static bool is_refused(struct client *client)
  * listing, the master may have to ask volume servers for sizes. */
 static bool use_records(const struct ls *ls, struct client *client)
 {
-    if (ls->versions)
+    if (ls->printer.versions)
         return false;
-    if (ls->long_format || ls->unlinked)
+    if (ls->printer.long_format || ls->unlinked)
         return true;
-    if (ls->sizes && !ls->json)
+    if (ls->sizes && !ls->printer.json)
         return false;
     return client_request(client, "HEAD", ROUTE_VOLUMES) ||
            (client_status(client) != 401 && client_status(client) != 403);
@@ -283,8 +133,6 @@ static void explain_empty(const struct ls *ls, struct client *client, const stru
     output_note(buf_text(&note));
 }
 
-/* Runs the command. The JSON document is closed even after a failure, so that the partial result
- * can be parsed; the exit status reports the failure. */
 static int list_keys(void *arg, char *const *args, int count)
 {
     struct ls *ls = arg;
@@ -292,30 +140,26 @@ static int list_keys(void *arg, char *const *args, int count)
     SCOPED_CLIENT *client = NULL;
     int result = EXIT_TROUBLE;
     bool on_terminal = isatty(STDOUT_FILENO);
-    ls->sizes |= ls->human_readable && !ls->unlinked && !ls->json;
-    ls->has_size_columns =
-        ls->sizes || ls->versions || (ls->long_format && !ls->unlinked && on_terminal);
-    ls->has_headings = on_terminal && !ls->null && (ls->long_format || ls->has_size_columns);
-    if (arguments_prefix(count ? args[0] : "", ls->raw || ls->null, &prefix) &&
+    ls->sizes |= ls->printer.human_readable && !ls->unlinked && !ls->printer.json;
+    ls->printer.has_size_columns = ls->sizes || ls->printer.versions ||
+                                   (ls->printer.long_format && !ls->unlinked && on_terminal);
+    if (arguments_prefix(count ? args[0] : "", ls->printer.raw || ls->printer.null, &prefix) &&
         (client = client_new(ls->master))) {
-        ls->objects = (struct object_list){
-            .client = client, .prefix = &prefix, .quiet = !ls->sizes, .versions = ls->versions};
-        if (ls->json)
-            say("{\"%s\": [", ls->versions ? "versions" : "keys");
+        ls->objects = (struct object_list){.client = client,
+                                           .prefix = &prefix,
+                                           .quiet = !ls->sizes,
+                                           .versions = ls->printer.versions};
+        key_printer_begin(&ls->printer);
         enum status st = ST_UNAVAILABLE;
-        ls->has_records = use_records(ls, client);
-        if (!ls->has_records)
+        ls->printer.has_records = use_records(ls, client);
+        if (!ls->printer.has_records)
             st = print_objects(ls);
         else if (!is_refused(client))
             st = print_records(ls, client, &prefix);
-        if (st == ST_PEER && !ls->has_records)
+        if (st == ST_PEER && !ls->printer.has_records)
             suggest_slash(client, &prefix);
-        if (st == ST_NO_MEMORY)
-            output_error("%s", status_text(st));
-        if (ls->json)
-            say("\n]}\n");
-        result = output_flush() && (!st || st == ST_NOT_FOUND) ? EXIT_OK : EXIT_FAILED;
-        if (result == EXIT_OK && !ls->count && !ls->json && on_terminal)
+        result = key_printer_end(&ls->printer, st);
+        if (result == EXIT_OK && !ls->printer.count && !ls->printer.json && on_terminal)
             explain_empty(ls, client, &prefix);
     }
     object_list_free(&ls->objects);
@@ -325,9 +169,11 @@ static int list_keys(void *arg, char *const *args, int count)
 static int resolve_url(void *arg, char *const *args, int count)
 {
     const struct ls *ls = arg;
-    const struct s3_url_plan plan = {
-        .master = ls->master, .raw = ls->raw, .unencoded = ls->null, .last = S3_URL_PREFIX};
-    if (ls->versions && ls->unlinked) {
+    const struct s3_url_plan plan = {.master = ls->master,
+                                     .raw = ls->printer.raw,
+                                     .unencoded = ls->printer.null,
+                                     .last = S3_URL_PREFIX};
+    if (ls->printer.versions && ls->unlinked) {
         output_error("--versions and --unlinked cannot be combined");
         return EXIT_TROUBLE;
     }
@@ -368,15 +214,16 @@ int ls_run(int argc, char **argv)
     const struct option_spec options[] = {
         MASTER_OPTION(ls.master),
         {"unlinked", 'u', OPTION_FLAG, &ls.unlinked, 0, 0, NULL, NULL, "list only unlinked keys"},
-        {"long", 'l', OPTION_FLAG, &ls.long_format, 0, 0, NULL, NULL, "print details of each key"},
+        {"long", 'l', OPTION_FLAG, &ls.printer.long_format, 0, 0, NULL, NULL,
+         "print details of each key"},
         {"sizes", 's', OPTION_FLAG, &ls.sizes, 0, 0, NULL, NULL, "print sizes, dates and times"},
-        {"human-readable", 'h', OPTION_FLAG, &ls.human_readable, 0, 0, NULL, NULL,
+        {"human-readable", 'h', OPTION_FLAG, &ls.printer.human_readable, 0, 0, NULL, NULL,
          "like --sizes, with units such as 1.5M; 'ls -h' alone prints this help"},
-        {"versions", 0, OPTION_FLAG, &ls.versions, 0, 0, NULL, NULL,
+        {"versions", 0, OPTION_FLAG, &ls.printer.versions, 0, 0, NULL, NULL,
          "list all versions and delete markers"},
-        {"json", 'j', OPTION_FLAG, &ls.json, 0, 0, NULL, NULL, "print one JSON document"},
-        {"raw", 0, OPTION_FLAG, &ls.raw, 0, 0, NULL, NULL, "do not percent-encode keys"},
-        {"null", '0', OPTION_FLAG, &ls.null, 0, 0, NULL, NULL,
+        {"json", 'j', OPTION_FLAG, &ls.printer.json, 0, 0, NULL, NULL, "print one JSON document"},
+        {"raw", 0, OPTION_FLAG, &ls.printer.raw, 0, 0, NULL, NULL, "do not percent-encode keys"},
+        {"null", '0', OPTION_FLAG, &ls.printer.null, 0, 0, NULL, NULL,
          "like --raw, with a NUL after each key (for xargs -0)"},
     };
     const struct option_program program = {"larder ls", "[PREFIX] [OPTION]...", summary, options,

@@ -1,0 +1,173 @@
+"""`larder find` agrees with find(1) and `larder ls`, obeys permissions, and reports a partial search."""
+import json
+import os
+import random
+import shutil
+import subprocess
+import time
+from pathlib import Path
+
+from access import Secret, file_with
+from console import Console
+from console_user import User, text_of
+from harness import ClusterTest, seed
+from listing_master import ListingMaster
+from s3 import endpoint_of, with_endpoint
+from shards import ShardsTest
+
+
+def find(test, store, *args, exit_status=0):
+    """Returns the lines of the output, or the error message."""
+    done = store.larder("find", *args)
+    test.assertEqual(done.returncode, exit_status, done)
+    if not exit_status:
+        return done.stdout.decode().splitlines()
+    test.assertEqual(done.stdout, b"")
+    return done.stderr.decode()
+
+
+def copy_real_files(rng, top, count):
+    """Copies a sample of the small files in /usr/share, and returns their sizes by name."""
+    names = subprocess.run(["find", "/usr/share", "-maxdepth", "4", "-type", "f", "-readable",
+                            "-size", "-20k", "-printf", "%P\\n"], capture_output=True).stdout
+    sizes = {}
+    for name in rng.sample(sorted(name.decode() for name in names.splitlines() if name.isascii()), count):
+        (top / name).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copyfile("/usr/share/" + name, top / name)
+        sizes[name] = (top / name).stat().st_size
+    return sizes
+
+
+def random_search(rng, sizes):
+    """Returns a folder, and the same conditions for larder and for find(1)."""
+    name = rng.choice([name for name in sizes if "/" in name and not set(name) & set("*?[]\\")])
+    folder, rest = rng.choice([("", name), name.split("/", 1)])
+    at = rng.randrange(len(rest))
+    text = "".join(rng.choice([c, c.swapcase()]) for c in rest[at:at + rng.randint(1, 5)])
+    typed = rng.choice([text, text, "*" + rest[-3:], f"{rest[0]}*{text}*", f"*{text}?*",
+                        f"*[a-m]{text[1:]}*", f"*{text}[![:digit:]]*"])
+    ours, theirs = ["--name=" + typed], ["-ipath", "./" + (f"*{text}*" if typed == text else typed)]
+
+    for option, sign in ("--larger", "+"), ("--smaller", "-"):
+        if rng.random() < 0.3:
+            size = rng.choice([sizes[name], rng.choice(list(sizes.values()))])
+            ours += [option, str(size)]
+            theirs += ["-size", f"{sign}{size}c"]
+    return folder, ours, theirs
+
+
+class FindTest(ClusterTest):
+    OPTIONS = with_endpoint("--sync", "none", volume_options=["--sync", "none"], volumes=1, subvolumes=1)
+
+    def find(self, *args, **expected):
+        return find(self, self.cluster, *args, **expected)
+
+    def test_random_searches_of_a_real_tree(self):
+        rng, top = random.Random(seed(1)), Path(self.cluster.path("tree"))
+        sizes = copy_real_files(rng, top, 1100)
+        self.assertEqual(self.cluster.larder("put", "-r", str(top), "share/").returncode, 0)
+
+        matches = 0
+        for _ in range(int(os.environ.get("CLUSTER_ROUNDS", 40))):
+            folder, ours, theirs = random_search(rng, sizes)
+            prefix = os.path.join("/share", folder, "")
+            names = subprocess.check_output(["find", ".", "-type", "f", *theirs, "-printf", "%P\\n"],
+                                            cwd=top / folder, env={**os.environ, "LC_ALL": "C"}, text=True)
+            expected = sorted(prefix + name for name in names.splitlines())
+            self.assertEqual(self.find("--raw", prefix, *ours), expected, (prefix, ours))
+            matches += len(expected)
+        self.assertGreater(matches, 0)
+
+        largest = sorted(sizes, key=lambda name: (-sizes[name], name))[:500]
+        self.assertEqual(self.find("--raw", "share", "--largest", "500"), ["/share/" + n for n in largest])
+
+    def test_names_times_and_output(self):
+        for key in "/docs/z/Cafe\u0301 1", "/docs/a", "/docs/m", "/docs2/a":
+            self.expect(self.cluster.put(key, "text"), 201)
+            time.sleep(0.002)  # Each object gets a later time.
+        self.assertEqual(self.find("s3://docs", "--name", "CAFÉ "), ["/docs/z/Cafe%CC%81%201"])
+        self.assertEqual(self.find("docs", "--name", "docs"), [])
+        self.assertEqual(self.find("--name", "docs2/?"), ["/docs2/a"])
+        self.assertEqual(self.find("docs", "--newest", "2", "--newer", "1 day"), ["/docs/m", "/docs/a"])
+        self.assertEqual(self.find("docs", "--older", "1d"), [])
+
+        rows = json.loads("".join(self.find("docs", "--json")))["keys"]
+        seconds, ms = divmod(rows[0]["time"], 1000)
+        middle = time.strftime(f"%FT%T.{ms:03}Z", time.gmtime(seconds))
+        self.assertEqual(self.find("docs", "--newer", middle), ["/docs/m"])
+        self.assertEqual(self.find("docs", "--older", middle), ["/docs/z/Cafe%CC%81%201"])
+
+        for options in ["-s"], ["-h"], ["-0"], ["--versions"], ["--versions", "--json"]:
+            listed = self.cluster.larder("ls", "docs/", *options).stdout.decode().splitlines()
+            self.assertEqual(self.find("docs/", *options), listed)
+
+    def test_deleted_objects_and_markers(self):
+        s3 = endpoint_of(self.cluster.master)
+        self.expect(s3.put("/kept"), 200)
+        self.assertEqual(self.cluster.larder("bucket", "kept", "--versioning", "on").returncode, 0)
+        for key, body in ("/kept/gone", b"text"), ("/kept/folder/", b""), ("/kept/empty", b""):
+            self.expect(s3.put(key, body), 200)
+        self.expect(s3.delete("/kept/gone"), 204)
+
+        self.assertEqual(self.find("kept"), ["/kept/empty"])
+        self.assertEqual(self.find("kept", "--larger", "0"), [])
+        for options, states in ([], ["deleted", "old"]), (["--smaller", "1k"], ["old"]):
+            rows = self.find("kept", "--versions", "--name", "gone", *options)
+            self.assertEqual([row.split()[1] for row in rows], states)
+
+    def test_usage_errors(self):
+        for args, cause in ((["--largest", "1", "--newest", "1"], "cannot be combined"),
+                            (["--largest", "10001"], "10000"), (["--name", ""], "is empty"),
+                            (["--name", "x" * 2000], "longer"), (["--newer", "soon"], "--newer: 'soon'")):
+            self.assertIn(cause, self.find(*args, exit_status=2))
+
+    def test_a_failed_page(self):
+        master = ListingMaster(self, 1500)
+        master.before_page = lambda start: 500 if start else 200
+        self.assertIn("incomplete", self.find("-m", master.url, "--largest", "3", exit_status=1))
+
+        done = self.cluster.larder("find", "-m", master.url, "--name", "*444", "--json")
+        self.assertEqual(done.returncode, 1)
+        self.assertEqual([row["key"] for row in json.loads(done.stdout)["keys"]], ["/b/0444"])
+
+
+class PermissionTest(ClusterTest):
+    def test_a_search_shows_only_what_its_user_may_list(self):
+        secret = Secret().options
+        accounts = file_with("root root-secret keys\nann their-secret read /docs/ann/\n")
+        store = self.new_cluster(**with_endpoint("--credentials", accounts, *secret, volume_options=secret,
+                                                 volumes=1, subvolumes=1))
+        s3 = endpoint_of(store.master, account=("root", "root-secret"))
+        for key in "/docs", "/docs/ann/a/own.txt", "/docs/ann2/hidden.txt":
+            self.expect(s3.put(key, b""), 200)
+        policy = json.dumps({"Version": "2012-10-17", "Statement": [{
+            "Effect": "Allow", "Action": "s3:ListBucket", "Resource": "arn:aws:s3:::docs",
+            "Condition": {"StringEquals": {"s3:delimiter": "/"}}}]})
+        console = self.enterContext(Console(store, "--login", *secret))
+        root = User(console, "root", "root-secret")
+        self.expect(root.post("/policy", name="one-level", document=policy), 303)
+        self.expect(root.post("/add-access-key", name="bob", secret="their-secret", policies="one-level",
+                              permissions="read,write"), 200)
+
+        for name, folder, is_allowed in (("ann", "/docs/ann/", True), ("ann", "/docs/", False),
+                                         ("ann", "/", False), ("bob", "/docs/", False)):
+            args = folder, "--name", ".txt", "--credentials", file_with(name + " their-secret\n")
+            user = User(console, name, "their-secret")
+            page = text_of(user.get(f"/keys?prefix={folder}&subfolders=1&filter=.txt"))
+            self.assertNotIn("hidden", page)
+            if is_allowed:
+                self.assertEqual(find(self, store, *args), ["/docs/ann/a/own.txt"])
+                self.assertIn("a/own.txt", page)
+            else:
+                self.assertIn("could not list", find(self, store, *args, exit_status=1))
+                self.assertIn("may not search", page)
+
+
+class ShardTest(ShardsTest):
+    def test_a_search_covers_all_shards(self):
+        store = self.new_store(shards=2, volumes=1, subvolumes=1)
+        keys = [f"/b/{i:02}/x" for i in range(12)]
+        for size, key in enumerate(keys, 1):
+            self.expect(store.put(key, "x" * size), 201)
+        for master in store.shards:
+            self.assertEqual(find(self, store, "-m", master.url, "--largest", "20"), keys[::-1])

@@ -1,0 +1,26 @@
+/* The text of a search on the first line, and a name after it. */
+#include "tools/larder/api/search/name_filter.h"
+
+#include <string.h>
+
+#include "tests/fuzz/fuzz.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
+{
+    char text[KEY_CAPACITY + 1] = "";
+    struct name_filter filter;
+    memcpy(text, bytes, len < KEY_CAPACITY ? len : KEY_CAPACITY);
+    char *name = strchrnul(text, '\n');
+    if (*name)
+        *name++ = 0;
+
+    name_filter_init(&filter, text);
+    bool is_found = name_filter_matches(&filter, name);
+    check(name_filter_occurs_in(&filter, text), "a name contains itself");
+
+    for (char *at = name; *at; at++)
+        if (*at == 'a')
+            *at = 'A';
+    check(name_filter_matches(&filter, name) == is_found, "letter case does not matter");
+    return 0;
+}

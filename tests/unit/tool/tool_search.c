@@ -1,0 +1,122 @@
+/* Which names a search finds, and which items a ranking keeps. */
+#include <fnmatch.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "tests/unit/rows.h"
+#include "tests/unit/suite.h"
+#include "tools/larder/api/search/name_filter.h"
+#include "tools/larder/api/search/ranking.h"
+
+static bool finds(const char *text, const char *name)
+{
+    struct name_filter filter;
+    name_filter_init(&filter, text);
+    return name_filter_matches(&filter, name);
+}
+
+START_TEST(names_match_in_any_spelling)
+{
+    static const struct row {
+        const char *name, *text, *key;
+        bool is_found;
+    } rows[] = {
+        {"no text", "", "a", true},
+        {"a part", "PORT", "2030/Report.pdf", true},
+        {"a backslash in plain text", "a\\b", "a\\b", true},
+        {"a separate accent in the key", "CAF\u00c9", "cafe\u0301", true},
+        {"a separate accent in the text", "cafe\u0301", "CAF\u00c9", true},
+        {"a separate accent still counts", "cafe", "cafe\u0301", false},
+        {"two accents in any order", "e\u0302\u0323", "\u1ec6", true},
+        {"an accent that joins only in lower case", "J\u030c", "\u01f0", true},
+        {"a dotted capital I", "izmir", "I\u0307zmir", true},
+        {"a final sigma", "ΟΔΟΣ", "οδος", true},
+        {"Hangul", "\ud55c", "\u1112\u1161\u11ab", true},
+        {"an invalid byte", "\xe9X", "caf\xe9x", true},
+        {"another invalid byte", "\xe8", "caf\xe9", false},
+        {"half of a character", "\xc3", "é", false},
+        {"a star crosses folders", "*.JPG", "a/.b/c.jpg", true},
+        {"a pattern covers the end", "*.jpg", "c.jpg.txt", false},
+        {"a pattern covers the start", "c*", "a/c", false},
+        {"a letter with its accent", "caf?", "cafe\u0301", true},
+        {"characters, and not bytes", "caf??", "café", false},
+        {"a set of characters", "*[é]*", "à", false},
+        {"a range", "[А-Я]", "ж", true},
+        {"a class", "[[:digit:]_][[:upper:]]", "7a", true},
+        {"a negated class", "[![:digit:]]", "7", false},
+        {"an open bracket", "a[b", "a[b", true},
+        {"an escaped bracket", "*\\[1]*", "a[1].txt", true},
+        {"a final backslash", "*\\", "a\\", true},
+    };
+    FOR_EACH (row, rows)
+        ck_row(finds(row->text, row->key) == row->is_found);
+}
+END_TEST
+
+START_TEST(the_longest_names_fit)
+{
+    static const char *const pieces[] = {"\ufb2c", "\u0344", "\xff", "a"};
+    FOR_EACH (piece, pieces) {
+        char name[KEY_CAPACITY + 1], *end = name;
+        while (end < name + KEY_CAPACITY)
+            end = stpcpy(end, *piece);
+        ck_assert(finds(name, name));
+        ck_assert(!finds("*?*?*?*?*?*?*?*?*?*?*?*?*b", name));
+    }
+}
+END_TEST
+
+START_TEST(ascii_patterns_agree_with_fnmatch)
+{
+    static const char *const pieces[] = {"*",     "*",   "?", "[a-B]", "[!a]", "[]-]",
+                                         "[^/b]", "\\*", "a", "B",     "/"};
+    unsigned seed = 1;
+    for (int round = 0; round < 20000; round++) {
+        char pattern[64] = "", name[8] = "", *end = pattern;
+        for (int left = rand_r(&seed) % 6; left; left--)
+            end = stpcpy(end, pieces[(size_t)rand_r(&seed) % (sizeof pieces / sizeof *pieces)]);
+        for (int left = rand_r(&seed) % 7; left; left--)
+            name[left - 1] = "aAbc/]-*"[rand_r(&seed) % 8];
+
+        bool expected = strpbrk(pattern, "*?[") ? !fnmatch(pattern, name, FNM_CASEFOLD)
+                                                : strcasestr(name, pattern) != NULL;
+        if (finds(pattern, name) != expected)
+            ck_abort_msg("'%s' and '%s'", pattern, name);
+    }
+}
+END_TEST
+
+static bool is_less(const void *a, const void *b, const void *arg UNUSED)
+{
+    return *(const size_t *)a < *(const size_t *)b;
+}
+
+/* COUNT is prime, so each step gives another order of the same numbers. */
+START_TEST(a_ranking_keeps_the_first_items)
+{
+    enum { COUNT = 23 };
+    for (size_t step = 1; step < COUNT; step++)
+        for (size_t limit = 1; limit <= COUNT + 1; limit++) {
+            struct ranking ranking = {.limit = limit, .precedes = is_less};
+            for (size_t i = 1; i <= COUNT; i++)
+                ck_assert(ranking_add(&ranking, &(size_t){i * step % COUNT}, sizeof i));
+            ranking_sort(&ranking);
+
+            ck_assert(ranking.has_dropped == (limit < COUNT));
+            ck_assert_uint_eq(ranking.count, limit < COUNT ? limit : COUNT);
+            for (size_t i = 0; i < ranking.count; i++)
+                ck_assert_uint_eq(*(const size_t *)ranking.items[i], i);
+            ranking_free(&ranking);
+        }
+}
+END_TEST
+
+int main(void)
+{
+    const TTest *const tests[] = {names_match_in_any_spelling, the_longest_names_fit,
+                                  ascii_patterns_agree_with_fnmatch,
+                                  a_ranking_keeps_the_first_items, NULL};
+    Suite *suite = suite_create("search");
+    suite_case(suite, "search", tests);
+    return suite_run(suite);
+}

@@ -1,0 +1,190 @@
+/*
+ * Folds names into one spelling, and matches them against a text or a pattern.
+ *
+ * fnmatch() is no alternative. It needs a UTF-8 locale, and glibc tries again byte by byte if the
+ * characters do not match, so that "*[é]*" would find "à".
+ */
+#include "tools/larder/api/search/name_filter.h"
+
+#include <assert.h>
+#include <string.h>
+#include <unicase.h>
+#include <unictype.h>
+#include <uninorm.h>
+#include <unistr.h>
+
+#include "common/base/text.h"
+
+enum { INVALID_BYTES = 0x10FE00 }; /* Invalid bytes become private characters from here on. */
+
+/* --- Folding --- */
+
+/* Returns the number of characters. */
+static size_t decode(const char *text, size_t len, uint32_t *characters)
+{
+    size_t count = 0;
+    for (size_t at = 0; at < len; count++) {
+        size_t width = text_utf8(text + at, len - at);
+        if (width)
+            at += (size_t)u8_mbtouc(&characters[count], (const uint8_t *)text + at, width);
+        else
+            characters[count] = INVALID_BYTES + (uint32_t)(uint8_t)text[at++];
+    }
+    return count;
+}
+
+/* Joins accents with their letters, and returns the new number of characters. Only a letter with
+ * dozens of accents needs memory, and the text stays as it is if there is none. */
+static size_t compose(uint32_t *characters, size_t count)
+{
+    uint32_t composed[FOLDED_CAPACITY];
+    size_t len = FOLDED_CAPACITY;
+    const uint32_t *result = u32_normalize(UNINORM_NFC, characters, count, composed, &len);
+    if (!result)
+        return count;
+
+    assert(result == composed);
+    memcpy(characters, composed, len * sizeof *composed);
+    return len;
+}
+
+static void fold_unicode(const char *text, uint32_t *folded)
+{
+    size_t count = compose(folded, decode(text, strlen(text), folded));
+
+    /* Going through upper case unites letters with two lower-case forms, such as the sigma. */
+    for (size_t i = 0; i < count; i++)
+        folded[i] = uc_tolower(uc_toupper(folded[i]));
+
+    /* Some accents can join only a lower-case letter. */
+    count = compose(folded, count);
+    folded[count] = 0;
+}
+
+static void fold(const char *text, uint32_t folded[FOLDED_CAPACITY + 1])
+{
+    size_t len = strlen(text);
+    assert(len <= KEY_CAPACITY);
+    for (size_t i = 0; i <= len; i++) {
+        uint32_t c = (uint8_t)text[i];
+        if (c >= 0x80) {
+            fold_unicode(text, folded);
+            return;
+        }
+        folded[i] = c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c;
+    }
+}
+
+/* --- Patterns. Each take_ function advances *at past what it has read. --- */
+
+static uint32_t take_literal(const uint32_t **at)
+{
+    if (**at == '\\' && (*at)[1])
+        (*at)++;
+    return *(*at)++;
+}
+
+/* Reads a class, a range or one character of a set, and returns whether that includes `c`. */
+static bool take_member(const uint32_t **at, uint32_t c)
+{
+    static const struct {
+        const uint32_t *name;
+        bool (*has)(ucs4_t c);
+    } classes[] = {
+        {U"[:alnum:]", uc_is_alnum}, {U"[:alpha:]", uc_is_alpha}, {U"[:blank:]", uc_is_blank},
+        {U"[:cntrl:]", uc_is_cntrl}, {U"[:digit:]", uc_is_digit}, {U"[:graph:]", uc_is_graph},
+        {U"[:lower:]", uc_is_lower}, {U"[:print:]", uc_is_print}, {U"[:punct:]", uc_is_punct},
+        {U"[:space:]", uc_is_space}, {U"[:upper:]", uc_is_lower}, {U"[:xdigit:]", uc_is_xdigit}};
+    for (size_t i = 0; **at == '[' && i < sizeof classes / sizeof *classes; i++)
+        if (u32_startswith(*at, classes[i].name)) {
+            *at += u32_strlen(classes[i].name);
+            return classes[i].has(c);
+        }
+
+    uint32_t first = take_literal(at), last = first;
+    if (**at == '-' && (*at)[1] && (*at)[1] != ']') {
+        (*at)++;
+        last = take_literal(at);
+    }
+    return first <= c && c <= last;
+}
+
+/* Reads a set such as "[!a-z]", and returns whether it matches `c`. A bracket that is never closed
+ * stands for itself. */
+static bool take_set(const uint32_t **at, uint32_t c)
+{
+    bool is_negated = (*at)[1] == '!' || (*at)[1] == '^', is_member = false;
+    const uint32_t *first = *at + 1 + is_negated, *end = first;
+    while (*end && (*end != ']' || end == first))
+        is_member |= take_member(&end, c);
+    if (!*end)
+        return take_literal(at) == c;
+
+    *at = end + 1;
+    return is_member != is_negated;
+}
+
+/* Reads the part of a pattern that stands for one character, and returns whether it matches `c`. */
+static bool take_element(const uint32_t **at, uint32_t c)
+{
+    switch (**at) {
+    case 0:
+        return false;
+    case '?':
+        (*at)++;
+        return true;
+    case '[':
+        return take_set(at, c);
+    default:
+        return take_literal(at) == c;
+    }
+}
+
+/* After a mismatch, the latest star covers one more character. No earlier star needs another try,
+ * so the time cannot grow exponentially. */
+static bool matches_pattern(const uint32_t *pattern, const uint32_t *name)
+{
+    const uint32_t *after_star = NULL, *uncovered = name;
+    while (*name || *pattern == '*') {
+        if (*pattern == '*') {
+            after_star = ++pattern;
+            uncovered = name;
+        } else if (take_element(&pattern, *name)) {
+            name++;
+        } else if (after_star) {
+            pattern = after_star;
+            name = ++uncovered;
+        } else {
+            return false;
+        }
+    }
+    return !*pattern;
+}
+
+/* --- The filter --- */
+
+void name_filter_init(struct name_filter *filter, const char *text)
+{
+    filter->is_pattern = strpbrk(text, "*?[") != NULL;
+    fold(text, filter->text);
+}
+
+bool name_filter_occurs_in(const struct name_filter *filter, const char *name)
+{
+    uint32_t folded[FOLDED_CAPACITY + 1];
+    if (!*filter->text)
+        return true;
+
+    fold(name, folded);
+    return u32_strstr(folded, filter->text) != NULL;
+}
+
+bool name_filter_matches(const struct name_filter *filter, const char *name)
+{
+    uint32_t folded[FOLDED_CAPACITY + 1];
+    if (!filter->is_pattern)
+        return name_filter_occurs_in(filter, name);
+
+    fold(name, folded);
+    return matches_pattern(filter->text, folded);
+}

@@ -1,0 +1,31 @@
+/*
+ * Compares names with the text of a search. Letter case does not matter, and neither does whether
+ * an accent is part of its letter or follows it, as in file names from macOS. A byte that is not
+ * valid UTF-8 counts as one character.
+ */
+#ifndef LARDER_TOOLS_NAME_FILTER_H
+#define LARDER_TOOLS_NAME_FILTER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+#include "common/format/objects/key.h"
+
+/* Normalizing turns a character into at most three. */
+enum { FOLDED_CAPACITY = 3 * KEY_CAPACITY };
+
+struct name_filter {
+    bool is_pattern; /* The text has '*', '?' or '['. */
+    uint32_t text[FOLDED_CAPACITY + 1];
+};
+
+/* In these functions, `text` and `name` have at most KEY_CAPACITY bytes. */
+void name_filter_init(struct name_filter *filter, const char *text);
+/* Returns whether the name contains the text, in which no character has a special meaning. */
+bool name_filter_occurs_in(const struct name_filter *filter, const char *name) MUST_CHECK;
+/* Works like name_filter_occurs_in(), unless the text is a pattern. A pattern has the syntax of the
+ * shell and must match the entire name, but its wildcards also match '/'. */
+bool name_filter_matches(const struct name_filter *filter, const char *name) MUST_CHECK;
+
+#endif

@@ -1,0 +1,35 @@
+/* Prints the rows of `larder ls` and `larder find`, as lines or as one JSON document. */
+#ifndef LARDER_TOOLS_KEY_PRINTER_H
+#define LARDER_TOOLS_KEY_PRINTER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+#include "common/base/status.h"
+
+struct info;
+struct listed_object;
+
+/* The caller sets the members before `has_headings`, and zeroes the rest. */
+struct key_printer {
+    bool long_format, human_readable, has_size_columns, versions, json;
+    bool raw;         /* Keys are not percent-encoded. */
+    bool null;        /* Like `raw`, but each key is followed by a NUL. */
+    bool has_records; /* The keys come from /admin/keys. */
+    bool has_headings;
+    uint64_t count; /* The number of keys printed so far. */
+};
+
+void key_printer_begin(struct key_printer *printer);
+/* These print one row, and fail only with ST_NO_MEMORY. For a record, `object` is NULL if its size
+ * and time are not known. */
+enum status key_printer_add_record(struct key_printer *printer, const struct info *info,
+                                   const struct listed_object *object) MUST_CHECK;
+enum status key_printer_add_object(struct key_printer *printer,
+                                   const struct listed_object *object) MUST_CHECK;
+/* Ends a listing whose last result was `st`, and returns the exit status. The JSON document is
+ * closed even after a failure, so that the partial result can be parsed. */
+int key_printer_end(const struct key_printer *printer, enum status st) MUST_CHECK;
+
+#endif
