@@ -155,11 +155,12 @@ class OneMaster(S3Test):
         self.assertNotRegex(metrics, '"reader"|invented')
         local_admin = self.new_key("local", "--permissions", "admin", "--bucket", bucket)
         with Console(self.c, "--login", *SECRET) as console:
-            page = User(console, *ROOT).get("/")
+            page = User(console, *ROOT).get("/traffic")
             self.assertRegex(page.body.decode(), r"(?s)<svg.* v-60.*<td>reader<td>7<td>0")
             self.assertNotIn(b"<i>", page.body)
             self.assertIn("InvalidAccessKeyId", text_of(page))
             self.assertNotIn(b"reader", User(console, *local_admin).get("/").body)
+            self.assertIn("denied access", text_of(User(console, *local_admin).get("/traffic")))
         for account in READER, local_admin, self.new_key("prometheus", "--permissions", "metrics"):
             self.expect(fetch("GET", url + "/admin/traffic?part", None, basic(account)), 403)
         self.expect(fetch("GET", url + "/admin/traffic?minutes=61", None, basic(ROOT)), 400)

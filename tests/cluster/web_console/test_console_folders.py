@@ -57,14 +57,12 @@ class FolderTest(ClusterTest):
             self.assertNotIn(b"<i>", self.user.get(page).body)
         self.assertNotIn("covers only", text_of(self.user.get(folder + "&sort=size")))
 
-    def test_a_large_folder_says_what_is_covered(self):
-        self.larder("bench", "--op", "put", "--prefix", "/large/", "-n", "10100", "--size", "1")
+    def test_a_large_folder_is_searched_completely(self):
+        self.larder("bench", "--op", "put", "--prefix", "/large/", "-n", "2100", "--size", "1")
         keys = self.larder("ls", "/large/").split()
         pages = list(self.pages("/keys?prefix=/large/&filter=99"))
         self.assertCountEqual([name for names, _ in pages for name in names],
                               [key.split("/", 2)[2] for key in keys if "99" in key])
-        self.assertRegex(pages[0][1], r"covers only [\d,]+ names before ")
-        self.assertRegex(pages[-1][1], r"covers only [\d,]+ names from \S+ on\.")
 
     def test_a_new_folder(self):
         self.expect(self.s3.put("/tree"), 200)

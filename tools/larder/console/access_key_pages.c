@@ -146,6 +146,7 @@ static void add_form(struct page *page, const struct json *list, const struct ac
          "photos/2024/ works too.</small></label>",
          form->buckets);
     add_policies_field(out, list, buf_text(&form->policies), true);
+    page_add_groups_field(out, list, buf_text(&form->groups));
     html(out,
          "<label><b>Expires</b><input name=expires value='$t' placeholder=never "
          "autocapitalize=none><small>Enter a date such as 2030-01-31, or a duration such as "

@@ -177,16 +177,34 @@ static bool parse_policies(const struct buf *text, struct account_text *wanted, 
     return ok;
 }
 
+/* Sets the policies and groups if any are ticked, and otherwise the permissions. */
+static bool parse_access(const struct access_key_form *form, struct account_text *wanted,
+                         struct buf *why)
+{
+    if (!form->policies.len && !form->groups.len)
+        return parse_list(form->permissions, add_permission, wanted, why);
+
+    if (form->groups.len)
+        account_text_set(wanted, DETAIL_GROUPS, form->groups.data);
+    if (form->policies.len)
+        return parse_policies(&form->policies, wanted, why);
+    account_text_set(wanted, DETAIL_POLICIES, "");
+    return true;
+}
+
 static bool parse_form(const struct access_key_form *form, const struct json *list,
                        struct account_text *wanted, struct buf *why)
 {
     const char *fault = account_text_check_name(form->name);
+    bool has_chosen_permissions = *form->buckets || strcmp(form->permissions, "read,write") != 0;
     if (strcasecmp(form->name, ANONYMOUS) == 0)
         fault = "this name stands for clients without an access key. To let anyone download, make "
                 "a bucket public in its settings";
     else if (find_account(list, form->name))
         fault = "an access key with this name already exists. Choose another name";
-    else if (form->policies.len && (*form->buckets || strcmp(form->permissions, "read,write") != 0))
+    else if (form->groups.len && has_chosen_permissions)
+        fault = "groups replace the permissions and buckets, so leave those two as they were";
+    else if (form->policies.len && has_chosen_permissions)
         fault = "policies replace the permissions and buckets, so leave those two as they were";
     if (fault) {
         buf_adds(why, fault);
@@ -204,8 +222,7 @@ static bool parse_form(const struct access_key_form *form, const struct json *li
         return false;
     }
     buf_adds(&wanted->secret, form->secret);
-    return (form->policies.len ? parse_policies(&form->policies, wanted, why)
-                               : parse_list(form->permissions, add_permission, wanted, why)) &&
+    return parse_access(form, wanted, why) &&
            (!*form->buckets || parse_list(form->buckets, add_folder, wanted, why)) &&
            (!*form->expires ||
             account_options_expiry("Expires", form->expires, &wanted->expires_ms, why));
@@ -221,7 +238,8 @@ void route_add_access_key(struct visit *visit)
                    visit_field(visit, "buckets", form.buckets) &&
                    visit_field(visit, "permissions", form.permissions) &&
                    visit_field(visit, "expires", form.expires) &&
-                   visit_long_field(visit, "policies", &form.policies);
+                   visit_long_field(visit, "policies", &form.policies) &&
+                   visit_long_field(visit, "groups", &form.groups);
     SCOPED_JSON *list = is_read ? access_keys_fetch(visit) : NULL;
     bool valid = list && parse_form(&form, list, &wanted, &why);
     if (list && !valid)
@@ -231,6 +249,7 @@ void route_add_access_key(struct visit *visit)
         page_access_keys(&visit->page, list, &form);
     }
     buf_free(&form.policies);
+    buf_free(&form.groups);
 }
 
 static void change_existing(struct visit *visit, enum account_action action)

@@ -41,6 +41,7 @@ function showState(tone, text, stale = false) {
   if (stale) document.title = "Not live · larder";
 }
 
+// Returns false if the page must not be refreshed again, because its search has become long.
 async function refresh() {
   const late = setTimeout(showState, LATE_MS, "care", "waiting for the master", true);
   try {
@@ -51,10 +52,13 @@ async function refresh() {
     document.title = page.title;
     if (response.ok) showState("good", "live");
     else showState("care", "trying again");
+    return !response.ok || Number(main.dataset.refresh) > 0;
   } catch {
     showState("bad", "larder console does not respond", true);
+    return true;
+  } finally {
+    clearTimeout(late);
   }
-  clearTimeout(late);
 }
 
 // Refreshes the page every `every` milliseconds and after each event. A hidden tab sends no requests
@@ -79,9 +83,11 @@ async function stayLive(every) {
     await new Promise(resolve => setTimeout(resolve, PAUSE_MS));
     if (document.hidden || performance.now() < due) continue;
     due = performance.now() + every;
-    await refresh();
+    if (!await refresh()) break;
     listen();
   }
+  events?.close();
+  showState("plain", "reload to update");
 }
 
 const notice = document.getElementById("notice");

@@ -97,6 +97,25 @@ void page_add_memberships(struct buf *out, const struct json *list, const struct
     wire_memory_free(&all.memory);
 }
 
+void page_add_groups_field(struct buf *out, const struct json *list, const char *chosen)
+{
+    struct group_list all = {0};
+    if (!group_list_read(&all, list)) {
+        out->failed = true;
+    } else if (all.is_supported) {
+        html(out, "<div role=group aria-label=Groups><b>Groups</b><div class=choices>");
+        for (size_t i = 0; i < all.count; i++) {
+            const char *name = all.groups[i].name;
+            page_add_checkbox(out, "groups", name, name, policy_list_has(chosen, name));
+        }
+        if (!all.count)
+            html(out, "<p>There are no groups yet. <a href=/group>Create a group</a></p>");
+        html(out, "</div><small>If you tick any, their policies replace the permissions and "
+                  "buckets.</small></div>");
+    }
+    wire_memory_free(&all.memory);
+}
+
 static void add_hidden_names(struct buf *out, const char *field, const struct group_names *list)
 {
     html(out, "<input type=hidden name=$t value='", field);
@@ -132,6 +151,46 @@ static void add_choices(struct buf *out, const char *field, const struct group_n
     }
 }
 
+/* Returns whether an access key could be a member if it had policies instead of permissions. */
+static bool lacks_only_policies(const struct json *account)
+{
+    return !json_member(account, "policies") && !*string_member(account, "parent") &&
+           json_bool(json_member(account, "stored"), true) &&
+           strcmp(string_member(account, "access_key"), ANONYMOUS) != 0;
+}
+
+static void add_members(struct buf *out, const struct group *group, const struct json *accounts)
+{
+    html(out, "<div role=group aria-label=Members><b>Members</b><div class=choices>");
+    size_t before = out->len;
+    add_choices(out, "members", &group->members, accounts, possible_member);
+    if (out->len == before)
+        html(out, "<p>No access key can join yet.</p>");
+    html(out, "</div><small>For a new member, save the group, and then tick it when you create the "
+              "access key.</small></div>");
+}
+
+/* Appends the access keys that are not offered as members, and says how to change that. */
+static void add_ineligible(struct buf *out, const struct json *accounts)
+{
+    bool has_any = false;
+    for (size_t i = 0; i < json_count(accounts); i++) {
+        const char *name = string_member(json_item(accounts, i), "access_key");
+        if (!lacks_only_policies(json_item(accounts, i)))
+            continue;
+        if (!has_any)
+            html(out, "<div id=ineligible><b>Cannot join</b><div class=choices>");
+        has_any = true;
+        html(out, "<a href='/access-keys?edit=$u'>$t</a>", name, name);
+    }
+
+    if (has_any)
+        html(out,
+             "</div><small>These access keys have permissions, but a member has only policies. "
+             "To let an access key join, open it and tick a policy or <i>Allow nothing</i>. "
+             "It loses its permissions as soon as you save that.</small></div>");
+}
+
 void page_group(struct page *page, const struct json *list, const struct group *group,
                 const struct group *was)
 {
@@ -145,12 +204,10 @@ void page_group(struct page *page, const struct json *list, const struct group *
          was ? "Group" : "New group", page->token, group->name, was ? "readonly" : "required");
     page_add_status(out, group->is_disabled);
     html(out, "<small>The members of a disabled group can do nothing, even if they have other "
-              "policies.</small></label><div role=group aria-label=Members><b>Members</b><div "
-              "class=choices>");
-    add_choices(out, "members", &group->members, json_member(list, "accounts"), possible_member);
-    html(out, "</div><small>An access key can be a member if it has policies, or <i>Allow "
-              "nothing</i>, instead of permissions.</small></div><div role=group "
-              "aria-label=Policies><b>Policies</b><div class=choices>");
+              "policies.</small></label>");
+    add_members(out, group, json_member(list, "accounts"));
+    add_ineligible(out, json_member(list, "accounts"));
+    html(out, "<div role=group aria-label=Policies><b>Policies</b><div class=choices>");
     add_choices(out, "policies", &group->policies, json_member(list, "policies"), possible_policy);
     html(out, "</div><small>Each member gets these in addition to its own policies.</small></div>");
     if (was) {

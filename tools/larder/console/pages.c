@@ -48,6 +48,8 @@ void page_begin(struct page *page, const char *title)
     add_tab(page, TAB_OBJECTS, "/keys", "Objects");
     if (!page->hides_access_keys)
         add_tab(page, TAB_ACCESS_KEYS, "/access-keys", "Access keys");
+    if (!page->hides_overview)
+        add_tab(page, TAB_TRAFFIC, "/traffic", "Traffic");
     if (page->has_signed_on)
         add_tab(page, TAB_MY_KEY, "/my-key", "My access key");
     html(out, "</nav><span id=live role=status></span>");

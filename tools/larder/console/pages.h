@@ -24,7 +24,15 @@ struct share;
 enum { FIELD_SIZE = 1024 }; /* The size of a form's text field, including the NUL. */
 
 /* The entries of the navigation bar. */
-enum page_tab { TAB_NONE, TAB_OVERVIEW, TAB_BUCKETS, TAB_OBJECTS, TAB_ACCESS_KEYS, TAB_MY_KEY };
+enum page_tab {
+    TAB_NONE,
+    TAB_OVERVIEW,
+    TAB_BUCKETS,
+    TAB_OBJECTS,
+    TAB_ACCESS_KEYS,
+    TAB_TRAFFIC,
+    TAB_MY_KEY
+};
 
 struct page {
     struct buf out;
@@ -200,7 +208,7 @@ const char *page_setting_name(enum bucket_field field);
 struct access_key_form {
     char name[FIELD_SIZE], permissions[FIELD_SIZE], buckets[FIELD_SIZE], expires[FIELD_SIZE];
     char secret[FIELD_SIZE];
-    struct buf policies; /* The names of the ticked policies, separated by commas. */
+    struct buf policies, groups; /* The ticked names, separated by commas. */
 };
 
 /* `list` is the master's list of accounts. */

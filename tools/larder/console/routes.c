@@ -2,7 +2,7 @@
  * This file handles the console's HTTP requests:
  *
  *   GET  /                      shows the overview
- *   GET  /keys?prefix=&start=   shows one page of a folder, with an optional &filter= and &sort=
+ *   GET  /keys?prefix=&start=   shows one page of a folder, or of a search (folder_list.h)
  *   GET  /download?key=         sends an object, or its &version=, as an attachment
  *   GET  /preview?key=          sends an image for an object's page
  *   GET  /events?prefix=        forwards the master's ?watch stream
@@ -31,6 +31,7 @@
 #include "tools/larder/console/callback.h"
 #include "tools/larder/console/handlers.h"
 #include "tools/larder/console/objects/preview.h"
+#include "tools/larder/console/traffic_section.h"
 #include "tools/larder/console/visit.h"
 
 /* The actions behind the buttons on the overview. */
@@ -75,6 +76,20 @@ static void show_overview(struct visit *visit)
     } else {
         visit_fail(visit, "get the status");
     }
+    survey_free(&survey);
+}
+
+static void show_traffic(struct visit *visit)
+{
+    struct survey survey = {0};
+    if (!visit->page.hides_overview) /* Each refresh of a refused page would be another refusal. */
+        visit->page.kind = PAGE_LIST;
+
+    store_survey_traffic(&visit->session, &survey);
+    if (survey.why_no_traffic && visit->session.status != 404)
+        visit_fail(visit, "get the counts of requests");
+    else
+        page_traffic(&visit->page, &survey);
     survey_free(&survey);
 }
 
@@ -196,6 +211,7 @@ static const struct {
     void (*handle)(struct visit *visit);
 } routes[] = {
     {HTTP_GET, TAB_OVERVIEW, "/", show_overview},
+    {HTTP_GET, TAB_TRAFFIC, "/traffic", show_traffic},
     {HTTP_GET, TAB_BUCKETS, "/buckets", route_buckets},
     {HTTP_POST, TAB_BUCKETS, "/create-bucket", route_create_bucket},
     {HTTP_GET, TAB_BUCKETS, "/bucket", route_bucket},

@@ -333,7 +333,7 @@ static bool fetch_leader_status(struct session *session, struct store_status *st
     return store_status_take(status, store_json(session, ROUTE_STATUS));
 }
 
-static void fetch_traffic(struct session *session, struct survey *survey)
+void store_survey_traffic(struct session *session, struct survey *survey)
 {
     if (!traffic_report_take(&survey->traffic, store_json(session, ROUTE_TRAFFIC)))
         survey->why_no_traffic = session->status == 404
@@ -352,7 +352,7 @@ bool store_survey(struct session *session, struct survey *survey)
     if (!(survey->volumes = calloc(survey->list.count + 1, sizeof *survey->volumes)))
         return false;
     survey->count = survey->list.count;
-    fetch_traffic(session, survey);
+    store_survey_traffic(session, survey);
     struct http_fetcher *fetcher = http_fetcher_new();
     uint64_t until = loop_now_ms() + SCRUB_QUERY_MS;
     for (size_t i = 0; i < survey->count; i++) {

@@ -106,7 +106,7 @@ struct survey_volume {
     struct drain_count drain;
 };
 
-enum { SURVEY_TRAFFIC_ROWS = 5 };
+enum { SURVEY_TRAFFIC_ROWS = 10 };
 
 /* All the data that the overview page shows. */
 struct survey {
@@ -120,6 +120,8 @@ struct survey {
 
 /* Fills in `survey`. The caller must call survey_free() even if this returns false. */
 bool store_survey(struct session *session, struct survey *survey) MUST_CHECK;
+/* Fills in only `traffic` and `why_no_traffic`. */
+void store_survey_traffic(struct session *session, struct survey *survey);
 void survey_free(struct survey *survey);
 
 #endif

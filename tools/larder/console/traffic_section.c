@@ -61,7 +61,9 @@ static void add_rows(struct buf *out, const struct traffic_rows *rows, const cha
 static void add_refusals(struct buf *out, const struct traffic_report *report)
 {
     html(out, "<section id=refusals><h2>Latest refusals</h2><div class=card>");
-    for (size_t i = 0; i < report->refusal_count && i < SURVEY_TRAFFIC_ROWS; i++) {
+    if (!report->refusal_count)
+        html(out, "<p class=empty>No request was refused.</p>");
+    for (size_t i = 0; i < report->refusal_count; i++) {
         const struct traffic_refusal *refusal = &report->refusals[i];
         SCOPED_BUF request = BUF_INIT;
         SCOPED_BUF rule = BUF_INIT;
@@ -76,23 +78,56 @@ static void add_refusals(struct buf *out, const struct traffic_report *report)
     html(out, "</div></section>\n");
 }
 
-void traffic_section_add(struct buf *out, const struct survey *survey)
+/* Starts the section, and says which counts are missing. If all are, it ends the section and
+ * returns false. */
+static bool begin_section(struct buf *out, const struct survey *survey)
 {
     const struct traffic_report *report = &survey->traffic;
     html(out, "<section id=traffic><h2>Requests in the last hour</h2><div class=card>");
     if (survey->why_no_traffic) {
         html(out, "<p class=empty>$t</p></div></section>\n", survey->why_no_traffic);
-        return;
+        return false;
     }
     for (size_t i = 0; i < report->gap_count; i++)
         html(
             out,
             "<div class=work><p class='problem care'>The requests of $t are missing. $s.</p></div>",
             report->gaps[i].master, report->gaps[i].why);
-    add_graph(out, report);
-    add_rows(out, &report->groups[TRAFFIC_BY_ACCESS_KEY], "Access key");
-    add_rows(out, &report->groups[TRAFFIC_BY_BUCKET], "Bucket");
-    html(out, "</div></section>\n");
-    if (report->refusal_count)
+    return true;
+}
+
+void page_traffic(struct page *page, const struct survey *survey)
+{
+    struct buf *out = &page->out;
+    const struct traffic_report *report = &survey->traffic;
+    page_begin(page, "Traffic");
+    html(out, "<section id=place><h1>Traffic</h1></section>\n");
+
+    if (begin_section(out, survey)) {
+        add_graph(out, report);
+        add_rows(out, &report->groups[TRAFFIC_BY_ACCESS_KEY], "Access key");
+        add_rows(out, &report->groups[TRAFFIC_BY_BUCKET], "Bucket");
+        html(out, "</div></section>\n");
         add_refusals(out, report);
+    }
+    html(out, "</main>\n");
+}
+
+void traffic_section_add(struct buf *out, const struct survey *survey)
+{
+    const struct traffic_report *report = &survey->traffic;
+    const struct traffic_rows *clients = &report->groups[TRAFFIC_BY_ACCESS_KEY];
+    uint64_t sum[TRAFFIC_FIGURES] = {0};
+    if (!begin_section(out, survey))
+        return;
+
+    for (size_t i = 0; i < TRAFFIC_MINUTES; i++)
+        traffic_figures_add(sum, report->minutes[i]);
+    html(out, "<div id=traffic-summary class=work><p>$n request$p, with $n error$p.",
+         sum[TRAFFIC_REQUESTS], sum[TRAFFIC_ERRORS]);
+    if (clients->count)
+        html(out, " The busiest client is <b>$t</b>.", clients->list[0].name);
+    if (report->refusal_count)
+        html(out, "<small>Latest refusal: $d</small>", report->refusals[0].time_ms);
+    html(out, "</p><a href=/traffic>Clients and refusals</a></div></div></section>\n");
 }

@@ -1,10 +1,10 @@
-/* This module renders the part of the overview that shows what `larder top` shows. */
+/* This module renders what `larder top` shows, as a page and as a section of the overview. */
 #ifndef LARDER_TOOLS_TRAFFIC_SECTION_H
 #define LARDER_TOOLS_TRAFFIC_SECTION_H
 
-struct buf;
-struct survey;
+#include "tools/larder/console/pages.h"
 
+void page_traffic(struct page *page, const struct survey *survey);
 void traffic_section_add(struct buf *out, const struct survey *survey);
 
 #endif

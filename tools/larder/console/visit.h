@@ -20,7 +20,7 @@ struct console {
     unsigned port;              /* The port on which the console listens. */
     char token[SHA256_HEX + 1]; /* Without --login, the CSRF token that every change must have. */
     /* The numbers of requests in progress, for the kinds that can occupy a thread for long. */
-    atomic_uint downloads, watches, sign_ins, sign_ons, offer_queries;
+    atomic_uint downloads, watches, scans, sign_ins, sign_ons, offer_queries;
     /* These members belong to sign_on.c. */
     char flow_key[SHA256_HEX + 1];
     atomic_bool offers_sign_on;    /* The master has an issuer and a client ID. */
@@ -30,7 +30,7 @@ struct console {
 /* These limits keep some threads free for pages. An upload needs two threads. */
 enum { STREAMS_MAX = 24, SIGN_INS_MAX = 4, SIGN_ONS_MAX = 8, OFFER_QUERIES_MAX = 2 };
 _Static_assert(2 * STREAMS_MAX + 2 * UPLOADS_MAX + SIGN_INS_MAX + SIGN_ONS_MAX + OFFER_QUERIES_MAX +
-                       16 <=
+                       SCANS_MAX + 16 <=
                    WEB_THREADS,
                "threads for pages");
 

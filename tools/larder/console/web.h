@@ -15,7 +15,7 @@
 #include "common/base/buf.h"
 #include "common/http/http_head.h"
 
-enum { WEB_THREADS = 106 }; /* The limit on concurrent handlers. Further requests wait. */
+enum { WEB_THREADS = 110 }; /* The limit on concurrent handlers. Further requests wait. */
 
 struct option_list;
 struct web;

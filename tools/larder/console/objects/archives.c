@@ -110,18 +110,13 @@ static bool add_object(struct archive *archive, const struct key *key, bool is_l
     return (archive->has_entry || add_chunk(archive, "", 0)) && zip_writer_end(&archive->zip);
 }
 
-static bool is_folder_marker(const struct listed_object *object)
-{
-    return !object->size && object->key.bytes[object->key.len - 1] == '/';
-}
-
 /* An encrypted marker of a folder cannot be read, but the listing has all that its entry needs. */
 static bool add_listed(struct archive *archive, const struct listed_object *object,
                        const struct key *next)
 {
     const struct key *key = &object->key;
     archive->is_taken = next && may_precede_folder(key, next) && is_also_folder(archive, key);
-    if (!object->encrypted_size || !is_folder_marker(object))
+    if (!object->encrypted_size || !object_is_folder_marker(object))
         return add_object(archive, key, true);
 
     if (!zip_writer_begin(&archive->zip, key->bytes + archive->above, archive->is_taken, 0,
@@ -135,7 +130,7 @@ static bool check_listed(struct archive *archive, const struct listed_object *ob
                          const struct key *next UNUSED)
 {
     struct session *session = &archive->visit->session;
-    if (!object->encrypted_size || is_folder_marker(object))
+    if (!object->encrypted_size || object_is_folder_marker(object))
         return true;
 
     buf_adds(&archive->doing, "read ");
@@ -196,7 +191,7 @@ static bool add_selection(struct archive *archive, struct selection *selection)
     struct selected row;
     bool has_folder = false;
     for (struct selection rest = *selection; !has_folder && selection_next(&rest, &row);)
-        has_folder = row.folder;
+        has_folder = strchr(row.key.bytes + strlen(rest.folder), '/') != NULL;
     while (selection_next(selection, &row)) {
         archive->is_taken = has_folder && !row.folder && is_also_folder(archive, &row.key);
         if (!(row.folder ? walk_folder(archive, row.key.bytes, add_listed)

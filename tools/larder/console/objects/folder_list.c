@@ -1,27 +1,25 @@
 /* This file scans, filters and sorts the entries of a folder (folder_list.h). */
 #include "tools/larder/console/objects/folder_list.h"
 
-#include <locale.h>
-#include <pthread.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
-#include <wchar.h>
-#include <wctype.h>
 
 #include "common/base/json.h"
 #include "common/base/loop.h"
-#include "common/base/text.h"
 #include "common/format/network/url.h"
+#include "tools/larder/api/search/name_filter.h"
 #include "tools/larder/console/pages.h"
 
-enum { PAGE_ROWS = 200, BATCH_ENTRIES = 1000, SCAN_ENTRIES = 10000, SCAN_MS = 5000 };
+enum { PAGE_ROWS = 200, BATCH_ENTRIES = 1000, SCAN_MS = 5000 };
+
+/* The later pages of a window get more time, so that they reach the same end as its first page. */
+enum { RESCAN_MS = 3 * SCAN_MS };
 
 struct scan {
     const struct folder_view *view;
     struct folder_list *listing;
     size_t above; /* The length of the prefix through its last slash. */
-    wchar_t filter[KEY_CAPACITY + 1];
+    struct name_filter filter;
     struct folder_row after;
 };
 
@@ -50,137 +48,127 @@ bool folder_view_is_plain(const struct folder_view *view)
     return !*view->filter && view->order.column == COLUMN_NAME && !view->order.descending;
 }
 
-static int compare_keys(const void *a, const void *b)
-{
-    return strcmp(((const struct folder_row *)a)->key, ((const struct folder_row *)b)->key);
-}
-
 /* Orders two rows. Folders come first, except in an order by size or time, because folders have
  * neither. */
-static int compare_rows(const void *left, const void *right, void *arg)
+static bool precedes(const void *left, const void *right, const void *arg)
 {
     const struct folder_row *a = left, *b = right;
-    struct folder_order order = ((const struct scan *)arg)->view->order;
+    const struct folder_order *order = arg;
     if (a->is_folder != b->is_folder)
-        return a->is_folder == (order.column == COLUMN_NAME) ? -1 : 1;
+        return a->is_folder == (order->column == COLUMN_NAME);
     if (a->value != b->value)
-        return (a->value < b->value) != order.descending ? -1 : 1;
-    return order.column == COLUMN_NAME && order.descending ? compare_keys(b, a)
-                                                           : compare_keys(a, b);
+        return (a->value < b->value) != order->descending;
+    if (order->column == COLUMN_NAME && order->descending)
+        return strcmp(a->key, b->key) > 0;
+    return strcmp(a->key, b->key) < 0;
 }
 
-/* --- The filter --- */
+/* --- Choosing the rows --- */
 
-static locale_t unicode; /* It stays 0 on a system without C.UTF-8, where only ASCII is folded. */
-
-static void load_unicode(void)
+static bool ends_in_slash(const char *key)
 {
-    unicode = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
+    return *key && key[strlen(key) - 1] == '/';
 }
 
-/* Decodes UTF-8 into lower case. An invalid byte becomes a surrogate, which no valid text has. */
-static void fold(const char *text, wchar_t *folded)
-{
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    (void)pthread_once(&once, load_unicode);
-    const unsigned char *at = (const unsigned char *)text, *end = at + strlen(text);
-    while (at < end) {
-        size_t len = text_utf8(at, (size_t)(end - at));
-        wint_t c = *at++;
-        if (len != 1)
-            c = len ? c & (0x7FU >> len) : 0xDC00 + c;
-        for (; len > 1; len--)
-            c = c << 6 | (*at++ & 0x3FU);
-        *folded++ = (wchar_t)(unicode ? towlower_l(c, unicode) : towlower(c));
-    }
-    *folded = 0;
-}
-
-static bool is_wanted(struct scan *scan, const struct folder_row *row)
-{
-    wchar_t name[KEY_CAPACITY + 1];
-    if (*scan->view->after && compare_rows(row, &scan->after, scan) <= 0)
-        return false;
-    fold(row->key + scan->above, name);
-    return wcsstr(name, scan->filter) != NULL;
-}
-
-/* --- Reading --- */
-
+/* A search through subfolders has no rows for folders, because deleting such a row would delete
+ * objects that did not match. */
 static bool is_folder(const struct scan *scan, const char *key)
 {
-    size_t len = strlen(key);
-    return len > scan->above && key[len - 1] == '/';
+    return !scan->view->subfolders && strlen(key) > scan->above && ends_in_slash(key);
 }
 
-/* Adds the row of an object, or of a folder if `object` is NULL. The empty object that only marks
- * the listed folder gets no row. */
+static bool is_past_window(const struct folder_view *view, const char *key)
+{
+    return *view->end && strcmp(key, view->end) >= 0;
+}
+
+/* A pattern also counts as plain text, so that "[1]" finds "report [1].pdf". */
+static bool is_wanted(const struct scan *scan, const struct folder_row *row)
+{
+    const char *name = row->key + scan->above;
+    if (*scan->after.key && !precedes(&scan->after, row, &scan->view->order))
+        return false;
+    return name_filter_matches(&scan->filter, name) ||
+           (scan->filter.is_pattern && name_filter_occurs_in(&scan->filter, name));
+}
+
+/* Adds the row of an object, or of a folder if `object` is NULL, if it belongs on the page. */
 static bool add_row(struct scan *scan, const char *key, const struct json *object)
 {
     struct folder_row row = {.is_folder = is_folder(scan, key),
                              .size = json_unsigned(object, "size"),
                              .time_ms = json_unsigned(object, "time")};
-    if (!key[scan->above] && !row.size)
+    bool only_marks_folder = !row.is_folder && !row.size && ends_in_slash(key);
+    if (only_marks_folder || is_past_window(scan->view, key))
         return true;
+
+    (void)stpcpy(row.key, key);
     if (scan->view->order.column != COLUMN_NAME)
         row.value = scan->view->order.column == COLUMN_SIZE ? row.size : row.time_ms;
-    if (!(row.key = strdup(key)))
-        return false;
-    scan->listing->rows[scan->listing->count++] = row;
-    return true;
+    scan->listing->scanned++;
+    if (!is_wanted(scan, &row))
+        return true;
+    return ranking_add(&scan->listing->rows, &row, sizeof row);
 }
 
-/* Appends the entries of one response, and the buckets from `start` up to listing->next. */
+/* --- Reading --- */
+
+/* Adds a bucket if it lies between `start` and listing->next, and `folders` lacks it. */
+static bool add_bucket(struct scan *scan, const char *name, const char *start,
+                       const struct json *folders)
+{
+    const char *prefix = scan->view->prefix, *next = scan->listing->next;
+    char key[KEY_CAPACITY + 1];
+    (void)snprintf(key, sizeof key, "/%s/", name);
+    if (strncmp(key, prefix, strlen(prefix)) != 0 || strcmp(key, start) < 0 ||
+        (*next && strcmp(key, next) >= 0))
+        return true;
+
+    SCOPED_BUF encoded = BUF_INIT;
+    key_encode(&encoded, key, strlen(key));
+    if (!buf_ok(&encoded))
+        return false;
+    if (json_has_text(folders, encoded.data))
+        return true;
+    return add_row(scan, key, NULL);
+}
+
+/* Adds the entries of one response, and the buckets among them. */
 static bool add_batch(struct scan *scan, const struct json *list, const char *start,
                       const struct bucket_list *buckets)
 {
     const struct json *folders = json_member(list, "folders");
     const struct json *objects = json_member(list, "values");
-    const char *prefix = scan->view->prefix, *next = scan->listing->next;
-    size_t most = scan->listing->count + json_count(folders) + json_count(objects) + buckets->count;
-    struct folder_row *rows = realloc(scan->listing->rows, (most + 1) * sizeof *rows);
+    const char *prefix = scan->view->prefix;
     struct key key;
-    if (!rows)
-        return false;
-    scan->listing->rows = rows;
     bool ok = true;
+
     for (size_t i = 0; ok && i < json_count(folders); i++)
         if (page_read_key(json_item(folders, i), prefix, &key))
             ok = add_row(scan, key.bytes, NULL);
     for (size_t i = 0; ok && i < json_count(objects); i++)
         if (page_read_key(json_member(json_item(objects, i), "key"), prefix, &key))
             ok = add_row(scan, key.bytes, json_item(objects, i));
-    for (size_t i = 0; ok && i < buckets->count; i++) {
-        (void)snprintf(key.bytes, sizeof key.bytes, "/%s/", buckets->items[i].name);
-        if (strncmp(key.bytes, prefix, strlen(prefix)) == 0 && strcmp(key.bytes, start) >= 0 &&
-            (!*next || strcmp(key.bytes, next) < 0))
-            ok = add_row(scan, key.bytes, NULL);
-    }
+    for (size_t i = 0; ok && i < buckets->count; i++)
+        ok = add_bucket(scan, buckets->items[i].name, start, folders);
     return ok;
 }
 
-/* Merges the rows from `first` on into the page, and drops those that do not belong on it. It also
- * drops duplicates, because a bucket that has objects is added both as a bucket and as a folder. */
-static void merge_batch(struct scan *scan, size_t first)
+static struct json *fetch_batch(struct session *session, const struct folder_view *view,
+                                const char *start)
 {
-    struct folder_list *listing = scan->listing;
-    struct folder_row *rows = listing->rows;
-    size_t end = listing->count;
-    qsort(rows + first, end - first, sizeof *rows, compare_keys);
-    listing->count = first;
-    for (size_t i = first; i < end; i++) {
-        bool is_repeated = i + 1 < end && compare_keys(&rows[i], &rows[i + 1]) == 0;
-        listing->scanned += !is_repeated;
-        if (!is_repeated && is_wanted(scan, &rows[i]))
-            rows[listing->count++] = rows[i];
-        else
-            free(rows[i].key);
-    }
-    qsort_r(rows, listing->count, sizeof *rows, compare_rows, scan);
-    while (listing->count > PAGE_ROWS && !folder_view_is_plain(scan->view)) {
-        free(rows[--listing->count].key);
-        listing->has_more_rows = true;
-    }
+    SCOPED_BUF path = BUF_INIT;
+    key_encode(&path, view->prefix, strlen(view->prefix));
+    url_put_flag(&path, "list&sizes&nowait");
+    if (!view->subfolders)
+        url_put_flag(&path, "delimiter=/");
+    url_put_uint(&path, "limit", folder_view_is_plain(view) ? PAGE_ROWS : BATCH_ENTRIES);
+    url_put_text(&path, "start", start);
+
+    if (buf_ok(&path))
+        return store_json(session, path.data);
+    buf_adds(&session->why, ": the console is out of memory");
+    return NULL;
 }
 
 /* Reads the entries from listing->next on, and advances that. */
@@ -188,54 +176,63 @@ static bool read_batch(struct session *session, struct scan *scan,
                        const struct bucket_list *buckets)
 {
     struct folder_list *listing = scan->listing;
-    SCOPED_BUF path = BUF_INIT;
-    struct key next;
     char start[sizeof listing->next];
-    size_t first = listing->count;
     memcpy(start, listing->next, sizeof start);
-    key_encode(&path, scan->view->prefix, strlen(scan->view->prefix));
-    url_put_flag(&path, "list&sizes&delimiter=/");
-    url_put_uint(&path, "limit", folder_view_is_plain(scan->view) ? PAGE_ROWS : BATCH_ENTRIES);
-    url_put_text(&path, "start", start);
-    SCOPED_JSON *list = buf_ok(&path) ? store_json(session, path.data) : NULL;
-    bool has_next = page_read_key(json_member(list, "next"), "/", &next);
-    (void)stpcpy(listing->next, has_next ? next.bytes : "");
-    bool ok = json_member(list, "values") && add_batch(scan, list, start, buckets);
-    if (ok)
-        merge_batch(scan, first);
-    else if (list && !json_member(list, "values"))
+    SCOPED_JSON *list = fetch_batch(session, scan->view, start);
+    if (!list)
+        return false;
+    if (!json_member(list, "values")) {
         buf_adds(&session->why, ": the master is too old to list folders. Use 'larder ls'");
-    else if (list || !buf_ok(&path))
-        buf_adds(&session->why, ": the console is out of memory");
-    listing->requests++;
-    return ok;
+        return false;
+    }
+
+    struct key next;
+    bool has_next = page_read_key(json_member(list, "next"), "/", &next);
+    if (has_next && !is_past_window(scan->view, next.bytes))
+        (void)stpcpy(listing->next, next.bytes);
+    else
+        (void)stpcpy(listing->next, scan->view->end);
+
+    if (add_batch(scan, list, start, buckets))
+        return true;
+    buf_adds(&session->why, ": the console is out of memory");
+    return false;
 }
 
 bool folder_list_read(struct session *session, const struct folder_view *view,
-                      const struct bucket_list *buckets, struct folder_list *listing)
+                      const struct bucket_list *buckets, atomic_uint *scans,
+                      struct folder_list *listing)
 {
-    char after[sizeof view->after];
     struct scan scan = {.view = view,
                         .listing = listing,
-                        .above = (size_t)(strrchr(view->prefix, '/') + 1 - view->prefix)};
-    uint64_t until_ms = loop_now_ms() + SCAN_MS;
-    memcpy(after, view->after, sizeof after);
-    scan.after = (struct folder_row){
-        .key = after, .is_folder = is_folder(&scan, after), .value = view->after_value};
-    fold(view->filter, scan.filter);
-    *listing = (struct folder_list){0};
-    memcpy(listing->next, view->start, sizeof listing->next);
-    do {
-        if (!read_batch(session, &scan, buckets))
-            return false;
-    } while (*listing->next && !folder_view_is_plain(view) &&
-             listing->requests < SCAN_ENTRIES / BATCH_ENTRIES && loop_now_ms() < until_ms);
-    return true;
+                        .above = (size_t)(strrchr(view->prefix, '/') + 1 - view->prefix),
+                        .after.value = view->after_value};
+    scan.after.is_folder = is_folder(&scan, view->after);
+    (void)stpcpy(scan.after.key, view->after);
+    name_filter_init(&scan.filter, view->filter);
+
+    bool is_plain = folder_view_is_plain(view);
+    size_t limit = PAGE_ROWS + (is_plain ? buckets->count : 0);
+    *listing =
+        (struct folder_list){.rows = {.limit = limit, .precedes = precedes, .arg = &view->order}};
+    (void)stpcpy(listing->next, view->start);
+
+    uint64_t until_ms = loop_now_ms() + (*view->after ? RESCAN_MS : SCAN_MS);
+    bool ok = read_batch(session, &scan, buckets);
+    listing->is_long = ok && !is_plain && *listing->next;
+    if (listing->is_long) {
+        listing->is_crowded_out = atomic_fetch_add(scans, 1) >= SCANS_MAX;
+        while (ok && !listing->is_crowded_out && strcmp(listing->next, view->end) != 0 &&
+               loop_now_ms() < until_ms)
+            ok = read_batch(session, &scan, buckets);
+        atomic_fetch_sub(scans, 1);
+    }
+
+    ranking_sort(&listing->rows);
+    return ok;
 }
 
 void folder_list_free(struct folder_list *listing)
 {
-    for (size_t i = 0; i < listing->count; i++)
-        free(listing->rows[i].key);
-    free(listing->rows);
+    ranking_free(&listing->rows);
 }

@@ -105,10 +105,13 @@ static void add_object_row(struct buf *out, const struct folder *folder,
     html(out, "<tr id='key:$u'><td>", key);
     if (is_selectable(folder))
         selection_add_checkbox(out, "object", key + above, "");
+    html(out, "<a href='/object?key=$u'>$t</a>", key, key[above] ? key + above : key);
+    if (folder->view.order.column == COLUMN_TIME)
+        html(out, "<div class=narrow><small>$d</small></div>", row->time_ms);
     html(out,
-         "<a href='/object?key=$u'>$t</a><td>$b<td class=wide>$d<td class='links wide'>"
+         "<td>$b<td class=wide>$d<td class='links wide'>"
          "<a href='/download?key=$u' aria-label='Download $t'>Download</a> ",
-         key, key[above] ? key + above : key, row->size, row->time_ms, key, key);
+         row->size, row->time_ms, key, key);
     end_row(out, folder, "key", key);
 }
 
@@ -118,6 +121,8 @@ static void add_url(struct buf *out, const struct folder_view *view, struct fold
     html(out, "/keys?prefix=$u", view->prefix);
     if (*view->filter)
         html(out, "&amp;filter=$u", view->filter);
+    if (view->subfolders)
+        html(out, "&amp;subfolders=1");
     if (order.column != COLUMN_NAME || order.descending)
         html(out, "&amp;sort=$t", folder_order_name(order));
 }
@@ -144,9 +149,10 @@ static void add_filter(struct page *page, const struct folder_view *view)
          "<form id=filter method=post action='/keys?prefix=$u&amp;sort=$t'>"
          "<input type=hidden name=token value=$t><input type=search name=filter value='$t' "
          "placeholder='Filter this folder' aria-label='Filter this folder' "
-         "autocapitalize=none>"
-         "<button>Filter</button></form>",
+         "autocapitalize=none>",
          view->prefix, folder_order_name(view->order), page->token, view->filter);
+    page_add_checkbox(&page->out, "subfolders", "1", "Include subfolders", view->subfolders);
+    html(&page->out, "<button>Filter</button></form>");
 }
 
 static bool covers_all(const struct folder *folder)
@@ -160,59 +166,77 @@ static void add_coverage(struct buf *out, const struct folder *folder, size_t ab
     const struct folder_view *view = &folder->view;
     if (folder_view_is_plain(view) || covers_all(folder))
         return;
-    html(out, "<p id=coverage class=care>This folder is large, so $t only $n name$p",
+    html(out, "<p id=coverage class=care>$t, so $t only $n name$p",
+         folder->listing.is_crowded_out ? "The console is busy with other searches"
+                                        : "This folder is large",
          *view->filter ? "this search covers" : "this order covers", folder->listing.scanned);
     if (strlen(view->start) > above)
         html(out, " from <b>$t</b> on", view->start + above);
     if (strlen(folder->listing.next) > above)
         html(out, "$t before <b>$t</b>", *view->start ? " and" : "", folder->listing.next + above);
-    html(out, ".</p>");
+    html(out, ".");
+    if (*folder->listing.next && folder->listing.rows.has_dropped) {
+        html(out, " <a href='");
+        add_url(out, view, view->order);
+        html(out, "&amp;start=$u'>Skip to the next names</a>", folder->listing.next);
+    }
+    html(out, "</p>");
 }
 
 static void add_next(struct buf *out, const struct folder *folder)
 {
     const struct folder_view *view = &folder->view;
     const struct folder_list *listing = &folder->listing;
-    if (!listing->has_more_rows && !*listing->next)
+    if (!listing->rows.has_dropped && !*listing->next)
         return;
     html(out, "<p class=empty><a rel=next href='");
     add_url(out, view, view->order);
-    if (listing->has_more_rows)
-        html(out, "&amp;start=$u&amp;after=$u&amp;value=$i'>Next page</a></p>", view->start,
-             listing->rows[listing->count - 1].key, listing->rows[listing->count - 1].value);
-    else
+    if (listing->rows.has_dropped) {
+        const struct folder_row *last = listing->rows.items[listing->rows.count - 1];
+        html(out, "&amp;start=$u&amp;end=$u&amp;after=$u&amp;value=$i'>Next page</a></p>",
+             view->start, listing->next, last->key, last->value);
+    } else {
         html(out, "&amp;start=$u'>$t</a></p>", listing->next,
              folder_view_is_plain(view) ? "Next page" : "Continue with the next names");
+    }
 }
 
-/* Appends the table of rows. If the listing took several requests, the page refreshes it only
- * periodically, and not after every change. */
 static void add_listing(struct page *page, const struct folder *folder, size_t above)
 {
     struct buf *out = &page->out;
     const struct folder_view *view = &folder->view;
     const struct folder_list *listing = &folder->listing;
-    html(out, "<section id=keys class=card$t>", listing->requests > 1 ? "" : " data-watch");
+    html(out, "<section id=keys class=card$t>", listing->is_long ? "" : " data-watch");
     add_filter(page, view);
     add_coverage(out, folder, above);
     selection_begin_table(out, is_selectable(folder));
     add_heading(out, view, COLUMN_NAME, "Name");
+    if (view->subfolders) { /* A phone has no column for the time. */
+        html(out, "<span class=narrow>");
+        add_heading(out, view, COLUMN_TIME, "Stored");
+        html(out, "</span>");
+    }
     html(out, "<th>");
     add_heading(out, view, COLUMN_SIZE, "Size");
     html(out, "<th class=wide>");
     add_heading(out, view, COLUMN_TIME, "Stored");
     html(out, "<th class=wide aria-label=Actions><tbody>");
-    for (size_t i = 0; i < listing->count; i++)
-        if (listing->rows[i].is_folder)
-            add_folder_row(out, folder, listing->rows[i].key, above);
+
+    for (size_t i = 0; i < listing->rows.count; i++) {
+        const struct folder_row *row = listing->rows.items[i];
+        if (row->is_folder)
+            add_folder_row(out, folder, row->key, above);
         else
-            add_object_row(out, folder, &listing->rows[i], above);
+            add_object_row(out, folder, row, above);
+    }
     html(out, "</table>");
-    if (!listing->count && *view->filter)
-        html(out, "<p class=empty>$t contains <b>$t</b>.</p>",
-             covers_all(folder) && !*view->after ? "No name in this folder" : "None of these names",
-             view->filter);
-    else if (!listing->count && !*listing->next)
+
+    const char *none =
+        view->subfolders ? "No name in this folder or its subfolders" : "No name in this folder";
+    if (!listing->rows.count && *view->filter)
+        html(out, "<p class=empty>$t matches <b>$t</b>.</p>",
+             covers_all(folder) && !*view->after ? none : "None of these names", view->filter);
+    else if (!listing->rows.count && !*listing->next)
         html(out, "<p class=empty>No objects here.</p>");
     add_next(out, folder);
     html(out, "</section>");
@@ -263,6 +287,9 @@ static void add_name_form(struct buf *out, const char *action, const char *label
 static void add_unlisted(struct buf *out, const struct folder *folder, size_t above)
 {
     const struct permissions *may = &folder->may;
+    if (folder->view.subfolders)
+        html(out, "<p id=problem class=bad>Your access key may not search this folder.</p>");
+
     bool has_prefixes = add_own_prefixes(out, folder, above);
     if (!may->download && !may->write) {
         if (!folder->view.prefix[1] && may->report.has_policies)

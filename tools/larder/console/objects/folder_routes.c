@@ -18,11 +18,16 @@ _Static_assert(KEY_CAPACITY + 1 >= FIELD_SIZE, "room for the filter");
 static bool parse_view(struct visit *visit, struct folder_view *view)
 {
     char order[8];
+    uint64_t subfolders;
     if (!visit_parameter(visit, "start", view->start, sizeof view->start))
         *view->start = 0;
+    if (!visit_parameter(visit, "end", view->end, sizeof view->end))
+        *view->end = 0;
     if (!visit_parameter(visit, "after", view->after, sizeof view->after) ||
         !visit_number(visit, "value", &view->after_value))
         *view->after = 0;
+
+    view->subfolders = visit_number(visit, "subfolders", &subfolders) && subfolders;
     (void)visit_parameter(visit, "sort", order, sizeof order);
     view->order = folder_order_named(order);
     return visit_field(visit, "filter", view->filter);
@@ -34,14 +39,20 @@ static bool read_folder(struct visit *visit, struct folder *folder)
     struct session *session = &visit->session;
     struct bucket_list buckets = {0};
     SCOPED_BUF why = BUF_INIT;
-    bool ok = false;
-    if (folder->may.known && !strchr(visit->key + 1, '/') &&
-        !buckets_summarize(session->client, NULL, &buckets, &why))
+    bool shows_buckets =
+        folder->may.known && !folder->view.subfolders && !strchr(visit->key + 1, '/');
+    if (shows_buckets && !buckets_summarize(session->client, NULL, &buckets, &why)) {
         visit_fail_with(visit, "list the buckets", &why);
-    else if (!folder_list_read(session, &folder->view, &buckets, &folder->listing))
+        buckets_free(&buckets);
+        return false;
+    }
+
+    bool ok = folder_list_read(session, &folder->view, &buckets, &visit->console->scans,
+                               &folder->listing);
+    if (folder->listing.is_long)
+        visit->page.kind = PAGE_ONCE;
+    if (!ok)
         visit_fail(visit, "list the objects");
-    else
-        ok = true;
     buckets_free(&buckets);
     return ok;
 }
@@ -72,6 +83,8 @@ void route_filter_folder(struct visit *visit)
     visit_redirect(visit, "/keys");
     url_put_text(&visit->request->location, "prefix", visit->key);
     url_put_text(&visit->request->location, "filter", view.filter);
+    if (view.subfolders)
+        url_put_uint(&visit->request->location, "subfolders", 1);
     url_put_text(&visit->request->location, "sort", folder_order_name(view.order));
 }
 

@@ -1,0 +1,144 @@
+"""The console's search, its traffic page and the members of groups, in Chromium at two widths."""
+import time
+import zipfile
+
+from access import Secret, file_with
+from browser import ENTER, BrowserCase
+from console import Console
+from console_user import User
+from listing_master import ListingMaster
+from s3 import endpoint_of, with_endpoint
+
+SECRET = Secret().options
+
+
+class SearchTest(BrowserCase):
+    OPTIONS = with_endpoint("--credentials", file_with("root root-secret keys\n"), *SECRET,
+                            volume_options=SECRET, volumes=1, subvolumes=1)
+
+    def setUp(self):
+        self.console = self.enterContext(Console(self.cluster, "--login"))
+        self.s3 = self.client("root", "root-secret")
+        self.sign_in("root", "root-secret", "Sign out")
+
+    def client(self, name, secret="their-secret"):
+        return endpoint_of(self.cluster.master, account=(name, secret))
+
+    def open(self, path):
+        self.browser.do("url", url=self.console.url + path)
+
+    def expect_width(self, width):
+        self.browser.emulate("setDeviceMetricsOverride", width=width, height=800, deviceScaleFactor=1,
+                             mobile=True)
+        self.assertEqual(self.browser.value("document.documentElement.scrollWidth"), width)
+
+    def expect_to_fit(self):
+        """The test continues at a phone's width."""
+        self.expect_width(1000)
+        self.expect_width(340)
+
+    def expect_rows(self, names):
+        shown = "[...document.querySelectorAll('#keys td:first-child a')].map(link => link.textContent)"
+        self.browser.until(f"the rows are {names}", lambda: self.browser.value(shown) == names)
+
+    def test_a_selection_affects_only_the_results(self):
+        b = self.browser
+        found = {"2030/march/" + "long" * 15 + ".PDF": b"22", "a.pdf": b"1", "a.pdf/b [1].pdf": b"4444"}
+        others = {"2030/march/notes.txt": b"x", "a.pdf/": b"", "a.pdf/c.txt": b"x"}
+        self.expect(self.s3.put("/docs"), 200)
+        for name, body in (found | others).items():
+            self.expect(self.s3.put("/docs/" + name, body), 200)
+            time.sleep(0.002)  # Each object gets a later time.
+
+        self.open("/keys?prefix=/docs/")
+        self.click("[name=subfolders]")
+        self.type("[name=filter]", "*.pdf" + ENTER)
+        self.expect_rows(list(found))
+        b.choose("Size")
+        self.expect_rows(sorted(found, key=found.get, reverse=True))
+        self.expect_to_fit()
+        self.click("th .narrow a")
+        self.expect_rows(list(reversed(found)))
+        self.click("#select-all")
+        self.expect_to_fit()
+
+        self.click("#selection [formaction^='/zip']")
+        b.until("the download ends", lambda: zipfile.is_zipfile(b.downloads / "docs.zip"))
+        with zipfile.ZipFile(b.downloads / "docs.zip") as archive:
+            self.assertCountEqual(map(archive.read, archive.namelist()), found.values())
+            archive.extractall(b.downloads)  # This fails if a file has the name of a folder.
+        self.assertEqual((b.downloads / "docs/a.pdf/b [1].pdf").read_bytes(), b"4444")
+
+        self.click("#selection [formaction^='/delete']")
+        b.shows("Delete 3 objects?")
+        self.click("#confirm button")
+        self.expect_rows(["2030/", "a.pdf/"])
+        for name in found | others:
+            self.expect(self.s3.get("/docs/" + name), 404 if name in found else 200)
+
+    def test_no_result_stands_for_a_folder_or_a_bucket(self):
+        for key, body in (("/odd", b""), ("/odd/marker/", b""), ("/odd/data/", b"x"),
+                          ("/odd/data/Cafe\u0301 [1]", b"x")):
+            self.expect(self.s3.put(key, body), 200)
+        self.open("/keys?prefix=/&subfolders=1&filter=odd*/")
+        self.expect_rows(["odd/data/"])
+
+        self.click("#select-all")
+        self.click("#selection [formaction^='/delete']")
+        self.click("#confirm button")
+        self.element("#keys")
+        self.expect(self.s3.get("/odd/data/"), 404)
+        self.open("/keys?prefix=/odd/&subfolders=1&filter=CAFÉ [1]")
+        self.expect_rows(["data/Cafe\u0301 [1]"])
+
+    def test_an_open_search_stops_refreshing_when_it_becomes_long(self):
+        master = ListingMaster(self, 10)
+        self.console = self.enterContext(Console(self.cluster, "-m", master.url))
+        self.open("/keys?prefix=/b/&subfolders=1&filter=007&start=/b/0001")
+        self.expect_rows(["0007"])
+        master.count = 1100
+        self.browser.value("document.dispatchEvent(new Event('visibilitychange'))")
+        self.browser.shows("reload to update")
+        self.expect_to_fit()
+
+    def test_the_overview_leads_to_the_traffic(self):
+        self.expect(self.s3.put("/busy"), 200)
+        self.expect(self.client("stranger").get("/busy/" + "long" * 30), 403)
+        self.browser.shows("Latest refusal")
+        self.assertRegex(self.browser.value("traffic.innerText"), r"\d+ requests, with \d+ error")
+        self.expect_to_fit()
+
+        self.click("#traffic-summary a")
+        self.browser.shows("InvalidAccessKeyId")
+        self.assertRegex(self.browser.value("traffic.innerText"), r"\nroot\t\d+")
+        self.expect_to_fit()
+
+    def test_old_and_new_access_keys_join_a_group(self):
+        b, root = self.browser, User(self.console, "root", "root-secret")
+        self.expect(self.s3.put("/team"), 200)
+        self.expect(self.s3.put("/team/a", b"x"), 200)
+        self.expect(root.post("/add-access-key", name="old", secret="their-secret", permissions="write"), 200)
+
+        self.open("/group")
+        b.shows("No access key can join yet")
+        self.expect_to_fit()
+        self.click("#ineligible a")
+        self.click("[name=policies][value=none]")
+        self.click("#edit button")
+        self.click("#add [href='/group']")
+        self.click("[name=members][value=old]")
+        self.click("[name=policies][value=readonly]")
+        self.type("[name=name]", "<i>readers" + ENTER)
+
+        self.click("[name=groups][value='<i>readers']")
+        self.type("[name=name]", "new")
+        self.type("[name=secret]", "their-secret")
+        self.type("[name=buckets]", "team" + ENTER)
+        b.shows("Groups replace the permissions and buckets")
+        self.expect_to_fit()
+        b.do(self.element("[name=buckets]") + "/clear")
+        self.click("#add button")
+        b.shows("Save the secret key")
+        for name in "old", "new":
+            self.expect(self.client(name).get("/team/a"), 200)
+            self.expect(self.client(name).put("/team/b", b"x"), 403)
