@@ -1,10 +1,17 @@
 """A web page of another site cannot change a store that has no access keys."""
-from harness import Cluster, fetch
+from harness import Cluster, fetch, raw
 from s3 import S3Test, endpoint_of, with_endpoint
 
-FOREIGN, ALLOWED = "https://other.test", "https://app.test"
+FOREIGN, ALLOWED = "https://other.test", "https://app.example"
+REBOUND = {"Host": "other.example", "Connection": "keep-alive", "Accept-Language": "en"}
 FORM = (b'--B\r\nContent-Disposition: form-data; name="key"\r\n\r\nk\r\n'
         b'--B\r\nContent-Disposition: form-data; name="file"; filename="a"\r\n\r\ncontent\r\n--B--\r\n')
+
+
+def send(server, method, target, headers):
+    """Sends only these headers."""
+    lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
+    return raw(server.port, f"{method} {target} HTTP/1.1\r\n{lines}\r\n".encode())
 
 
 class OpenStore(S3Test):
@@ -36,3 +43,24 @@ class OpenStore(S3Test):
 
         self.expect(fetch("PUT", self.cluster.url + "/k", b"a", {"Origin": ALLOWED}), 201)
         self.expect(fetch("GET", self.cluster.url + "/k?relay", None, {"Origin": FOREIGN}), 200)
+
+    def test_a_page_that_points_its_own_name_at_the_store(self):
+        self.enter(self.cluster.master)
+        key, s3 = self.b + "/k", endpoint_of(self.cluster.master)
+        self.expect(self.s3.put(key, b"private"), 200)
+
+        change = {**REBOUND, "Origin": "http://other.example", "Authorization": "AWS a:b"}
+        for method, headers in ("GET", REBOUND), ("DELETE", change):
+            self.assertIn(b"host name", self.expect(s3.request(method, key, None, headers), 403).body)
+            for server in self.cluster.master, self.cluster.volumes[0]:
+                self.expect(send(server, method, key, headers), 403)
+        self.assertEqual(self.s3.get(key).body, b"private")
+
+    def test_other_clients_may_use_a_public_name(self):
+        clients = {"a program": {"Host": "other.example", "Connection": "keep-alive"},
+                   "a proxy": {**REBOUND, "Connection": "close"},
+                   "a tunnel with TLS": {**REBOUND, "Sec-Fetch-Mode": "cors"},
+                   "a name in --cors": {**REBOUND, "Host": "app.example:3000"}}
+        for client, headers in clients.items():
+            with self.subTest(client):
+                self.expect(send(self.cluster.master, "GET", "/?list", headers), 200)

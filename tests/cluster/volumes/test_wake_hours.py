@@ -7,6 +7,7 @@ import tempfile
 import time
 
 from clocks import DAY, Clock
+from console import Console
 from harness import BIN, SLOW, ClusterTest, poll
 from supervised import ServerTest
 
@@ -35,6 +36,17 @@ class Hours(ClusterTest):
         c.start_master()
         self.scrub = lambda: c.admin("/admin/scrub", c.volumes[0])
         return c
+
+    def test_a_drain_in_the_console_wakes_the_disks(self):
+        def read_age():
+            return c.admin("/admin/volumes")["volumes"][0]["read_age_ms"] / 1000
+
+        c = self.store()
+        with Console(c) as console:
+            poll("the disk rests", 90 * SLOW, lambda: read_age() > 3, every=0.5)
+            began = time.monotonic()
+            self.expect(console.post("/drain", volume=c.volumes[0].address), 303)
+            self.assertLess(read_age(), time.monotonic() - began + 1)
 
     def test_the_scrub_stops_within_a_file_and_continues_there(self):
         c = self.store()
