@@ -163,12 +163,13 @@ START_TEST(a_file_in_no_record_is_removed)
         {"", "W1;tombstone 9;garbage 8 larder v1:1;"}}; /* deleted, and not to be removed already */
     index_holds(records[_i][0], records[_i][1]);
     walk_to_file(NAME ".7", STORED_MS);
-    if (_i == 1) {
+    bool is_live = *records[_i][0] != 0;
+    if (is_live) {
         loop_turns();
-        ck_trace("lock ask:HEAD(v2:1@7) ");
+        ck_trace(_i == 1 ? "lock ask:HEAD(v2:1@7) " : "lock ask:HEAD(v1:1@8) ");
         volumes_answer("200");
     }
-    ck_trace(_i == 1 ? "ask:DELETE(v1:1@7) " : "lock ask:DELETE(v1:1@7) ");
+    ck_trace(is_live ? "ask:DELETE(v1:1@7) " : "lock ask:DELETE(v1:1@7) ");
     volumes_answer(_i ? "204" : "-");
     ck_trace("unlock ");
     ck_index(records[_i][0], records[_i][1]);
@@ -487,7 +488,8 @@ START_TEST(subvolumes_are_locations_of_their_own)
     listing_is("/sv01/54/a9/?meta",
                "[{\"name\":\"" NAME ".7\",\"type\":\"file\",\"created\":1699950000},"
                "{\"name\":\"" NAME ".6\",\"type\":\"file\",\"created\":1699950000}]");
-    ck_trace("lock ask:DELETE(v1:1/sv01@6) ");
+    volumes_answer("200");
+    ck_trace("lock ask:HEAD(v1:1/sv01@7) ask:DELETE(v1:1/sv01@6) ");
     volumes_answer("204");
     ck_trace("unlock ");
     walk_is_over(2, 1);
@@ -599,6 +601,10 @@ static const struct stray {
     {"the version key is locked", "", .version = "", .is_version_locked = true},
     {"the version key is unreadable", "", .version = "L1 garbled"},
     {"no version has it", "", .version = LATER, .removed = true},
+    {"a later version is missing", LATER, .responses = {"404"}},
+    {"an earlier version is missing", "L1 live 6 larder - v2:1", .responses = {"404"}},
+    {"a later version does not respond", LATER, .responses = {"-"}},
+    {"a later version is confirmed", LATER, .responses = {"200"}, .removed = true},
     {"a repair lists it meanwhile", VALUE, .locked = VALUE ",v1:1"},
     {"a client overwrites it meanwhile", VALUE, .locked = LATER},
     {"the scan is stopped meanwhile", VALUE, .responses = {"200"}, .is_stopped = true},

@@ -31,6 +31,7 @@
 #include "common/http/conditions.h"
 #include "common/protocol/headers.h"
 #include "master/config.h"
+#include "master/copies/evidence.h"
 #include "master/copies/fanout.h"
 #include "master/index/clock.h"
 #include "master/index/index.h"
@@ -84,12 +85,13 @@ struct orphans {
     struct lister listers[LISTERS_MAX];
     size_t lister_count;
     bool checking; /* A request for the current file is in progress. */
-    /* The next five members describe the current file. */
+    /* The next six members describe the current file. */
     struct locked_record file;
     struct locked_record version; /* The file's version key, which may have the record instead. */
     struct replica_file found;
     bool may_remove; /* The result of may_be_orphan(). */
     struct unlisted unlisted;
+    uint64_t asked; /* The files of the key's current version that were sent a HEAD. */
     struct orphans_progress counts; /* Its `slice` is the one at which the scan started. */
     void (*ended)(void *arg);
     void *arg;
@@ -205,6 +207,35 @@ static bool start_delete(struct orphans *orphans)
     return true;
 }
 
+static void current_checked(void *arg, const struct fanout_response *response, size_t count UNUSED)
+{
+    struct orphans *orphans = arg;
+    bool has_started = false;
+
+    if (!orphans->stopped &&
+        superseded_confirms_current(&orphans->file.rec, orphans->asked, response))
+        has_started = start_delete(orphans);
+    if (!has_started)
+        file_done(orphans, NULL, 0);
+}
+
+/* Deletes a locked orphan, once the volumes have confirmed any current version of its key. In a
+ * copy of a running store, that version may be missing, and the orphan is then the object's only
+ * file. Returns true if a request was started. */
+static bool remove_orphan(struct orphans *orphans)
+{
+    struct worker *worker = orphans->worker;
+    const struct record *rec = &orphans->file.rec;
+    if (rec->state != KEY_LIVE && rec->state != KEY_UNLINKED)
+        return start_delete(orphans);
+
+    orphans->asked = evidence_files_on(worker->master->volumes, rec, volume_readable);
+    if (!orphans->asked)
+        return false;
+    return evidence_ask(worker, "audit", "HEAD", &orphans->file.key, rec, orphans->asked, FILE_MS,
+                        current_checked, orphans) == ST_OK;
+}
+
 static void unlisted_checked(void *arg, enum unlisted_result result)
 {
     struct orphans *orphans = arg;
@@ -249,7 +280,7 @@ static bool check_file(struct orphans *orphans, const struct json *entry)
         return found == UNLISTED_STARTED;
     if (!orphans->may_remove)
         return remove_if_superseded(orphans, entry);
-    if (lock_orphan(orphans) && start_delete(orphans))
+    if (lock_orphan(orphans) && remove_orphan(orphans))
         return true;
     unlock_file(orphans);
     return false;

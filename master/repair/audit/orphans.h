@@ -4,8 +4,8 @@
  * them, and by volumes that were offline for a long time.
  *
  * The scan keeps files that are younger than --orphan-after, files whose names do not belong to any
- * key, and files of objects that are short of replicas. A file that its object needs is
- * taken back (unlisted.h). A file that a later write has replaced goes at any age
+ * key, and files of objects that are short of replicas or unreadable. A file that its object needs
+ * is taken back (unlisted.h). A file that a later write has replaced goes at any age
  * (superseded.h).
  *
  * The scan has ORPHANS_SLICES slices. Slice 0 consists of the directory 00/ of every disk, slice 1

@@ -48,19 +48,24 @@ static void deleted(void *arg, const struct fanout_response *response, size_t co
     finish(job, st);
 }
 
+bool superseded_confirms_current(const struct record *rec, uint64_t asked,
+                                 const struct fanout_response *response)
+{
+    uint64_t confirmed = 0;
+    for (size_t i = 0; i < rec->location_count; i++)
+        if (asked & file_bit(i) &&
+            evidence_confirms(rec, i, evidence_of(rec, rec->labels[i], response++)))
+            confirmed |= file_bit(i);
+    return form_is_readable(rec->labels, rec->location_count, confirmed);
+}
+
 static void replicas_checked(void *arg, const struct fanout_response *response, size_t count UNUSED)
 {
     struct removal *job = arg;
-    const struct record *rec = &job->entry.rec;
-    uint64_t confirmed = 0;
-    for (size_t i = 0; i < rec->location_count; i++)
-        if (job->asked & file_bit(i) &&
-            evidence_confirms(rec, i, evidence_of(rec, rec->labels[i], response++)))
-            confirmed |= file_bit(i);
     const struct fanout_item item = {job->file.location, job->file.generation, job->file.naming,
                                      job->file.label, NULL};
     enum status st = ST_CONFLICT;
-    if (form_is_readable(rec->labels, rec->location_count, confirmed))
+    if (superseded_confirms_current(&job->entry.rec, job->asked, response))
         st = fanout_start(job->entry.worker, "audit", "DELETE", &job->entry.key, &item, 1,
                           TIMEOUT_MS, deleted, job);
     if (st)

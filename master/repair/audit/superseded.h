@@ -17,12 +17,15 @@
 #ifndef LARDER_MASTER_SUPERSEDED_H
 #define LARDER_MASTER_SUPERSEDED_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/attr.h"
 #include "common/base/status.h"
 
+struct fanout_response;
 struct key;
+struct record;
 struct replica_file;
 struct worker;
 
@@ -32,5 +35,10 @@ struct worker;
 enum status superseded_remove(struct worker *worker, const struct key *key,
                               const struct replica_file *file, uint64_t written_ms,
                               void (*done)(void *arg, enum status st), void *arg) MUST_CHECK;
+
+/* Returns whether the responses to evidence_ask() for the files `asked` show that the record's
+ * version is readable. */
+bool superseded_confirms_current(const struct record *rec, uint64_t asked,
+                                 const struct fanout_response *response) MUST_CHECK;
 
 #endif
