@@ -845,6 +845,12 @@ static enum problem_code code_of_shortage(const struct census_count *count,
     ". If they are gone for good, list them with 'larder lost', and run 'larder lost "             \
     "--acknowledge KEY'"
 
+/* A copy of a running store has an index and files from different moments. */
+#define COPY_ADVICE                                                                                \
+    "If the store was restored from a tar file or snapshot, run 'larder verify --repair "          \
+    "--adopt'; "                                                                                   \
+    "see larder-recovery(7), 'Restore a copy of a running store'. Otherwise run "
+
 /* Any disk may have the one fragment that an object lacks, so this advice never says to delete. */
 static void report_fragments(const struct census_count *count, const char *what, unsigned wanted,
                              bool down, struct health *health)
@@ -856,10 +862,11 @@ static void report_fragments(const struct census_count *count, const char *what,
             HEALTH_SOME_READS,
             down ? "Bring back the volumes or disks that are down. Until then, do "
                    "not erase, replace or give up any disk"
-                 : "Run 'larder verify', then 'larder repair --wait'. If that does "
-                   "not help, keep these objects and every old disk, and run 'larder recover "
-                   "OLD_DIR'; see "
-                   "larder-recovery(7), 'Recover objects from an old disk'" ACKNOWLEDGE_ADVICE,
+                 : COPY_ADVICE
+                "'larder verify', then 'larder repair --wait'. If that does "
+                "not help, keep these objects and every old disk, and run 'larder recover "
+                "OLD_DIR'; see "
+                "larder-recovery(7), 'Recover objects from an old disk'" ACKNOWLEDGE_ADVICE,
             "%" PRIu64 " of %" PRIu64
             " %s have no available replica, and too few fragments to be read",
             none, count->keys, what);
@@ -889,7 +896,8 @@ static void report_replicas(const struct census_count *count, const char *what, 
             count->doubtful && down ? "Bring back the volumes or disks that are down. The replicas "
                                       "on the others may be missing, outdated or corrupt"
             : count->doubtful
-                ? "Their replicas are missing or corrupt. Run 'larder verify', then 'larder repair "
+                ? "Their replicas are missing or corrupt. " COPY_ADVICE
+                  "'larder verify', then 'larder repair "
                   "--wait'. If that does not help, the objects were lost with a disk or corrupted: "
                   "mount the old disk, and run 'larder recover OLD_DIR'" ACKNOWLEDGE_ADVICE
             : down ? "Bring back the volumes or disks that are down: they hold the only replicas"
