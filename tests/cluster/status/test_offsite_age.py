@@ -1,0 +1,117 @@
+"""The store remembers the age of each offsite copy, and only a token's access key may report it."""
+import json
+
+from access import basic
+from harness import SLOW, fetch, poll
+from masters import MastersTest
+from sessions import policy, statement
+from shards import ShardsTest
+from supervised import Endpoint, ServerTest, snapshot
+from timing import real_timeouts
+
+HOUR = 3600
+ROOT_KEY = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=the-root-password"]
+
+
+def change(server, query, account=None):
+    headers = basic(":".join(account)) if account else None
+    return fetch("PUT", f"{server.url}/admin/offsite?{query}", b"", headers, follow=True)
+
+
+def report(server, hours, account=None, name="usb"):
+    return change(server, f"name={name}&schedule=nightly&age={hours * HOUR}", account)
+
+
+def overdue(server, page="status"):
+    copies = json.loads(fetch("GET", f"{server.url}/admin/{page}").body).get("offsite", [])
+    return {copy["name"]: copy.get("overdue", False) for copy in copies}
+
+
+class OneMachine(ServerTest):
+    def test_only_the_key_of_a_token_gains_permissions(self):
+        def add_key(name, *options):
+            output = store.larder("key", "add", name, "--json", *options)
+            return name, json.loads(output.splitlines()[0])["secret_key"]
+
+        store = self.local_machine()
+        store.start("a", env=ROOT_KEY)
+        token = add_key("token", "--permissions", "ciphertext", "--prefix", "/,/admin/offsite")
+        others = [add_key("reader", "--permissions", "ciphertext,write"), add_key("job", "--parent", "token"),
+                  add_key("narrow", "--prefix", "/docs/,/admin/offsite")]
+        document = policy(statement("s3:GetObject", "arn:aws:s3:::docs/*", Principal="*")).encode()
+        self.expect(store.s3().put("/docs"), 200)
+        self.expect(store.s3().put("/docs", document, policy=""), 200, 204)
+
+        for account in others:
+            self.expect(report(store, 0, account), 403)
+            self.expect(change(store, "name=usb&forget", account), 403)
+            self.expect(Endpoint(store.settings["s3"], account).get("/docs", policy=""), 403)
+        self.expect(report(store, 0, store.account()), 403)
+
+        s3 = Endpoint(store.settings["s3"], token)
+        self.expect(report(store, 0, token), 200)
+        self.expect(s3.get("/docs", policy=""), 200)
+        self.expect(s3.put("/docs", document, policy=""), 403)
+        self.expect(s3.put("/docs/a", b"a"), 403)
+        for page in ("status", "accounts", "checkpoint"):
+            self.expect(fetch("GET", f"{store.url}/admin/{page}", None, basic(":".join(token))), 403)
+
+        self.expect(change(store, "name=usb&forget", store.account()), 200)
+        self.assertEqual(store.admin("offsite"), {"offsite": []})
+
+    def test_an_overdue_copy_is_only_a_warning(self):
+        store = self.local_machine()
+        store.start("a")
+        store.settle()
+        volume = snapshot(store / "a/volume").keys()
+
+        self.expect(change(store, "name=usb&schedule=nightly"), 200)
+        self.assertIn("has not succeeded yet", store.larder("status"))
+        self.expect(report(store, 5), 200)
+        self.assertIn("offsite copy: usb (nightly) last succeeded 5 hours ago", store.larder("status"))
+        self.expect(report(store, 31), 200)
+        self.assertEqual(snapshot(store / "a/volume").keys(), volume)
+
+        store.restart("a")
+        self.assertIn("warning: the offsite copy usb (nightly) is overdue", store.larder("status"))
+        self.assertIn(b'larder_offsite_overdue{copy="usb"} 1\n', store.request("GET", "/admin/metrics").body)
+        self.expect(store.request("GET", "/admin/ready"), 200)
+
+        for query in ("name=a%22b&schedule=nightly", "name=a%00b&forget", "name=a&schedule=weekly",
+                      "name=a&schedule=nightly&age=", "name=a&schedule=nightly&age=99999999999"):
+            self.expect(change(store, query), 400)
+        statuses = [report(store, 0, name=f"copy{number}").status for number in range(16)]
+        self.assertEqual(statuses, [200] * 15 + [412])
+
+
+class Failover(MastersTest):
+    @real_timeouts
+    def test_the_next_leader_knows_the_age(self):
+        store = self.new_masters(masters=2, etcds=1, volumes=1)
+        leader, follower = store.writer(), store.followers()[0]
+        self.expect(report(follower, 31), 200)
+
+        leader.stop()
+        self.assertIs(store.writer(), follower)
+        self.assertEqual(overdue(follower), {"usb": True})
+        poll("the new leader accepts a report", 30 * SLOW, lambda: report(follower, 0).status == 200)
+        self.assertEqual(overdue(follower), {"usb": False})
+
+
+class TwoShards(ShardsTest):
+    def test_a_shard_may_miss_a_report_but_not_a_removal(self):
+        store = self.new_store(shards=2, volumes=1)
+        first, second = store.shards
+        self.expect(report(first, 31), 200)
+        self.assertEqual(overdue(second, "status?own"), {"usb": True})
+
+        second.stop()
+        self.expect(change(first, "name=other&forget"), 503)
+        self.expect(report(first, 0), 200)
+        second.start()
+        store.wait_connected()
+        self.assertEqual(overdue(second, "offsite"), {"usb": False})
+        poll("the status has the later report", 30 * SLOW, lambda: overdue(second) == {"usb": False})
+
+        self.expect(change(second, "name=usb&forget"), 200)
+        self.assertEqual(overdue(first), {})
