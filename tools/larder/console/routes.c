@@ -27,6 +27,7 @@
 #include "common/http/client/http_client.h"
 #include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/api/disk_checks.h"
 #include "tools/larder/api/versions.h"
 #include "tools/larder/console/callback.h"
 #include "tools/larder/console/handlers.h"
@@ -184,14 +185,30 @@ static void watch(struct visit *visit)
 
 /* --- Actions --- */
 
+static bool send_change(struct session *session, const struct change *change, const char *volume)
+{
+    if (!change->master_path)
+        return store_scrub(session);
+
+    /* A drain must not count on the replicas of a disk that has died in its sleep. */
+    if (!strcmp(change->master_path, ROUTE_DRAIN) && disk_checks_may_sleep(session->client)) {
+        SCOPED_BUF why = BUF_INIT;
+        if (!disk_checks_await(session->client, &why)) {
+            buf_clear(&session->why);
+            buf_addf(&session->why, ": %s", why.len ? buf_text(&why) : "the console is stopping");
+            session->status = 503;
+            return false;
+        }
+    }
+    return store_request(session, "POST", change->master_path, *volume ? volume : NULL);
+}
+
 static void apply_change(struct visit *visit, const struct change *change)
 {
     char volume[VOLUME_NAME_MAX + 1];
     if (!visit_parameter(visit, "volume", volume, sizeof volume))
         visit_refuse(visit, 400, "Nothing was changed", "The name of the volume is invalid.");
-    else if (change->master_path ? store_request(&visit->session, "POST", change->master_path,
-                                                 *volume ? volume : NULL)
-                                 : store_scrub(&visit->session))
+    else if (send_change(&visit->session, change, volume))
         visit_redirect(visit, change->location);
     else
         visit_fail(visit, change->doing);
