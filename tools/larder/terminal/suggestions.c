@@ -33,7 +33,7 @@ static const struct {
     {"head-object|tag|legalhold", "To see an object's details, run 'larder stat KEY'"},
     {"mirror", "To upload a directory, run 'larder sync DIR PREFIX/'. To download a folder, run "
                "'larder get -r PREFIX/ DIR'. 'larder import' copies from another store"},
-    {"replicate", "To keep a copy at another site, use 'larder follow'"},
+    {"replicate", "To keep a copy at another site, run 'larder offsite setup TARGET'"},
     {"presign", "To make a URL for an object, run 'larder share KEY'"},
     {"anonymous|public|website", "To let anyone download, run 'larder bucket NAME --public on'"},
     {"quota", "To limit a bucket's size, run 'larder bucket NAME --quota 10G'"},
