@@ -25,6 +25,7 @@ import rows_cpu
 import rows_downloads
 import rows_drain
 import rows_erasure
+import rows_find
 import rows_import
 import rows_index
 import rows_machines
@@ -119,7 +120,7 @@ def main(wanted):
             rows.last_rows(bench)
             # These take long to set up, so each gets the whole time limit.
             for module in (rows_small_puts, rows_downloads, rows_status, rows_index, rows_background,
-                           rows_repair, rows_erasure, rows_churn, rows_client_keys):
+                           rows_repair, rows_erasure, rows_find, rows_churn, rows_client_keys):
                 bench.start_clock()
                 module.all_rows(bench)
             rows_machines.link_rows(bench)

@@ -15,6 +15,14 @@ from watching import Watch
 
 
 class RequestTest(LateTest):
+    @no_stalls  # An MD5 stays pending for 15 seconds at most.
+    def test_a_search_does_not_wait(self):
+        c = self.store(volumes=1)
+        self.keep_busy(c.master)
+        key = self.pending(c)
+        self.assertEqual(self.tool(c, "find", "--larger", "1M").split(), [key])
+        self.assert_pending(c, key)
+
     def test_whatever_shows_the_md5_waits(self):
         c = self.store("--overwrite", volumes=1)
         self.keep_busy(c.master)
