@@ -330,12 +330,12 @@ enum status account_import(struct account_import *import, struct account_table *
 
 void account_import_clear(struct account_import *import)
 {
-    import->report = (struct import_report){0};
+    import->report = (struct account_import_report){0};
     buf_free(&import->notes);
     account_table_free(&import->added);
 }
 
-void wire_import_report(struct wire *wire, struct import_report *report)
+void wire_account_import_report(struct wire *wire, struct account_import_report *report)
 {
     wire_uint(wire, "added", &report->added);
     wire_uint(wire, "kept", &report->kept);

@@ -22,18 +22,18 @@ struct wire;
 void account_export(const struct account_table *table, const char *guards, struct buf *out);
 
 /* An entry is an access key, a group or a policy. */
-struct import_report {
+struct account_import_report {
     uint64_t added, kept, revoked, refused;
     const char *notes; /* It has a line for each entry that now differs from the file. */
 };
-void wire_import_report(struct wire *wire, struct import_report *report);
+void wire_account_import_report(struct wire *wire, struct account_import_report *report);
 
 struct account_import {
     const struct buf *file;
     const char *guards; /* The guards that the store has now. */
     bool force;         /* Missing guards, and policies that depend on tags, are accepted. */
     /* The remaining members are the results, and start as zeros. The caller frees the buffers. */
-    struct import_report report;
+    struct account_import_report report;
     struct buf notes;
     struct account_table added;
 };

@@ -279,10 +279,10 @@ static enum status import_export(void *arg, struct account_table *table, struct 
     return accounts_import(editing->change.worker->master, table, &editing->import, why);
 }
 
-static void describe_import(struct import_report report, struct buf *out)
+static void describe_import(struct account_import_report report, struct buf *out)
 {
     struct wire wire = wire_writer(out);
-    wire_import_report(&wire, &report);
+    wire_account_import_report(&wire, &report);
     wire_end_line(&wire);
 }
 

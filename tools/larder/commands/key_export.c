@@ -82,7 +82,7 @@ bool key_export_run(struct client *client, const char *path, struct buf *why)
     return ok;
 }
 
-static void print_report(const struct import_report *report)
+static void print_report(const struct account_import_report *report)
 {
     say("%s", report->notes);
     say("Access keys, groups and policies: %" PRIu64 " added, %" PRIu64 " already present, %" PRIu64
@@ -111,8 +111,8 @@ bool key_import_run(struct client *client, const char *path, bool force, struct 
 
     struct wire_memory memory = {0};
     struct wire wire = wire_reader(json, &memory);
-    struct import_report report = {0};
-    wire_import_report(&wire, &report);
+    struct account_import_report report = {0};
+    wire_account_import_report(&wire, &report);
     print_report(&report);
     wire_memory_free(&memory);
 
