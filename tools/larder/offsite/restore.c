@@ -1,9 +1,10 @@
 /*
  * Runs `larder offsite restore`. It first examines the store and TARGET, and prints a plan. It then
- * pauses the copy, and restores one bucket after the other. It never changes TARGET, and keeps no
- * state of its own: a later run knows an unfinished bucket by the policy that closes it.
+ * pauses the copy, and restores one bucket after the other. It never changes TARGET. A
+ * later run knows an unfinished bucket by the policy that closes it.
  */
 #include <ctype.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -29,10 +30,13 @@
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/question.h"
 
+#define OFFSITE_PAUSE_FILE "offsite.paused"
+
 struct bucket {
     char name[KEY_BUCKET_MAX + 1];
     const struct json *saved; /* NULL if TARGET has no settings for the bucket. */
     bool is_new;              /* This run or an unfinished one creates the bucket. */
+    bool is_closed;           /* An unfinished run has created it. */
     struct restore_objects objects;
 };
 
@@ -307,7 +311,8 @@ static void judge_bucket(struct restore *restore, const struct bucket *bucket,
 /* Returns whether the bucket is more than an empty folder that rclone has left in TARGET. */
 static bool has_content(const struct bucket *bucket)
 {
-    return bucket->objects.count || (bucket->saved && !*bucket->objects.only);
+    bool is_known = bucket->saved || bucket->is_closed;
+    return bucket->objects.count || (is_known && !*bucket->objects.only);
 }
 
 static bool plan_bucket(struct restore *restore, struct bucket *bucket)
@@ -321,7 +326,8 @@ static bool plan_bucket(struct restore *restore, struct bucket *bucket)
     }
     if (exists && !offsite_fetch_settings(restore->store.client, bucket->name, &present))
         return false;
-    bucket->is_new = !exists || restore_policy_closes(string_member(present, "policy"));
+    bucket->is_closed = restore_policy_closes(string_member(present, "policy"));
+    bucket->is_new = !exists || bucket->is_closed;
 
     if (!restore->options->settings_only && !restore_objects_survey(&bucket->objects, exists))
         return false;
@@ -381,13 +387,16 @@ static bool restore_bucket(struct restore *restore, const struct bucket *bucket)
         return false;
     if (!restore_objects_copy(&bucket->objects, overwrites, &restore->counts)) {
         output_error("/%s/ stays closed to clients until a restore succeeds. If some objects "
-                     "cannot be restored, open it by restoring any object that can",
-                     bucket->name);
+                     "cannot be restored, open it by restoring %s with --settings-only",
+                     bucket->name, bucket->name);
         return false;
     }
     if (!restore_finish_bucket(&restore->s3, bucket->name, bucket->saved,
-                               &restore->omitted_settings))
+                               &restore->omitted_settings)) {
+        output_error("/%s/ stays closed to clients until the store accepts that setting",
+                     bucket->name);
         return false;
+    }
 
     restore->created++;
     return true;
@@ -417,15 +426,30 @@ static void summarize(const struct restore *restore)
             progress_print(lines[i].text, &lines[i].number);
 }
 
+/* Pauses the copy. The file of a pause has the PATH of the unfinished restore, or is empty if there
+ * are several. Only a restore of that PATH, or of everything, may resume the copy. */
+static bool pause_copy(const char *path, bool *may_resume)
+{
+    SCOPED_BUF file = BUF_INIT, earlier = BUF_INIT, text = BUF_INIT;
+    offsite_config_path(OFFSITE_PAUSE_FILE, &file);
+    enum status st = durable_read(AT_FDCWD, buf_text(&file), &earlier);
+    *may_resume = st == ST_NOT_FOUND || !*path || !strcmp(path, buf_text(&earlier));
+
+    buf_adds(&text, *may_resume ? path : "");
+    if (!offsite_config_write(OFFSITE_PAUSE_FILE, &text))
+        return false;
+    return offsite_interrupt();
+}
+
 /* After a failure, the copy stays paused, because it would delete what has not come back yet. */
 static bool carry_out(struct restore *restore)
 {
     bool pauses = !restore->options->settings_only && restore->config.origin != OFFSITE_NONE;
-    bool is_finished = true;
+    bool is_finished = true, may_resume = false;
     if (!remote_open(&restore->s3, &restore->store.s3) ||
         setenv("RCLONE_S3_NO_CHECK_BUCKET", "true", 1) || setenv("RCLONE_TRANSFERS", "16", 0))
         return fail_for_memory();
-    if (pauses && !offsite_pause())
+    if (pauses && !pause_copy(restore->path, &may_resume))
         return false;
 
     for (size_t i = 0; i < restore->count && !interrupt_seen(); i++)
@@ -438,8 +462,11 @@ static bool carry_out(struct restore *restore)
                      pauses ? ". Until then, the copy stays paused" : "");
         return false;
     }
-    if (pauses && !offsite_resume())
+    if (may_resume && !offsite_resume())
         return false;
+    if (pauses && !may_resume)
+        say("The copy stays paused, because another restore may be unfinished. When all objects "
+            "are back, run 'larder offsite resume'.\n");
 
     if (is_of_other_store(restore) && !*restore->path && !restore->options->settings_only)
         say("Bring back the access keys with 'larder key import FILE'. If this store replaces the "

@@ -208,20 +208,17 @@ static bool compare(struct pass *pass)
     return false;
 }
 
-static bool always(void *arg UNUSED, bool is_running UNUSED)
-{
-    return true;
-}
-
-/* Overwrites the named objects, and repeats the comparison `pass`. */
+/* Overwrites the named objects, and repeats the comparison `pass`. rclone must list the folders,
+ * because in release 1.60 a lookup by name finds the latest version, in spite of --at. */
 static bool replace(struct pass *pass, const struct buf *names)
 {
     const struct restore_objects *objects = pass->objects;
-    struct rclone_remotes remotes = {
-        .source = objects->from.data, .target = objects->to.data, .may_change = always};
-    if (!buf_ok(names) || !rclone_check_version(&remotes))
+    struct rclone_run run = {.names = names->data, .names_len = names->len};
+    if (!buf_ok(names))
         return false;
-    bool good = rclone_copy(&remotes, names, RCLONE_OVERWRITE);
+    bool good = rclone_run(&run, RCLONE_WORDS("copy", "--metadata", "--no-unicode-normalization",
+                                              "--ignore-times", "--no-traverse=false", "--",
+                                              objects->from.data, objects->to.data));
 
     uint64_t untouched = pass->counts.identical;
     *pass = (struct pass){objects, .has_replaced = true};

@@ -36,15 +36,17 @@ bool offsite_fetch_settings(struct client *client, const char *bucket, struct js
     return *settings != NULL;
 }
 
-/* Leaves `text` empty if TARGET has no settings. */
+/* Leaves `text` empty if TARGET has no settings. A filter selects the file, because rclone 1.60
+ * finds an earlier version only in a listing. */
 static bool read_file(const char *path, struct buf *text)
 {
     static const char *const names[] = {SETTINGS_FILE, NEXT_FILE};
-    SCOPED_BUF file = BUF_INIT;
+    SCOPED_BUF folder = BUF_INIT;
+    offsite_target_join(path, OFFSITE_RESERVED, &folder);
 
     for (size_t i = 0; i < sizeof names / sizeof *names && !text->len; i++) {
-        const char *const words[] = {"cat", "--head=100000000", "--",
-                                     offsite_target_join(path, names[i], &file), NULL};
+        const char *const words[] = {"cat", "--head=100000000", "--include", strchr(names[i], '/'),
+                                     "--",  buf_text(&folder),  NULL};
         struct rclone_run run = {.output = text, .noise = "directory not found"};
         bool has_read = rclone_run(&run, words);
         if ((!has_read && !run.found_no_directory) || !buf_ok(text)) {
