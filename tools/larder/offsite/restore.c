@@ -189,6 +189,8 @@ static bool select_folder(struct restore *restore, const char *folder)
         return fail_for_memory();
     restore->buckets = grown;
 
+    bucket.objects.is_own_directory = offsite_path_is_local(restore->target.path.data) &&
+                                      (*restore->target.store || !restore->options->from);
     bucket.saved = json_find(restore->saved, "bucket", bucket.name);
     offsite_target_join(restore->target.path.data, restore->copy_of.len ? "" : folder,
                         &bucket.objects.from);
@@ -416,6 +418,9 @@ static void summarize(const struct restore *restore)
         {counts->unreadable,
          "Could not read # existing object~. A disk may merely be offline, so check 'larder "
          "status'. If an object is lost, restore it with --overwrite."},
+        {counts->cut_short,
+         "An interrupted copy seems to have left # incomplete file~ in TARGET. Such a file was "
+         "restored only if the store lacked the object, so check it."},
         {counts->failed, "Could not restore # object~."},
         {restore->omitted_settings, "Left out # setting~, which the errors above show."},
     };
@@ -471,7 +476,7 @@ static bool carry_out(struct restore *restore)
     if (is_of_other_store(restore) && !*restore->path && !restore->options->settings_only)
         say("Bring back the access keys with 'larder key import FILE'. If this store replaces the "
             "old one, continue the copy with 'larder offsite setup TARGET --take-over'.\n");
-    return !restore->counts.unreadable && !restore->omitted_settings;
+    return !restore->counts.unreadable && !restore->counts.cut_short && !restore->omitted_settings;
 }
 
 static bool run(struct restore *restore)

@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #include "common/base/json.h"
 #include "common/base/table.h"
@@ -14,7 +15,7 @@
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
-enum { WORDS_MAX = 24, LOGGED_ERRORS_MAX = 10 };
+enum { WORDS_MAX = 24, LOGGED_ERRORS_MAX = 10, FAT_TICK_NS = 10 * 1000 * 1000 };
 
 static const char *folder_of(const struct restore_objects *objects)
 {
@@ -153,6 +154,22 @@ static void copy_absent(const struct restore_objects *objects)
     progress_free(pass.progress);
 }
 
+/* Before release 1.63, rclone writes a new file in place, and sets its time last. So a file is
+ * incomplete if its last change was a write. */
+static bool is_cut_short(const struct restore_objects *objects, const char *name)
+{
+    SCOPED_BUF path = BUF_INIT;
+    struct stat file;
+    buf_addf(&path, "%s/%s", objects->from.data, name);
+    if (!objects->is_own_directory || stat(buf_text(&path), &file))
+        return false;
+
+    /* FAT has coarse times, and no separate time of change. */
+    bool is_precise = file.st_mtim.tv_nsec % FAT_TICK_NS != 0;
+    return is_precise && file.st_mtim.tv_sec == file.st_ctim.tv_sec &&
+           file.st_mtim.tv_nsec == file.st_ctim.tv_nsec;
+}
+
 /* Reads a line "MARK NAME". The mark is '=' for an identical object, '*' for a different one, '+'
  * for one that the store lacks, and '!' after an error. */
 static void on_compared(void *arg, const char *line)
@@ -167,7 +184,11 @@ static void on_compared(void *arg, const char *line)
     if (pass->progress)
         progress_add(pass->progress, 1);
 
-    if (*line == '=') {
+    if (*line != '+' && is_cut_short(pass->objects, name)) {
+        pass->counts.cut_short++;
+        if (!pass->has_replaced)
+            say("incomplete in the copy: /%s/%s\n", folder, name);
+    } else if (*line == '=') {
         pass->counts.identical += is_old;
         pass->counts.restored += !is_old;
     } else if (!is_old || *line == '+' || pass->has_replaced) {
@@ -250,6 +271,7 @@ bool restore_objects_copy(const struct restore_objects *objects, bool overwrites
     total->identical += pass.counts.identical;
     total->kept += pass.counts.kept;
     total->unreadable += pass.counts.unreadable;
+    total->cut_short += pass.counts.cut_short;
     total->failed += pass.counts.failed;
     return good && !pass.counts.failed;
 }

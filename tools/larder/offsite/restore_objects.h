@@ -4,11 +4,12 @@
 
 #include "common/base/buf.h"
 
-/* The caller sets the first three members, and zeroes the rest. */
+/* The caller sets the first four members, and zeroes the rest. */
 struct restore_objects {
     struct buf from, to; /* rclone's paths of the same folder in TARGET and in the store. */
     /* The object or folder below these, or "" for everything. A final '/' excludes an object. */
     const char *only;
+    bool is_own_directory; /* `from` is a local directory that only larder's copy has written. */
 
     uint64_t count;                /* The selected objects in TARGET. */
     uint64_t absent, absent_bytes; /* Those that the store lacks. */
@@ -20,6 +21,7 @@ struct restore_counts {
     uint64_t restored, identical;
     uint64_t kept, unreadable; /* The store had these objects, and they were not replaced. */
     uint64_t failed;
+    uint64_t cut_short; /* The copy was interrupted while it wrote these files. */
 };
 
 /* Fills in the other members. Prints an error and returns false on failure. */
