@@ -1,0 +1,265 @@
+"""The drill of `larder offsite`: a store is copied, destroyed, and restored with two command lines.
+
+test_offsite_restore.py runs it with plain processes, and the release tier in containers with systemd.
+"""
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import tempfile
+import threading
+import unittest
+
+import http11
+import kinds
+from client_keys import keyed
+from harness import BIN, COMPLAINTS, SLOW, patience, poll
+from kinds import succeeded
+from prerequisites import version_of
+from supervised import Endpoint
+
+needs_rclone = unittest.skipIf(version_of("rclone") < (1, 60), "needs rclone 1.60 or later")
+
+SSE_C = "s3:x-amz-server-side-encryption-customer-algorithm"
+ODD_NAMES = ["a [1]{b,c}*?\\.txt", "line\nbreak", " e\u0301 ", " \u00e9 "]
+
+
+def statement(effect, action, resource, **more):
+    return {"Effect": effect, "Principal": "*", "Action": "s3:" + action,
+            "Resource": "arn:aws:s3:::" + resource, **more}
+
+
+def policy(*statements):
+    return json.dumps({"Statement": statements})
+
+
+def xml(path, content):
+    """Returns nested elements, as in xml("A/B", "x") for <A><B>x</B></A>."""
+    for name in reversed(path.split("/")):
+        content = f"<{name}>{content}</{name}>"
+    return content
+
+
+def configure(s3, bucket, settings):
+    succeeded(s3.put("/" + bucket))
+    for name, document in settings.items():
+        succeeded(s3.put("/" + bucket, document.encode(), **{name: ""}))
+
+
+VERSIONING = xml("VersioningConfiguration/Status", "Enabled")
+PUBLIC_BUT_PRIVATE = policy(statement("Allow", "GetObject", "site/*"),
+                            statement("Deny", "GetObject", "site/private/*", Principal={"AWS": "app"}))
+DEMANDS_SSE_C = policy(statement("Deny", "PutObject", "sealed/*", Condition={"Null": {SSE_C: "true"}}))
+SETTINGS = {
+    "site": {
+        "policy": PUBLIC_BUT_PRIVATE,
+        "cors": xml("CORSConfiguration/CORSRule", xml("AllowedMethod", "GET") + xml("AllowedOrigin", "*")),
+        "lifecycle": xml("LifecycleConfiguration/Rule", xml("ID", "old") + xml("Filter/Prefix", "tmp/")
+                         + xml("Status", "Enabled") + xml("Expiration/Days", 7)),
+        "quota": xml("BucketQuota/Bytes", 1)},
+    "sealed": {
+        "versioning": VERSIONING,
+        "object-lock": xml("ObjectLockConfiguration", xml("ObjectLockEnabled", "Enabled")
+                           + xml("Rule/DefaultRetention", xml("Mode", "GOVERNANCE") + xml("Days", 1))),
+        "publicAccessBlock": xml("PublicAccessBlockConfiguration/RestrictPublicBuckets", "true"),
+        "policy": DEMANDS_SSE_C},
+    "empty": {
+        "tagging": xml("Tagging/TagSet/Tag", xml("Key", "team") + xml("Value", "é")),
+        "ownershipControls": xml("OwnershipControls/Rule/ObjectOwnership", "ObjectWriter"),
+        "encryption": xml("ServerSideEncryptionConfiguration/Rule/BlockedEncryptionTypes/EncryptionType",
+                          "SSE-C")},
+}
+
+
+def new_directory(test):
+    path = tempfile.mkdtemp(prefix="larder-offsite.", dir=http11.temp_root())
+    test.addCleanup(shutil.rmtree, path, ignore_errors=True)
+    return pathlib.Path(path)
+
+
+class Host:
+    """A machine that consists of a home directory, and perhaps a store of a ServerTest."""
+
+    def __init__(self, test):
+        self.test, self.home, self.server = test, new_directory(test), None
+        self.env = {name: value for name, value in os.environ.items() if "SAN_" in name or name == "PATH"}
+        self.env |= {"HOME": str(self.home), "LARDER_CONFIG_DIR": str(self.home)}
+
+    def start_store(self):
+        self.server = self.test.local_machine()
+        self.server.more = {"master": ["--sync=none"], "volume": ["--sync=none"]}
+        (self.home / "password").write_text("for-this-test")
+        self.server.start("disk", "--client-keys", "--root-user", "owner",
+                          "--root-password-file", self.home / "password")
+        self.env["LARDER_STORE"] = str(self.server.home)
+        self.s3 = self.server.s3()
+        return self
+
+    def destroy(self):
+        if self.server:
+            self.server.stop()
+            shutil.rmtree(self.server.top)
+        shutil.rmtree(self.home)
+
+    def command(self, program, has_input):
+        return [f"{BIN}/larder" if program == "larder" else program]
+
+    def run(self, program, *args, data=None, exit_status=0):
+        """Returns the output. The command has no terminal, so it cannot ask a question."""
+        source = {"stdin": subprocess.DEVNULL} if data is None else {"input": data}
+        done = subprocess.run([*self.command(program, data is not None), *map(str, args)], **source,
+                              env=self.env, text=True, capture_output=True, start_new_session=True,
+                              timeout=300 * SLOW * patience())
+        output = done.stdout + done.stderr
+        self.test.assertEqual(done.returncode, exit_status, f"{program} {args}\n{output}")
+        self.test.assertNotRegex(output, COMPLAINTS)
+        return output
+
+    def larder(self, *args, **how):
+        return self.run("larder", *args, **how)
+
+    def token(self, *options):
+        return re.search(r"larder-offsite-\d+:\S+", self.larder("offsite", "token", *options))[0] + "\n"
+
+    def add_key(self, name, *options):
+        return name, re.search(r"Secret key: +(\S+)", self.larder("key", "add", name, *options))[1]
+
+    def s3_as(self, account):
+        return Endpoint("http://" + self.s3.host, account)
+
+    def define_vault(self, site):
+        """Defines the remote `vault:`, which encrypts into the bucket `copy` of the host `site`."""
+        access_key, secret_key = site.s3.account
+        self.run("rclone", "config", "create", "far-site", "s3", "provider=Other",
+                 f"endpoint=http://{site.s3.host}", f"access_key_id={access_key}",
+                 f"secret_access_key={secret_key}")
+        self.run("rclone", "config", "create", "vault", "crypt", "remote=far-site:copy", "password=phrase",
+                 "--obscure")
+
+
+class Drill:
+    """The test case supplies new_host(), copy_again(), and a directory `safe` that all hosts share."""
+
+    KINDS = kinds.KINDS
+
+    def stock(self, store, stored_kinds):
+        s3 = store.s3
+        self.app = store.add_key("app")
+        self.guest = store.add_key("guest", "--bucket", "site")
+        self.reader = store.add_key("reader", "--policy", "readonly")
+
+        self.samples = kinds.samples_of(stored_kinds)
+        kinds.create_buckets(s3)
+        for sample in self.samples:
+            sample.store(s3)
+
+        # The quota and the demand for SSE-C would refuse these objects.
+        self.plain = ["/sealed/older", "/site/private/x", *("/site/" + name for name in ODD_NAMES)]
+        for key in self.plain:
+            succeeded(s3.put("/" + key.split("/")[1]))
+            succeeded(s3.put(key, key.encode()))
+        for bucket, settings in SETTINGS.items():
+            configure(s3, bucket, settings)
+        succeeded(s3.put("/sealed/secret", b"secret", keyed()))
+        succeeded(s3.put("/empty", None, {"x-amz-grant-read": "id=guest"}, acl=""))
+        store.larder("put", "Native_Name/x", "-", data="/Native_Name/x")
+        self.plain.append("/Native_Name/x")
+
+        self.settings = self.settings_of(store)
+        store.larder("key", "export", self.safe / "keys")
+
+    def settings_of(self, store):
+        names = {name for settings in SETTINGS.values() for name in settings}
+        responses = {(bucket, name): store.s3.get("/" + bucket, **{name: ""})
+                     for bucket in [*SETTINGS, "versioned", "unversioned"] for name in names}
+        return {key: response.body for key, response in responses.items() if response.status != 404}
+
+    def check_next_copy(self, store, host, target, unit):
+        key = "/Native_Name/late"
+        succeeded(store.s3.put(key, key.encode()))
+        self.plain.append(key)
+
+        self.copy_again(host, unit)
+        listing = "rclone", "lsf", "--format=ps", target + "Native_Name"
+        poll("the new object is copied", 120, lambda: f"late;{len(key)}" in host.run(*listing), every=1)
+
+    def recover(self, store, restore):
+        """Runs the two command lines, while clients keep asking for what they were refused before."""
+        probes = [(store.s3_as(self.app), "/site/private/x"), (store.s3_as(None), "/sealed/older"),
+                  (store.s3_as(self.guest), "/sealed/older")]
+        statuses, has_ended = set(), threading.Event()
+
+        def probe():
+            while not has_ended.wait(0.1):
+                statuses.update(s3.get(key).status for s3, key in probes)
+
+        prober = threading.Thread(target=probe)
+        prober.start()
+        try:
+            output = restore()
+            store.larder("key", "import", self.safe / "keys")
+        finally:
+            has_ended.set()
+            prober.join()
+
+        self.assertEqual({s3.get(key).status for s3, key in probes}, {403})
+        self.assertNotIn(200, statuses)
+        self.assertIn("no old versions, empty folders", output)
+        self.check_objects(store.s3)
+        self.assertEqual(self.settings_of(store), self.settings)
+        succeeded(store.s3_as(self.guest).get("/empty"))
+        succeeded(store.s3_as(self.app).put("/unversioned/new", b"new"))
+        succeeded(store.s3_as(self.reader).get("/unversioned/new"))
+        self.assertEqual(store.s3_as(self.reader).delete("/unversioned/new").status, 403)
+
+    def check_objects(self, s3):
+        for key in self.plain:
+            self.assertEqual(succeeded(s3.get(key)).body, key.encode())
+        self.assertEqual(succeeded(s3.get("/sealed/secret", keyed())).headers[kinds.MODE], "GOVERNANCE")
+
+        for sample in self.samples:
+            kind = sample.kind
+            if kind.then is kinds.overwrite:
+                self.assertEqual(s3.get(sample.key).body, b"a newer version")
+            elif kind.then is kinds.delete or kind.suffix == "/" or not kind.is_finished:
+                self.assertEqual(s3.get(sample.key).status, 404, sample.label)
+            else:
+                response = succeeded(s3.get(sample.key, sample.client_key))
+                self.assertTrue(response.body == sample.content, sample.label)
+                for name, value in kind.headers.items():
+                    if re.match("content-|cache-|x-amz-meta-", name):
+                        self.assertEqual(response.headers.get(name), value, f"{sample.label}: {name}")
+
+    def test_a_directory(self):
+        target = self.safe / "copy"
+        store = self.new_host().start_store()
+        store.run("mkdir", target)
+        self.stock(store, self.KINDS)
+        store.larder("offsite", "setup", target, "--nightly")
+        self.check_next_copy(store, store, f"{target}/", "larder-offsite-nightly.timer")
+        store.destroy()
+
+        new = self.new_host().start_store()
+        self.recover(new, lambda: new.larder("offsite", "restore", "--from", target, "--yes"))
+
+        new.larder("offsite", "setup", target, "--take-over", "--nightly")
+        self.assertEqual(new.run("cat", target / "unversioned/new"), "new")
+        self.assertEqual(new.run("cat", target / "sealed/older"), "/sealed/older")
+
+    def test_a_second_store_through_crypt(self):
+        store, site, backup = self.new_host().start_store(), self.new_host().start_store(), self.new_host()
+        configure(site.s3, "copy", {"versioning": VERSIONING})
+        # The longest names do not fit into a key once rclone has encrypted them.
+        self.stock(store, [kind for kind in self.KINDS if kind.name != "long name"])
+        backup.define_vault(site)
+        backup.larder("offsite", "setup", "vault:", data=store.token())
+        self.check_next_copy(store, backup, "vault:", "larder-offsite.service")
+        store.destroy()
+        backup.destroy()
+
+        new, spare = self.new_host().start_store(), self.new_host()
+        spare.define_vault(site)
+        self.recover(new, lambda: spare.larder("offsite", "restore", "--from", "vault:", "--yes",
+                                               data=new.token("--restore")))

@@ -1,0 +1,271 @@
+"""`larder offsite restore` brings back objects and settings, loses nothing newer, and exposes nothing."""
+import base64
+import datetime
+import gzip
+import json
+import os
+import re
+import shutil
+import signal
+import time
+
+import kinds
+from access import Secret, file_with
+from client_keys import keyed
+from harness import file_path, free_port
+from kinds import succeeded
+from offsite_drill import (DEMANDS_SSE_C, ODD_NAMES, PUBLIC_BUT_PRIVATE, SETTINGS, VERSIONING, Drill, Host,
+                           configure, needs_rclone, new_directory, policy, statement, xml)
+from s3 import endpoint_of, text, texts, with_endpoint
+from shards import ShardsTest
+from supervised import ServerTest
+
+UNLESS_SECRET = {"StringNotEquals": {"s3:ExistingObjectTag/class": "secret"}}
+
+
+def write_copy(target, *names, **settings):
+    """Each object contains "saved". The keyword arguments are buckets."""
+    files = dict.fromkeys(names, "saved")
+    if settings:
+        files["@larder/settings.json"] = json.dumps(
+            [{"bucket": bucket, **documents} for bucket, documents in settings.items()])
+    for name, content in files.items():
+        (target / name).parent.mkdir(parents=True, exist_ok=True)
+        (target / name).write_text(content)
+
+
+@needs_rclone
+class Disaster(Drill, ServerTest):
+    KINDS = [*kinds.SMALL_KINDS, *(kind for kind in kinds.KINDS if kind.name == "unequal parts")]
+
+    def setUp(self):
+        super().setUp()
+        self.safe = new_directory(self)
+
+    def new_host(self):
+        return Host(self)
+
+    def copy_again(self, host, unit):
+        host.larder("offsite", "run", "--once")
+
+
+@needs_rclone
+class Restore(ServerTest):
+    """Most of these tests write the copy themselves, which is cheaper than making one."""
+
+    def setUp(self):
+        super().setUp()
+        self.host = Host(self).start_store()
+        self.s3, self.target = self.host.s3, new_directory(self)
+
+    def restore(self, *args, **how):
+        return self.host.larder("offsite", "restore", "--from", self.target, *args, **how)
+
+    def before_rclone(self, verb, script):
+        """Makes rclone run a line of bash first, whenever it gets this verb."""
+        wrapper = self.host.home / "rclone"
+        wrapper.write_text(f'#!/bin/bash\ncase " $* " in *" {verb} "*) {script};; esac\n'
+                           f'exec {shutil.which("rclone")} "$@"\n')
+        wrapper.chmod(0o755)
+        self.host.env["PATH"] = f"{self.host.home}:{os.environ['PATH']}"
+
+    def contents(self, bucket):
+        return {name: self.s3.get(f"/{bucket}/{name}").body
+                for name in texts(succeeded(self.s3.get("/" + bucket)), "Contents/Key")}
+
+    def test_a_killed_restore_exposes_nothing_and_is_finished_by_the_next(self):
+        app = self.host.s3_as(self.host.add_key("app"))
+        write_copy(self.target, "site/private/x", "site/y", site=SETTINGS["site"])
+        self.assertRegex(self.restore(exit_status=1), '(?s)Days: 7.*"Allow".*--yes')
+        self.assertIn("add 2 objects", self.restore("--dry-run", "--yes"))
+        self.expect(self.s3.get("/site"), 404)
+
+        self.before_rclone("check", "kill -9 $PPID; exit")
+        self.restore("--yes", exit_status=-signal.SIGKILL)
+        self.assertEqual(self.host.larder("get", "site/private/x"), "saved")
+        self.assertIn("run it again", text(self.expect(app.get("/site/private/x"), 403), "Message"))
+        self.assertNotIn("tmp/", self.host.larder("bucket", "site"))
+
+        self.before_rclone("check", ":")
+        self.restore("--yes")
+        self.expect(app.get("/site/private/x"), 403)
+        self.expect(self.host.s3_as(None).get("/site/y"), 200)
+        self.expect(self.s3.get("/site", lifecycle=""), 200)
+
+    def test_a_bucket_can_be_opened_without_an_object_that_fails(self):
+        write_copy(self.target, "site/private/x", "site/y", site={"policy": PUBLIC_BUT_PRIVATE})
+        os.setxattr(self.target / "site/y", "user.larder-encrypted", b"corrupt")
+        output = self.restore("--yes", exit_status=1)
+        self.assertRegex(output, "(?s)not restored: /site/y.*site with --settings-only")
+        self.expect(self.s3.get("/site"), 403)
+
+        self.restore("site", "--settings-only", "--yes")
+        self.assertEqual(self.contents("site"), {"private/x": b"saved"})
+        self.assertEqual(self.s3.get("/site", policy="").body.decode(), PUBLIC_BUT_PRIVATE)
+
+    def test_only_overwrite_replaces_an_object(self):
+        write_copy(self.target, "docs/absent", "docs/newer", "docs/same", "docs/lost")
+        configure(self.s3, "docs", {})
+        for name, body in ("newer", b"newer"), ("same", b"saved"), ("lost", b"later"):
+            succeeded(self.s3.put("/docs/" + name, body, {"x-amz-tagging": "a=b"}))
+        os.unlink(f"{self.host.server / 'disk'}/volume{file_path('/docs/lost')}")
+
+        # rclone uploads everything, as if clients had written the objects just after its listing.
+        self.before_rclone("copy", 'set -- "${@/--ignore-existing/--no-check-dest}"; export RCLONE_RETRIES=1')
+        output = self.restore("docs", exit_status=1)
+        self.assertIn("differs: /docs/newer", output)
+        self.assertIn("unreadable: /docs/lost", output)
+        self.assertEqual(self.s3.get("/docs/newer").body, b"newer")
+        self.assertEqual(self.s3.get("/docs/absent").body, b"saved")
+
+        self.assertIn("verified 2 objects", self.restore("docs", "--overwrite", "--yes"))
+        self.assertEqual(list(self.contents("docs").values()), [b"saved"] * 4)
+        self.assertEqual(self.s3.get("/docs/same").headers["x-amz-tagging-count"], "1")
+
+    def test_a_half_written_file_replaces_nothing(self):
+        write_copy(self.target, "docs/half", docs={})
+        (self.target / "@larder/copy.json").write_text(json.dumps({"store": "0" * 16}))
+        configure(self.s3, "docs", {})
+        succeeded(self.s3.put("/docs/half", b"saved, and the rest"))
+
+        output = self.restore("--overwrite", "--yes", exit_status=1)
+        self.assertIn("incomplete in the copy: /docs/half", output)
+        self.assertEqual(self.contents("docs"), {"half": b"saved, and the rest"})
+
+    def test_a_path_selects_a_folder_or_an_object(self):
+        odd = f"{ODD_NAMES[0]}/{ODD_NAMES[0]}"
+        write_copy(self.target, "docs/a/1", "docs/ab", "docs/b/a/2", "docs/" + odd, "docs2/x")
+        self.restore("s3://docs/a", "--yes")
+        self.restore("/docs/" + odd)
+        self.assertIn("nothing at /docs/ab/", self.restore("docs/ab/", exit_status=1))
+        self.assertEqual(set(self.contents("docs")), {"a/1", odd})
+        self.expect(self.s3.get("/docs2"), 404)
+
+        self.target /= "docs2"
+        self.assertIn("--copy-of", self.restore("--yes", exit_status=1))
+        self.restore("--copy-of", "docs/c/")
+        self.assertEqual(set(self.contents("docs")), {"a/1", odd, "c/x"})
+
+    def test_an_existing_bucket_needs_its_protection_and_keeps_its_settings(self):
+        write_copy(self.target, "site/private/x",
+                   site={"policy": PUBLIC_BUT_PRIVATE, "versioning": VERSIONING})
+        configure(self.s3, "site", {})
+        output = self.restore("--yes", exit_status=1)
+        self.assertEqual(self.contents("site"), {})
+
+        deny = policy(json.loads(re.search(r'{.*"Deny".*}', output)[0]))
+        configure(self.s3, "site", {"policy": deny})
+        self.assertIn("differ from the copy: versioning, policy", self.restore())
+        self.assertEqual(self.contents("site"), {"private/x": b"saved"})
+        self.assertEqual(self.s3.get("/site", policy="").body.decode(), deny)
+        self.assertIsNone(text(self.s3.get("/site", versioning=""), "Status"))
+
+    def test_policies_that_depend_on_tags(self):
+        grant = statement("Allow", "GetObject", "docs/*", Condition=UNLESS_SECRET)
+        write_copy(self.target, "docs/x", docs={"policy": policy(grant)})
+        self.assertIn("depend on objects' tags", self.restore("--yes", exit_status=1))
+        self.expect(self.s3.get("/docs"), 404)
+
+        del grant["Principal"]
+        (self.host.home / "policy").write_text(policy(grant))
+        self.host.larder("key", "policy", "set", "untagged", self.host.home / "policy")
+        self.assertIn("depend on tags: untagged", self.restore("--yes", exit_status=1))
+
+        self.assertIn("stricter policy", self.restore("--yes", "--without-tags", exit_status=1))
+        self.assertEqual(self.contents("docs"), {"x": b"saved"})
+        self.expect(self.host.s3_as(None).get("/docs/x"), 403)
+
+    def test_refused_settings_are_named(self):
+        rule = xml("Queue", "arn:minio:sqs::hook:webhook") + xml("Event", "s3:ObjectCreated:*")
+        write_copy(self.target, "site/private/x", site={
+            "policy": PUBLIC_BUT_PRIVATE,
+            "publicAccessBlock": xml("PublicAccessBlockConfiguration/BlockPublicPolicy", "true"),
+            "notification": xml("NotificationConfiguration/QueueConfiguration", rule)})
+
+        self.assertRegex(self.restore("--yes", exit_status=1), "(?s)no webhook target.*only its Deny")
+        self.assertEqual(self.contents("site"), {"private/x": b"saved"})
+        self.expect(self.host.s3_as(self.host.add_key("app")).get("/site/private/x"), 403)
+
+    def test_the_token_deletes_nothing_and_configures_no_existing_bucket(self):
+        configure(self.s3, "site", {})
+        token = json.loads(base64.b64decode(self.host.token("--restore").partition(":")[2]))
+        restorer = self.host.s3_as((token["access_key"], token["secret_key"]))
+        succeeded(restorer.put("/site/x", b"x"))
+
+        self.expect(restorer.delete("/site/x"), 403)
+        self.expect(restorer.put("/site/x", None, {"x-amz-acl": "public-read"}, acl=""), 403)
+        self.expect(restorer.put("/site", PUBLIC_BUT_PRIVATE.encode(), create_with_policy=""), 409)
+        for name, document in SETTINGS["site"].items():
+            self.expect(restorer.put("/site", document.encode(), **{name: ""}), 403)
+
+        configure(self.s3, "sealed", {"policy": DEMANDS_SSE_C})
+        self.expect(restorer.put("/sealed/plain", b"x"), 403)
+
+    def test_the_copy_stays_paused_until_the_objects_are_back(self):
+        configure(self.s3, "sealed", {"policy": DEMANDS_SSE_C})
+        for name in "xy":
+            succeeded(self.s3.put("/sealed/" + name, b"secret", keyed()))
+        self.host.larder("offsite", "setup", self.target, "--nightly")
+        succeeded(self.s3.delete("/sealed/x"))
+        self.assertIn("keeps no old versions", self.restore("--at", "1d", exit_status=1))
+
+        self.before_rclone("copy", "exit 0")
+        self.assertIn("not restored: /sealed/x", self.restore(exit_status=1))
+        self.before_rclone("copy", ":")
+        self.assertIn("stays paused", self.restore("sealed/y"))
+        self.assertIn("paused", self.host.larder("offsite", "run", "--once", exit_status=1))
+
+        # The wrapper makes rclone use a multipart upload, as it does for a large object.
+        self.before_rclone("copy", "export RCLONE_S3_UPLOAD_CUTOFF=0")
+        self.host.larder("offsite", "restore")
+        self.assertEqual(self.s3.get("/sealed/x", keyed()).body, b"secret")
+        self.host.larder("offsite", "run", "--once")
+
+    def test_a_folder_as_it_was(self):
+        site, packed = Host(self).start_store(), gzip.compress(b"first")
+        configure(site.s3, "copy", {"versioning": VERSIONING})
+        self.host.define_vault(site)
+        configure(self.s3, "docs", {})
+        configure(self.s3, "gone", {"versioning": VERSIONING})
+        for name in "a/deleted", "a/changed", "b":
+            succeeded(self.s3.put("/docs/" + name, b"first", {"x-amz-meta-draft": "1"}))
+        succeeded(self.s3.put("/gone/x", packed, {"content-encoding": "gzip"}))
+        self.host.larder("offsite", "setup", "vault:", "--nightly")
+
+        then = datetime.datetime.now(datetime.timezone.utc).isoformat(timespec="milliseconds")
+        time.sleep(1)  # A listing's times have whole seconds.
+        succeeded(self.s3.put("/docs/a/changed", b"second"))
+        for key in "/docs/a/deleted", "/docs/b":
+            succeeded(self.s3.delete(key))
+        succeeded(self.s3.delete("/gone/x", versionId=self.s3.head("/gone/x").headers["x-amz-version-id"]))
+        succeeded(self.s3.delete("/gone"))
+        self.host.larder("offsite", "run", "--once")
+
+        self.host.larder("offsite", "restore", "docs/a/", "--at", then, "--overwrite", "--yes")
+        self.assertEqual(self.contents("docs"), {"a/deleted": b"first", "a/changed": b"first"})
+        self.assertEqual(self.s3.head("/docs/a/changed").headers["x-amz-meta-draft"], "1")
+        self.host.larder("offsite", "restore", "gone", "--at", then)
+        self.assertEqual(self.contents("gone"), {"x": packed})
+        self.assertEqual(text(self.s3.get("/gone", versioning=""), "Status"), "Enabled")
+
+        self.host.run("rclone", "config", "password", "vault", "password=wrong")
+        self.assertIn("passphrase", self.host.larder("offsite", "restore", exit_status=1))
+
+
+@needs_rclone
+class WithShards(ShardsTest):
+    def test_every_shard_admits_the_restore_and_gets_the_settings(self):
+        secret, host, self.target = Secret(), Host(self), new_directory(self)
+        access = [*secret.options, "--credentials", file_with("owner pw keys\nanonymous - admin\n")]
+        cluster = self.new_store(**with_endpoint(*access, volume_options=secret.options))
+        shard = cluster.join(["--s3", str(free_port()), *access])
+        names = [f"site/{number}" for number in range(20)]
+        write_copy(self.target, *names, site=SETTINGS["site"])
+
+        host.env |= {"LARDER_MASTER": shard.url, "LARDER_SECRET_FILE": secret.path}
+        host.larder("offsite", "restore", "--from", self.target, "--yes")
+
+        for master in cluster.master, shard:
+            s3 = endpoint_of(master, account=("owner", "pw"))
+            self.assertEqual({s3.get("/" + name).body for name in names}, {b"saved"})
+            self.assertEqual(s3.get("/site", policy="").body.decode(), PUBLIC_BUT_PRIVATE)
