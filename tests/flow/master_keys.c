@@ -21,6 +21,14 @@ bool index_has_encrypted(const struct index *index UNUSED)
     return false;
 }
 
+enum status index_get_meta(struct index *index UNUSED, const struct key *key UNUSED,
+                           const struct record *rec UNUSED, struct buf *text UNUSED,
+                           struct meta *meta UNUSED)
+{
+    ck_abort_msg("an index without encrypted objects needs no lookup of labels");
+    return ST_INTERNAL;
+}
+
 static void setup(void)
 {
     master_is_new();
