@@ -729,6 +729,8 @@ START_TEST(a_copy_reads_its_source_and_moves_its_tags)
         {"all four actions", ALLOWED, "", .aws = COPYING("GetObject" AND "GetObjectTagging"),
          .object = TAGGED},
         {"a version", ALLOWED, VERSION, .aws = COPYING("GetObjectVersion*"), .object = TAGGED},
+        {"lost tags need no permission", ALLOWED, "", .aws = EXCEPT("*Tagging"),
+         .object = LOST_TAGS},
         {"no reading of tags", REFUSED, "", .aws = EXCEPT("GetObjectTagging"), .object = TAGGED,
          .why = "inherit"},
         {"no setting of tags", REFUSED, "", .aws = EXCEPT("PutObjectTagging"), .object = TAGGED},
