@@ -11,11 +11,6 @@
 #include "tools/larder/server/files.h"
 #include "tools/larder/service/service.h"
 
-bool disk_rules_is_below(const char *path, const char *top)
-{
-    return files_is_inside(path, top);
-}
-
 bool disk_rules_is_writable(const char *path, const char *writable)
 {
     for (const char *at = writable; *(at += strspn(at, " "));) {

@@ -11,8 +11,6 @@ struct membership;
 struct store_status;
 struct volume_list;
 
-/* Returns whether `path` is the directory `top`, or is below it. Both are absolute. */
-bool disk_rules_is_below(const char *path, const char *top) MUST_CHECK;
 /* Returns whether `path` is below one of the directories in a value of ReadWritePaths=. */
 bool disk_rules_is_writable(const char *path, const char *writable) MUST_CHECK;
 /* Returns whether a new directory on the root file system suggests that its disk is not mounted.
