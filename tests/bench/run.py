@@ -33,6 +33,7 @@ import rows_masters
 import rows_quota
 import rows_reads
 import rows_repair
+import rows_restore
 import rows_s3
 import rows_shards
 import rows_small_puts
@@ -120,7 +121,7 @@ def main(wanted):
             rows.last_rows(bench)
             # These take long to set up, so each gets the whole time limit.
             for module in (rows_small_puts, rows_downloads, rows_status, rows_index, rows_background,
-                           rows_repair, rows_erasure, rows_find, rows_churn, rows_client_keys):
+                           rows_repair, rows_erasure, rows_find, rows_churn, rows_client_keys, rows_restore):
                 bench.start_clock()
                 module.all_rows(bench)
             rows_machines.link_rows(bench)
