@@ -14,9 +14,11 @@ from access import Secret, file_with
 from client_keys import keyed
 from harness import file_path, free_port
 from kinds import succeeded
+from masters import MastersTest
 from offsite_drill import (DEMANDS_SSE_C, ODD_NAMES, PUBLIC_BUT_PRIVATE, SETTINGS, VERSIONING, Drill, Host,
                            configure, needs_rclone, new_directory, policy, statement, xml)
-from s3 import endpoint_of, text, texts, with_endpoint
+from s3 import b64, endpoint_of, text, texts, with_endpoint
+from s3_stores import S3Masters
 from shards import ShardsTest
 from supervised import ServerTest
 
@@ -253,19 +255,36 @@ class Restore(ServerTest):
 
 
 @needs_rclone
-class WithShards(ShardsTest):
-    def test_every_shard_admits_the_restore_and_gets_the_settings(self):
-        secret, host, self.target = Secret(), Host(self), new_directory(self)
-        access = [*secret.options, "--credentials", file_with("owner pw keys\nanonymous - admin\n")]
-        cluster = self.new_store(**with_endpoint(*access, volume_options=secret.options))
-        shard = cluster.join(["--s3", str(free_port()), *access])
+class SeveralMasters(ShardsTest, MastersTest):
+    cluster_class = S3Masters
+
+    def setUp(self):
+        super().setUp()
+        self.secret = Secret()
+        self.access = [*self.secret.options, "--credentials", file_with("owner pw keys\nanonymous - admin\n")]
+
+    def restore_through(self, master, other):
+        host, target = Host(self), new_directory(self)
         names = [f"site/{number}" for number in range(20)]
-        write_copy(self.target, *names, site=SETTINGS["site"])
+        write_copy(target, *names, site=SETTINGS["site"])
 
-        host.env |= {"LARDER_MASTER": shard.url, "LARDER_SECRET_FILE": secret.path}
-        host.larder("offsite", "restore", "--from", self.target, "--yes")
+        host.env |= {"LARDER_MASTER": master.url, "LARDER_SECRET_FILE": self.secret.path}
+        prefix, _, encoded = host.token("--restore").partition(":")
+        token = json.loads(base64.b64decode(encoded)) | {"masters": master.url}
+        host.larder("offsite", "restore", "--from", target, "--yes",
+                    data=f"{prefix}:{b64(json.dumps(token).encode())}")
 
-        for master in cluster.master, shard:
-            s3 = endpoint_of(master, account=("owner", "pw"))
+        for server in master, other:
+            s3 = endpoint_of(server, account=("owner", "pw"))
             self.assertEqual({s3.get("/" + name).body for name in names}, {b"saved"})
             self.assertEqual(s3.get("/site", policy="").body.decode(), PUBLIC_BUT_PRIVATE)
+
+    def test_through_a_second_shard(self):
+        cluster = self.new_store(**with_endpoint(*self.access, volume_options=self.secret.options))
+        self.restore_through(cluster.join(["--s3", str(free_port()), *self.access]), cluster.master)
+
+    def test_through_a_follower(self):
+        cluster = self.new_masters(masters=2, volumes=1, master_options=self.access,
+                                   volume_options=self.secret.options)
+        leader, follower = cluster.leader_and_follower(("owner", "pw"))
+        self.restore_through(follower, leader)
