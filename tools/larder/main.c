@@ -34,6 +34,7 @@ static const struct command commands[] = {
     {"get", "download an object or a folder", get_run},
     {"sync", "store the new and changed files of a directory", sync_run},
     {"ls", "list keys", ls_run},
+    {"find", "find objects by name, size or time", find_run},
     {"du", "show the size of each folder", du_run},
     {"stat", "show the location and state of an object's replicas", stat_run},
     {"cp", "copy objects within the store", cp_run},
