@@ -3,6 +3,8 @@ import base64
 import json
 import os
 import re
+import shutil
+import signal
 import subprocess
 import unittest
 
@@ -81,6 +83,18 @@ class Setup(Site, ServerTest):
         self.assertNotIn("offsite-", self.source.larder("key", "list"))
         self.assertIn("knows of no copy", self.shell("larder offsite status", 1))
         self.assertEqual(self.copied(), objects(2))
+
+    def test_a_killed_setup_can_be_run_again(self):
+        """The command dies just after rclone has written the marker."""
+        wrapper = self.home / "rclone"
+        wrapper.write_text(f'#!/bin/sh\n{shutil.which("rclone")} "$@" || exit\n'
+                           'case "$*" in *copyto*) kill -KILL $PPID; esac\n')
+        wrapper.chmod(0o755)
+        self.shell("PATH=$HOME:$PATH larder offsite setup ./copy || exit", 128 + signal.SIGKILL)
+        self.assertTrue((self.target / "@larder/copy.json").exists())
+
+        self.shell("larder offsite setup ./copy")
+        self.assertEqual(self.copied(), objects(3))
 
     def test_a_token_can_only_read(self):
         token = json.loads(base64.b64decode(self.shell("larder offsite token").partition(":")[2]))

@@ -33,6 +33,7 @@ EXCUSED = [
     ("repair", "master-only volumes-only"),
     ("stat rebalance scrub repair ok-to-stop", "without"),
     ("token", "allow-loss"),
+    ("offsite", "allow-empty"),
     ("verify recover", "volumes"),
     # The command skips unavailable volumes itself.
     ("recover", "without"),
@@ -133,7 +134,7 @@ class Advice(unittest.TestCase):
     def test_every_quoted_verb_exists(self):
         self.assert_none({f"{file}: larder {command} {verb}" for file, code in sources().items()
                           for text in messages(code)
-                          for command, verb in re.findall(r"'larder (disk|key) ([a-z][a-z-]*)", text)
+                          for command, verb in re.findall(r"'larder (disk|key|offsite) ([a-z][a-z-]*)", text)
                           if not re.search(rf"\b{verb}\b", helps()[command])})
 
     def test_some_program_has_every_option(self):

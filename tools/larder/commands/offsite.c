@@ -17,19 +17,21 @@ static int resume(const struct offsite_options *options UNUSED)
     return EXIT_OK;
 }
 
-static const struct action {
+struct action {
     const char *words;
     int (*run)(const struct offsite_options *options);
     int min_arguments, max_arguments;
     const char *options;
-} actions[] = {
+};
+
+static const struct action actions[] = {
     {"token", offsite_issue_token, 0, 0, "master|store|restore|without-tags"},
     {"setup", offsite_setup, 1, 1, "master|store|local|nightly|name|take-over"},
     {"status", offsite_status, 0, 0, "master|store|local"},
     {"restore", offsite_restore, 0, 1,
      "master|store|local|from|at|overwrite|dry-run|yes|copy-of|settings-only|without-settings|"
      "without-tags"},
-    {"run", offsite_copy, 0, 0, "once|stamp|allow-deletions"},
+    {"run", offsite_run_copy, 0, 0, "once|stamp|allow-deletions"},
     {"resume", resume, 0, 0, ""},
     {"remove|rm", offsite_remove, 0, 1, "master|store"},
 };

@@ -223,7 +223,7 @@ static int follow_by_hand(const struct offsite_options *options)
     return follow_run(sizeof words / sizeof *words - 1, words);
 }
 
-int offsite_copy(const struct offsite_options *options)
+int offsite_run_copy(const struct offsite_options *options)
 {
     bool once = options->once || options->allow_deletions;
     interrupt_watch();

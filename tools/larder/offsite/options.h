@@ -27,7 +27,7 @@ struct offsite_options {
 
 int offsite_issue_token(const struct offsite_options *options);
 int offsite_setup(const struct offsite_options *options);
-int offsite_copy(const struct offsite_options *options);
+int offsite_run_copy(const struct offsite_options *options);
 int offsite_status(const struct offsite_options *options);
 int offsite_restore(const struct offsite_options *options);
 int offsite_remove(const struct offsite_options *options);

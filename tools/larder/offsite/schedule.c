@@ -19,7 +19,6 @@
 #include "tools/larder/terminal/output.h"
 
 #define LOCK_FILE       "offsite.lock"
-#define PAUSE_FILE      "offsite.paused"
 #define CONTINUOUS_UNIT "larder-offsite.service"
 #define NIGHTLY_UNIT    "larder-offsite-nightly.service"
 #define NIGHTLY_TIMER   "larder-offsite-nightly.timer"
@@ -89,23 +88,14 @@ bool offsite_interrupt(void)
 
 /* --- Pauses --- */
 
-bool offsite_pause(void)
-{
-    if (!exists(OFFSITE_CONFIG_FILE) && !exists(OFFSITE_BY_HAND_FILE))
-        return true;
-    if (!offsite_config_write(PAUSE_FILE, &(struct buf)BUF_INIT))
-        return false;
-    return offsite_interrupt();
-}
-
 bool offsite_resume(void)
 {
-    return offsite_config_delete(PAUSE_FILE);
+    return offsite_config_delete(OFFSITE_PAUSE_FILE);
 }
 
 bool offsite_check_not_paused(void)
 {
-    if (!exists(PAUSE_FILE))
+    if (!exists(OFFSITE_PAUSE_FILE))
         return true;
     output_error("the copy is paused, because a restore has not finished. If that restore has "
                  "ended, run it again, or give it up with 'larder offsite resume'");

@@ -6,9 +6,9 @@
 
 #include "common/base/attr.h"
 
-/* Ends a copy that is in progress, and lets none begin until offsite_resume(), even if this process
- * is killed. Both do nothing on a machine that has no copy. */
-bool offsite_pause(void) MUST_CHECK;
+/* No copy begins while this file exists. A restore creates it, and offsite_resume() deletes it. */
+#define OFFSITE_PAUSE_FILE "offsite.paused"
+
 bool offsite_resume(void) MUST_CHECK;
 /* Prints why and returns false if the copy is paused. */
 bool offsite_check_not_paused(void) MUST_CHECK;

@@ -319,7 +319,7 @@ static int start(bool nightly)
         return EXIT_FAILED;
 
     say("Making the first copy.\n");
-    int result = offsite_copy(&(struct offsite_options){.once = true});
+    int result = offsite_run_copy(&(struct offsite_options){.once = true});
 
     if (has_units && !offsite_enable(nightly, true))
         return EXIT_FAILED;

@@ -232,7 +232,7 @@ static bool find_endpoint(struct offsite_store *store, struct endpoint *s3)
     SCOPED_JSON *account =
         client_expect_json(store->client, ROUTE_ACCOUNT, "find the S3 endpoint", NULL);
     if (account && endpoint_set_url(s3, string_member(account, "s3"))) {
-        output_error("%s has no S3 endpoint, which rclone needs. Start it with --s3 PORT",
+        output_error("%s has no S3 endpoint, which rclone needs. Start that master with --s3 PORT",
                      client_responder(store->client));
         return false;
     }
