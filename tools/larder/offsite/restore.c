@@ -30,8 +30,6 @@
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/question.h"
 
-#define OFFSITE_PAUSE_FILE "offsite.paused"
-
 struct bucket {
     char name[KEY_BUCKET_MAX + 1];
     const struct json *saved; /* NULL if TARGET has no settings for the bucket. */
