@@ -22,6 +22,7 @@ FETCH, ERASE = "Fetch the index from another machine", "Before you erase an old 
 CLOCK = "The master does not trust its clock"  # test_wrong_clock.py runs this one.
 TOO_LATE = "A disk returns too late"  # test_given_up_disks.py runs this one.
 OLDER_COPY = "An older copy of a disk was put back"  # test_failover_snapshots.py takes these steps.
+TAR_COPY = "Restore a copy of a running store"  # test_tar_copy.py takes these steps.
 DOUBT = "Files in doubt"  # test_recover_unknown.py runs this one.
 LOSS = "Acknowledge a loss"  # test_acknowledged_losses.py runs this one.
 ETCD = ["etcd has reached its quota", "etcd was lost or rolled back"]  # No test follows their text.
@@ -86,7 +87,8 @@ class RecoveryPageTest(ShardsTest):
 
     def test_every_procedure_is_tested(self):
         self.assertEqual(procedures.headings(PAGE),
-                         [CHECK, FETCH, *SERVER_INDEX, DOUBT, ERASE, TOO_LATE, OLDER_COPY, LOSS, CLOCK])
+                         [CHECK, FETCH, *SERVER_INDEX, DOUBT, ERASE, TOO_LATE, OLDER_COPY, TAR_COPY, LOSS,
+                          CLOCK])
         separate = procedures.headings(SERVICES)
         self.assertEqual(separate[separate.index(ONE_INDEX):], [ONE_INDEX, SHARD, *ETCD])
 
