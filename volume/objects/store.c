@@ -346,7 +346,7 @@ enum status store_open(const struct store_op *op, struct store_object *object)
 
     struct stat info;
     object->fd = open_file(sub, root, op, &info, &st);
-    if (!st)
+    if (object->fd >= 0)
         st = describe(sub, &info, op, object);
     object->corrupt = !st && !has_right_size(op, object);
     if (object->corrupt)

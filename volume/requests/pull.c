@@ -135,16 +135,16 @@ struct pull {
     _Atomic enum gather_trouble trouble; /* What the gather for `plan` has reported. */
     struct subvolume *claimed_disk; /* The disk on which `claimed` bytes are set aside, or NULL. */
     uint64_t claimed;
-    bool must_share; /* The disk has space for the join only if it shares the parts' blocks. */
     struct pull *next;
     char expected[MD5_HEX + 1]; /* The MD5 of the whole source, or "" if it is unknown. */
     /* The source's URL or local path, which points into the request header. NULL for a join. */
     const char *url;
     bool own_headers; /* True if the stored headers come from the request, not from the source. */
     unsigned timeout_ms; /* The timeout for connecting, and for a source that sends nothing. */
+    bool authorized;     /* If false, pull_work() must still check that the sender is a master. */
+    bool must_share;     /* The disk has space for the join only if it shares the parts' blocks. */
     bool has_range;
-    uint64_t first, last; /* The first and last byte of the range. */
-    bool authorized;      /* If false, pull_work() must still check that the sender is a master. */
+    uint64_t first, last;     /* The first and last byte of the range. */
     struct loop_timer *watch; /* Notices that the master has abandoned a conversion. */
     /* The query of `url`, or NULL. Gathers on other threads compare it with theirs. */
     _Atomic(const char *) plan;
