@@ -1,6 +1,7 @@
 /* larder rebuild: the directory that it makes an index for is its own meanwhile, and is what it was
  * where it fails. */
 #include <fcntl.h>
+#include <spawn.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 
@@ -45,21 +46,35 @@ START_TEST(an_index_in_use_is_refused)
 }
 END_TEST
 
-/* Tries, while a rebuild is at work where there was no index, what must be refused then. */
-static int intrusion; /* exit status of the process that tried; -1: not yet */
+/* Tries to open the index as a master does, and then to rebuild it. Returns 0 if both are refused.
+ */
+static int run_intruder(const char *path)
+{
+    (void)snprintf(db, sizeof db, "%s", path);
+    fake_server("a:1");
+    fake_server("b:1");
 
+    const struct ldb_options options = {.create = true};
+    struct ldb *index;
+    if (ldb_open(&index, db, &options, NULL) != ST_LOCKED)
+        return 1;
+    return rebuild("") == EXIT_FAILED ? 0 : 2;
+}
+
+static int intrusion; /* The intruder's wait status, or -1 if it has not run yet. */
+
+/* Runs the intruder once, while a rebuild scans the volumes. The intruder is a new instance of this
+ * program, because a forked process would inherit the locks that the rebuild's threads hold. */
 static void intrude(const char *method UNUSED, const char *url)
 {
     if (intrusion >= 0 || !strstr(url, "/sv00/"))
         return;
-    pid_t child = fork();
-    if (child == 0) {
-        const struct ldb_options options = {.create = true};
-        struct ldb *index;
-        (void)alarm(20); /* a second rebuild that goes on waits for the fixture's lock for ever */
-        enum status st = ldb_open(&index, db, &options, NULL); /* as a master does */
-        _exit(st != ST_LOCKED ? 1 : rebuild("") != EXIT_FAILED ? 2 : 0);
-    }
+
+    char program[] = "/proc/self/exe";
+    char *const arguments[] = {program, db, NULL};
+    pid_t child;
+    ck_assert_int_eq(posix_spawn(&child, program, NULL, NULL, arguments, environ), 0);
+
     int status = -1;
     ck_assert_int_eq(waitpid(child, &status, 0), child);
     intrusion = status;
@@ -129,8 +144,11 @@ START_TEST(leftovers_of_a_killed_run_are_removed)
 }
 END_TEST
 
-int main(void)
+int main(int argc, char **argv)
 {
+    if (argc == 2)
+        return run_intruder(argv[1]);
+
     const TTest *const tests[] = {an_index_in_use_is_refused,
                                   a_directory_that_was_not_there_is_held,
                                   a_failure_leaves_what_was_there,
