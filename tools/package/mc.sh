@@ -1,6 +1,10 @@
 #!/bin/bash
 # The images' `mc`. It runs MinIO's client, which Debian installs as minio-client, and adds only what the
 # scripts for release 1.4.0 of the images rely on. Other commands reach the program unchanged.
+#
+# Unlike the `mc` in MinIO's images, it waits up to ten seconds for a store that is still starting. It refuses
+# `update`, `license` and `support`, so that it contacts only its aliases. It still accepts the obsolete commands
+# `config host add`, `policy set`, `admin policy add` and `admin policy set`.
 set -euo pipefail
 shopt -s extglob
 
