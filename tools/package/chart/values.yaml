@@ -7,6 +7,7 @@ shrinkTo: 0
 
 # Makes every rollout wait while a pod is not ready. This needs Kubernetes 1.30 or later, and permission to
 # create a ValidatingAdmissionPolicy. Without it, only `helm upgrade` checks the pods, and only at its start.
+# Turn it on only while all pods are ready. While a rollout waits, the StatefulSet gets FailedDelete events.
 rolloutPolicy: false
 # Skips that check for one revision of the release. The refusal names the number.
 forceRevision: 0
@@ -28,7 +29,7 @@ storage:
   size: 10Gi
   class: "" # The cluster's default.
 
-# A Secret with root-user, root-password and cluster-secret (at least 32 characters).
+# A Secret with root-user, root-password and cluster-secret (at least 32 random characters).
 # Without one, the chart generates it. For event notifications, add the key webhooks to your Secret,
 # and --webhooks=/run/secrets/store/webhooks to extraArgs.
 existingSecret: ""
@@ -40,6 +41,8 @@ buckets: []
 tls:
   enabled: true
   # A Secret with tls.crt, tls.key and ca.crt. Without one, the chart generates it.
+  # Your certificate must cover *.larder-pods.NAMESPACE.svc.cluster.local, localhost, 127.0.0.1, and the
+  # names that clients use. The ServiceMonitor uses larder.NAMESPACE.svc.cluster.local.
   existingSecret: ""
 
 # Single sign-on with OpenID Connect. larder-sso(7) explains each value as an option of `larder server`.
@@ -72,11 +75,13 @@ service:
   annotations: {}
 
 # The console's Service. Each pod has its own sign-ins, so a client's address stays with one pod.
+# If you publish the console through an ingress controller, turn on the controller's session affinity too.
 consoleService:
   type: ClusterIP
   annotations: {}
 
-# Publishes the S3 endpoint. With tls.enabled, the controller must use HTTPS to reach the pods.
+# Publishes the S3 endpoint under `host`. The chart configures ingress-nginx through annotations. Any other
+# controller must allow large uploads, and with tls.enabled, it must use HTTPS to reach the pods.
 ingress:
   enabled: false
   host: ""
@@ -85,6 +90,8 @@ ingress:
   annotations: {}
 
 # For the Prometheus operator. The notes of the release show how to add its access key.
+# Leave it off with `helm template` or Argo CD, where every rendering would change the password in the Secret
+# larder-metrics. Write your own ServiceMonitor and Secret instead, with one such rendering as a model.
 serviceMonitor:
   enabled: false
   interval: 15s
