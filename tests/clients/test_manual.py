@@ -124,7 +124,11 @@ class ManTest(TreeTest):
             text = subprocess.check_output([os.path.join(BIN, command[0]), *command[1:], "--help"], text=True)
             options = set(re.findall(r"(?m)^ +(?:-., )?(--[a-z0-9-]+)", text))
             self.assertIn("--version", options)
-            self.assertLessEqual(options, set(self.page(page).rpartition(" Option Meaning ")[2].split()))
+            own, _, common = self.page(page).rpartition(" Option Meaning ")[2].partition(" common options ")
+            common = set(re.findall(r"--[a-z0-9-]+", common))
+            self.assertLessEqual(options, {*own.split(), *common})
+            self.assertIn("--version", common)
+            self.assertLessEqual(common, set(self.page("larder.1").rpartition(" Option Meaning ")[2].split()))
         self.run_tool("man.sh", "--remove", "man")
         self.assertEqual(list(self.top.glob("man/*/*")), [])
 
@@ -142,8 +146,10 @@ class ManTest(TreeTest):
             if not page.read_text().startswith(".so "):
                 text = subprocess.check_output(["sh", "-c", script, "man", page.name], text=True)
                 self.assertTrue(text.startswith("# %s - " % page.stem), page.name)
+                # The image prints the pages of all sections together, as for "offsite".
+                sections = "".join(path.read_text() for path in self.top.glob(f"man/*/{page.stem}.?"))
                 self.assertEqual(text.count("\n| Option | Meaning |"),
-                                 page.read_text().count("T{\nOption\nT}|T{\nMeaning\n"), page.name)
+                                 sections.count("T{\nOption\nT}|T{\nMeaning\n"), page.name)
 
 
 class Page(html.parser.HTMLParser):

@@ -5,7 +5,9 @@ import argparse
 import re
 import subprocess
 import sys
+from collections import Counter
 from collections.abc import Iterator
+from dataclasses import dataclass
 from itertools import groupby
 from pathlib import Path
 
@@ -28,6 +30,12 @@ MARKED = re.compile(
     r"|(?P<literal>(?<![\w-])--?[a-z][a-z0-9-]*|\b[A-Za-z]+(?:_[A-Za-z0-9]+)+|\b[a-z0-9]+://[^ ,;)]*[^ ,;).])"
     r"|(?P<special>[*\\`<])"
 )
+
+
+@dataclass
+class Options:
+    rows: list[tuple[str, str]]  # Each has an option and its meaning.
+    notes: list[str]  # The lines that follow the options.
 
 
 def run_help(bin_dir: Path, program: str, *arguments: str) -> list[str]:
@@ -84,7 +92,8 @@ def usage(lines: list[str]) -> Iterator[str]:
     yield from prose([line for line in lines if not USAGE.fullmatch(line)])
 
 
-def options(lines: list[str]) -> Iterator[str]:
+def parse_options(help_lines: list[str]) -> Options:
+    lines = help_lines[help_lines.index("Options:") + 1 :]
     end = lines.index("") if "" in lines else len(lines)
     rows: list[tuple[str, str]] = []
     for line in lines[:end]:
@@ -95,9 +104,34 @@ def options(lines: list[str]) -> Iterator[str]:
             rows.append((match[1], match[2] or ""))
         else:
             raise ValueError(f"this line of a help text is not an option: {line}")
+    return Options(rows, list(filter(None, lines[end:])))
+
+
+def find_common(commands: list[Options]) -> Options:
+    """Returns the options and notes that most commands have in the same words."""
+    rows = Counter(row for command in commands for row in command.rows)
+    notes = Counter(note for command in commands for note in command.notes)
+    half = len(commands) / 2
+    return Options(sorted((row for row in rows if rows[row] > half), key=long_name),
+                   [note for note in notes if notes[note] > half])
+
+
+def long_name(row: tuple[str, str]) -> str:
+    return next(word for word in row[0].split() if word.startswith("--"))
+
+
+def option_table(rows: list[tuple[str, str]]) -> str:
+    return table(("Option", "Meaning"), [(f"`{name}`", mark_up(meaning)) for name, meaning in rows])
+
+
+def options(own: Options, common: Options) -> Iterator[str]:
+    """Explains a command's own options, and only names those that the index page explains."""
     yield "## Options"
-    yield table(("Option", "Meaning"), [(f"`{name}`", mark_up(meaning)) for name, meaning in rows])
-    yield from prose(lines[end:])
+    if rows := [row for row in own.rows if row not in common.rows]:
+        yield option_table(rows)
+    yield from prose([note for note in own.notes if note not in common.notes])
+    if names := [f"`{long_name(row)}`" for row in own.rows if row in common.rows]:
+        yield f"The command has these [common options](README.md#common-options): {', '.join(names)}."
 
 
 def examples(lines: list[str]) -> Iterator[str]:
@@ -115,17 +149,17 @@ def page(name: str, summary: str, blocks: list[str]) -> str:
     return "\n\n".join([f"# {name} - {summary}", NOTICE, *blocks]) + "\n"
 
 
-def command_page(name: str, summary: str, lines: list[str]) -> str:
+def command_page(name: str, summary: str, lines: list[str], common: Options) -> str:
     split = lines.index("Options:")
     end = lines.index("Examples:") if "Examples:" in lines else split
     # man.sh appends the sections to the guide, and leaves out the sentence that precedes them.
     guides = [f"Explanations and more examples are in [the guide to this command](../{guide.name})."
               for guide in MANUAL.glob(f"{name}.[18].md")]
-    sections = [*usage(lines[:end]), *examples(lines[end + 1 : split]), *options(lines[split + 1 :])]
-    return page(name, summary, [*guides, *sections])
+    sections = [*usage(lines[:end]), *examples(lines[end + 1 : split])]
+    return page(name, summary, [*guides, *sections, *options(parse_options(lines), common)])
 
 
-def index_page(lines: list[str]) -> str:
+def index_page(lines: list[str], common: Options) -> str:
     def row(line: str) -> tuple[str, str]:
         name, summary = line.split(maxsplit=1)
         return f"`{name}`" if name == "help" else f"[{name}]({name}.md)", mark_up(summary)
@@ -138,6 +172,7 @@ def index_page(lines: list[str]) -> str:
             blocks.append(table(("Command", "Purpose"), [row(line) for line in group]))
         else:
             blocks += prose([line for line in group if line != "Commands:"])
+    blocks += ["## Common options", option_table(common.rows), *prose(common.notes)]
     servers = [(f"[{name}]({name}.md)", summary) for name, summary in SERVERS.items()]
     blocks += ["## Other programs", table(("Program", "Purpose"), servers)]
     return page("larder", "all commands and their options", blocks)
@@ -145,13 +180,16 @@ def index_page(lines: list[str]) -> str:
 
 def generate(bin_dir: Path) -> dict[str, str]:
     overview = run_help(bin_dir, "larder", "help")
-    pages = {"README.md": index_page(overview)}
-    for name, summary in (match.groups() for line in overview if (match := COMMAND.fullmatch(line))):
-        if name != "help":
-            lines = run_help(bin_dir, "larder", name, "--help")
-            pages[f"{name}.md"] = command_page(f"larder-{name}", summary, lines)
+    listed = [match.groups() for line in overview if (match := COMMAND.fullmatch(line))]
+    commands = {name: summary for name, summary in listed if name != "help"}
+    texts = {name: run_help(bin_dir, "larder", name, "--help") for name in commands}
+    common = find_common([parse_options(lines) for lines in texts.values()])
+
+    pages = {"README.md": index_page(overview, common)}
+    for name, summary in commands.items():
+        pages[f"{name}.md"] = command_page(f"larder-{name}", summary, texts[name], common)
     for name, summary in SERVERS.items():
-        pages[f"{name}.md"] = command_page(name, summary, run_help(bin_dir, name, "--help"))
+        pages[f"{name}.md"] = command_page(name, summary, run_help(bin_dir, name, "--help"), common)
     return pages
 
 
