@@ -17,6 +17,7 @@ DEMO = TERMINAL + """
 start tools/demo.sh
 eval "$(sed -n '/^Try/,$s/^  //p' store.log)"
 """
+GROW = "Add volumes, rebalance and rebuild"
 
 
 class ReadmeTest(CloneTest):
@@ -39,30 +40,40 @@ class ReadmeTest(CloneTest):
         self.assertRegex(said, r"(?s)\[201\]hello\[200\]\[204\].*\[404\]$")
         assert_shown(said, self.first_screen)
 
-    def test_how_it_works(self):
+    def test_add_volume(self):
+        [request] = re.findall(r"`(curl .*/add-volume)`", self.sections[GROW])
         said = self.apart(TERMINAL + """
             start tools/start.sh
             bin/larder-volume --dir ~/disk2 --port 3010 2>/dev/null & volume=$!
             until curl -s -o /dev/null localhost:3010; do kill -0 $volume; sleep 0.05; done
-            """ + self.scripts["How it works"] + "stop; kill $volume")
+            """ + request.replace("HOST:PORT", "localhost:3010") + "; stop; kill $volume")
         self.assertTrue(said.endswith("the volume is added\n"), said)
-        assert_shown(said, self.sections["How it works"])
 
     def test_sections_for_one_machine(self):
-        _add_volume, use, grow, _container = self.scripts.values()
+        use, grow = self.scripts.values()
         # The reader presses Ctrl-C before each block.
         grow = re.sub(r"^(?=start .*disk4$|rm )", "stop\n", grow, flags=re.M)
-        said = self.apart(TERMINAL + "make install; start tools/start.sh\n" + use + grow
-                          + "larder get docs/readme | cmp README.md\nlarder stat docs/readme\n"
-                          + "larder status")
+        said = self.apart(TERMINAL + "make install; start tools/start.sh\n" + use + """
+            larder put docs/readme README.md
+            larder rm docs/readme
+            larder undo docs/readme
+            larder get s3://docs/readme copy.md
+            aws --endpoint-url http://localhost:9000 s3 ls s3://docs/\n""" + grow + """
+            larder ls docs/
+            larder get docs/readme | cmp README.md
+            larder stat docs/readme
+            larder status""")
         self.assertEqual((self.clone / "copy.md").read_text(), self.readme)
-        self.assertRegex(said, r" LICENSE\n.* readme\n")
-        assert_shown(said, self.sections["Add volumes, rebalance and rebuild"])
+        self.assertRegex(said, r"\n/docs/LICENSE\n(?s:.*) LICENSE\n.* readme\n")
+        assert_shown(said, self.sections[GROW])
+        self.assertIn("/docs/LICENSE\n/docs/readme\n", said.partition("Rebuilding the index")[2])
         self.assertRegex(said, r"(?s)( there, .*){3}\nready\n.*:3004 +up")
 
-    def test_container(self):
-        said = self.apart(". " + shlex.quote(os.path.join(ROOT, "tests/clients/container.sh")) + "\n"
-                          + self.scripts["Containers"] + f"""
+    def test_a_container_needs_no_root_access_key(self):
+        said = self.apart(". " + shlex.quote(os.path.join(ROOT, "tests/clients/container.sh")) + f"""
+            docker build -t larder -f tools/package/Containerfile .
+            docker run -d --name larder --hostname larder -v larder:/var/lib/larder \\
+                -p 127.0.0.1:9000:9000 -p 127.0.0.1:3080:3080 larder
             secret=$(docker exec larder larder key add app | {SECRET_KEY})
             docker cp larder:/var/lib/larder/store/security/ca.pem .
             curl -fs --retry 5 --retry-all-errors --cacert ca.pem -u "app:$secret" https://localhost:9000/
