@@ -156,7 +156,9 @@ static enum read_result find_substitute(int dir_fd, const char *directory, const
     buf_free(&search.path);
     if (search.failures >= FAILURES_MIN)
         return READ_FAILED;
-    return result == READ_EMPTY && search.has_unread_entry ? READ_UNKNOWN : result;
+
+    bool may_have_files = search.has_unread_entry || search.entries == ENTRIES_MAX;
+    return result == READ_EMPTY && may_have_files ? READ_UNKNOWN : result;
 }
 
 enum read_result read_test_run(int dir_fd, const char *directory, struct buf *substitute)

@@ -88,6 +88,27 @@ START_TEST(only_a_disk_that_reads_nothing_fails)
 }
 END_TEST
 
+/* The search gives up after 10,000 entries. Links are the cheapest way to make that many. */
+START_TEST(a_search_that_gives_up_does_not_prove_a_disk_empty)
+{
+    SCOPED_BUF substitute = BUF_INIT;
+    bad_paths = "";
+    error = EIO;
+    dir_make();
+    fill(0);
+    int fd = open(dir, O_RDONLY | O_DIRECTORY);
+    for (int i = 0; i < 10000; i++) {
+        char name[16];
+        (void)snprintf(name, sizeof name, "%d", i);
+        ck_assert(!linkat(fd, ".larder/lock", fd, name, 0));
+    }
+
+    ck_assert_int_eq(read_test_run(fd, ".", &substitute), READ_UNKNOWN);
+    (void)close(fd);
+    dir_remove();
+}
+END_TEST
+
 static uint64_t time_of_test(void)
 {
     struct subvolume_report report;
@@ -116,6 +137,7 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {only_a_disk_that_reads_nothing_fails,
+                                  a_search_that_gives_up_does_not_prove_a_disk_empty,
                                   a_test_that_could_not_be_made_does_not_count, NULL};
     Suite *suite = suite_create("volume_read_test");
     (void)suite_case(suite, "read_test", tests);
