@@ -18,6 +18,7 @@
 #include "common/base/table.h"
 #include "common/base/text.h"
 #include "common/encryption/cipher_label.h"
+#include "common/format/objects/guard_keys.h"
 #include "common/format/objects/lost_label.h"
 #include "common/format/objects/meta_vote.h"
 #include "common/format/objects/stored_headers.h"
@@ -56,6 +57,7 @@ struct lookup {
     struct meta_votes votes;
     size_t responses;       /* The number of volumes that have said whether they have the file. */
     size_t with_attributes; /* The number of votes from files that have their attributes. */
+    bool on_larder;         /* A file that was asked is on a larder-volume. */
     bool unverified;        /* A volume could not confirm the size of its file. */
     struct meta empty;      /* It has headers if a file was empty, and therefore got no vote. */
     struct locked_record entry; /* Used only while the metadata is saved. */
@@ -424,6 +426,33 @@ static enum status protect(struct lookup *lookup)
     return meta_add_hold(&object->meta, &object->text);
 }
 
+/* Returns whether a rebuild has made the record from files without attributes. It leaves their
+ * metadata to this lookup if it cannot read them. minikeyvalue's records can look the same, but
+ * they have generation 0, and are in the store's first index. */
+static bool is_rebuilt_without_attributes(const struct master *master, const struct record *rec)
+{
+    if (rec->md5[0] || rec->md5_pending)
+        return false;
+    if (rec->generation)
+        return true;
+
+    char store[IDENTITY_SIZE + 1], index[IDENTITY_SIZE + 1];
+    index_store(master->index, store);
+    index_id(master->index, index);
+    return strcmp(store, index) != 0;
+}
+
+/* Marks the tags of an object without attributes as lost, so that a Deny on them still applies. */
+static enum status mark_lost_tags(struct lookup *lookup)
+{
+    struct stored *object = lookup->object;
+    if (!lookup->on_larder || !key_is_client_object(&object->key) ||
+        lost_label_is_in(object->meta.headers) ||
+        !is_rebuilt_without_attributes(lookup->worker->master, &object->rec))
+        return ST_OK;
+    return meta_mark_tags_lost(&object->meta, &object->text);
+}
+
 /* The result is saved only if no replica that did not respond is likely to know better. */
 static void count_votes(struct lookup *lookup)
 {
@@ -431,8 +460,11 @@ static void count_votes(struct lookup *lookup)
     enum meta_verdict verdict;
     enum status st =
         meta_votes_count(&lookup->votes, &object->rec, &object->text, &object->meta, &verdict);
+    if (!st && verdict == META_NO_ATTRIBUTES)
+        st = mark_lost_tags(lookup);
     if (!st && verdict != META_CERTAIN)
         st = protect(lookup);
+
     bool may_be_truncated = lookup->unverified && !lookup->with_attributes;
     bool is_final = lookup->responses == object->rec.location_count ||
                     (lookup->with_attributes > 1 && !st && verdict == META_CERTAIN);
@@ -473,6 +505,8 @@ static void head_next_replica(struct lookup *lookup)
         volumes_state(lookup->worker->master->volumes, file.location) == VOLUME_SLOW)
         file.location = NULL;
     lookup->label = file.label;
+    lookup->on_larder |= file.location && volumes_kind(lookup->worker->master->volumes,
+                                                       file.location) == VOLUME_LARDER;
     if (file.location && stored_call(lookup->worker, lookup->object, file, &spec))
         return;
     if (lookup->votes.count) {

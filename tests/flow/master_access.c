@@ -1,4 +1,5 @@
 /* Who may send which request, on both APIs (larder-policies(7), larder-minio-policies(7)). */
+#include "common/format/objects/lost_label.h"
 #include "common/format/objects/properties.h"
 #include "common/format/objects/tags.h"
 #include "common/protocol/routes.h"
@@ -580,6 +581,8 @@ START_TEST(conditions_see_the_request_and_the_object)
         {"lost tags and a negated Allow", REFUSED, GET,
          .aws = ALLOW(ALL PROVIDED("StringNotEquals", "s3:ExistingObjectTag/team", "red")),
          .object = LOST_TAGS},
+        {"a lost label and a Deny", REFUSED, GET, .aws = ALLOW(ALL) DENY(ALL IF_RED),
+         .object = LOST_LABEL_LINE},
         {"lost tags that no policy reads", ALLOWED, GET, .aws = ALLOW(ALL), .object = LOST_TAGS},
         {"an unreadable ACL", REFUSED, GET, .lookup = ST_UNAVAILABLE},
         {"a form", ALLOWED, PUT, .aws = ALLOW(ALL PROVIDED("StringEquals", "s3:authType", "POST")),

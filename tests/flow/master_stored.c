@@ -121,6 +121,11 @@ FAKE(enum volume_state, volumes_state, struct volumes *volumes UNUSED, const cha
     return VOLUME_UP;
 }
 
+FAKE(enum volume_kind, volumes_kind, struct volumes *volumes UNUSED, const char *location UNUSED)
+{
+    return VOLUME_LARDER;
+}
+
 FAKE(struct http_call *, reach_call, struct worker *worker UNUSED, const char *location,
      const char *path UNUSED, const struct http_call_spec *spec)
 {

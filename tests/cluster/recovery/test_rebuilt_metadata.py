@@ -132,6 +132,19 @@ class LostAttributes(MetadataTest):
         copy_without_attributes(c.volumes[0])
         self.assert_denied_until_untagged(c, "/plain/k")
 
+    def test_a_file_that_the_rebuild_could_not_read_does_not_pass_for_untagged(self):
+        c = self.new_cluster(**with_endpoint(volumes=1))
+        self.expect(c.put("/plain/other", b"value"), 201)
+        self.ok(endpoint_of(c.master).put("/plain/k", b"value", {"x-amz-tagging": "t=secret"}))
+        copy_without_attributes(c.volumes[0])
+        [path] = pathlib.Path(c.volumes[0].dir).glob("sv*" + file_path("/plain/k"))
+        path.write_bytes(b"")  # Unlike a file's mode, this also has an effect on root.
+        root, ann = self.rebuild_with_a_deny(c, status=1)
+
+        path.write_bytes(b"value")
+        self.patiently(lambda: root.get("/plain/k"), 200)
+        self.assertIn(b"tags were lost", self.expect(ann.get("/plain/k"), 403).body)
+
     def store_of_bare_files(self, *keys):
         """Returns a store whose disk no master has used."""
         c = self.new_cluster(**with_endpoint(volumes=1), start=False)
