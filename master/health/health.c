@@ -848,8 +848,7 @@ static enum problem_code code_of_shortage(const struct census_count *count,
 /* A copy of a running store has an index and files from different moments. */
 #define COPY_ADVICE                                                                                \
     "If the store was restored from a tar file or snapshot, run 'larder verify --repair "          \
-    "--adopt'; "                                                                                   \
-    "see larder-recovery(7), 'Restore a copy of a running store'. Otherwise run "
+    "--adopt'; see larder-recovery(7), 'Restore a copy of a running store'. Otherwise run "
 
 /* Any disk may have the one fragment that an object lacks, so this advice never says to delete. */
 static void report_fragments(const struct census_count *count, const char *what, unsigned wanted,
