@@ -3,6 +3,14 @@
 Each bug is a patch to one file of the product, as 'git diff' prints it. Only the tests that cover the changed
 lines run, according to the last 'make coverage'. A test catches a bug if it fails with the bug twice, and
 passes without it.
+
+To take a new sample:
+
+1. Ask a reader who has not seen the tests for 20 realistic bugs. The reader saves each bug with
+   'git diff > ~/bugs/NAME.patch', and then undoes it.
+2. Run 'make coverage'. If you edit a file afterwards, a bug in that file takes longer to judge.
+3. Run this script with ~/bugs/*.patch, and record its figure in tests/README.md.
+4. Add a test for each kind of bug that was missed, and plant those bugs again.
 """
 import argparse
 import contextlib
@@ -126,7 +134,7 @@ def read_bugs(patches):
 
 
 def main(arguments):
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("patches", nargs="+", metavar="PATCH", type=pathlib.Path)
     bugs = read_bugs(parser.parse_args(arguments).patches)
     if not counts.FOLDER.exists():
