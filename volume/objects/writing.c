@@ -50,6 +50,7 @@
 #include "common/format/objects/guard_keys.h"
 #include "common/format/objects/name.h"
 #include "common/format/objects/properties.h"
+#include "common/format/objects/tags.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/disk_queue.h"
 #include "volume/disk/owner.h"
@@ -365,12 +366,15 @@ static bool is_sidecar(const char *file)
 
 /* Returns true if the object must not be stored without its headers. It cannot be decoded without
  * its Content-Encoding, and a rebuild would lose its lock, tags and ACL. A sidecar has those in its
- * content too. */
+ * content too, and a rebuild marks lost tags again. */
 static bool needs_headers(const struct writing *w, const char *headers)
 {
     SCOPED_BUF properties = BUF_INIT;
     properties_select(&properties, headers);
     bool has_properties = properties.len || !buf_ok(&properties);
+    if (!strcmp(buf_text(&properties), PROPERTY_TAGS ": " TAGS_LOST "\n") && buf_ok(&properties))
+        has_properties = false;
+
     return strstr(headers, "Content-Encoding: ") || (has_properties && !is_sidecar(w->op->file));
 }
 

@@ -10,6 +10,7 @@ from access import file_with
 from clocks import YEAR, Clock
 from harness import BIN, SLOW, build_release, fetch, file_path, from_release, poll, start_together
 from locks import LATE, MODE, UNTIL, LockTest
+from no_attributes import deny_attributes
 from s3 import endpoint_of, files_of, texts, with_endpoint
 from sessions import policy, statement
 from tool_cases import BackupTest
@@ -144,6 +145,18 @@ class LostAttributes(MetadataTest):
         path.write_bytes(b"value")
         self.patiently(lambda: root.get("/plain/k"), 200)
         self.assertIn(b"tags were lost", self.expect(ann.get("/plain/k"), 403).body)
+
+    def test_a_copy_to_a_disk_without_attributes_does_not_lift_a_deny(self):
+        c = self.new_cluster(**with_endpoint(volumes=1))
+        self.expect(c.put("/plain/other", b"value"), 201)
+        self.ok(endpoint_of(c.master).put("/plain/k", b"value", {"x-amz-tagging": "t=secret"}))
+        deny_attributes(c.volumes[0])
+        copy_without_attributes(c.volumes[0])
+        root, ann = self.rebuild_with_a_deny(c)
+
+        self.patiently(lambda: root.copy("/plain/k", "/plain/copy"), 200)
+        for key in "/plain/k", "/plain/copy":
+            self.assertIn(b"tags were lost", self.expect(ann.get(key), 403).body)
 
     def store_of_bare_files(self, *keys):
         """Returns a store whose disk no master has used."""

@@ -630,10 +630,8 @@ static enum status fetch_health(struct probe *probe, struct volume_health *healt
         if (st && st != ST_NOT_FOUND)
             return st;
         volume->is_larder = !st;
-        for (size_t j = 0; j < health->disk_count; j++) {
-            volume->keeps_attributes |= !health->disks[j].no_attributes;
+        for (size_t j = 0; j < health->disk_count; j++)
             volume->has_owner |= health->disks[j].owner[0] != '\0';
-        }
         why[0] = '\0'; /* A WebDAV server's 404 for the health check is not a failure. */
         st = read_shards(probe, volume->is_larder ? health : NULL, &list);
         if (st || (inventory->reported.memory.json && !inventory->shard))

@@ -20,10 +20,9 @@ enum { LOST_SHOWN = 20 };
 
 /* What the replicas of one version show, in addition to their votes. */
 struct evidence {
-    bool unlisted;          /* A replica may have headers that its volume server did not list. */
-    bool on_larder;         /* A replica is on a larder-volume. */
-    bool may_have_had_tags; /* A volume with a replica can store tags. */
-    bool bad_headers;       /* A replica has malformed headers. */
+    bool unlisted;    /* A replica may have headers that its volume server did not list. */
+    bool on_larder;   /* A replica is on a larder-volume. */
+    bool bad_headers; /* A replica has malformed headers. */
     /* If there is no manifest, these are the sizes of the last data fragment and of any other. */
     uint64_t last_size, width;
 };
@@ -152,8 +151,6 @@ static void add_vote(void *arg, const struct scan_file *file)
         meta.headers = LOST_LABEL_LINE;
     metadata->evidence.unlisted |= file->unreadable || (has_attributes && !file->headers);
     metadata->evidence.on_larder |= inventory_volume(metadata->inventory, file->volume)->is_larder;
-    metadata->evidence.may_have_had_tags |=
-        inventory_volume(metadata->inventory, file->volume)->keeps_attributes;
     metadata->evidence.bad_headers |= file->bad_headers;
     meta_votes_add(&metadata->votes, &meta, has_attributes && !file->bad_headers);
 }
@@ -210,9 +207,10 @@ static enum status handle_doubt(struct metadata *metadata, const struct key *key
     bool may_be_mkv = verdict == META_NO_ATTRIBUTES && !record->generation && !had_headers;
     bool is_mkv = may_be_mkv && metadata->is_from_mkv;
 
-    /* Without its tags, the object could escape a Deny that depends on them. */
-    bool has_lost_tags = verdict == META_NO_ATTRIBUTES && metadata->evidence.may_have_had_tags &&
-                         !is_mkv && !lost_label_is_in(metadata->meta.headers);
+    /* Without its tags, the object could escape a Deny that depends on them. A disk that cannot
+     * store tags is no exception, because its files may be copies. */
+    bool has_lost_tags =
+        verdict == META_NO_ATTRIBUTES && !is_mkv && !lost_label_is_in(metadata->meta.headers);
     if (has_lost_tags && meta_mark_tags_lost(&metadata->meta, &metadata->text))
         return ST_NO_MEMORY;
     metadata->unknown_tags += has_lost_tags;
