@@ -6,7 +6,7 @@
  * stored size. The label itself is withheld, because it lets its reader test guesses of the key. */
 #define HEADER_ENCRYPTED_SIZE "Larder-Encrypted-Size"
 
-/* Marks a volume server's response to another server's HEAD, if the file has lost its attributes
+/* Marks a volume server's response to another server, if the file has lost its attributes
  * and begins like ciphertext; see common/format/objects/lost_label.h. */
 #define HEADER_LOST_LABEL "Larder-Lost-Label"
 

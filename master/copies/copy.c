@@ -35,6 +35,7 @@
 #include "common/http/client/http_client.h"
 #include "common/http/client/last_modified.h"
 #include "common/http/http_batch_format.h"
+#include "common/protocol/encrypted_reads.h"
 #include "common/protocol/headers.h"
 #include "master/context.h"
 #include "master/copies/copy_timeout.h"
@@ -240,6 +241,11 @@ static void take_headers(struct copy_job *job)
         buf_adds(&job->type, type ? type : "");
         http_call_each_header(job->call, stored_headers_collect, &job->headers);
     }
+
+    /* The new replica gets an MD5, after which nothing else would show that it is ciphertext. */
+    if (http_call_header(job->call, HEADER_LOST_LABEL) && !job->spec.md5[0] &&
+        !stored_headers_find(buf_text(&job->headers), STORED_ENCRYPTED, &(size_t){0}))
+        buf_adds(&job->headers, LOST_LABEL_LINE);
 }
 
 /* Starts the PUTs, with the length of the source's response. Returns false if memory runs out. */

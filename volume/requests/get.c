@@ -429,7 +429,7 @@ static void check_size(struct get *get)
 
 /* Only a master knows whether a file that has lost its attributes is encrypted. If the lookup was
  * skipped or found nothing, the file's first bytes decide. A client is refused such a file. A
- * server's HEAD gets the verdict, from which a master restores missing metadata. */
+ * server gets the verdict, so that a master does not take the file for a plain object. */
 static void detect_ciphertext(struct get *get)
 {
     const struct store_op *op = &get->flow.op;
@@ -439,14 +439,12 @@ static void detect_ciphertext(struct get *get)
         !(subvolume_marks(subvolumes_find(op->disks, op->subvolume)) & FORMAT_CLIENT_KEYS))
         return;
 
-    bool is_for_client = response_is_for_client(get->flow.req);
-    bool is_head = http_request_method(get->flow.req) == HTTP_HEAD;
-    if ((is_for_client || is_head) && object->size >= sizeof start) {
+    if (object->size >= sizeof start) {
         apply_check_result(get, check_read(op, object, 0, (char *)start, sizeof start));
         get->lost_label = !get->flow.result && frames_are_likely(start, (int64_t)object->size);
     }
 
-    if (is_for_client && (get->lost_label || get->lookup.failed))
+    if (response_is_for_client(get->flow.req) && (get->lost_label || get->lookup.failed))
         get->flow.result = ST_UNAVAILABLE;
 }
 

@@ -110,6 +110,26 @@ class LostLabels(CiphertextTest):
             pathlib.Path(path).write_bytes(stored)
         self.assert_refused(self.name)
 
+    def test_an_index_that_takes_the_ciphertext_for_a_plain_object(self):
+        """Release 1.5.0 rebuilt such indexes. This rebuild does so because it sees other bytes."""
+        kept, repaired = paths = self.paths(self.name)
+        stored = self.read(kept)
+        strip(*paths)
+        for path in paths:
+            pathlib.Path(path).write_bytes(bytes(len(stored)))
+        self.rebuild(self.c)
+        for path in paths:
+            pathlib.Path(path).write_bytes(stored)
+        self.expect(self.s3.get(self.name), 503)
+        self.expect(self.s3.get(self.name, {"Range": "bytes=100-"}), 503)
+
+        os.remove(repaired)
+        self.repair(self.c, "--settle", "1ms", status=1)
+        wait_labels(self.c, self.name, ["replica"] * 2)
+        self.assertEqual(label_of(repaired), "lost")
+        os.remove(kept)
+        self.assertGreaterEqual(self.s3.get(self.name).status, 400)
+
     def test_a_copy_keeps_a_label_that_only_the_index_has_lost(self):
         kept, repaired = self.paths(self.name)
         original = save(files_of(self.c, self.name)[:1])
