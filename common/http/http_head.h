@@ -3,8 +3,8 @@
  * line, the headers and the empty line after them. These functions do no I/O, allocate no memory,
  * and may run on any thread.
  *
- * larder-api(7), 'HTTP', lists what is refused, and with which status. The limits bound the memory
- * that a client can occupy before its request is examined.
+ * larder-api(7), 'HTTP', lists the limits on the head and their status codes. The limits bound the
+ * memory that a client can occupy before its request is examined.
  */
 #ifndef LARDER_COMMON_HTTP_HEAD_H
 #define LARDER_COMMON_HTTP_HEAD_H
