@@ -5,6 +5,7 @@ import os
 import re
 import shutil
 import signal
+import stat
 import subprocess
 import unittest
 
@@ -55,6 +56,13 @@ class Site:
     def copied(self):
         return {f"/photos/{path.name}": path.read_bytes() for path in self.target.glob("photos/*")}
 
+    def before_rclone(self, verb, script):
+        """With PATH=$HOME:$PATH, rclone runs this line of shell first, whenever it gets the verb."""
+        wrapper = self.home / "rclone"
+        wrapper.write_text(f'#!/bin/sh\ncase " $* " in *" {verb} "*) {script};; esac\n'
+                           f'exec {shutil.which("rclone")} "$@"\n')
+        wrapper.chmod(0o755)
+
     def start_service(self):
         stamp = self.home / "stamp"
         service = Follower(self, [LARDER, "offsite", "run", "--stamp", stamp], self.env, stamp)
@@ -68,7 +76,9 @@ class Setup(Site, ServerTest):
         self.prepare(self.store(objects(3)))
 
     def test_a_nightly_copy_from_setup_to_removal(self):
-        said = self.shell("larder offsite setup ./copy --nightly --name usb")
+        self.fill(self.source, {"/greeting": b"hello"})
+        said = self.shell("AWS_CA_BUNDLE=/dev/null larder offsite setup ./copy --nightly --name usb")
+        self.assertIn("lacks 1 object outside any bucket", said)
         for part in "no old versions, so", "larder key export", "3 objects copied, 0 deleted", "offsite run":
             self.assertIn(part, said)
         self.assertEqual((self.home / "etc/offsite.json").stat().st_mode & 0o777, 0o600)
@@ -83,6 +93,50 @@ class Setup(Site, ServerTest):
         self.assertNotIn("offsite-", self.source.larder("key", "list"))
         self.assertIn("knows of no copy", self.shell("larder offsite status", 1))
         self.assertEqual(self.copied(), objects(2))
+
+    def reboot(self):
+        self.source.stop()
+        self.shell("larder offsite run --once", 1)  # The unit does not retry after exit status 2.
+        boot = json.loads(self.history.read_text())["boot"]
+        for file in self.history, self.target / "@larder/seal":
+            file.write_text(file.read_text().replace(boot, "earlier"))
+        self.source.start("a", env=ROOT_KEY)
+
+    def test_a_reboot_withholds_deletions_only_if_a_snapshot_may_have_returned(self):
+        self.shell("larder offsite setup ./copy --nightly")
+        (self.history,) = (self.home / ".local/state/larder").iterdir()
+        self.source.larder("rm", "photos/2")
+        self.reboot()
+        self.assertIn("1 deleted", self.shell("larder offsite run --once"))
+
+        # The history returns from a snapshot that precedes a copy, which was killed while it wrote.
+        saved = self.history.read_text()
+        self.before_rclone("copy", "kill -KILL $PPID; exit")
+        self.shell("PATH=$HOME:$PATH larder offsite run --once", 1)
+        self.history.write_text(saved)
+        self.source.larder("rm", "photos/1")
+        self.reboot()
+        self.assertIn("deletions_withheld", self.shell("larder offsite run --once", 1))
+        self.assertEqual(self.copied(), objects(2))
+
+    def test_an_incomplete_copy_has_the_deny_that_protects_its_objects(self):
+        self.shell("larder offsite setup ./copy --nightly")
+        deny = {"Effect": "Deny", "Principal": {"AWS": "app"}, "Action": "s3:GetObject",
+                "Resource": "arn:aws:s3:::photos/*"}
+        policy = json.dumps({"Statement": [deny]})
+        self.expect(self.source.s3().put("/photos", policy.encode(), policy=""), 200, 204)
+
+        self.before_rclone("copy", "kill -KILL $PPID; exit")
+        self.shell("PATH=$HOME:$PATH larder offsite run --once", 1)
+        self.assertEqual(json.loads((self.target / "@larder/settings.json").read_text()),
+                         [{"bucket": "photos", "policy": policy}])
+
+    def test_no_client_can_plant_a_setuid_file(self):
+        for content in b"new", b"replaced":
+            self.expect(self.source.s3().put("/photos/sh", content, {"x-amz-meta-mode": "60000755"}), 200)
+            self.shell("larder offsite setup ./copy --nightly")
+            self.assertEqual(self.copied()["/photos/sh"], content)
+            self.assertFalse((self.target / "photos/sh").stat().st_mode & (stat.S_ISUID | stat.S_ISGID))
 
     def test_a_killed_setup_can_be_run_again(self):
         """The command dies just after rclone has written the marker."""
@@ -110,6 +164,10 @@ class Setup(Site, ServerTest):
         self.shell("mkdir -p copy/taxes; echo mine >copy/taxes/2030")
         self.refused("larder offsite setup ./copy --take-over", "other files than the store's buckets")
         self.refused(f"larder offsite setup {self.source.home}/copy", "inside the store")
+
+        # The link imitates a file system that ignores case.
+        self.shell("mkdir -p exfat/@larder; ln -s @larder exfat/@LARDER")
+        self.refused("larder offsite setup ./exfat", "upper from lower case")
 
         self.shell(f"rclone config create same s3 provider=Other endpoint={self.source.settings['s3']} "
                    "access_key_id=owner secret_access_key=for-this-test")

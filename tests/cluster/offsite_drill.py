@@ -87,6 +87,12 @@ class Host:
         self.env = {name: value for name, value in os.environ.items() if "SAN_" in name or name == "PATH"}
         self.env |= {"HOME": str(self.home), "LARDER_CONFIG_DIR": str(self.home)}
 
+    def start_open_store(self):
+        self.server = self.test.local_machine()
+        self.server.start("disk")
+        self.env["LARDER_STORE"] = str(self.server.home)
+        return self
+
     def start_store(self):
         self.server = self.test.local_machine()
         self.server.more = {"master": ["--sync=none"], "volume": ["--sync=none"]}

@@ -77,3 +77,20 @@ class OffsiteDrillTest(Drill, ContainerTest):
         host.run("systemctl", "is-enabled", unit)
         host.run("systemctl", "is-active", unit)
         host.run("systemctl", "start", "--no-block", unit.replace(".timer", ".service"))
+
+    def test_a_night_with_an_outage_and_a_reboot(self):
+        store, nightly = self.new_host().start_store(), "larder-offsite-nightly"
+        self.assertIn("not mounted", store.larder("offsite", "setup", "/mnt/absent/copy", exit_status=1))
+        store.larder("offsite", "setup", self.safe / "copy", "--nightly")
+        store.larder("put", "photos/late", "-", data="late")
+
+        store.run("systemctl", "stop", "larder-server")
+        self.copy_again(store, nightly + ".timer")
+        state = "systemctl", "show", "--property=SubState", nightly
+        poll("the copy waits for its retry", 120, lambda: "auto-restart" in store.run(*state), every=1)
+
+        # Like a reboot, this cancels the retry.
+        store.run("systemctl", "stop", nightly + ".timer", nightly)
+        store.run("systemctl", "start", "larder-server")
+        store.run("systemctl", "start", nightly + ".timer")
+        poll("the timer catches up", 120, lambda: "photos/late" in store.run("find", self.safe), every=1)

@@ -126,13 +126,42 @@ class Restore(ServerTest):
 
     def test_a_half_written_file_replaces_nothing(self):
         write_copy(self.target, "docs/half", docs={})
-        (self.target / "@larder/copy.json").write_text(json.dumps({"store": "0" * 16}))
+        marker = self.target / "@larder/copy.json"
+        marker.write_text(json.dumps({"store": "0" * 16}))
+        os.utime(marker, (1, 1))
         configure(self.s3, "docs", {})
         succeeded(self.s3.put("/docs/half", b"saved, and the rest"))
 
         output = self.restore("--overwrite", "--yes", exit_status=1)
         self.assertIn("incomplete in the copy: /docs/half", output)
         self.assertEqual(self.contents("docs"), {"half": b"saved, and the rest"})
+
+        # After `cp -r`, no file has the time that rclone gave it.
+        marker.write_text(marker.read_text())
+        self.assertIn("verified 1 object", self.restore("--overwrite", "--yes"))
+
+    def test_a_store_that_is_open_or_unrelated_gets_no_objects(self):
+        configure(self.s3, "docs", {})
+        succeeded(self.s3.put("/docs/x", b"confidential"))
+        self.host.larder("offsite", "setup", self.target, "--nightly")
+        by_hand = new_directory(self)
+        write_copy(by_hand, "site/private/x", site={"policy": PUBLIC_BUT_PRIVATE})
+
+        other = Host(self).start_open_store()
+        restore = "offsite", "restore", "--from"
+        for target in self.target, by_hand:
+            self.assertIn("open to everyone", other.larder(*restore, target, "--yes", exit_status=1))
+        self.assertNotIn("/x", other.larder("ls", "/"))
+
+        other = Host(self).start_store()
+        other.larder("put", "unrelated/y", "-", data="y")
+        token = other.token("--restore")
+        self.assertIn("this store is not empty", self.restore(data=token, exit_status=1))
+        self.expect(other.s3.get("/docs"), 404)
+
+        revoke = re.search("'larder (key remove .*?)'", self.restore("--yes", data=token))[1]
+        other.larder(*revoke.split())
+        self.assertIn("get a new token", self.restore("--yes", data=token, exit_status=1))
 
     def test_a_path_selects_a_folder_or_an_object(self):
         odd = f"{ODD_NAMES[0]}/{ODD_NAMES[0]}"

@@ -96,6 +96,33 @@ START_TEST(missing_protection_is_found)
 }
 END_TEST
 
+START_TEST(an_incomplete_copy_saves_only_gains_in_protection)
+{
+    static const struct {
+        const char *name, *setting, *saved, *present;
+        bool is_replaced;
+    } rows[] = {
+        {"a first Deny", "policy", "", POLICY(DENY("")), true},
+        {"an added Deny", "policy", POLICY(ALLOW("")), POLICY(ALLOW("") "," DENY("")), true},
+        {"a lost Deny", "policy", POLICY(DENY("")), "", false},
+        {"another Deny", "policy", POLICY(DENY(BY_TAG)), POLICY(DENY(WHEN("a"))), false},
+        {"an added Allow", "policy", "", POLICY(ALLOW("")), false},
+        {"an added block", "publicAccessBlock", BLOCK("false"), BLOCK("true"), true},
+        {"a lost rule", "lifecycle", "<L><Rule>a</Rule></L>", "", false},
+    };
+    FOR_EACH (row, rows) {
+        SCOPED_JSON *saved = bucket_with(row->setting, row->saved);
+        SCOPED_JSON *present = bucket_with(row->setting, row->present);
+        SCOPED_BUF text = BUF_INIT;
+        restore_add_with_new_protection(&text, saved, present);
+
+        SCOPED_JSON *result = json_parse(text.data, text.len, NULL);
+        const char *expected = row->is_replaced ? row->present : row->saved;
+        ck_row(!strcmp(string_member(result, row->setting), expected));
+    }
+}
+END_TEST
+
 START_TEST(a_file_is_understood_completely_or_refused)
 {
     static const struct {
@@ -137,10 +164,13 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        only_what_has_an_effect_is_saved,  lost_tags_open_nothing,
-        missing_protection_is_found,       a_file_is_understood_completely_or_refused,
-        altered_files_keep_the_properties, NULL};
+    const TTest *const tests[] = {only_what_has_an_effect_is_saved,
+                                  lost_tags_open_nothing,
+                                  missing_protection_is_found,
+                                  a_file_is_understood_completely_or_refused,
+                                  altered_files_keep_the_properties,
+                                  an_incomplete_copy_saves_only_gains_in_protection,
+                                  NULL};
     Suite *suite = suite_create("tool_restore_rules");
     (void)suite_case(suite, "rules", tests);
     return suite_run(suite);

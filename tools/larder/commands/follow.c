@@ -100,6 +100,7 @@ struct follower {
     /* Only the main thread uses these. The times in milliseconds are from loop_now_ms(). */
     bool needs_comparison;
     bool has_impossible_key; /* The source has an object that rclone cannot copy. */
+    size_t outside_keys;     /* As found by the last survey. */
     bool is_starting;        /* The options may still allow a loss. */
     struct history history;
     struct withheld withheld;
@@ -588,6 +589,7 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
         return COMPARISON_FAILED;
     follower->has_encrypted = survey->encrypted->len > 0;
     follower->has_impossible_key = survey->impossible_keys > 0;
+    follower->outside_keys = survey->outside_keys;
     follower->listings_disagree = survey->disagrees;
     follower->is_accepted = false;
     if (!history_is_reported(&follower->history))
@@ -702,8 +704,10 @@ static bool end_round(const struct follower *follower)
         return true;
 
     bool is_complete = !follower->needs_comparison && !follower->has_impossible_key;
-    return follower->job->end_round(follower->job->arg,
-                                    is_complete ? follower->unstamped.tv_sec : 0);
+    const struct follow_round round = {.complete_at = is_complete ? follower->unstamped.tv_sec : 0,
+                                       .outside_keys = follower->outside_keys,
+                                       .seal = buf_text(&follower->history.saved)};
+    return follower->job->end_round(follower->job->arg, &round);
 }
 
 /* Does steps 1 and 2 at the top of this file, and returns the news without its events. */
@@ -811,6 +815,8 @@ static int watch_and_keep_up(struct follower *follower)
 {
     pthread_t thread;
     struct watch_stream *stream = &follower->stream;
+    if (follower->job)
+        history_apply_seal(&follower->history, follower->job->seal);
     (void)rclone_settle(&follower->remotes); /* The source may be gone for good. */
     key_encode(&stream->prefix, follower->prefix.data, follower->prefix.len);
     stream->client = client_new(follower->master);

@@ -226,6 +226,15 @@ bool history_open(struct history *history, const char *masters, const struct buf
     return history->client != NULL;
 }
 
+void history_apply_seal(struct history *history, const char *seal)
+{
+    if (!*seal || !history->has_rebooted || strcmp(seal, buf_text(&history->saved)) != 0)
+        return;
+
+    history->has_rebooted = false;
+    save(history);
+}
+
 void history_close(struct history *history)
 {
     client_free(history->client);

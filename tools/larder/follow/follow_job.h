@@ -3,7 +3,14 @@
 #define LARDER_TOOLS_FOLLOW_JOB_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <time.h>
+
+struct follow_round {
+    time_t complete_at;  /* Unless this is 0, the target has every change up to that time. */
+    size_t outside_keys; /* The last comparison has left out this many objects in no bucket. */
+    const char *seal;    /* See history_apply_seal(). */
+};
 
 struct follow_job {
     const char *command; /* Messages advise running this with --allow-deletions. */
@@ -12,15 +19,16 @@ struct follow_job {
     bool once;
     unsigned allow_deletions;
     struct rclone_counts *counts;
+    const char *seal; /* The seal of the last round, if the target is unchanged since, or "". */
 
     /* Each function prints why if it returns false. The first precedes each comparison and each set
      * of batches, and can end the job. The second is asked every second while the target changes.
      */
     bool (*may_begin)(void *arg);
     bool (*may_continue)(void *arg);
-    /* Follows each round in which the source's history is unbroken. Unless `complete_at` is 0, the
-     * target has every change up to that time. After a failure, the copy counts as incomplete. */
-    bool (*end_round)(void *arg, time_t complete_at);
+    /* Follows each round in which the source's history is unbroken. After a failure, the copy
+     * counts as incomplete. */
+    bool (*end_round)(void *arg, const struct follow_round *round);
     void *arg;
 };
 

@@ -64,6 +64,7 @@ static bool survey_objects(struct client *client, const struct buf *prefix,
         enum source_key kind = source_classify(prefix, name, object.size);
         count += kind == SOURCE_KEY_PLAIN || kind == SOURCE_KEY_ENCODED;
         common += kind == SOURCE_KEY_ENCODED || extras_source_has(listed, name);
+        survey->outside_keys += kind == SOURCE_KEY_OUTSIDE;
         if (kind == SOURCE_KEY_PLAIN && object.encrypted_size)
             buf_addf(survey->encrypted, "%s\n", name);
         survey->has_encoded_encrypted |= kind == SOURCE_KEY_ENCODED && object.encrypted_size;

@@ -108,6 +108,7 @@ bool rclone_find_prefix(struct rclone_remotes *remotes, struct buf *prefix)
         output_error("%s", problem);
     remotes->drops_metadata =
         !json_bool(json_member(json_member(target, "Features"), "UserMetadata"), false);
+    remotes->is_local = json_bool(json_member(json_member(target, "Features"), "IsLocal"), false);
     if (target && needs_staging(target))
         buf_addf(&remotes->staging, "%s%s" RCLONE_STAGING, remotes->target,
                  strcmp(remotes->target + strcspn(remotes->target, ":/"), ":") ? "/" : "");

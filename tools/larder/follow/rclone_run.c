@@ -191,6 +191,9 @@ static bool execute(struct rclone_run *run, const char *const *words)
         child_add(&child, "--exclude=/" RCLONE_STAGING "{,/**}");
     if (run->changes && run->changes->drops_metadata)
         child_add(&child, "--header-download=" HEADER_DROPS_METADATA ":true");
+    /* rclone applies the user metadata "mode", with which any client could plant a setuid file. */
+    if (run->changes && run->changes->is_local)
+        child_add(&child, "--metadata-set=mode=");
     if (run->is_immutable)
         child_add(&child, "--immutable");
     if (run->checkers)

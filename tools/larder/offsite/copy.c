@@ -38,8 +38,12 @@ struct copy {
     struct offsite_store store;
     struct offsite_target target;
     dev_t device; /* The file system of a local TARGET, when its marker was last seen. */
+    bool once;
+    bool is_sealed;  /* TARGET may have a seal, which must go before any object changes. */
+    struct buf seal; /* The seal that TARGET had when the attempt began. */
     struct rclone_counts counts;
-    uint64_t save_at_ms, report_at_ms;
+    uint64_t add_at_ms, save_at_ms; /* When the settings are next added to, and replaced. */
+    uint64_t report_at_ms;
 };
 
 /* --- One attempt --- */
@@ -52,6 +56,13 @@ static dev_t find_device(const struct copy *copy)
     return offsite_path_is_local(base) && !stat(base, &info) ? info.st_dev : 0;
 }
 
+static bool write_seal(const struct copy *copy, const char *seal)
+{
+    SCOPED_BUF text = BUF_INIT;
+    buf_adds(&text, seal);
+    return offsite_target_write(copy->target.path.data, OFFSITE_SEAL, &text);
+}
+
 static bool may_begin(void *arg)
 {
     struct copy *copy = arg;
@@ -62,7 +73,19 @@ static bool may_begin(void *arg)
     }
 
     copy->device = find_device(copy);
-    return offsite_target_check_marker(copy->target.path.data, copy->store.token.store);
+    if (!offsite_target_check_marker(copy->target.path.data, copy->store.token.store))
+        return false;
+    if (copy->is_sealed && !write_seal(copy, ""))
+        return false;
+    copy->is_sealed = false;
+
+    /* New buckets and protections precede their objects, in case the copy never completes. A
+     * failure must not keep the objects from being copied, and end_round() tries again. */
+    if (loop_now_ms() >= copy->add_at_ms) {
+        (void)!offsite_save_settings(copy->store.client, copy->target.path.data, false);
+        copy->add_at_ms = loop_now_ms() + SETTINGS_MS;
+    }
+    return true;
 }
 
 static bool may_continue(void *arg)
@@ -75,15 +98,19 @@ static bool may_continue(void *arg)
 }
 
 /* A store that cannot take the report does not make the copy incomplete. */
-static void report(struct copy *copy, time_t complete_at)
+static void report(struct copy *copy, const struct follow_round *round)
 {
     progress_print("The copy is complete: # object~ copied, # deleted.",
                    (const uint64_t[]){copy->counts.copied, copy->counts.deleted});
+    if (round->outside_keys)
+        progress_print("It lacks # object~ outside any bucket. To include an object, move it into "
+                       "a bucket with 'larder mv'.",
+                       (const uint64_t[]){round->outside_keys});
     (void)!output_flush();
     copy->counts.copied = copy->counts.deleted = 0;
 
     SCOPED_BUF why = BUF_INIT;
-    time_t age = time(NULL) - complete_at;
+    time_t age = time(NULL) - round->complete_at;
     if (offsite_report(copy->store.client, buf_text(&copy->config.name),
                        copy->config.nightly ? OFFSITE_NIGHTLY : OFFSITE_CONTINUOUS,
                        age > 0 ? (uint64_t)age : 0, &why))
@@ -91,22 +118,28 @@ static void report(struct copy *copy, time_t complete_at)
     copy->report_at_ms = loop_now_ms() + (uint64_t)OFFSITE_REPORT_SECONDS * 1000;
 }
 
-static bool end_round(void *arg, time_t complete_at)
+static bool end_round(void *arg, const struct follow_round *round)
 {
     struct copy *copy = arg;
     const char *path = copy->target.path.data;
-    bool reports = complete_at && loop_now_ms() >= copy->report_at_ms;
-    if (!reports && loop_now_ms() < copy->save_at_ms)
+    bool reports = round->complete_at && loop_now_ms() >= copy->report_at_ms;
+    if (!reports && !copy->once && loop_now_ms() < copy->save_at_ms)
         return true;
 
     /* The history is unbroken, so the settings are right even if an object could not be copied. */
     if (!offsite_target_check_marker(path, copy->store.token.store) ||
         !offsite_save_settings(copy->store.client, path, true))
         return false;
-    copy->save_at_ms = loop_now_ms() + SETTINGS_MS;
+    copy->add_at_ms = copy->save_at_ms = loop_now_ms() + SETTINGS_MS;
+
+    /* Without a seal, a reboot would make the next copy withhold the day's deletions. */
+    if (copy->once) {
+        copy->is_sealed = true;
+        (void)!write_seal(copy, round->seal);
+    }
 
     if (reports)
-        report(copy, complete_at);
+        report(copy, round);
     return true;
 }
 
@@ -121,18 +154,19 @@ static bool prepare(struct copy *copy)
         !offsite_target_open(&copy->target, copy->config.target.data))
         return false;
 
-    if (strcmp(copy->target.store, copy->store.token.store) != 0 && !may_begin(copy))
+    const char *path = copy->target.path.data, *store = copy->store.token.store;
+    if (strcmp(copy->target.store, store) != 0 && !offsite_target_check_marker(path, store))
         return false;
 
-    /* New buckets' settings precede their objects, in case the copy never completes. A failure
-     * must not keep the objects from being copied, and end_round() tries again. */
-    (void)!offsite_save_settings(copy->store.client, copy->target.path.data, false);
+    if (!offsite_target_read(path, OFFSITE_SEAL, &copy->seal))
+        return false;
+    copy->is_sealed = copy->seal.len > 0;
     return true;
 }
 
 static int attempt(const struct offsite_options *options, bool once)
 {
-    struct copy copy = {0};
+    struct copy copy = {.once = once};
     int result = EXIT_FAILED;
     if (prepare(&copy)) {
         copy.counts.progress = once ? progress_new("copying", "objects", 0) : NULL;
@@ -144,6 +178,7 @@ static int attempt(const struct offsite_options *options, bool once)
                                                      .once = once,
                                                      .allow_deletions = options->allow_deletions,
                                                      .counts = &copy.counts,
+                                                     .seal = buf_text(&copy.seal),
                                                      .may_begin = may_begin,
                                                      .may_continue = may_continue,
                                                      .end_round = end_round,
@@ -151,6 +186,7 @@ static int attempt(const struct offsite_options *options, bool once)
     }
 
     progress_free(copy.counts.progress);
+    buf_free(&copy.seal);
     offsite_target_free(&copy.target);
     offsite_store_close(&copy.store);
     offsite_config_free(&copy.config);

@@ -16,6 +16,8 @@
 #include "common/format/iso_time.h"
 #include "common/format/past_time.h"
 #include "tools/larder/api/buckets/buckets.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/api/object_list.h"
 #include "tools/larder/api/s3_url.h"
 #include "tools/larder/offsite/config.h"
 #include "tools/larder/offsite/options.h"
@@ -42,7 +44,7 @@ struct restore {
     const struct offsite_options *options;
     const char *path;   /* What to restore, as "BUCKET[/NAME]", or "" for everything. */
     struct buf copy_of; /* What TARGET holds, in the same form, but without a final '/'. */
-    uint64_t at_ms;     /* 0 for the latest state. */
+    uint64_t at_ms;     /* The time of --at. */
 
     struct offsite_config config;
     struct offsite_store store;
@@ -148,7 +150,7 @@ static bool open_target(struct restore *restore)
         output_error("TARGET holds a whole store, so leave out --copy-of");
         return false;
     }
-    if (restore->at_ms && !go_back_in_time(restore))
+    if (options->at && !go_back_in_time(restore))
         return false;
     if (options->without_settings)
         return true;
@@ -164,6 +166,17 @@ static const char *part_in(const char *path, const char *folder)
     if (!rest || !*rest)
         return rest;
     return *rest == '/' ? rest + 1 : NULL;
+}
+
+/* rclone sets the marker's time too, so the marker shows if `cp -r` has rewritten all files. */
+static bool is_own_directory(const struct restore *restore)
+{
+    const char *path = restore->target.path.data;
+    if (!offsite_path_is_local(path))
+        return false;
+    if (!*restore->target.store)
+        return !restore->options->from;
+    return !restore_ends_with_write(path, OFFSITE_MARKER);
 }
 
 /* Adds the bucket of a folder, unless PATH lies elsewhere, or the bucket is in the plan already. */
@@ -187,8 +200,7 @@ static bool select_folder(struct restore *restore, const char *folder)
         return fail_for_memory();
     restore->buckets = grown;
 
-    bucket.objects.is_own_directory = offsite_path_is_local(restore->target.path.data) &&
-                                      (*restore->target.store || !restore->options->from);
+    bucket.objects.is_own_directory = is_own_directory(restore);
     bucket.saved = json_find(restore->saved, "bucket", bucket.name);
     offsite_target_join(restore->target.path.data, restore->copy_of.len ? "" : folder,
                         &bucket.objects.from);
@@ -336,13 +348,42 @@ static bool plan_bucket(struct restore *restore, struct bucket *bucket)
     return true;
 }
 
+/* A store without access keys can neither close a bucket, nor enforce a Deny. */
+static bool check_access_keys(const struct restore *restore)
+{
+    bool needs_keys = restore->target.needs_keys;
+    for (size_t i = 0; i < restore->count; i++)
+        needs_keys |= restore_policy_denies(string_member(restore->buckets[i].saved, "policy"));
+    if (!needs_keys || *restore->store.token.access_key || restore->options->without_settings)
+        return true;
+
+    output_error("cannot restore, because the copied store demanded access keys, but this store is "
+                 "open to everyone who can reach it. Restart it with a root access key; see "
+                 "larder-one-machine(7). To restore unprotected objects, add --without-settings");
+    return false;
+}
+
+/* Names the store, and asks for consent if the token may be that of an unrelated store. */
+static void show_store(struct restore *restore)
+{
+    struct client *client = restore->store.client;
+    say("Restoring into the store at %s.\n", client_responder(client));
+    if (is_of_other_store(restore)) {
+        bool is_empty = object_list_find_folder(client, "", 0) == OBJECT_ABSENT;
+        say("The copy was made from another store%s.\n",
+            is_empty ? "" : ", and this store is not empty, so check that it is the right one");
+        restore->needs_consent |= !is_empty;
+    } else if (*restore->target.store && restore->config.origin == OFFSITE_NONE) {
+        say("This machine does not make the copy, so the restore cannot pause it.\n");
+    }
+}
+
 static bool plan(struct restore *restore)
 {
     bool has_any = false;
-    if (!select_buckets(restore))
+    if (!select_buckets(restore) || !check_access_keys(restore))
         return false;
-    if (is_of_other_store(restore))
-        say("The copy was made from another store than the one that receives it.\n");
+    show_store(restore);
 
     for (size_t i = 0; i < restore->count; i++) {
         if (!plan_bucket(restore, &restore->buckets[i]))
@@ -474,6 +515,10 @@ static bool carry_out(struct restore *restore)
     if (is_of_other_store(restore) && !*restore->path && !restore->options->settings_only)
         say("Bring back the access keys with 'larder key import FILE'. If this store replaces the "
             "old one, continue the copy with 'larder offsite setup TARGET --take-over'.\n");
+    if (!restore->store.owns_key && *restore->store.token.access_key)
+        say("The token can write to the store until it expires. To revoke it now, run 'larder key "
+            "remove %s' there.\n",
+            restore->store.token.access_key);
     return !restore->counts.unreadable && !restore->counts.cut_short && !restore->omitted_settings;
 }
 

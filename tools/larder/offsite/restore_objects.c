@@ -154,20 +154,25 @@ static void copy_absent(const struct restore_objects *objects)
     progress_free(pass.progress);
 }
 
-/* Before release 1.63, rclone writes a new file in place, and sets its time last. So a file is
- * incomplete if its last change was a write. */
-static bool is_cut_short(const struct restore_objects *objects, const char *name)
+bool restore_ends_with_write(const char *directory, const char *name)
 {
     SCOPED_BUF path = BUF_INIT;
     struct stat file;
-    buf_addf(&path, "%s/%s", objects->from.data, name);
-    if (!objects->is_own_directory || stat(buf_text(&path), &file))
+    buf_addf(&path, "%s/%s", directory, name);
+    if (stat(buf_text(&path), &file))
         return false;
 
     /* FAT has coarse times, and no separate time of change. */
     bool is_precise = file.st_mtim.tv_nsec % FAT_TICK_NS != 0;
     return is_precise && file.st_mtim.tv_sec == file.st_ctim.tv_sec &&
            file.st_mtim.tv_nsec == file.st_ctim.tv_nsec;
+}
+
+/* Before release 1.63, rclone writes a new file in place, and sets its time last. So a file is
+ * incomplete if its last change was a write. */
+static bool is_cut_short(const struct restore_objects *objects, const char *name)
+{
+    return objects->is_own_directory && restore_ends_with_write(objects->from.data, name);
 }
 
 /* Reads a line "MARK NAME". The mark is '=' for an identical object, '*' for a different one, '+'

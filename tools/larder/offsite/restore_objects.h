@@ -33,4 +33,7 @@ bool restore_objects_copy(const struct restore_objects *objects, bool overwrites
                           struct restore_counts *total) MUST_CHECK;
 void restore_objects_free(struct restore_objects *objects);
 
+/* Returns whether the last change of a local file was a write, and not the setting of its time. */
+bool restore_ends_with_write(const char *directory, const char *name) MUST_CHECK;
+
 #endif

@@ -6,6 +6,7 @@
 #include "common/access/restore_key.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
+#include "common/base/text.h"
 #include "common/format/xml.h"
 #include "tools/larder/import/digest.h"
 #include "tools/larder/import/minio_policy.h"
@@ -122,6 +123,15 @@ static bool is_deny(const struct json *statement)
     return !strcmp(string_member(statement, "Effect"), "Deny");
 }
 
+bool restore_policy_denies(const char *policy)
+{
+    SCOPED_JSON *json = parse_json(policy);
+    for (size_t i = 0; statement_at(json, i); i++)
+        if (is_deny(statement_at(json, i)))
+            return true;
+    return false;
+}
+
 static void find_tag_key(void *arg, const char *name, const struct json *value)
 {
     bool *is_found = arg;
@@ -232,4 +242,26 @@ void restore_add_missing_protection(struct buf *out, const struct json *saved,
     for (const struct xml *at = old_block ? old_block->first : NULL; at; at = at->next)
         if (!strcmp(at->text, "true") && !xml_has_text(block, at->name, "true"))
             buf_addf(out, "    %s in the public access block\n", at->name);
+}
+
+void restore_add_with_new_protection(struct buf *out, const struct json *saved,
+                                     const struct json *present)
+{
+    SCOPED_BUF gained = BUF_INIT, lost = BUF_INIT;
+    restore_add_missing_protection(&gained, present, saved);
+    restore_add_missing_protection(&lost, saved, present);
+    if (!gained.len || lost.len || !buf_ok(&lost)) {
+        json_add_value(out, saved);
+        return;
+    }
+
+    json_begin(out);
+    json_put_text(out, "bucket", string_member(saved, "bucket"));
+    for (const struct restored_setting *setting = restored_settings; setting->name; setting++) {
+        bool is_replaced = text_is_one_of("policy|publicAccessBlock", setting->name);
+        const char *text = string_member(is_replaced ? present : saved, setting->name);
+        if (*text)
+            json_put_text(out, setting->name, text);
+    }
+    json_close_object(out);
 }

@@ -24,6 +24,7 @@ void restore_put_setting(struct buf *out, const char *name, const char *document
 /* Parses the file of saved settings. Returns NULL unless all of it is understood. */
 struct json *restore_parse_settings(const char *text, size_t len) MUST_CHECK;
 
+bool restore_policy_denies(const char *policy) MUST_CHECK;
 bool restore_policy_reads_tags(const char *policy) MUST_CHECK;
 bool restore_depends_on_tags(const struct json *saved) MUST_CHECK;
 /* Appends a policy that allows no more than `policy` does, whichever tags an object has had. It
@@ -34,5 +35,9 @@ void restore_policy_without_tags(const char *policy, struct buf *out);
  * `saved` has. */
 void restore_add_missing_protection(struct buf *out, const struct json *saved,
                                     const struct json *present);
+/* Appends the object `saved`. If `present` has gained such a protection and lost none, the object
+ * gets the present policy and public access block. */
+void restore_add_with_new_protection(struct buf *out, const struct json *saved,
+                                     const struct json *present);
 
 #endif

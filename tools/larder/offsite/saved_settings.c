@@ -87,23 +87,45 @@ bool offsite_load_settings(const char *path, struct json **saved)
     return false;
 }
 
-static void add_bucket(struct buf *out, const struct json *settings)
+static void begin_bucket(struct buf *out)
 {
-    if (!settings)
-        return;
     buf_adds(out, out->len > 1 ? ",\n" : "\n");
-    json_add_value(out, settings);
 }
 
 /* Keeps the `old` settings if the bucket's cannot be read, or if its restore is unfinished. */
 static bool add_current(struct buf *out, struct client *client, const char *bucket,
-                        const struct json *old)
+                        const struct json *old, bool is_complete)
 {
     SCOPED_JSON *current = NULL;
     bool good = offsite_fetch_settings(client, bucket, &current);
     bool is_usable = good && !restore_policy_closes(string_member(current, "policy"));
-    add_bucket(out, is_usable ? current : old);
+    if (!is_usable && !old)
+        return good;
+
+    begin_bucket(out);
+    if (!is_usable)
+        json_add_value(out, old);
+    else if (old && !is_complete)
+        restore_add_with_new_protection(out, old, current);
+    else
+        json_add_value(out, current);
     return good;
+}
+
+/* Adds the saved buckets that the store lacks. */
+static void add_absent(struct buf *out, const struct json *saved, const struct bucket_list *list)
+{
+    for (size_t i = 0; i < json_count(saved); i++) {
+        const char *name = string_member(json_item(saved, i), "bucket");
+        bool exists = false;
+        for (size_t at = 0; at < list->count && !exists; at++)
+            exists = !strcmp(list->items[at].name, name);
+        if (exists)
+            continue;
+
+        begin_bucket(out);
+        json_add_value(out, json_item(saved, i));
+    }
 }
 
 bool offsite_save_settings(struct client *client, const char *path, bool is_complete)
@@ -121,14 +143,14 @@ bool offsite_save_settings(struct client *client, const char *path, bool is_comp
     SCOPED_JSON *saved = restore_parse_settings(buf_text(&before), before.len);
     bool good = true;
     buf_addc(&text, '[');
-    for (size_t i = 0; !is_complete && i < json_count(saved); i++)
-        add_bucket(&text, json_item(saved, i));
     for (size_t i = 0; i < list.count; i++) {
         const char *name = list.items[i].name;
         const struct json *old = json_find(saved, "bucket", name);
-        if (restore_is_bucket_name(name) && (is_complete || !old))
-            good &= add_current(&text, client, name, old);
+        if (restore_is_bucket_name(name))
+            good &= add_current(&text, client, name, old, is_complete);
     }
+    if (!is_complete)
+        add_absent(&text, saved, &list);
     buf_adds(&text, "\n]\n");
     buckets_free(&list);
 

@@ -12,7 +12,8 @@ struct client;
 struct json;
 
 /* Saves the settings in the TARGET `path`, unless they are unchanged. Set `is_complete` only after
- * a complete copy. Otherwise the store may have lost something, so only new buckets are added. */
+ * a complete copy. Otherwise the store may have lost something, so only new buckets and new
+ * protections are added. */
 bool offsite_save_settings(struct client *client, const char *path, bool is_complete) MUST_CHECK;
 
 /* Sets *saved to the array, which the caller frees, or to NULL if TARGET has none. */

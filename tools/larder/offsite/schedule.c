@@ -22,6 +22,7 @@
 #define CONTINUOUS_UNIT "larder-offsite.service"
 #define NIGHTLY_UNIT    "larder-offsite-nightly.service"
 #define NIGHTLY_TIMER   "larder-offsite-nightly.timer"
+#define TIMER_STAMP     "/var/lib/systemd/timers/stamp-" NIGHTLY_TIMER
 
 enum { STOP_MS = 60 * 1000, POLL_MS = 50 };
 
@@ -142,6 +143,8 @@ bool offsite_disable(void)
         ok &= systemctl("disable", "--now", CONTINUOUS_UNIT, NULL);
         ok &= systemctl("disable", "--now", NIGHTLY_TIMER, NULL);
         ok &= systemctl("stop", NULL, NIGHTLY_UNIT, NULL);
+        /* Otherwise, the timer would catch up on a missed night while `setup` is copying. */
+        (void)unlink(TIMER_STAMP);
     }
     ok &= offsite_interrupt();
     return ok;

@@ -2,7 +2,9 @@
  * Implements `larder offsite setup`. It checks TARGET, writes the marker, saves the configuration,
  * enables the units, and makes the first copy. After an interruption, each step can be repeated.
  */
+#include <errno.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "common/base/text.h"
@@ -211,10 +213,11 @@ static bool claim_target(const struct setup *setup)
 {
     const struct offsite_token *token = &setup->store.token;
     const struct offsite_target *target = &setup->target;
-    if (!strcmp(target->store, token->store))
+    bool is_claimed = !strcmp(target->store, token->store), needs_keys = *token->access_key;
+    if (is_claimed && target->needs_keys == needs_keys)
         return true;
 
-    if (*target->store) {
+    if (*target->store && !is_claimed) {
         struct history history = {0};
         SCOPED_BUF prefix = BUF_INIT;
         buf_addc(&prefix, '/');
@@ -225,7 +228,24 @@ static bool claim_target(const struct setup *setup)
         if (!is_open)
             return false;
     }
-    return offsite_target_mark(target->path.data, token->store);
+    return offsite_target_mark(target->path.data, token->store, needs_keys);
+}
+
+/* On a disk with exFAT, for example, the object "a" would silently replace the object "A". */
+static bool check_case(const char *path)
+{
+    SCOPED_BUF other = BUF_INIT;
+    if (!offsite_path_is_local(path) || access(offsite_target_join(path, "@LARDER", &other), F_OK))
+        return true;
+    output_error("TARGET's file system does not distinguish upper from lower case, so objects "
+                 "could replace each other. Format the disk with ext4, or use a 'crypt' remote");
+    return false;
+}
+
+static bool lacks_attributes(const char *base)
+{
+    return offsite_path_is_local(base) && getxattr(base, "user.larder", NULL, 0) < 0 &&
+           errno == ENOTSUP;
 }
 
 /* Makes the store expect the copy. A store that cannot do so yet must not prevent a backup. */
@@ -290,6 +310,9 @@ static void explain(const struct setup *setup)
         buf_text(&setup->config.name),
         setup->config.nightly ? "every night at 03:00" : "continuously",
         versions[offsite_target_versions(&setup->target)]);
+    if (lacks_attributes(setup->target.base.data))
+        say("TARGET's file system has no extended attributes, so the copy lacks the objects'\n"
+            "Content-Type and user metadata, and cannot hold encrypted objects.\n");
     if (!offsite_path_is_local(setup->target.path.data))
         say("A restore needs rclone's configuration, so keep that in a safe place too.\n");
 }
@@ -304,7 +327,7 @@ static bool configure(struct setup *setup)
     if (!offsite_target_open(&setup->target, setup->options->argument) || !check_target(setup))
         return false;
 
-    if (!claim_target(setup) || !save(setup))
+    if (!claim_target(setup) || !check_case(setup->target.path.data) || !save(setup))
         return false;
     explain(setup);
     return true;

@@ -159,7 +159,7 @@ static bool extend_rclone_trust(const struct offsite_token *token)
 {
     const char *name = variable("RCLONE_CA_CERT") ? "RCLONE_CA_CERT" : "SSL_CERT_FILE";
     local_config_discover();
-    const char *files[] = {variable(name), local_config_ca()};
+    const char *files[] = {variable(name), variable("AWS_CA_BUNDLE"), local_config_ca()};
 
     SCOPED_BUF bundle = BUF_INIT;
     buf_adds(&bundle, buf_text(&token->ca));
@@ -168,6 +168,7 @@ static bool extend_rclone_trust(const struct offsite_token *token)
         if (files[i] && !durable_read(AT_FDCWD, files[i], &text))
             buf_addf(&bundle, "\n%s", buf_text(&text));
     }
+    (void)unsetenv("AWS_CA_BUNDLE"); /* With it, rclone 1.60 cannot open any S3 remote. */
     if (!bundle.len)
         return true;
 

@@ -144,39 +144,48 @@ bool offsite_target_write(const char *path, const char *name, const struct buf *
     return good;
 }
 
-bool offsite_target_mark(const char *path, const char *store)
+bool offsite_target_read(const char *path, const char *name, struct buf *text)
+{
+    SCOPED_BUF file = BUF_INIT;
+    struct rclone_run run = {.output = text, .noise = NO_DIRECTORY};
+    bool is_read = rclone_run(
+        &run, RCLONE_WORDS("cat", "--head=65536", "--", offsite_target_join(path, name, &file)));
+    if ((is_read || run.found_no_directory) && buf_ok(text))
+        return true;
+
+    if (!interrupt_seen())
+        output_error("cannot read %s in TARGET. Check that TARGET is reachable, and that any "
+                     "passphrase is right",
+                     name);
+    return false;
+}
+
+bool offsite_target_mark(const char *path, const char *store, bool needs_keys)
 {
     SCOPED_BUF text = BUF_INIT;
-    buf_addf(&text, "{\"store\":\"%s\"}\n", store);
+    buf_addf(&text, "{\"store\":\"%s\",\"needs_keys\":%s}\n", store, needs_keys ? "true" : "false");
     return offsite_target_write(path, OFFSITE_MARKER, &text);
 }
 
 /* A marker that is missing, or that an interrupted write has left incomplete, yields "". */
-static bool read_marker(const char *path, char store[IDENTITY_SIZE + 1])
+static bool read_marker(const char *path, char store[IDENTITY_SIZE + 1], bool *needs_keys)
 {
-    SCOPED_BUF marker = BUF_INIT, text = BUF_INIT;
-    struct rclone_run run = {.output = &text, .noise = NO_DIRECTORY};
-    bool is_read =
-        rclone_run(&run, RCLONE_WORDS("cat", "--head=4096", "--",
-                                      offsite_target_join(path, OFFSITE_MARKER, &marker)));
-    if (!is_read && !run.found_no_directory) {
-        if (!interrupt_seen())
-            output_error("cannot read " OFFSITE_MARKER
-                         " in TARGET. Check that TARGET is reachable, "
-                         "and that any passphrase is right");
+    SCOPED_BUF text = BUF_INIT;
+    if (!offsite_target_read(path, OFFSITE_MARKER, &text))
         return false;
-    }
 
     SCOPED_JSON *json = json_parse(buf_text(&text), text.len, NULL);
     if (!json_copy_text(json, "store", store, IDENTITY_SIZE + 1))
         *store = '\0';
+    *needs_keys = json_bool(json_member(json, "needs_keys"), false);
     return true;
 }
 
 bool offsite_target_check_marker(const char *path, const char *store)
 {
     char found[IDENTITY_SIZE + 1];
-    if (!read_marker(path, found))
+    bool needs_keys;
+    if (!read_marker(path, found, &needs_keys))
         return false;
 
     if (!*found)
@@ -238,7 +247,7 @@ bool offsite_target_open(struct offsite_target *target, const char *typed)
         return false;
     }
 
-    if (!read_marker(path, target->store))
+    if (!read_marker(path, target->store, &target->needs_keys))
         return false;
     if (is_encrypted && !*target->store && !check_passphrase(path))
         return false;

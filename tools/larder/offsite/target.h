@@ -12,6 +12,7 @@
 
 #define OFFSITE_RESERVED RCLONE_RESERVED
 #define OFFSITE_MARKER   OFFSITE_RESERVED "/copy.json"
+#define OFFSITE_SEAL     OFFSITE_RESERVED "/seal"  /* See history_apply_seal(). */
 #define OFFSITE_PROBE    OFFSITE_RESERVED "/probe" /* `setup` briefly has this file in the base. */
 
 struct offsite_target {
@@ -21,6 +22,7 @@ struct offsite_target {
     /* The names at the top, as lines, without larder's own. A folder's name ends with '/'. */
     struct buf entries;
     char store[IDENTITY_SIZE + 1]; /* The ID in the marker, or "" if there is no marker. */
+    bool needs_keys;               /* The marker says that its store demands access keys. */
 };
 
 /* Fills a zeroed struct. A TARGET that does not exist has no entries. It fails if rclone is
@@ -37,10 +39,12 @@ enum offsite_versions offsite_target_versions(const struct offsite_target *targe
 
 /* Sets `out` to rclone's path of `name` in the TARGET `path`, and returns it. */
 const char *offsite_target_join(const char *path, const char *name, struct buf *out);
+/* Appends a small file of the TARGET `path` to `text`. A missing file counts as empty. */
+bool offsite_target_read(const char *path, const char *name, struct buf *text) MUST_CHECK;
 /* Replaces a small file in the TARGET `path`. */
 bool offsite_target_write(const char *path, const char *name, const struct buf *text) MUST_CHECK;
 
-bool offsite_target_mark(const char *path, const char *store) MUST_CHECK;
+bool offsite_target_mark(const char *path, const char *store, bool needs_keys) MUST_CHECK;
 /* Checks that the TARGET `path` has the marker of this store. */
 bool offsite_target_check_marker(const char *path, const char *store) MUST_CHECK;
 
