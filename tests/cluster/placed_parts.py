@@ -6,6 +6,8 @@ import re
 
 MIB = 1024 * 1024
 SIZE = 5 * MIB
+# With this option, a volume server places parts even if the tests' directory is on ext4 without a journal.
+ON_ANY_EXT4 = ["--sync=none"]
 NOISE = random.Random(5).randbytes(7 * MIB)
 
 

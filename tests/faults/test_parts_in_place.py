@@ -157,6 +157,17 @@ class InPlace(VolumeTest):
         self.delete_parts()
 
 
+class WithoutJournal(VolumeTest):
+    def test_parts_are_ordinary_files(self):
+        """A power cut during one part could tear the extent tree of a shared file, and lose all others."""
+        disks = disks_for(self, "ext4", slow=True)
+        directory = disks.place("volume", megabytes=64, mkfs_options=["-O", "^has_journal"])
+        self.volume = self.start_volume(self.new_cluster(volumes=1), directory)
+
+        self.expect(self.ask("PUT", part_path(1), body=PARTS[0]), 201)
+        self.assertEqual(uploads_on(self.volume), [])
+
+
 class NearlyFull(S3Test):
     def upload_most_of_the_free_space(self, kind):
         directory = disks_for(self, kind).place("volume")

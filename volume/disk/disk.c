@@ -178,10 +178,17 @@ static int real_set_attribute(int fd, const char *name, const void *value, size_
 }
 
 /* Most other file systems can share blocks between files, which is simpler. */
-static bool real_places_parts(int fd)
+static bool is_ext4(int fd)
 {
     struct statfs fs;
     return fstatfs(fd, &fs) == 0 && fs.f_type == EXT4_SUPER_MAGIC;
+}
+
+/* Without a journal, a power failure during one part can tear the extent tree of the shared file.
+ * That would lose the parts which were acknowledged before. */
+static bool real_places_parts(int fd)
+{
+    return is_ext4(fd) && journal_exists(fd);
 }
 
 static int real_link(int from_dir, const char *from, int to_dir, const char *to)
@@ -196,8 +203,7 @@ static int real_link(int from_dir, const char *from, int to_dir, const char *to)
     .drop_cache = real_drop_cache, .cached = real_cached, .rename = renameat,                      \
     .unlink = real_unlink, .mkdir = mkdirat, .stat = fstat, .stat_at = real_stat_at,               \
     .set_attribute = real_set_attribute, .get_attribute = fgetxattr,                               \
-    .list_attributes = flistxattr, .places_parts = real_places_parts, .link = real_link,           \
-    .allocate = fallocate, .truncate = ftruncate
+    .list_attributes = flistxattr, .link = real_link, .allocate = fallocate, .truncate = ftruncate
 
 const struct disk disk_real = {
     REAL_CALLS,
@@ -209,6 +215,7 @@ const struct disk disk_real = {
     .orders_data = real_orders_data,
     .write_out = real_write_out,
     .wait_writeback = real_wait_writeback,
+    .places_parts = real_places_parts,
 };
 
 static int unsynced_start_writeback(UNUSED int fd, UNUSED uint64_t offset, UNUSED uint64_t len)
@@ -226,6 +233,7 @@ const struct disk disk_unsynced = {
     REAL_CALLS,
     .start_writeback = unsynced_start_writeback,
     .sync = unsynced_sync,
+    .places_parts = is_ext4,
 };
 
 /* fdopendir() takes ownership of the descriptor only if it succeeds. */

@@ -16,7 +16,6 @@
 
 #include "common/base/text.h"
 #include "volume/disk/disk.h"
-#include "volume/disk/disk_queue.h"
 #include "volume/disk/subvolumes.h"
 
 #define STATE_ATTRIBUTE "user.larder.parts"
@@ -76,25 +75,20 @@ static bool places_parts(const struct disk *disk, int fd)
     return disk->places_parts && disk->places_parts(fd);
 }
 
-static bool has_journal(const struct disk *disk, int fd)
-{
-    return disk->has_journal && disk->has_journal(fd);
-}
-
 static const char *upload_path(const char *upload, char path[UPLOAD_PATH])
 {
     (void)snprintf(path, UPLOAD_PATH, PART_UPLOADS "/%.32s", upload);
     return path;
 }
 
-int in_place_lock(int root, const char *upload)
+int in_place_lock(const struct disk *disk, int root, const char *upload)
 {
     int dir = part_open_upload(root, upload);
     if (dir < 0)
         return -1;
 
     /* A disk may have been copied to a file system without locks, which only frees places. */
-    if (flock(dir, LOCK_EX) && places_parts(&disk_real, dir)) {
+    if (flock(dir, LOCK_EX) && places_parts(disk, dir)) {
         (void)close(dir);
         return -1;
     }
@@ -222,7 +216,7 @@ static void review(struct upload *upload, const char *claim, const struct except
 static void review_part(const struct disk *disk, int root, const struct part_name *name,
                         const struct exception *exception)
 {
-    int dir = in_place_lock(root, name->upload);
+    int dir = in_place_lock(disk, root, name->upload);
     if (dir < 0)
         return;
 
@@ -255,7 +249,7 @@ static bool is_in_quarantine(const struct exception *exception, const char *path
 
 static void sweep_upload(int root, const char *name, const struct exception *exception)
 {
-    int dir = in_place_lock(root, name);
+    int dir = in_place_lock(disk_of(exception->op), root, name);
     if (dir < 0)
         return;
 
@@ -343,7 +337,7 @@ struct place in_place_begin(const struct store_op *op, int root, const char *tem
         (void)disk->mkdir(root, PART_UPLOADS, 0755);
         (void)disk->mkdir(root, upload_path(place.name.upload, path), 0755);
     }
-    int dir = in_place_lock(root, place.name.upload);
+    int dir = in_place_lock(disk, root, place.name.upload);
     if (dir < 0)
         return place;
 
@@ -392,33 +386,6 @@ int in_place_make_stub(const struct place *place, const char *path, int fd)
     return place->disk->set_attribute(fd, PART_STUB_ATTRIBUTE, "1", 1) ? errno : 0;
 }
 
-static enum status sync_file(struct subvolume *sub, const char *request, int fd)
-{
-    int err = disk_queue_sync_one(subvolume_queue(sub), subvolume_disk(sub), fd);
-    return err ? subvolume_sync_error(sub, request, "fsync", PART_UPLOADS, err) : ST_OK;
-}
-
-enum status in_place_sync(const struct place *place, const struct store_op *op)
-{
-    /* A journal has the claim and its directories ahead of the stub's name. */
-    struct subvolume *sub = subvolumes_find(op->disks, op->subvolume);
-    enum status st = sync_file(sub, op->request, place->fd);
-    if (st || has_journal(place->disk, place->fd))
-        return st;
-
-    char path[UPLOAD_PATH];
-    const char *const directories[] = {upload_path(place->name.upload, path), PART_UPLOADS,
-                                       ".larder"};
-    for (size_t i = 0; i < sizeof directories / sizeof *directories && !st; i++) {
-        int dir = place->disk->open(place->root, directories[i], O_RDONLY | O_DIRECTORY, 0);
-        if (dir < 0)
-            return subvolume_error(sub, op->request, "open", directories[i], errno);
-        st = sync_file(sub, op->request, dir);
-        (void)place->disk->close(dir);
-    }
-    return st;
-}
-
 void in_place_end(const struct place *place)
 {
     (void)place->disk->close(place->fd);
@@ -427,23 +394,14 @@ void in_place_end(const struct place *place)
 
 /* --- Joining --- */
 
-/* The stage becomes durable no later than the object, so no part is placed in it after a crash. */
-static bool finalize(struct upload *upload, struct subvolume *sub)
+/* The journal has the stage ahead of the object's name, so no part is placed in the object after a
+ * crash. */
+int in_place_take(const struct disk *disk, int root, int lock, size_t count, const char *temp)
 {
-    if (!set_stage(upload, FINAL))
-        return false;
-    if (has_journal(upload->disk, upload->dir))
-        return true;
-    return sync_file(sub, "-", upload->dir) == ST_OK;
-}
-
-int in_place_take(struct subvolume *sub, int root, int lock, size_t count, const char *temp)
-{
-    const struct disk *disk = subvolume_disk(sub);
     struct upload upload = load(disk, root, lock);
     bool may_take = upload.stage != FINAL && has_exactly(&upload, count);
     if (may_take)
-        may_take = finalize(&upload, sub);
+        may_take = set_stage(&upload, FINAL);
     if (may_take && disk->link(lock, PART_SHARED_FILE, root, temp) == 0)
         return upload.shared;
 

@@ -8,6 +8,9 @@
  * 3. A join takes the shared file only if the object has every claimed place where it is. From then
  *    on, nobody else changes the file.
  *
+ * The module syncs nothing. The writer syncs the shared file and the stub, and the file system's
+ * journal keeps all other changes in order.
+ *
  * The functions block, and are thread-safe. `root` is the open root directory of the disk.
  */
 #ifndef LARDER_VOLUME_IN_PLACE_H
@@ -40,18 +43,16 @@ struct place in_place_begin(const struct store_op *op, int root, const char *tem
 void in_place_allocate(struct place *place, uint64_t end);
 /* Turns the empty file `fd` into the stub for `path`. Returns 0 or an errno. */
 int in_place_make_stub(const struct place *place, const char *path, int fd) MUST_CHECK;
-/* Syncs all but the stub and its directory, which must follow. */
-enum status in_place_sync(const struct place *place, const struct store_op *op) MUST_CHECK;
 /* Closes the shared file, and frees the place unless its stub has a name. */
 void in_place_end(const struct place *place);
 
 /* --- Joining --- */
 
 /* Keeps the claims of an upload from changing. Returns a descriptor to close, or -1. */
-int in_place_lock(int root, const char *upload) MUST_CHECK;
+int in_place_lock(const struct disk *disk, int root, const char *upload) MUST_CHECK;
 /* If the locked upload has exactly `count` claims, links its shared file as `temp`, and returns a
  * descriptor for writing. Otherwise returns -1. */
-int in_place_take(struct subvolume *sub, int root, int lock, size_t count,
+int in_place_take(const struct disk *disk, int root, int lock, size_t count,
                   const char *temp) MUST_CHECK;
 
 /* --- Freeing places --- */

@@ -137,14 +137,14 @@ void writing_try_in_place(struct writing *w, uint64_t size)
 
 int writing_lock_upload(const struct writing *w, const char *upload)
 {
-    return in_place_lock(w->root, upload);
+    return in_place_lock(w->disk, w->root, upload);
 }
 
 enum status writing_take_placed(struct writing *w, int lock, size_t count, uint64_t size)
 {
     char temp[SUBVOLUME_TEMP_NAME];
     subvolume_name_temp(w->sub, temp);
-    int shared = in_place_take(w->sub, w->root, lock, count, temp);
+    int shared = in_place_take(w->disk, w->root, lock, count, temp);
     if (shared < 0)
         return ST_NOT_FOUND;
 
@@ -515,6 +515,12 @@ static enum status close_file(struct writing *w)
     return w->disk->close(fd) ? failed(w, "close", errno) : ST_OK;
 }
 
+static enum status sync_place(struct writing *w)
+{
+    int err = disk_queue_sync_one(subvolume_queue(w->sub), w->disk, w->place.fd);
+    return err ? subvolume_sync_error(w->sub, w->op->request, "fsync", w->op->file, err) : ST_OK;
+}
+
 /* Syncs the data and attributes of each open file that has not failed, and closes the file. */
 static void sync_files(struct writing_item *list, unsigned count)
 {
@@ -534,7 +540,7 @@ static void sync_files(struct writing_item *list, unsigned count)
                                                                w->op->file, files[i].err)
                                         : close_file(w);
         if (!items[i]->result && is_placed(w))
-            items[i]->result = in_place_sync(&w->place, w->op);
+            items[i]->result = sync_place(w);
         w->ready = items[i]->result == ST_OK;
     }
 }

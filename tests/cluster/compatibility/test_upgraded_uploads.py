@@ -1,6 +1,6 @@
 """A multipart upload that release 1.5.0 began can be completed during and after an upgrade."""
 from harness import build_release, from_release, start_together
-from placed_parts import MIB, content, uploads_on
+from placed_parts import MIB, ON_ANY_EXT4, content, uploads_on
 from s3 import S3Test, text, with_endpoint
 
 PARTS = [content(1), content(2), content(3, MIB + 1)]
@@ -14,7 +14,7 @@ class UpgradedUploads(S3Test):
         self.has(key, b"".join(PARTS))
 
     def test_a_downgrade_never_joins_stubs(self):
-        cluster = self.store(volumes=1, replicas=1)
+        cluster = self.store(volumes=1, replicas=1, volume_options=ON_ANY_EXT4)
         [volume] = cluster.volumes
         self.put_in_parts(self.b + "/finished", PARTS)
         upload = self.upload(self.b + "/open", PARTS)
@@ -31,7 +31,8 @@ class UpgradedUploads(S3Test):
 
     def test_after_each_server(self):
         release = build_release("4fd1e56f")
-        cluster = self.new_cluster(**with_endpoint(volumes=2, replicas=2, start=False))
+        options = with_endpoint(volumes=2, replicas=2, volume_options=ON_ANY_EXT4, start=False)
+        cluster = self.new_cluster(**options)
         servers = cluster.volumes[0], cluster.master, cluster.volumes[1]
         new_commands = [server.argv for server in servers]
         for server in servers:

@@ -8,7 +8,7 @@ import random
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import SLOW, poll, seed
-from placed_parts import MIB, SIZE, content, uploads_on
+from placed_parts import MIB, ON_ANY_EXT4, SIZE, content, uploads_on
 from s3 import S3Test, etag, parts_document, texts
 
 ODDITIES = "gap", "unequal", "twice", "subset", "late", "broken off", "abort", "none"
@@ -64,7 +64,7 @@ class DrawnUploads(S3Test):
 
     def test_uploads(self):
         rng = random.Random(seed(1))
-        cluster = self.store(volumes=1, replicas=1)
+        cluster = self.store(volumes=1, replicas=1, volume_options=ON_ANY_EXT4)
         for number in range(int(os.environ.get("CLUSTER_ROUNDS") or len(ODDITIES))):
             key = f"{self.b}/{number}"
             oddities = {ODDITIES[number % len(ODDITIES)], *rng.sample(ODDITIES[:-2], rng.randint(0, 2))}
