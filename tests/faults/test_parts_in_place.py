@@ -91,6 +91,19 @@ class InPlace(VolumeTest):
         self.assertLess(self.space(), 7 * MIB)
         self.complete(parts, [PARTS[0], content(9), PARTS[2]], is_taken=True, later=False)
 
+    def test_later_parts_are_placed_after_a_part_is_repeated(self):
+        parts = self.upload()[:2]
+        for number in 2, 3:
+            self.expect(self.ask("DELETE", part_path(number)), 204)
+        self.volume.stop()
+        self.volume.start()
+
+        data = [content(number) for number in range(1, 5)]
+        parts[1:] = [self.put_part(number, data[number - 1]) for number in (2, 3, 4)]
+        claims = claims_of(uploads_on(self.volume)[0])
+        self.assertEqual(sorted(map(os.path.basename, claims)), ["00001", "00004"])
+        self.complete(parts, data, is_taken=True)
+
     def test_a_refused_or_killed_part_frees_its_place(self):
         parts = [self.put_part(1, PARTS[0])]
         self.expect(self.ask("PUT", part_path(2), {"Content-MD5": md5(b"")}, content(9)), 400, 422)

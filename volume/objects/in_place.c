@@ -26,15 +26,14 @@ enum {
     PART_MIN = 5 * MIB,
     PARTS_AHEAD = 64,
     ALLOCATION = 8 * MIB, /* A stalled client holds at most this much more than it has sent. */
-    STATE_TEXT = 32,
+    STATE_TEXT = 48,
     UPLOAD_PATH = sizeof PART_UPLOADS "/" + MD5_HEX
 };
 
 /* The values are the letters in STATE_ATTRIBUTE. */
 enum stage {
-    OPEN = 'o',   /* Parts are placed. */
-    CLOSED = 'c', /* No more parts are placed, but a join may take the file. */
-    FINAL = 'f'   /* The file may be an object, and is only read. */
+    OPEN = 'o', /* Parts are placed, and a join may take the file. */
+    FINAL = 'f' /* The file may be an object, and is only read. */
 };
 
 /* An upload whose directory is locked. */
@@ -44,7 +43,8 @@ struct upload {
     int shared; /* This is -1 if the file cannot be opened. */
     enum stage stage;
     uint64_t part_size;
-    uint64_t used; /* The bytes that the shared file takes on the disk. */
+    uint64_t retired; /* Parts up to this number get no new place (rule 2). */
+    uint64_t used;    /* The bytes that the shared file takes on the disk. */
 };
 
 /* --- Rules --- */
@@ -95,6 +95,14 @@ int in_place_lock(const struct disk *disk, int root, const char *upload)
     return dir;
 }
 
+static bool parse_open_state(const char *text, struct upload *upload)
+{
+    const char *space = strchr(text, ' ');
+    return text[0] == OPEN && space &&
+           decimal_parse_bytes(text + 1, (size_t)(space - text - 1), &upload->part_size) &&
+           decimal_parse(space + 1, &upload->retired);
+}
+
 /* Opens the shared file and reads the state, which is FINAL in case of any doubt. */
 static struct upload load(const struct disk *disk, int root, int dir)
 {
@@ -108,19 +116,21 @@ static struct upload load(const struct disk *disk, int root, int dir)
 
     char text[STATE_TEXT] = "";
     (void)disk->get_attribute(dir, STATE_ATTRIBUTE, text, sizeof text - 1);
-    if ((text[0] == OPEN || text[0] == CLOSED) && decimal_parse(text + 1, &upload.part_size))
-        upload.stage = (enum stage)text[0];
+    if (parse_open_state(text, &upload))
+        upload.stage = OPEN;
     return upload;
 }
 
-static bool set_stage(struct upload *upload, enum stage stage)
+static bool set_state(struct upload *upload, enum stage stage, uint64_t retired)
 {
     char text[STATE_TEXT];
-    (void)snprintf(text, sizeof text, "%c%" PRIu64, (char)stage, upload->part_size);
+    (void)snprintf(text, sizeof text, "%c%" PRIu64 " %" PRIu64, (char)stage, upload->part_size,
+                   retired);
     if (upload->disk->set_attribute(upload->dir, STATE_ATTRIBUTE, text, strlen(text)))
         return false;
 
     upload->stage = stage;
+    upload->retired = retired;
     return true;
 }
 
@@ -164,14 +174,15 @@ static void leave(const struct upload *upload, const char *name)
 
 static void free_place(struct upload *upload, const char *claim, bool may_have_had_name)
 {
-    if (may_have_had_name && upload->stage == OPEN && !set_stage(upload, CLOSED))
+    unsigned number = number_of(claim);
+    bool must_retire = may_have_had_name && upload->stage == OPEN && number > upload->retired;
+    if (must_retire && !set_state(upload, OPEN, number))
         return;
     if (upload->disk->unlink(upload->dir, claim))
         return;
 
     /* The bytes of a part that is still being read stay until the upload ends. */
-    unsigned number = number_of(claim);
-    if (upload->stage != FINAL && !part_is_in_use(upload->shared, number, PART_READING))
+    if (upload->stage == OPEN && !part_is_in_use(upload->shared, number, PART_READING))
         (void)upload->disk->allocate(upload->shared, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
                                      (off_t)((number - 1) * upload->part_size),
                                      (off_t)upload->part_size);
@@ -295,14 +306,14 @@ static void create_shared_file(struct upload *upload, uint64_t part_size)
     upload->shared =
         upload->disk->open(upload->dir, PART_SHARED_FILE, O_RDWR | O_CREAT | O_EXCL, 0644);
     if (upload->shared >= 0)
-        (void)set_stage(upload, OPEN);
+        (void)set_state(upload, OPEN, 0);
 }
 
 /* On success, the upload's descriptor of the shared file moves to the place. */
 static void claim_place(struct upload *upload, struct place *place, const char *temp)
 {
     unsigned number = place->name.number;
-    if (upload->stage != OPEN ||
+    if (upload->stage != OPEN || number <= upload->retired ||
         !in_place_fits(number, place->size, upload->part_size, upload->used))
         return;
 
@@ -399,9 +410,9 @@ void in_place_end(const struct place *place)
 int in_place_take(const struct disk *disk, int root, int lock, size_t count, const char *temp)
 {
     struct upload upload = load(disk, root, lock);
-    bool may_take = upload.stage != FINAL && has_exactly(&upload, count);
+    bool may_take = upload.stage == OPEN && has_exactly(&upload, count);
     if (may_take)
-        may_take = set_stage(&upload, FINAL);
+        may_take = set_state(&upload, FINAL, upload.retired);
     if (may_take && disk->link(lock, PART_SHARED_FILE, root, temp) == 0)
         return upload.shared;
 

@@ -4,7 +4,8 @@
  * stubs and the claims. All state is on the disk, so an upload continues after a restart.
  *
  * 1. Only the holder of a claim writes to its place, and only before its stub has a name.
- * 2. Once a stub that may have had a name loses its claim, the upload places no further parts.
+ * 2. Once a stub that may have had a name loses its claim, only parts with higher numbers are
+ *    placed.
  * 3. A join takes the shared file only if the object has every claimed place where it is. From then
  *    on, nobody else changes the file.
  *
