@@ -1,4 +1,6 @@
 """On ext4, parts are written in their places in the future object, and a join needs no second copy."""
+import fcntl
+import json
 import os
 import shutil
 
@@ -115,6 +117,26 @@ class InPlace(VolumeTest):
         parts += [self.put_part(2, PARTS[1]), self.put_part(3, PARTS[2])]
         self.assertGreater(self.space(), 11 * MIB)
         self.complete(parts, PARTS, is_taken=True)
+
+    def test_the_sweep_does_not_lock_an_intact_upload(self):
+        """Otherwise, new parts would wait for the scrub's slow reads."""
+        self.upload()
+        lock = os.open(uploads_on(self.volume)[0], os.O_RDONLY)
+        self.addCleanup(os.close, lock)
+        fcntl.flock(lock, fcntl.LOCK_EX)
+
+        self.expect(self.ask("POST", "/admin/scrub"), 200, 202)
+        poll("the round ends", 60 * SLOW,
+             lambda: not json.loads(self.ask("GET", "/admin/scrub").body)["running"])
+
+    def test_the_sweep_removes_a_shared_file_without_claims(self):
+        self.put_part(1, PARTS[0])
+        self.volume.stop()
+        for path in self.volume.dir + part_path(1), *claims_of(uploads_on(self.volume)[0]):
+            os.unlink(path)
+
+        self.volume.start()
+        poll("the shared file is gone", 20 * SLOW, lambda: not uploads_on(self.volume))
 
     def test_a_stalled_part_holds_little_space(self):
         connection = self.begin_part(1, 100 * MIB)

@@ -224,16 +224,18 @@ static void review(struct upload *upload, const char *claim, const struct except
         free_place(upload, claim, true);
 }
 
-static void review_part(const struct disk *disk, int root, const struct part_name *name,
-                        const struct exception *exception)
+/* If `claim` is NULL, this only removes a directory without claims. */
+static void lock_and_review(const struct disk *disk, int root, const char *name, const char *claim,
+                            const struct exception *exception)
 {
-    int dir = in_place_lock(disk, root, name->upload);
+    int dir = in_place_lock(disk, root, name);
     if (dir < 0)
         return;
 
     struct upload upload = load(disk, root, dir);
-    review(&upload, name->claim, exception);
-    leave(&upload, name->upload);
+    if (claim)
+        review(&upload, claim, exception);
+    leave(&upload, name);
 }
 
 static bool is_other_generation(const struct exception *exception, const char *path)
@@ -248,7 +250,7 @@ void in_place_release(const struct store_op *op, int root)
     const struct exception exception = {.keeps = is_other_generation, .op = op};
     struct part_name name;
     if (!part_name_parse(op->file, &name))
-        review_part(disk_of(op), root, &name, &exception);
+        lock_and_review(disk_of(op), root, name.upload, name.claim, &exception);
 }
 
 static bool is_in_quarantine(const struct exception *exception, const char *path)
@@ -258,21 +260,36 @@ static bool is_in_quarantine(const struct exception *exception, const char *path
     return exception->is_quarantined(&stub);
 }
 
+static bool has_stub(int root, int dir, const char *claim)
+{
+    struct part_stub claimed, named;
+    return part_stub_read(dir, claim, &claimed) == 0 &&
+           part_stub_read(root, claimed.path, &named) == 0;
+}
+
+/* Takes the lock only for a claim that seems to be stale. Reading thousands of stubs at the scrub's
+ * priority can take minutes, and each part that waits for the lock occupies a thread of the disk.
+ */
 static void sweep_upload(int root, const char *name, const struct exception *exception)
 {
-    int dir = in_place_lock(disk_of(exception->op), root, name);
-    if (dir < 0)
+    const struct disk *disk = disk_of(exception->op);
+    char path[UPLOAD_PATH];
+    DIR *list = disk_list(root, upload_path(name, path), O_NOFOLLOW);
+    if (!list)
         return;
 
-    struct upload upload = load(disk_of(exception->op), root, dir);
-    DIR *list = disk_list(dir, ".", 0);
-    for (const struct dirent *entry; list && (entry = readdir(list));)
-        if (number_of(entry->d_name))
-            review(&upload, entry->d_name, exception);
+    bool has_claims = false;
+    for (const struct dirent *entry; (entry = readdir(list));) {
+        if (!number_of(entry->d_name))
+            continue;
+        has_claims = true;
+        if (!has_stub(root, dirfd(list), entry->d_name))
+            lock_and_review(disk, root, name, entry->d_name, exception);
+    }
+    (void)closedir(list);
 
-    if (list)
-        (void)closedir(list);
-    leave(&upload, name);
+    if (!has_claims)
+        lock_and_review(disk, root, name, NULL, exception);
 }
 
 void in_place_sweep(const struct store_op *op, bool (*is_quarantined)(const struct store_op *op))
@@ -400,7 +417,7 @@ int in_place_make_stub(const struct place *place, const char *path, int fd)
 void in_place_end(const struct place *place)
 {
     (void)place->disk->close(place->fd);
-    review_part(place->disk, place->root, &place->name, NULL);
+    lock_and_review(place->disk, place->root, place->name.upload, place->name.claim, NULL);
 }
 
 /* --- Joining --- */
