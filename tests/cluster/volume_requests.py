@@ -1,4 +1,5 @@
 """A base class for tests that send requests straight to a volume server."""
+import ctypes
 import glob
 import os
 import random
@@ -6,6 +7,7 @@ import random
 from harness import SLOW, ClusterTest, fetch, file_path, md5, poll
 
 MIB = 1024 * 1024
+BLOCK = 32 * 1024
 DATA = random.Random(11).randbytes(5 * MIB + 77)
 PARTS = (DATA[:3 * MIB], DATA[3 * MIB:5 * MIB - 5], DATA[5 * MIB - 5:])
 JOINED = "0123456789abcdef0123456789abcdef-3 upload"
@@ -18,6 +20,20 @@ def crc32c(data):
         for _ in range(8):
             crc = crc >> 1 ^ 0x82F63B78 * (crc & 1)
     return crc ^ 0xFFFFFFFF
+
+
+class Hash128(ctypes.Structure):
+    _fields_ = (("low", ctypes.c_uint64), ("high", ctypes.c_uint64))
+
+
+def trailer(data):
+    xxhash = ctypes.CDLL("libxxhash.so.0")
+    xxhash.XXH3_64bits.restype, xxhash.XXH3_128bits.restype = ctypes.c_uint64, Hash128
+    blocks = (data[at:at + BLOCK] for at in range(0, len(data), BLOCK))
+    sums = b"".join(xxhash.XXH3_64bits(b, ctypes.c_size_t(len(b))).to_bytes(8, "big") for b in blocks)
+    digest = xxhash.XXH3_128bits(sums, ctypes.c_size_t(len(sums)))
+    fields = f"{md5(data)}{digest.high:016x}{digest.low:016x}".encode()
+    return fields + b"%08x" % crc32c(fields)
 
 
 class VolumeTest(ClusterTest):

@@ -14,6 +14,7 @@ import fragments
 import table
 from damage import damage
 from harness import SLOW, patience, poll
+from placed_parts import ON_ANY_EXT4
 from s3 import MIB, S3Test, files_of
 
 AWS = (os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")) + "/larder-tests/clients/bin/aws"
@@ -25,7 +26,7 @@ class FlippedBitsTest(S3Test):
     def setUp(self):
         self.seed = means.seed()
         self.rng = random.Random(self.seed)
-        self.c = self.store(volumes=3)
+        self.c = self.store(volumes=3, volume_options=ON_ANY_EXT4)
         self.objects = {str(i): self.rng.randbytes(9 * MIB) for i in range(OBJECTS)}
 
     def aws(self, *args):

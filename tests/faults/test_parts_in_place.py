@@ -10,13 +10,13 @@ from harness import SLOW, Raw, file_path, md5, poll, start_together
 from placed_parts import MIB, SIZE, abandoned, claims_of, content, uploads_on
 from power import disks_for
 from s3 import S3Test, parts_document, with_endpoint
-from volume_requests import VolumeTest
+from volume_requests import VolumeTest, trailer
 
 PARTS = [content(1), content(2), content(3, MIB + 1)]
 
 
-def part_path(number):
-    return file_path(f"/admin/s3/p/bucket/name\1{0:032}/{number:05}")
+def part_path(number, generation=0):
+    return file_path(f"/admin/s3/p/bucket/name\1{0:032}/{number:05}", generation)
 
 
 class InPlace(VolumeTest):
@@ -137,6 +137,22 @@ class InPlace(VolumeTest):
 
         self.volume.start()
         poll("the shared file is gone", 20 * SLOW, lambda: not uploads_on(self.volume))
+
+    def test_a_deposit_is_placed_until_it_is_discarded(self):
+        def deposit(name, number, data):
+            headers = {"Larder-Deposit": name * 32, "Larder-Trailer": "md5"}
+            self.expect(self.ask("POST", part_path(number), headers, data + trailer(data)), 200)
+
+        parts = [self.put_part(1, PARTS[0])]
+        deposit("a", 2, content(9))
+        self.expect(self.ask("POST", part_path(2), {"Larder-Discard": "a" * 32}), 202)
+        poll("the place is free", 20 * SLOW, lambda: not abandoned(self.volume) and self.space() < 6 * MIB)
+
+        deposit("b", 2, PARTS[1])
+        parts.append((md5(PARTS[1]), part_path(2, generation=7)))
+        self.expect(self.ask("POST", parts[1][1], {"Larder-Adopt": "b" * 32}, b""), 201)
+        self.assertEqual(len(claims_of(uploads_on(self.volume)[0])), 2)
+        self.complete(parts, PARTS[:2], is_taken=True)
 
     def test_a_stalled_part_holds_little_space(self):
         connection = self.begin_part(1, 100 * MIB)

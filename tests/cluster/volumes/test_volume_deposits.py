@@ -1,27 +1,11 @@
 """A deposit becomes an object only if it is intact, and the owner of its disk adopts it."""
-import ctypes
 import os
 
 from depositing import count, temporary_files
 from harness import SLOW, md5, poll
-from volume_requests import DATA, VolumeTest, crc32c
+from volume_requests import DATA, VolumeTest, trailer
 
-BLOCK = 32 * 1024
 BODY = DATA[:300000]
-
-
-class Hash128(ctypes.Structure):
-    _fields_ = (("low", ctypes.c_uint64), ("high", ctypes.c_uint64))
-
-
-def trailer(data):
-    xxhash = ctypes.CDLL("libxxhash.so.0")
-    xxhash.XXH3_64bits.restype, xxhash.XXH3_128bits.restype = ctypes.c_uint64, Hash128
-    blocks = (data[at:at + BLOCK] for at in range(0, len(data), BLOCK))
-    sums = b"".join(xxhash.XXH3_64bits(b, ctypes.c_size_t(len(b))).to_bytes(8, "big") for b in blocks)
-    digest = xxhash.XXH3_128bits(sums, ctypes.c_size_t(len(sums)))
-    fields = f"{md5(data)}{digest.high:016x}{digest.low:016x}".encode()
-    return fields + b"%08x" % crc32c(fields)
 
 
 class Deposits(VolumeTest):
