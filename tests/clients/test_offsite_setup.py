@@ -164,6 +164,8 @@ class Setup(Site, ServerTest):
         self.shell("mkdir -p copy/taxes; echo mine >copy/taxes/2030")
         self.refused("larder offsite setup ./copy --take-over", "other files than the store's buckets")
         self.refused(f"larder offsite setup {self.source.home}/copy", "inside the store")
+        self.shell(f"mkdir volume; cp -r {self.source.home}/volume/.larder volume")
+        self.refused("larder offsite setup ./volume/copy", "inside the store")
 
         # The link imitates a file system that ignores case.
         self.shell("mkdir -p exfat/@larder; ln -s @larder exfat/@LARDER")

@@ -100,13 +100,13 @@ struct follower {
     /* Only the main thread uses these. The times in milliseconds are from loop_now_ms(). */
     bool needs_comparison;
     bool has_impossible_key; /* The source has an object that rclone cannot copy. */
-    size_t outside_keys;     /* As found by the last survey. */
     bool is_starting;        /* The options may still allow a loss. */
     struct history history;
     struct withheld withheld;
     bool listings_disagree;    /* As found by the last survey. */
     bool is_accepted;          /* The source was accepted after that survey. */
     struct news unapplied;     /* The changes that were not made, and the writes since then. */
+    size_t outside_keys;       /* The objects in no bucket, as found by the last survey. */
     uint64_t rest_until_ms;    /* A needed comparison waits until this time. */
     uint64_t daily_ms;         /* When the daily comparison is due, or 0 before the first one. */
     unsigned retry_ms;         /* The last pause after a failed comparison, or 0 after a success. */

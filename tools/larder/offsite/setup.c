@@ -62,6 +62,12 @@ static bool check_earlier_copy(const struct setup *setup)
     return offsite_check_not_paused();
 }
 
+static bool has_file(const struct buf *dir, const char *name)
+{
+    SCOPED_BUF path = BUF_INIT;
+    return !access(offsite_target_join(buf_text(dir), name, &path), F_OK);
+}
+
 static bool check_directory(const char *path, bool is_new)
 {
     /* Find the file system, and any directory of a store, among the path's ancestors. */
@@ -74,8 +80,7 @@ static bool check_directory(const char *path, bool is_new)
         buf_addf(&dir, "%.*s/", (int)len, path);
         if (!stat(buf_text(&dir), &info))
             nearest = info;
-        buf_adds(&dir, "members.json");
-        is_in_store |= !access(buf_text(&dir), F_OK);
+        is_in_store |= has_file(&dir, "members.json") || has_file(&dir, ".larder/id");
     }
     bool is_on_system_disk = !stat("/", &root) && nearest.st_dev == root.st_dev;
 
@@ -232,10 +237,9 @@ static bool claim_target(const struct setup *setup)
 }
 
 /* On a disk with exFAT, for example, the object "a" would silently replace the object "A". */
-static bool check_case(const char *path)
+static bool check_case(const struct buf *path)
 {
-    SCOPED_BUF other = BUF_INIT;
-    if (!offsite_path_is_local(path) || access(offsite_target_join(path, "@LARDER", &other), F_OK))
+    if (!offsite_path_is_local(buf_text(path)) || !has_file(path, "@LARDER"))
         return true;
     output_error("TARGET's file system does not distinguish upper from lower case, so objects "
                  "could replace each other. Format the disk with ext4, or use a 'crypt' remote");
@@ -327,7 +331,7 @@ static bool configure(struct setup *setup)
     if (!offsite_target_open(&setup->target, setup->options->argument) || !check_target(setup))
         return false;
 
-    if (!claim_target(setup) || !check_case(setup->target.path.data) || !save(setup))
+    if (!claim_target(setup) || !check_case(&setup->target.path) || !save(setup))
         return false;
     explain(setup);
     return true;
