@@ -131,6 +131,20 @@ class Setup(Site, ServerTest):
         self.assertEqual(json.loads((self.target / "@larder/settings.json").read_text()),
                          [{"bucket": "photos", "policy": policy}])
 
+    def test_a_deny_for_everyone_must_exempt_the_token(self):
+        def allow_only(*names):
+            deny = {"Effect": "Deny", "NotPrincipal": {"AWS": names}, "Action": "s3:*",
+                    "Resource": ["arn:aws:s3:::photos", "arn:aws:s3:::photos/*"]}
+            policy = json.dumps({"Statement": [deny]}).encode()
+            self.expect(self.source.s3().put("/photos", policy, policy=""), 200, 204)
+
+        allow_only("owner")
+        self.refused("larder offsite setup ./copy", "exempt the new access key")
+        self.shell("larder offsite token >token")
+        allow_only("owner", re.search(r"offsite-\w+", self.source.larder("key", "list"))[0])
+        self.shell("larder offsite setup ./copy <token")
+        self.assertEqual(self.copied(), objects(3))
+
     def test_no_client_can_plant_a_setuid_file(self):
         for content in b"new", b"replaced":
             self.expect(self.source.s3().put("/photos/sh", content, {"x-amz-meta-mode": "60000755"}), 200)

@@ -222,6 +222,7 @@ class Restore(ServerTest):
         token = json.loads(base64.b64decode(self.host.token("--restore").partition(":")[2]))
         restorer = self.host.s3_as((token["access_key"], token["secret_key"]))
         succeeded(restorer.put("/site/x", b"x"))
+        self.assertRegex(self.host.larder("key", "list"), token["access_key"] + r" .* \d{4}-\d\d-\d\d")
 
         self.expect(restorer.delete("/site/x"), 403)
         self.expect(restorer.put("/site/x", None, {"x-amz-acl": "public-read"}, acl=""), 403)

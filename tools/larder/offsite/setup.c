@@ -9,6 +9,7 @@
 
 #include "common/base/text.h"
 #include "tools/larder/api/buckets/buckets.h"
+#include "tools/larder/api/client.h"
 #include "tools/larder/api/object_list.h"
 #include "tools/larder/api/offsite_reports.h"
 #include "tools/larder/follow/follow_history.h"
@@ -111,6 +112,13 @@ static bool check_contents(struct setup *setup)
 {
     SCOPED_BUF why = BUF_INIT, stray = BUF_INIT;
     enum object_lookup objects = object_list_find_folder(setup->store.client, "", 0);
+    if (objects == OBJECT_UNKNOWN && client_status(setup->store.client) == 403) {
+        output_error("could not list the store, because a bucket's policy denies that to the "
+                     "token's access key. Finish any restore. Otherwise, run 'larder offsite token "
+                     ">FILE', exempt the new access key in 'larder key list' from that Deny, and "
+                     "repeat this command with <FILE");
+        return false;
+    }
     if (!buckets_summarize(setup->store.client, NULL, &setup->buckets, &why) ||
         objects == OBJECT_UNKNOWN) {
         output_error("could not list the store%s", buf_text(&why));
