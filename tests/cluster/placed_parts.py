@@ -3,6 +3,7 @@ import glob
 import os
 import random
 import re
+import subprocess
 
 MIB = 1024 * 1024
 SIZE = 5 * MIB
@@ -14,6 +15,10 @@ NOISE = random.Random(5).randbytes(7 * MIB)
 def content(variant, size=SIZE):
     """Returns up to 6 MiB, which differ for each variant below 2 ** 20."""
     return NOISE[variant:variant + size]
+
+
+def is_on_ext4(volume):
+    return subprocess.check_output(["stat", "--file-system", "--format=%t", volume.dir]).strip() == b"ef53"
 
 
 def uploads_on(volume):

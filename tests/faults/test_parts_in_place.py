@@ -189,6 +189,16 @@ class InPlace(VolumeTest):
         self.put_part(1, stub)
         self.expect_content(part_path(1), stub)
 
+    def test_a_corrupt_place_is_found_in_the_object(self):
+        """The join inherits the checksums of the parts without reading them."""
+        parts, path = self.upload(), self.path("joined")
+        flip_in_file(self.shared_file(), SIZE)
+        self.expect(self.join(parts, path), 201)
+
+        self.expect(self.ask("GET", path, {"Range": f"bytes={SIZE}-"}), 404)
+        self.expect_quarantine(path)
+        self.delete_parts()
+
     def test_a_quarantined_stub_can_be_salvaged(self):
         checksum, path = self.upload()[1]
         for _ in range(2):  # A second read of an ordinary file would use the verified cache.

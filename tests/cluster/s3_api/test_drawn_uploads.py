@@ -8,7 +8,7 @@ import random
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import SLOW, poll, seed
-from placed_parts import MIB, ON_ANY_EXT4, SIZE, content, uploads_on
+from placed_parts import MIB, ON_ANY_EXT4, SIZE, content, is_on_ext4, uploads_on
 from s3 import S3Test, etag, parts_document, texts
 
 ODDITIES = "gap", "unequal", "twice", "subset", "late", "broken off", "abort", "none"
@@ -61,6 +61,12 @@ class DrawnUploads(S3Test):
         if "late" in oddities:
             self.expect(late.send(stray[-1:]).answer(), 200, 404)
         return None if "abort" in oddities else b"".join(data for _, data in parts)
+
+    def test_the_volume_places_parts_on_ext4(self):
+        """Otherwise, the drawn uploads would test only ordinary files."""
+        [volume] = self.store(volumes=1, replicas=1, volume_options=ON_ANY_EXT4).volumes
+        self.upload(self.b + "/open", [content(1)])
+        self.assertEqual(bool(uploads_on(volume)), is_on_ext4(volume))
 
     def test_uploads(self):
         rng = random.Random(seed(1))
