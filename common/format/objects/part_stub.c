@@ -208,5 +208,7 @@ bool part_announce_use(int shared, unsigned number, enum part_use use)
 bool part_is_in_use(int shared, unsigned number, enum part_use use)
 {
     struct flock lock = lock_for(number, use, F_WRLCK);
-    return fcntl(shared, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+    if (fcntl(shared, F_OFD_GETLK, &lock) != 0)
+        return true; /* The caller must not free a place that someone may be using. */
+    return lock.l_type != F_UNLCK;
 }

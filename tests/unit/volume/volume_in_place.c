@@ -59,10 +59,17 @@ START_TEST(a_line_is_valid_only_if_it_is_complete)
 }
 END_TEST
 
+START_TEST(a_place_counts_as_used_if_that_cannot_be_checked)
+{
+    ck_assert(part_is_in_use(-1, 1, PART_WRITING));
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {only_whole_mebibytes_set_the_size, a_part_must_fit_its_place,
-                                  a_line_is_valid_only_if_it_is_complete, NULL};
+                                  a_line_is_valid_only_if_it_is_complete,
+                                  a_place_counts_as_used_if_that_cannot_be_checked, NULL};
     Suite *suite = suite_create("volume_in_place");
     (void)suite_case(suite, "in_place", tests);
     return suite_run(suite);
