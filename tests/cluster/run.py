@@ -14,6 +14,7 @@ import selection
 
 ALONE = {"test_05_latency", "test_09_memory", "test_12_standstill"}
 ON_DISK = ALONE | {"test_12_reads"}  # what is in memory never leaves the page cache
+ON_DISK |= {"test_drawn_uploads", "test_kinds_and_paths", "test_upgraded_uploads"}  # Only ext4 places parts.
 LIMIT = int(os.environ.get("CLUSTER_LIMIT", "1800"))  # seconds for one file: a longer one hangs
 
 
