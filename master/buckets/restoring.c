@@ -8,6 +8,7 @@ enum restoring_right restoring_right(enum action action, bool is_closed)
     switch (action) {
     case ACTION_ListBucket:
     case ACTION_GetObject:
+    case ACTION_GetObjectVersion: /* rclone checks the version that it has uploaded. */
     case ACTION_PutObject:
     case ACTION_AbortMultipartUpload:
     case ACTION_ListMultipartUploadParts:

@@ -145,6 +145,13 @@ class Setup(Site, ServerTest):
         self.shell("larder offsite setup ./copy <token")
         self.assertEqual(self.copied(), objects(3))
 
+    def test_objects_that_a_directory_cannot_hold_are_named_last(self):
+        self.fill(self.source, dict.fromkeys(["/photos/0/child", "/photos/a//b", "/photos/" + "y" * 300], b"x"))
+        said = self.shell("larder offsite setup ./copy", 1)
+        self.assertRegex(said, "(?s)logged as 'skipped'.*TARGET cannot hold.*not copied: /photos/y")
+        self.assertRegex(said, "not copied: /photos/0")
+        self.assertNotIn("doesn't belong", said)
+
     def test_no_client_can_plant_a_setuid_file(self):
         for content in b"new", b"replaced":
             self.expect(self.source.s3().put("/photos/sh", content, {"x-amz-meta-mode": "60000755"}), 200)

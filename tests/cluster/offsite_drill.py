@@ -213,6 +213,7 @@ class Drill:
         self.assertEqual({s3.get(key).status for s3, key in probes}, {403})
         self.assertNotIn(200, statuses)
         self.assertIn("no old versions, empty folders", output)
+        self.assertNotIn("Failed to copy", output)
         self.check_objects(store.s3)
         self.assertEqual(self.settings_of(store), self.settings)
         succeeded(store.s3_as(self.guest).get("/empty"))

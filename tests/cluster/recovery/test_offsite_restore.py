@@ -138,7 +138,17 @@ class Restore(ServerTest):
 
         # After `cp -r`, no file has the time that rclone gave it.
         marker.write_text(marker.read_text())
-        self.assertIn("verified 1 object", self.restore("--overwrite", "--yes"))
+        self.assertRegex(self.restore("--overwrite", "--yes"), "(?s)'cp -a'.*verified 1 object")
+
+    def test_an_overwrite_in_a_bucket_with_versioning(self):
+        write_copy(self.target, "docs/absent", "docs/newer")
+        configure(self.s3, "docs", {"versioning": VERSIONING})
+        succeeded(self.s3.put("/docs/newer", b"newer"))
+
+        output = self.restore("--overwrite", "--yes")
+        self.assertIn("Unless the copy was set up by hand", output)
+        self.assertNotIn("rclone", output)
+        self.assertEqual(self.contents("docs"), {"absent": b"saved", "newer": b"saved"})
 
     def test_a_store_that_is_open_or_unrelated_gets_no_objects(self):
         configure(self.s3, "docs", {})

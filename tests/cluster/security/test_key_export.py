@@ -42,6 +42,7 @@ class Export(ServerTest):
         old.larder("key", "export", file)
         self.assertEqual(file.stat().st_mode & 0o777, 0o600)
         self.assertNotIn("the-old-password", file.read_text())
+        self.assertIn("\n# exported at 20", file.read_text())
 
         new = self.new_store("the-new-password")
         self.assertIn("may be the only copy", new.larder("key", "export", file, status=1))

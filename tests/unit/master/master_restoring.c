@@ -14,12 +14,13 @@ START_TEST(it_configures_only_closed_buckets_and_deletes_nothing)
         enum action action;
         enum restoring_right open, closed;
     } rows[] = {
-        ROW(GetObject, AS_USUAL, ALWAYS),       ROW(PutObject, AS_USUAL, ALWAYS),
-        ROW(GetBucketPolicy, ALWAYS, ALWAYS),   ROW(PutBucketPolicy, NEVER, ALWAYS),
-        ROW(DeleteBucketPolicy, NEVER, ALWAYS), ROW(PutLifecycleConfiguration, NEVER, ALWAYS),
-        ROW(DeleteBucket, NEVER, NEVER),        ROW(DeleteObject, NEVER, NEVER),
-        ROW(DeleteObjectVersion, NEVER, NEVER), ROW(PutObjectAcl, NEVER, NEVER),
-        ROW(PutObjectTagging, NEVER, NEVER),    ROW(PutObjectLegalHold, NEVER, NEVER),
+        ROW(GetObject, AS_USUAL, ALWAYS),        ROW(PutObject, AS_USUAL, ALWAYS),
+        ROW(GetBucketPolicy, ALWAYS, ALWAYS),    ROW(PutBucketPolicy, NEVER, ALWAYS),
+        ROW(DeleteBucketPolicy, NEVER, ALWAYS),  ROW(PutLifecycleConfiguration, NEVER, ALWAYS),
+        ROW(DeleteBucket, NEVER, NEVER),         ROW(DeleteObject, NEVER, NEVER),
+        ROW(DeleteObjectVersion, NEVER, NEVER),  ROW(PutObjectAcl, NEVER, NEVER),
+        ROW(PutObjectTagging, NEVER, NEVER),     ROW(PutObjectLegalHold, NEVER, NEVER),
+        ROW(GetObjectVersion, AS_USUAL, ALWAYS),
     };
     FOR_EACH (row, rows) {
         ck_row(restoring_right(row->action, false) == row->open);

@@ -528,7 +528,8 @@ static bool add_missing(struct follower *follower, struct extras *extras)
         log_event(
             LOG_ERROR, "follow",
             "event=deletions_withheld objects=%zu why=\"only TARGET has these objects, and %s. "
-            "See larder-offsite(7), 'Withheld deletions'. To delete them, and to overwrite all "
+            "To bring them back, run 'larder offsite restore'; "
+            "see larder-offsite(7), 'Withheld deletions'. To delete them, and to overwrite all "
             "that differ, run %s once with --allow-deletions %zu or more\"",
             count, doubt, command_name(follower), advised_count(follower, count));
     extras_log_unseen(extras, &follower->prefix, "only_in_target");
@@ -745,6 +746,9 @@ static bool await_watch(struct follower *follower)
     return false;
 }
 
+#define SKIPPED_ADVICE                                                                             \
+    "rclone cannot copy the objects that are logged as 'skipped'. Rename them with 'larder mv'"
+
 static int report_incomplete(const char *why)
 {
     output_error("the copy is incomplete, because %s",
@@ -772,12 +776,14 @@ static int copy_once(struct follower *follower)
         if (is_checked && !follower->needs_comparison && !interrupt_seen())
             break;
         interrupt_sleep(tries < ONCE_TRIES ? tries * RETRY_MS : 0);
-        if (tries == ONCE_TRIES || interrupt_seen() || apply_news(follower).has_ended)
+        if (tries == ONCE_TRIES || interrupt_seen() || apply_news(follower).has_ended) {
+            if (follower->has_impossible_key)
+                output_error(SKIPPED_ADVICE);
             return report_incomplete("changes failed or were withheld. See the messages above");
+        }
     }
     if (follower->has_impossible_key)
-        return report_incomplete("rclone cannot copy the objects that are logged as 'skipped'. "
-                                 "Rename them with 'larder mv'");
+        return report_incomplete(SKIPPED_ADVICE);
     log_event(LOG_INFO, "follow", "event=complete");
     return !follower->stamp || update_stamp(follower) ? EXIT_OK : EXIT_FAILED;
 }

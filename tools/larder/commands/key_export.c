@@ -11,6 +11,8 @@
 #include "common/base/durable.h"
 #include "common/base/file_advice.h"
 #include "common/base/json.h"
+#include "common/base/loop.h"
+#include "common/format/iso_time.h"
 #include "common/protocol/wire.h"
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/api/client.h"
@@ -49,8 +51,13 @@ static bool save_export(struct client *client, const struct edited_file *file, s
     if (!json)
         return false;
 
-    buf_adds(&text, string_member(json, EXPORT_MEMBER));
-    if (!text.len || !buf_ok(&text)) {
+    /* The time follows the heading. */
+    char now[ISO_TIME_TEXT];
+    const char *export = string_member(json, EXPORT_MEMBER);
+    int heading = (int)strcspn(export, "\n");
+    buf_addf(&text, "%.*s\n# exported at %s%s", heading, export, iso_time_text(loop_wall_ms(), now),
+             export + heading);
+    if (!*export || !buf_ok(&text)) {
         buf_addf(why, "%s sent no export. Upgrade that master", client_responder(client));
         return false;
     }
@@ -77,7 +84,8 @@ bool key_export_run(struct client *client, const char *path, struct buf *why)
     if (ok)
         say("Saved the access keys, groups and policies in %s, except for any root access key\n"
             "and offsite tokens. The file has the secret keys, so keep it in a safe place, apart\n"
-            "from the store and its offsite copy. Export again after you change an access key.\n",
+            "from the store and its offsite copy. After you change an access key, export to a new "
+            "file.\n",
             path);
     return ok;
 }

@@ -38,7 +38,8 @@ static const struct action actions[] = {
 
 static const char summary[] =
     "Backs up the store's current objects and bucket settings with rclone, and restores them.\n"
-    "TARGET is a directory, or a remote from 'rclone config', such as vault: or remote:BUCKET.\n\n"
+    "TARGET is a directory, or a remote from 'rclone config', such as vault: or remote:BUCKET.\n"
+    "A machine can run one copy, and a store can have several.\n\n"
     "  setup TARGET    Make the first copy into an empty TARGET, and keep it up to date.\n"
     "  status          Show the copy's age, and check that it can run.\n"
     "  restore [PATH]  Bring back what the store lacks of a bucket, a folder, an object, or\n"

@@ -283,7 +283,8 @@ static void on_logged_line(void *arg, const char *line)
     const char *action = string_member(json, "skipped");
     if (*action && !strstr(action, "modification time"))
         listing->each(listing->arg, name);
-    else if (!json || !strcmp(string_member(json, "level"), "error"))
+    else if (!json || (!strcmp(string_member(json, "level"), "error") &&
+                       !text_after_prefix(string_member(json, "msg"), RCLONE_ODD_KEY)))
         output_error("rclone cannot compare SOURCE and TARGET: %s", line);
 }
 

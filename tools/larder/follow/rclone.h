@@ -15,6 +15,9 @@
 
 struct rclone_counts {
     uint64_t copied, deleted;
+    /* These lines name the first few objects that the target's file system cannot hold. Each begins
+     * and ends with a newline. The owner frees the buffer. */
+    struct buf misfits;
     struct progress *progress; /* Unless this is NULL, it shows the copied objects. */
 };
 

@@ -23,6 +23,7 @@
 
 enum {
     POLL_MS = 20,
+    MISFITS_BYTES = 4096,
     ASK_MS = 1000,
     GRACE_MS = 3000, /* After SIGTERM, rclone has this long to abort its multipart uploads. */
     TIMEOUT_MS = 5 * 60 * 1000, /* The default of rclone's --timeout. */
@@ -137,6 +138,24 @@ static bool wait_for_exit(struct child *child, const struct rclone_run *run, int
     return !kill_ms;
 }
 
+/* Notes an object if the error says that no file can have its name. Returns true for a repetition.
+ */
+static bool note_misfit(struct rclone_counts *counts, const char *object, const char *message)
+{
+    SCOPED_BUF line = BUF_INIT;
+    bool is_misfit = strstr(message, ": not a directory") || strstr(message, ": is a directory") ||
+                     strstr(message, ": file name too long");
+    if (!*object || !is_misfit)
+        return false;
+
+    buf_addf(&line, "\n%s\n", object);
+    if (strstr(buf_text(&counts->misfits), buf_text(&line)))
+        return true;
+    if (counts->misfits.len < MISFITS_BYTES)
+        buf_adds(&counts->misfits, buf_text(&line));
+    return false;
+}
+
 /* Counts the change that a line of rclone's log reports, or passes on its error. */
 static void count_change(void *arg, const char *line)
 {
@@ -146,7 +165,9 @@ static void count_change(void *arg, const char *line)
     const char *object = string_member(json, "object");
 
     if (!text_is_one_of("info|notice|warning", string_member(json, "level"))) {
-        output_error("rclone: %s%s%s", object, *object ? ": " : "", message);
+        bool is_repeated = note_misfit(counts, object, message);
+        if (!is_repeated && !text_after_prefix(message, RCLONE_ODD_KEY))
+            output_error("rclone: %s%s%s", object, *object ? ": " : "", message);
     } else if (!strcmp(message, "Deleted")) {
         counts->deleted++;
     } else if (*object && strstr(message, "Copied (")) {

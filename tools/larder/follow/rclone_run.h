@@ -8,6 +8,9 @@
 /* In a copy of a whole store, `larder offsite` keeps its files here. No bucket has such a name. */
 #define RCLONE_RESERVED "@larder"
 
+/* rclone logs this for a key that is no path. The survey of the source names such keys. */
+#define RCLONE_ODD_KEY "Entry doesn't belong in directory"
+
 #define RCLONE_WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
 
 struct rclone_run {

@@ -164,6 +164,18 @@ static bool prepare(struct copy *copy)
     return true;
 }
 
+static void name_misfits(struct buf *misfits)
+{
+    if (!misfits->len)
+        return;
+
+    output_error("TARGET cannot hold the following objects, because a name is too long, or is also "
+                 "that of a folder. Rename them with 'larder mv', or copy to an S3 remote");
+    for (char *rest = misfits->data, *name; (name = strsep(&rest, "\n"));)
+        if (*name)
+            output_error("not copied: /%s", name);
+}
+
 static int attempt(const struct offsite_options *options, bool once)
 {
     struct copy copy = {.once = once};
@@ -186,6 +198,10 @@ static int attempt(const struct offsite_options *options, bool once)
     }
 
     progress_free(copy.counts.progress);
+    if (result != EXIT_OK)
+        name_misfits(&copy.counts.misfits);
+
+    buf_free(&copy.counts.misfits);
     buf_free(&copy.seal);
     offsite_target_free(&copy.target);
     offsite_store_close(&copy.store);

@@ -253,12 +253,14 @@ static void show_objects(const struct restore *restore, const struct bucket *buc
     if (existing)
         progress_counts(&line,
                         restore->options->overwrite
-                            ? ", and overwrite those of # existing object~ that differ"
+                            ? ", compare # existing object~, and overwrite any that differ"
                             : ", and keep # existing object~",
                         &existing);
 
     say("/%s/%s: %s%s\n", objects->to.data + strlen(OFFSITE_REMOTE), objects->only, buf_text(&line),
-        bucket->is_new ? " in a new bucket" : "");
+        bucket->is_closed ? " in an unfinished bucket"
+        : bucket->is_new  ? " in a new bucket"
+                          : "");
 }
 
 static void check_tags(struct restore *restore, const struct bucket *bucket,
@@ -378,12 +380,27 @@ static void show_store(struct restore *restore)
     }
 }
 
+/* Says if TARGET is not as `larder offsite` would have left it. */
+static void show_target(const struct restore *restore)
+{
+    const char *path = restore->target.path.data;
+    if (!*restore->target.store && restore->options->from && !restore->copy_of.len)
+        say("TARGET lacks " OFFSITE_MARKER ". Unless the copy was set up by hand, --from is "
+            "wrong: it may name the copy's parent directory, or the remote beneath a 'crypt' "
+            "remote.\n");
+    else if (*restore->target.store && offsite_path_is_local(path) && !is_own_directory(restore))
+        say("TARGET seems to have been copied without its extended attributes, which have the "
+            "objects' headers and metadata. If you still have the original, restore from that, or "
+            "copy it with 'cp -a' or 'rsync -aX'.\n");
+}
+
 static bool plan(struct restore *restore)
 {
     bool has_any = false;
     if (!select_buckets(restore) || !check_access_keys(restore))
         return false;
     show_store(restore);
+    show_target(restore);
 
     for (size_t i = 0; i < restore->count; i++) {
         if (!plan_bucket(restore, &restore->buckets[i]))
@@ -392,12 +409,17 @@ static bool plan(struct restore *restore)
     }
     if (!has_any) {
         output_error("the copy has nothing at /%s. Check that name, and that TARGET is right and "
-                     "mounted. If a deletion has reached the copy, choose a time before it with "
-                     "--at",
-                     restore->path);
+                     "mounted. %s",
+                     restore->path,
+                     restore->options->at
+                         ? "The time of --at must be after the objects were first copied, and "
+                           "before their deletion reached the copy"
+                         : "If a deletion has reached the copy, choose a time before it with --at");
         return false;
     }
 
+    if (restore->options->at)
+        say("A restore deletes nothing, so objects that were created since then remain.\n");
     say("The copy has no old versions, empty folders or objects outside buckets, and no objects' "
         "tags, locks, ACLs or Expires headers.\n");
     return output_flush() && !restore->is_unsafe;
@@ -464,7 +486,7 @@ static void summarize(const struct restore *restore)
         {restore->omitted_settings, "Left out # setting~, which the errors above show."},
     };
 
-    progress_print("Restored and verified # object~.", &counts->restored);
+    progress_print("Restored and verified # object~ against the copy.", &counts->restored);
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++)
         if (lines[i].number)
             progress_print(lines[i].text, &lines[i].number);
@@ -526,8 +548,12 @@ static bool run(struct restore *restore)
 {
     if (!offsite_config_load(&restore->config))
         return false;
-    if (!offsite_store_get_token(&restore->store, restore->options, true))
+    if (!offsite_store_get_token(&restore->store, restore->options, true)) {
+        if (restore->config.origin != OFFSITE_NONE)
+            output_note("If the store is on another machine, pipe the output of 'larder offsite "
+                        "token --restore' from there into this command.");
         return false;
+    }
     if (!offsite_store_connect(&restore->store))
         return false;
     if (!open_target(restore))

@@ -114,7 +114,8 @@ static bool check_contents(struct setup *setup)
     enum object_lookup objects = object_list_find_folder(setup->store.client, "", 0);
     if (objects == OBJECT_UNKNOWN && client_status(setup->store.client) == 403) {
         output_error("could not list the store, because a bucket's policy denies that to the "
-                     "token's access key. Finish any restore. Otherwise, run 'larder offsite token "
+                     "token's access key. If a restore was interrupted, run it again. Otherwise, "
+                     "run 'larder offsite token "
                      ">FILE', exempt the new access key in 'larder key list' from that Deny, and "
                      "repeat this command with <FILE");
         return false;
@@ -315,7 +316,7 @@ static void explain(const struct setup *setup)
         [OFFSITE_VERSIONS_UNKNOWN] =
             "larder cannot tell whether TARGET keeps old versions. If it "
             "does not, a deletion or an\noverwrite reaches the copy for good."};
-    say("The copy '%s' runs %s.\n%s\n"
+    say("The copy '%s' is set up to run %s.\n%s\n"
         "It has the current objects and the buckets' settings, but no old versions, tags or "
         "locks.\n"
         "It has no access keys either. Save those in the store with 'larder key export FILE'.\n",
@@ -359,8 +360,8 @@ static int start(bool nightly)
     if (has_units && !offsite_enable(nightly, true))
         return EXIT_FAILED;
     if (!has_units)
-        say("No further copy is scheduled, because that needs root and the package's systemd "
-            "units.\n"
+        say("No further copy is scheduled, because that needs systemd, the package's units, and "
+            "root.\n"
             "Keep this command running instead: larder offsite run\n");
     else if (result != EXIT_OK)
         say("The copy is set up, and will be tried again; see 'larder offsite status'.\n");

@@ -45,13 +45,17 @@ static bool check_own_copy(struct offsite_config *config)
     bool is_running = offsite_is_running();
     say("Name:     %s\nStore:    %s\nTarget:   %.*s\nSchedule: %s, %s\n", buf_text(&config->name),
         buf_text(&config->token.masters), (int)shown, target,
-        config->nightly ? "nightly" : "continuous", is_running ? "running" : "not running now");
+        config->nightly ? "nightly" : "continuous", is_running ? "copying" : "not copying now");
     if (offsite_has_units())
         say("Log:      journalctl -t larder-offsite\n");
     (void)!output_flush();
 
     struct offsite_store store = {0};
     bool is_well = is_running || config->nightly;
+    if (!is_well)
+        output_error("the continuous copy is not at work. Either '%s' is stopped, or it is waiting "
+                     "to retry after an error",
+                     offsite_has_units() ? "larder-offsite.service" : "larder offsite run");
     is_well &= offsite_check_not_paused();
     if (offsite_store_connect_saved(&store, &config->token))
         is_well &= list_copies(store.client, buf_text(&config->name));

@@ -190,9 +190,10 @@ bool offsite_target_check_marker(const char *path, const char *store)
 
     if (!*found)
         output_error("TARGET lacks the copy's file " OFFSITE_MARKER ", so its disk is probably not "
-                     "mounted%s. To begin a new copy there, run 'larder offsite remove', and then "
-                     "'larder offsite setup'",
-                     offsite_path_is_local(path) ? "" : ", or its passphrase is wrong");
+                     "mounted%s. Only if the copy is lost, begin a new copy with "
+                     "'larder offsite remove' and 'larder offsite setup'",
+                     offsite_path_is_local(path) ? ". Mount that disk"
+                                                 : ", or its passphrase is wrong. Check both");
     else if (strcmp(found, store) != 0)
         output_error("TARGET has the copy of another store. Mount the right disk, or run 'larder "
                      "offsite setup' again");
