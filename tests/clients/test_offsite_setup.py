@@ -146,7 +146,7 @@ class Setup(Site, ServerTest):
         self.assertEqual(self.copied(), objects(3))
 
     def test_objects_that_a_directory_cannot_hold_are_named_last(self):
-        self.fill(self.source, dict.fromkeys(["/photos/0/child", "/photos/a//b", "/photos/" + "y" * 300], b"x"))
+        self.fill(self.source, {"/photos/" + name: b"x" for name in ("0/child", "a//b", "y" * 300)})
         said = self.shell("larder offsite setup ./copy", 1)
         self.assertRegex(said, "(?s)logged as 'skipped'.*TARGET cannot hold.*not copied: /photos/y")
         self.assertRegex(said, "not copied: /photos/0")
@@ -215,7 +215,7 @@ class Setup(Site, ServerTest):
         # Even a user who insists loses nothing without a further option.
         said = self.shell("larder offsite setup ./copy --take-over", 1, store=other)
         self.assertEqual(self.copied(), objects(3))
-        self.shell(" ".join(re.search(r"run '(.*?)' once with (--allow-deletions \d+)", said).groups()))
+        self.shell(" ".join(re.search(r"run '([^']*)' once with (--allow-deletions \d+)", said).groups()))
         self.assertEqual(self.copied(), stored)
 
     def test_a_continuous_copy_waits_for_its_disk(self):
