@@ -16,7 +16,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 
     name_filter_init(&filter, text);
     bool is_found = name_filter_matches(&filter, name);
-    check(name_filter_occurs_in(&filter, text), "a name contains itself");
+    check(name_filter_matches(&filter, text), "a name contains itself");
 
     for (char *at = name; *at; at++)
         if (*at == 'a')

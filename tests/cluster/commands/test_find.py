@@ -10,7 +10,7 @@ from pathlib import Path
 from access import Secret, file_with
 from console import Console
 from console_user import User, text_of
-from harness import ClusterTest, seed
+from harness import BIN, ClusterTest, seed
 from listing_master import ListingMaster
 from s3 import endpoint_of, with_endpoint
 from shards import ShardsTest
@@ -118,8 +118,39 @@ class FindTest(ClusterTest):
     def test_usage_errors(self):
         for args, cause in ((["--largest", "1", "--newest", "1"], "cannot be combined"),
                             (["--largest", "10001"], "10000"), (["--name", ""], "is empty"),
+                            (["--larger", "big"], "--larger: 'big'"),
                             (["--name", "x" * 2000], "longer"), (["--newer", "soon"], "--newer: 'soon'")):
             self.assertIn(cause, self.find(*args, exit_status=2))
+
+    def test_a_repeated_condition_is_refused(self):
+        for option, values in {"--name": "ab", "--larger": "12", "--smaller": "12",
+                               "--newer": ["1d", "2d"], "--older": ["1d", "2d"]}.items():
+            error = self.find(option, values[0], option, values[1], exit_status=2)
+            self.assertIn(option + " is given more than once", error)
+
+    def test_habits_from_find_get_the_right_option(self):
+        for args, option in ((["-size", "+1M"], "--larger"), (["docs/", "-mtime", "-1"], "--newer"),
+                             (["docs/", "q1"], "--name")):
+            self.assertIn(option, self.find(*args, exit_status=2))
+        self.expect(self.cluster.put("/habits/full-size", "text"), 201)
+        self.assertEqual(self.find("habits/", "-name", "-size"), ["/habits/full-size"])
+
+    def test_a_script_is_told_only_about_a_mistaken_folder(self):
+        self.expect(self.cluster.put("/slips/cafe.txt", "text"), 201)
+        for args, note in ((["*.pdf"], "--name"), (["slips/*.pdf"], "--name"),
+                           ([".", "--name", "x"], "no current folder"), (["slips/cafe.txt"], "larder stat"),
+                           (["slips/empty"], "^$"), (["slips/", "--name", "x*"], "^$")):
+            done = self.cluster.larder("find", *args)
+            self.assertEqual((done.returncode, done.stdout), (0, b""))
+            self.assertRegex(done.stderr.decode(), note)
+
+    def test_a_terminal_is_told_how_to_widen_a_pattern(self):
+        self.expect(self.cluster.put("/wide/2026/q1.pdf", "text"), 201)
+        for descriptor in (terminal := os.openpty()):
+            self.addCleanup(os.close, descriptor)
+        done = subprocess.run([BIN + "/larder", "find", "-m", self.cluster.master.url, "wide", "--name=q1*"],
+                              stdout=terminal[1], stderr=subprocess.PIPE, text=True, timeout=60, check=True)
+        self.assertIn("Try a * at its start", done.stderr)
 
     def test_a_failed_page(self):
         master = ListingMaster(self, 1500)

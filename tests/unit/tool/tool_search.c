@@ -46,6 +46,7 @@ START_TEST(names_match_in_any_spelling)
         {"a negated class", "[![:digit:]]", "7", false},
         {"an open bracket", "a[b", "a[b", true},
         {"an escaped bracket", "*\\[1]*", "a[1].txt", true},
+        {"a pattern as plain text", "photo [1].jpg", "2030/Photo [1].jpg", true},
         {"a final backslash", "*\\", "a\\", true},
     };
     FOR_EACH (row, rows)
@@ -78,8 +79,8 @@ START_TEST(ascii_patterns_agree_with_fnmatch)
         for (int left = rand_r(&seed) % 7; left; left--)
             name[left - 1] = "aAbc/]-*"[rand_r(&seed) % 8];
 
-        bool expected = strpbrk(pattern, "*?[") ? !fnmatch(pattern, name, FNM_CASEFOLD)
-                                                : strcasestr(name, pattern) != NULL;
+        bool expected = strcasestr(name, pattern) ||
+                        (strpbrk(pattern, "*?[") && !fnmatch(pattern, name, FNM_CASEFOLD));
         if (finds(pattern, name) != expected)
             ck_abort_msg("'%s' and '%s'", pattern, name);
     }

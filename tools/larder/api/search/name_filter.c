@@ -65,7 +65,7 @@ static void fold(const char *text, uint32_t folded[FOLDED_CAPACITY + 1])
 {
     size_t len = strlen(text);
     assert(len <= KEY_CAPACITY);
-    for (size_t i = 0; i <= len; i++) {
+    for (size_t i = 0; i < len; i++) {
         uint32_t c = (uint8_t)text[i];
         if (c >= 0x80) {
             fold_unicode(text, folded);
@@ -73,6 +73,7 @@ static void fold(const char *text, uint32_t folded[FOLDED_CAPACITY + 1])
         }
         folded[i] = c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c;
     }
+    folded[len] = 0;
 }
 
 /* --- Patterns. Each take_ function advances *at past what it has read. --- */
@@ -163,28 +164,29 @@ static bool matches_pattern(const uint32_t *pattern, const uint32_t *name)
 
 /* --- The filter --- */
 
+static bool is_pattern(const char *text)
+{
+    return strpbrk(text, "*?[") != NULL;
+}
+
 void name_filter_init(struct name_filter *filter, const char *text)
 {
-    filter->is_pattern = strpbrk(text, "*?[") != NULL;
+    filter->is_pattern = is_pattern(text);
     fold(text, filter->text);
 }
 
-bool name_filter_occurs_in(const struct name_filter *filter, const char *name)
+bool name_filter_is_anchored(const char *text)
+{
+    return is_pattern(text) && *text != '*';
+}
+
+bool name_filter_matches(const struct name_filter *filter, const char *name)
 {
     uint32_t folded[FOLDED_CAPACITY + 1];
     if (!*filter->text)
         return true;
 
     fold(name, folded);
-    return u32_strstr(folded, filter->text) != NULL;
-}
-
-bool name_filter_matches(const struct name_filter *filter, const char *name)
-{
-    uint32_t folded[FOLDED_CAPACITY + 1];
-    if (!filter->is_pattern)
-        return name_filter_occurs_in(filter, name);
-
-    fold(name, folded);
-    return matches_pattern(filter->text, folded);
+    return u32_strstr(folded, filter->text) ||
+           (filter->is_pattern && matches_pattern(filter->text, folded));
 }

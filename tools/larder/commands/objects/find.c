@@ -9,6 +9,8 @@
 #include <unistd.h>
 
 #include "common/base/loop.h"
+#include "common/base/quantity.h"
+#include "common/base/text.h"
 #include "common/format/past_time.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/object_list.h"
@@ -22,15 +24,15 @@
 
 enum { RANKED_MAX = 10000 };
 
-#define ANY_SIZE ULLONG_MAX
-
 struct find {
-    char *master, *name, *newer, *older;
-    unsigned long long larger, smaller;
+    char *master;
+    /* The conditions are lists, so that a repeated option cannot silently replace a condition. */
+    struct option_list name, larger, smaller, newer, older;
     unsigned largest, newest;
     struct key_printer printer;
 
     struct name_filter filter;
+    unsigned long long larger_bytes, smaller_bytes;
     uint64_t newer_ms, older_ms; /* Each is 0 without its option. */
     uint64_t scanned;
 };
@@ -43,9 +45,9 @@ struct match {
 static bool has_wanted_size(const struct find *find, const struct listed_object *object)
 {
     if (object->marker) /* A delete marker has no size. */
-        return find->larger == ANY_SIZE && find->smaller == ANY_SIZE && !find->largest;
-    return (find->larger == ANY_SIZE || object->size > find->larger) &&
-           object->size < find->smaller;
+        return !find->larger.count && !find->smaller.count && !find->largest;
+    return (!find->larger.count || object->size > find->larger_bytes) &&
+           (!find->smaller.count || object->size < find->smaller_bytes);
 }
 
 static bool has_wanted_time(const struct find *find, const struct listed_object *object)
@@ -111,18 +113,60 @@ static enum status print_matches(struct find *find, struct client *client, const
     return st;
 }
 
-/* Says why nothing was found. Only a terminal gets this note, because scripts expect silence. */
-static void explain_empty(const struct find *find, const struct buf *folder)
+static bool is_object(struct client *client, const struct buf *folder)
 {
+    struct key key;
+    struct listed_object object;
+    enum status st;
+    return !key_from_bytes(&key, folder->data, folder->len - 1) &&
+           object_list_find(client, &key, &object, &st) == OBJECT_FOUND;
+}
+
+/* Returns advice if the user has probably meant something other than this empty folder, and
+ * otherwise NULL. `typed` is the argument. */
+static const char *advice_for_folder(struct client *client, const struct buf *folder,
+                                     const char *typed)
+{
+    if (strpbrk(buf_text(folder), "*?["))
+        return "The folder cannot be a pattern. Use --name, as in: larder find docs/ --name "
+               "'*.pdf'";
+    if (strstr(buf_text(folder), "/./") || strstr(buf_text(folder), "/../"))
+        return "A store has no current folder. To search the whole store, leave out the folder.";
+    if (!arguments_is_folder(typed) && is_object(client, folder))
+        return "That is the name of an object, and not of a folder. 'larder stat' shows it.";
+    return NULL;
+}
+
+/* Returns what the user could try after a search without a match, or NULL. */
+static const char *advice_for_name(const struct find *find, const struct buf *folder)
+{
+    if (!find->name.count)
+        return !find->scanned && folder->len > 1 ? "To search for a name, use --name." : NULL;
+    if (!find->scanned || !find->filter.is_pattern)
+        return NULL;
+    if (name_filter_is_anchored(find->name.items[0]))
+        return "A pattern must match the entire rest of the key, including subfolders. Try a * "
+               "at its start.";
+    return "A --name with *, ? or [ is a pattern for the entire rest of the key.";
+}
+
+/* Says why nothing was found. Scripts expect silence, so they get this note only if the folder
+ * looks like a mistake. */
+static void explain_empty(const struct find *find, struct client *client, const struct buf *folder,
+                          const char *typed)
+{
+    const char *advice = find->scanned ? NULL : advice_for_folder(client, folder, typed);
+    if (!advice && (find->printer.json || !isatty(STDOUT_FILENO)))
+        return;
+    if (!advice)
+        advice = advice_for_name(find, folder);
+
     SCOPED_BUF note = BUF_INIT;
     buf_adds(&note, find->scanned ? "No object matches in " : "There are no objects in ");
     key_encode(&note, folder->data, folder->len);
     buf_addc(&note, '.');
-
-    if (!find->scanned && !find->name && folder->len > 1)
-        buf_adds(&note, " To search for a name, use --name.");
-    else if (find->scanned && find->filter.is_pattern)
-        buf_adds(&note, " A --name with *, ? or [ is a pattern for the entire rest of the key.");
+    if (advice)
+        buf_addf(&note, " %s", advice);
     output_note(buf_text(&note));
 }
 
@@ -131,7 +175,8 @@ static int search(void *arg, char *const *args, int count)
     struct find *find = arg;
     struct key_printer *printer = &find->printer;
     SCOPED_BUF folder = BUF_INIT;
-    if (!arguments_folder(count ? args[0] : "/", printer->raw || printer->null, &folder))
+    const char *typed = count ? args[0] : "/";
+    if (!arguments_folder(typed, printer->raw || printer->null, &folder))
         return EXIT_TROUBLE;
     SCOPED_CLIENT *client = client_new(find->master);
     if (!client)
@@ -146,28 +191,47 @@ static int search(void *arg, char *const *args, int count)
         output_error("the search is incomplete, because it stopped after %" PRIu64
                      " objects. Run it again",
                      find->scanned);
-    if (result == EXIT_OK && !printer->count && !printer->json && isatty(STDOUT_FILENO))
-        explain_empty(find, &folder);
+    if (result == EXIT_OK && !printer->count)
+        explain_empty(find, client, &folder, typed);
     return result;
 }
 
-static bool parse_time(const char *option, const char *text, uint64_t *ms)
+static bool check_single(const char *option, const struct option_list *values)
 {
+    if (values->count > 1)
+        output_error("%s is given more than once, but a search accepts each condition only once",
+                     option);
+    return values->count <= 1;
+}
+
+static bool parse_size(const char *option, const struct option_list *values,
+                       unsigned long long *bytes)
+{
+    const char *text = values->count ? values->items[0] : NULL;
+    const char *fault = text ? quantity_parse(QUANTITY_SIZE, text, strlen(text), bytes) : NULL;
+    if (fault)
+        output_error("%s: '%s' %s", option, text, fault);
+    return !fault && check_single(option, values);
+}
+
+static bool parse_time(const char *option, const struct option_list *values, uint64_t *ms)
+{
+    const char *text = values->count ? values->items[0] : NULL;
     const char *fault = text ? past_time_parse(text, loop_wall_ms(), ms) : NULL;
     if (fault)
         output_error("%s: '%s' %s", option, text, fault);
-    return !fault;
+    return !fault && check_single(option, values);
 }
 
 static bool parse_conditions(struct find *find)
 {
-    const char *name = find->name ? find->name : "";
+    const char *name = find->name.count ? find->name.items[0] : "";
     const char *fault = NULL;
     if (find->largest && find->newest)
         fault = "--largest and --newest cannot be combined";
     else if (strlen(name) > KEY_CAPACITY)
         fault = "--name is longer than any key";
-    else if (find->name && !*name) /* An unset shell variable must not select every object. */
+    else if (find->name.count && !*name) /* An unset shell variable must not select every object. */
         fault = "--name is empty. To find objects of any name, leave it out";
     if (fault) {
         output_error("%s", fault);
@@ -175,8 +239,32 @@ static bool parse_conditions(struct find *find)
     }
 
     name_filter_init(&find->filter, name);
-    return parse_time("--newer", find->newer, &find->newer_ms) &&
-           parse_time("--older", find->older, &find->older_ms);
+    return check_single("--name", &find->name) &&
+           parse_size("--larger", &find->larger, &find->larger_bytes) &&
+           parse_size("--smaller", &find->smaller, &find->smaller_bytes) &&
+           parse_time("--newer", &find->newer, &find->newer_ms) &&
+           parse_time("--older", &find->older, &find->older_ms);
+}
+
+/* Refuses the options of find(1) that the parser would misread. It would take -size for --sizes,
+ * and -mtime for the master "time". */
+static bool check_foreign_options(int argc, char **argv)
+{
+    for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++) {
+        const char *advice = NULL;
+        if (text_is_one_of("--name|-name", argv[i]))
+            i++;
+        else if (strcmp(argv[i], "-size") == 0)
+            advice = "--larger SIZE or --smaller SIZE";
+        else if (text_is_one_of("-mtime|-mmin", argv[i]))
+            advice = "--newer TIME or --older TIME, with an age such as 2h or 7d";
+
+        if (advice) {
+            output_error("find: there is no option %s. Use %s", argv[i], advice);
+            return false;
+        }
+    }
+    return true;
 }
 
 static int run(void *arg, char *const *args, int count)
@@ -186,6 +274,11 @@ static int run(void *arg, char *const *args, int count)
                                      .raw = find->printer.raw,
                                      .unencoded = find->printer.null,
                                      .last = S3_URL_FOLDER};
+    if (count > 1) {
+        output_error("find: there are too many arguments. Give one folder. To search for a name, "
+                     "use --name TEXT, and put a pattern in quotes");
+        return EXIT_TROUBLE;
+    }
     if (!parse_conditions(find))
         return EXIT_TROUBLE;
     return s3_url_run(&plan, search, find, args, count);
@@ -196,8 +289,9 @@ static const char summary[] =
     "meet all conditions, and prints them as 'larder ls' does. It skips the empty objects that\n"
     "only mark a folder.\n\n"
     "--name searches the part of the key after PREFIX/, in any letter case. TEXT is not\n"
-    "percent-encoded. If it has *, ? or [, it is a shell pattern for that entire part, in which\n"
-    "* also matches a slash. A backslash in a pattern makes the next character literal.\n\n"
+    "percent-encoded. If it has *, ? or [, it also serves as a shell pattern for that entire\n"
+    "part, in which * matches a slash too. A backslash in a pattern makes the next character\n"
+    "literal.\n\n"
     "TIME is a date (2030-01-31), a local time ('2030-01-31 14:30') or an age (2h, 7d).\n\n"
     "Exit status: 0 success (even with no match), 1 the search is incomplete, 2 usage error.\n"
     "\n"
@@ -211,19 +305,19 @@ static const char summary[] =
 
 int find_run(int argc, char **argv)
 {
-    struct find find = {.larger = ANY_SIZE, .smaller = ANY_SIZE};
+    struct find find = {0};
     struct key_printer *printer = &find.printer;
     const struct option_spec options[] = {
         MASTER_OPTION(find.master),
-        {"name", 0, OPTION_TEXT, &find.name, 0, 0, NULL, "TEXT",
+        {"name", 0, OPTION_REPEATED, &find.name, 0, 0, NULL, "TEXT",
          "only keys that contain this text, or match this pattern"},
-        {"larger", 0, OPTION_SIZE, &find.larger, 0, INT64_MAX, NULL, "SIZE",
+        {"larger", 0, OPTION_REPEATED, &find.larger, 0, 0, NULL, "SIZE",
          "only objects larger than SIZE, such as 100M"},
-        {"smaller", 0, OPTION_SIZE, &find.smaller, 0, INT64_MAX, NULL, "SIZE",
+        {"smaller", 0, OPTION_REPEATED, &find.smaller, 0, 0, NULL, "SIZE",
          "only objects smaller than SIZE"},
-        {"newer", 0, OPTION_TEXT, &find.newer, 0, 0, NULL, "TIME",
+        {"newer", 0, OPTION_REPEATED, &find.newer, 0, 0, NULL, "TIME",
          "only objects stored after TIME"},
-        {"older", 0, OPTION_TEXT, &find.older, 0, 0, NULL, "TIME",
+        {"older", 0, OPTION_REPEATED, &find.older, 0, 0, NULL, "TIME",
          "only objects stored before TIME"},
         {"largest", 0, OPTION_UNSIGNED, &find.largest, 1, RANKED_MAX, NULL, "N",
          "print only the N largest matches, largest first"},
@@ -246,5 +340,7 @@ int find_run(int argc, char **argv)
     static char help[] = "--help";
     if (argc == 2 && strcmp(argv[1], "-h") == 0) /* On its own, -h abbreviates --help. */
         argv[1] = help;
-    return arguments_run(&program, argc, argv, 0, 1, run, &find);
+    if (!check_foreign_options(argc, argv))
+        return EXIT_TROUBLE;
+    return arguments_run(&program, argc, argv, 0, INT_MAX, run, &find);
 }

@@ -82,14 +82,12 @@ static bool is_past_window(const struct folder_view *view, const char *key)
     return *view->end && strcmp(key, view->end) >= 0;
 }
 
-/* A pattern also counts as plain text, so that "[1]" finds "report [1].pdf". */
 static bool is_wanted(const struct scan *scan, const struct folder_row *row)
 {
     const char *name = row->key + scan->above;
     if (*scan->after.key && !precedes(&scan->after, row, &scan->view->order))
         return false;
-    return name_filter_matches(&scan->filter, name) ||
-           (scan->filter.is_pattern && name_filter_occurs_in(&scan->filter, name));
+    return name_filter_matches(&scan->filter, name);
 }
 
 /* Adds the row of an object, or of a folder if `object` is NULL, if it belongs on the page. */
