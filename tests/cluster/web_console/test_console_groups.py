@@ -44,6 +44,14 @@ class GroupFormTest(ClusterTest):
         self.expect(self.root.get("/group?name=mine"), 404)
         self.assertEqual(self.row("guarded"), "|bob|none")
 
+    def test_administrators_are_not_advised_to_give_up_their_permissions(self):
+        for name, permissions in ("boss", "keys"), ("reader", "read"):
+            self.expect(self.root.post("/add-access-key", name=name, permissions=permissions), 200)
+        page = self.root.get("/group").body
+        self.assertIn(b"?edit=reader", page)
+        self.assertNotIn(b"?edit=boss", page)
+        self.assertIn("Only what its groups allow", text_of(self.root.get("/access-keys?edit=reader")))
+
     def test_a_refused_form_changes_nothing(self):
         self.save("taken")
         for name, fields, status, words in (("taken", {"members": "ann"}, 409, "already exists"),

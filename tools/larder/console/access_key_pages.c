@@ -104,7 +104,7 @@ static void add_policies_field(struct buf *out, const struct json *list, const c
             page_add_checkbox(out, "policies", name, name, true);
     }
     if (has_permissions)
-        page_add_checkbox(out, "policies", NO_POLICIES, "Allow nothing",
+        page_add_checkbox(out, "policies", NO_POLICIES, "Only what its groups allow",
                           policy_list_has(chosen, NO_POLICIES));
     html(out, "</div><small>$t</small></div>",
          has_permissions ? "If you tick any, they replace the permissions and buckets."

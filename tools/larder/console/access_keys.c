@@ -172,7 +172,7 @@ static bool parse_policies(const struct buf *text, struct account_text *wanted, 
     bool ok = names.count && account_options_policies(&names, wanted, why);
     for (size_t i = 0; ok && names.count > 1 && i < names.count; i++)
         if (!(ok = strcmp(names.items[i], NO_POLICIES) != 0))
-            buf_adds(why, "tick either policies or 'Allow nothing', but not both");
+            buf_adds(why, "tick either policies or 'Only what its groups allow', but not both");
     free(names.items);
     return ok;
 }

@@ -151,12 +151,15 @@ static void add_choices(struct buf *out, const char *field, const struct group_n
     }
 }
 
-/* Returns whether an access key could be a member if it had policies instead of permissions. */
+/* Returns whether an access key could be a member if it had policies instead of permissions.
+ * This excludes those with the permission "keys", because the root access key cannot have policies,
+ * and the master's list does not say which one that is. */
 static bool lacks_only_policies(const struct json *account)
 {
     return !json_member(account, "policies") && !*string_member(account, "parent") &&
            json_bool(json_member(account, "stored"), true) &&
-           strcmp(string_member(account, "access_key"), ANONYMOUS) != 0;
+           strcmp(string_member(account, "access_key"), ANONYMOUS) != 0 &&
+           !json_has_text(json_member(account, "permissions"), "keys");
 }
 
 static void add_members(struct buf *out, const struct group *group, const struct json *accounts)
@@ -187,8 +190,8 @@ static void add_ineligible(struct buf *out, const struct json *accounts)
     if (has_any)
         html(out,
              "</div><small>These access keys have permissions, but a member has only policies. "
-             "To let an access key join, open it and tick a policy or <i>Allow nothing</i>. "
-             "It loses its permissions as soon as you save that.</small></div>");
+             "To let an access key join, open it and tick a policy or <i>Only what its groups "
+             "allow</i>. It loses its permissions as soon as you save that.</small></div>");
 }
 
 void page_group(struct page *page, const struct json *list, const struct group *group,
