@@ -71,8 +71,16 @@ class SearchTest(BrowserCase):
 
         self.click("#selection [formaction^='/delete']")
         b.shows("Delete 3 objects?")
+        self.click("#confirm a")
+        self.expect_rows(list(reversed(found)))
+        self.click("#select-all")
+        self.expect_width(375)
+        for selector in "header nav a", "#selection button":
+            tops = b.value(f"[...document.querySelectorAll('{selector}')].map(each => each.offsetTop)")
+            self.assertEqual(len(set(tops)), 1, selector)
+        self.click("#selection [formaction^='/delete']")
         self.click("#confirm button")
-        self.expect_rows(["2030/", "a.pdf/"])
+        b.shows("No name in this folder or its subfolders matches *.pdf")
         for name in found | others:
             self.expect(self.s3.get("/docs/" + name), 404 if name in found else 200)
 

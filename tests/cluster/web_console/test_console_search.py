@@ -1,16 +1,58 @@
-"""A long search in the console says what it covers, misses no name, and leaves threads for other pages."""
+"""The console's search leads to its results and back. A long search says what it covers, misses no name,
+and leaves threads for other pages."""
+import html
 import re
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 from console import Console
-from console_user import text_of
+from console_user import User, text_of
 from harness import ClusterTest
 from listing_master import ListingMaster
+from s3 import endpoint_of, with_endpoint
 
 SEARCH = "/keys?prefix=/b/&subfolders=1&sort=-size"
 SCAN_SECONDS, SCANS_MAX = 5, 4
+
+
+def url_in(page, pattern):
+    return html.unescape(re.search(pattern + "='([^']*)'", page.body.decode())[1])
+
+
+class ResultsTest(ClusterTest):
+    OPTIONS = with_endpoint(volumes=1, subvolumes=1)
+
+    def setUp(self):
+        self.user = User(self.enterContext(Console(self.cluster)))
+
+    def test_deleting_a_row_returns_to_the_search(self):
+        self.expect(self.cluster.put("/rows/2026/a&b.pdf", "text"), 201)
+        search = "/keys?prefix=/rows/&filter=a%26b&subfolders=1&sort=-size"
+        question = self.user.get(url_in(self.user.get(search), "class=delete href"))
+        self.assertEqual(url_in(question, "class=buttons .*<a href"), search)
+        done = self.user.post(url_in(question, "class=buttons method=post action"))
+        self.assertEqual(done.headers["location"], search + "&done=delete")
+
+    def test_an_invalid_way_back_is_ignored(self):
+        for back in "elsewhere", "?prefix=a\r\nb":
+            done = self.user.post("/delete-selected", prefix="/rows/", object="gone", deleted=0, back=back)
+            self.assertEqual(done.headers["location"], "/keys?prefix=/rows/&done=delete")
+
+    def test_a_search_without_a_match_suggests_a_wider_one(self):
+        self.assertIn("tick Include subfolders", text_of(self.user.get("/keys?prefix=/b/&filter=q1")))
+        self.assertIn("try *q1*", text_of(self.user.get("/keys?prefix=/b/&filter=q1*&subfolders=1")))
+        self.assertNotIn("try *", text_of(self.user.get("/keys?prefix=/b/&filter=*q1&subfolders=1")))
+
+    def test_the_buckets_of_the_results_decide_whether_a_deletion_is_final(self):
+        for bucket in "/kept", "/plain":
+            self.expect(endpoint_of(self.cluster.master).put(bucket), 200)
+        self.assertEqual(self.cluster.larder("bucket", "kept", "--versioning", "on").returncode, 0)
+        for first, second, words in (("kept/a", "kept/b", "You can undo this"),
+                                     ("plain/a", "plain/b", "cannot be undone."),
+                                     ("plain/a", "kept/b", "unless the bucket keeps versions")):
+            question = self.user.post("/delete-selected?prefix=/&object=" + first, object=second)
+            self.assertIn(words, text_of(question))
 
 
 class LongSearchTest(ClusterTest):

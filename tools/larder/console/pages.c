@@ -150,6 +150,12 @@ void page_add_copyable(struct buf *out, const char *label, const char *text)
          label, text, label);
 }
 
+void page_add_back(struct page *page)
+{
+    if (*page->back)
+        html(&page->out, "&amp;back=$u", page->back);
+}
+
 void page_add_selection(struct page *page, const char *action, const char *folder,
                         const char *label, bool offers_zip)
 {
@@ -157,8 +163,11 @@ void page_add_selection(struct page *page, const char *action, const char *folde
          "<form id=selection class='card work' method=post>"
          "<input type=hidden name=token value=$t><p>selected</p>",
          page->token);
-    if (action)
-        html(&page->out, "<button formaction='$t?prefix=$u'>$t</button>", action, folder, label);
+    if (action) {
+        html(&page->out, "<button formaction='$t?prefix=$u", action, folder);
+        page_add_back(page);
+        html(&page->out, "'>$t</button>", label);
+    }
     if (offers_zip)
         html(&page->out, "<button formaction='/zip?prefix=$u'>Download selected</button>", folder);
     html(&page->out, "</form>\n");

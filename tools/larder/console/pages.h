@@ -22,6 +22,7 @@ struct restore;
 struct share;
 
 enum { FIELD_SIZE = 1024 }; /* The size of a form's text field, including the NUL. */
+enum { BACK_SIZE = 4096 };
 
 /* The entries of the navigation bar. */
 enum page_tab {
@@ -44,7 +45,10 @@ struct page {
     const char *notice;  /* A confirmation of the last action, or NULL. */
     const char *problem; /* Why the form on this page was not accepted, or NULL. */
     const char *user;    /* The access key or the name of the user who has signed in, or NULL. */
-    bool has_signed_on;  /* The user has come through single sign-on. */
+    /* The query of the search to which a deletion returns, with its '?'. It is empty if there is no
+     * search. Links and forms pass it on in the parameter "back". */
+    char back[BACK_SIZE];
+    bool has_signed_on;                     /* The user has come through single sign-on. */
     bool hides_overview, hides_access_keys; /* The user lacks the permission for them. */
 };
 
@@ -69,6 +73,8 @@ void page_add_checkbox(struct buf *out, const char *name, const char *value, con
                        bool checked);
 /* Appends a read-only field with a button that copies it. */
 void page_add_copyable(struct buf *out, const char *label, const char *text);
+/* Appends the parameter "back" to a URL that has a query, if the page belongs to a search. */
+void page_add_back(struct page *page);
 /* Appends the form for the ticked rows of a folder. It is shown only while there are any. It has a
  * button for `action` unless that is NULL. */
 void page_add_selection(struct page *page, const char *action, const char *folder,

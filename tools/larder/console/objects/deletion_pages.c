@@ -16,12 +16,23 @@ void deletion_parent(const struct deletion *deletion, char parent[KEY_CAPACITY +
     (void)snprintf(parent, KEY_CAPACITY + 1, "%.*s", (int)len, deletion->key);
 }
 
+/* Ends the URL in a form's action, and that form's start tag. */
+static void end_action(struct page *page, uint64_t deleted)
+{
+    html(&page->out, "&amp;deleted=$i", deleted);
+    page_add_back(page);
+    html(&page->out, "'>");
+}
+
 static void end_form(struct page *page, const char *parent, const char *go, const char *stop)
 {
-    html(&page->out,
-         "<input type=hidden name=token value=$t><a href='/keys?prefix=$u'>$t</a>"
-         "<button class='primary bad'>$t</button></form></section></main>\n",
-         page->token, parent, stop, go);
+    struct buf *out = &page->out;
+    html(out, "<input type=hidden name=token value=$t>", page->token);
+    if (*page->back)
+        html(out, "<a href='/keys$t'>$t</a>", page->back, stop);
+    else
+        html(out, "<a href='/keys?prefix=$u'>$t</a>", parent, stop);
+    html(out, "<button class='primary bad'>$t</button></form></section></main>\n", go);
 }
 
 /* Ends the panel with the form that deletes. The key goes into the form's URL, because a browser
@@ -31,8 +42,9 @@ static void end_with_buttons(struct page *page, const struct deletion *deletion,
 {
     char parent[KEY_CAPACITY + 1];
     deletion_parent(deletion, parent);
-    html(&page->out, "<form class=buttons method=post action='/delete?$t=$u&amp;deleted=$i'>",
-         deletion->folder ? "prefix" : "key", deletion->key, deleted);
+    html(&page->out, "<form class=buttons method=post action='/delete?$t=$u",
+         deletion->folder ? "prefix" : "key", deletion->key);
+    end_action(page, deleted);
     end_form(page, parent, go, stop);
 }
 
@@ -103,9 +115,9 @@ void page_deleting(struct page *page, const struct deletion *deletion)
 static void end_selection(struct page *page, struct selection rows, uint64_t deleted,
                           const char *go, const char *stop)
 {
-    html(&page->out,
-         "<form class=buttons method=post action='/delete-selected?prefix=$u&amp;deleted=$i'>",
-         rows.folder, deleted);
+    html(&page->out, "<form class=buttons method=post action='/delete-selected?prefix=$u",
+         rows.folder);
+    end_action(page, deleted);
     selection_add_fields(&page->out, rows);
     end_form(page, rows.folder, go, stop);
 }

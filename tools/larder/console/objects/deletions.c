@@ -13,12 +13,38 @@
 
 enum { COUNT_PAGES = 20 }; /* A confirmation counts at most this many pages of keys. */
 
+/* Reads the parameter "back". It becomes part of a Location header, so it is ignored unless it is
+ * a percent-encoded query. */
+static void parse_back(struct visit *visit)
+{
+    static const char allowed[] =
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~/%&=";
+    char *back = visit->page.back;
+    if (!visit_parameter(visit, "back", back, sizeof visit->page.back) || *back != '?' ||
+        back[1 + strspn(back + 1, allowed)])
+        *back = 0;
+}
+
+/* Redirects to the search from which the user has come, or else to `folder`. */
+static void return_after_deletion(struct visit *visit, const char *folder)
+{
+    if (!*visit->page.back) {
+        visit_return(visit, "/keys", "prefix", folder, "delete");
+        return;
+    }
+
+    visit_redirect(visit, "/keys");
+    buf_adds(&visit->request->location, visit->page.back);
+    url_put_text(&visit->request->location, "done", "delete");
+}
+
 /* Parses the parameter "key" or "prefix", and finds out whether it names a bucket. Renders an error
  * page and returns false on failure. */
 static bool parse_deletion(struct visit *visit, struct deletion *deletion)
 {
     const char *key = visit->key;
     *deletion = (struct deletion){.key = key, .folder = visit_has(visit, "prefix")};
+    parse_back(visit);
     if (!visit_parse_key(visit, deletion->folder ? "prefix" : "key", ""))
         return false;
     size_t len = strlen(key);
@@ -191,7 +217,7 @@ void route_delete(struct visit *visit)
     else if (*deletion.bucket)
         (void)try_remove_bucket(visit, deletion.bucket, true);
     else if (deletion.folder || store_request(&visit->session, "DELETE", visit->path.data, NULL))
-        visit_return(visit, "/keys", "prefix", parent, "delete");
+        return_after_deletion(visit, parent);
     else
         visit_fail(visit, "delete the object");
 }
@@ -212,7 +238,24 @@ static void delete_selection(struct visit *visit, struct selection left, uint64_
             return;
         }
     }
-    visit_return(visit, "/keys", "prefix", visit->key, "delete");
+    return_after_deletion(visit, visit->key);
+}
+
+/* Returns the versioning state of the bucket that holds the rows, or BUCKET_UNKNOWN if a search of
+ * the whole store has found them in several buckets. */
+static enum bucket_versioning versioning_of(struct client *client, struct selection rows)
+{
+    struct selected first, row;
+    if (!selection_next(&rows, &first))
+        return BUCKET_UNKNOWN;
+
+    char first_bucket[KEY_BUCKET_MAX + 1], bucket[KEY_BUCKET_MAX + 1];
+    bool has_bucket = settings_bucket_of(first.key.bytes, first_bucket);
+    while (selection_next(&rows, &row))
+        if (settings_bucket_of(row.key.bytes, bucket) != has_bucket ||
+            (has_bucket && strcmp(bucket, first_bucket) != 0))
+            return BUCKET_UNKNOWN;
+    return settings_versioning(client, first.key.bytes);
 }
 
 void route_delete_selected(struct visit *visit)
@@ -221,9 +264,10 @@ void route_delete_selected(struct visit *visit)
     uint64_t deleted;
     if (!visit_parse_selection(visit, &selection))
         return;
+    parse_back(visit);
     if (visit_number(visit, "deleted", &deleted))
         delete_selection(visit, selection, deleted);
     else
         page_confirm_selection(&visit->page, selection,
-                               settings_versioning(visit->session.client, visit->key));
+                               versioning_of(visit->session.client, selection));
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/json.h"
+#include "tools/larder/api/search/name_filter.h"
 #include "tools/larder/console/html.h"
 #include "tools/larder/console/pages.h"
 
@@ -72,20 +73,23 @@ static void add_actions(struct page *page, const struct folder *folder, const ch
 }
 
 /* Ends a row with a link that deletes it. `parameter` is "key" or "prefix". */
-static void end_row(struct buf *out, const struct folder *folder, const char *parameter,
+static void end_row(struct page *page, const struct folder *folder, const char *parameter,
                     const char *key)
 {
-    if (folder->may.write)
-        html(out, "<a class=delete href='/delete?$t=$u' aria-label='Delete $t'>Delete</a>",
-             parameter, key, key);
-    html(out, "\n");
+    if (folder->may.write) {
+        html(&page->out, "<a class=delete href='/delete?$t=$u", parameter, key);
+        page_add_back(page);
+        html(&page->out, "' aria-label='Delete $t'>Delete</a>", key);
+    }
+    html(&page->out, "\n");
 }
 
 /* Appends the row of a subfolder. At the top level the row has no checkbox, because the folder may
  * be a bucket, whose deletion needs its own confirmation. */
-static void add_folder_row(struct buf *out, const struct folder *folder, const char *prefix,
+static void add_folder_row(struct page *page, const struct folder *folder, const char *prefix,
                            size_t above)
 {
+    struct buf *out = &page->out;
     html(out, "<tr id='folder:$u'><td>", prefix);
     if (is_selectable(folder) && above > 1)
         selection_add_checkbox(out, "folder", prefix + above, "");
@@ -95,12 +99,13 @@ static void add_folder_row(struct buf *out, const struct folder *folder, const c
     if (offers_zip(folder))
         html(out, "<a href='/zip?prefix=$u' aria-label='Download $t'>Download</a> ", prefix,
              prefix);
-    end_row(out, folder, "prefix", prefix);
+    end_row(page, folder, "prefix", prefix);
 }
 
-static void add_object_row(struct buf *out, const struct folder *folder,
+static void add_object_row(struct page *page, const struct folder *folder,
                            const struct folder_row *row, size_t above)
 {
+    struct buf *out = &page->out;
     const char *key = row->key;
     html(out, "<tr id='key:$u'><td>", key);
     if (is_selectable(folder))
@@ -112,7 +117,7 @@ static void add_object_row(struct buf *out, const struct folder *folder,
          "<td>$b<td class=wide>$d<td class='links wide'>"
          "<a href='/download?key=$u' aria-label='Download $t'>Download</a> ",
          row->size, row->time_ms, key, key);
-    end_row(out, folder, "key", key);
+    end_row(page, folder, "key", key);
 }
 
 /* Appends the URL of the folder with the view's filter, and without a position. */
@@ -201,6 +206,23 @@ static void add_next(struct buf *out, const struct folder *folder)
     }
 }
 
+/* Says that the filter has found nothing, and how to widen the search. */
+static void add_no_match(struct buf *out, const struct folder *folder)
+{
+    const struct folder_view *view = &folder->view;
+    const char *none =
+        view->subfolders ? "No name in this folder or its subfolders" : "No name in this folder";
+    html(out, "<p class=empty>$t matches <b>$t</b>.",
+         covers_all(folder) && !*view->after ? none : "None of these names", view->filter);
+
+    if (!view->subfolders)
+        html(out, " To search further, tick <em>Include subfolders</em>.");
+    if (name_filter_is_anchored(view->filter))
+        html(out, " A pattern must match the entire $t, so try <b>*$t</b>.",
+             view->subfolders ? "path below this folder" : "name", view->filter);
+    html(out, "</p>");
+}
+
 static void add_listing(struct page *page, const struct folder *folder, size_t above)
 {
     struct buf *out = &page->out;
@@ -225,17 +247,14 @@ static void add_listing(struct page *page, const struct folder *folder, size_t a
     for (size_t i = 0; i < listing->rows.count; i++) {
         const struct folder_row *row = listing->rows.items[i];
         if (row->is_folder)
-            add_folder_row(out, folder, row->key, above);
+            add_folder_row(page, folder, row->key, above);
         else
-            add_object_row(out, folder, row, above);
+            add_object_row(page, folder, row, above);
     }
     html(out, "</table>");
 
-    const char *none =
-        view->subfolders ? "No name in this folder or its subfolders" : "No name in this folder";
     if (!listing->rows.count && *view->filter)
-        html(out, "<p class=empty>$t matches <b>$t</b>.</p>",
-             covers_all(folder) && !*view->after ? none : "None of these names", view->filter);
+        add_no_match(out, folder);
     else if (!listing->rows.count && !*listing->next)
         html(out, "<p class=empty>No objects here.</p>");
     add_next(out, folder);

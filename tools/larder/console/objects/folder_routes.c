@@ -33,6 +33,29 @@ static bool parse_view(struct visit *visit, struct folder_view *view)
     return visit_field(visit, "filter", view->filter);
 }
 
+static void add_query(struct buf *url, const struct folder_view *view)
+{
+    url_put_text(url, "prefix", view->prefix);
+    url_put_text(url, "filter", view->filter);
+    if (view->subfolders)
+        url_put_uint(url, "subfolders", 1);
+    url_put_text(url, "sort", folder_order_name(view->order));
+    if (*view->start)
+        url_put_text(url, "start", view->start);
+}
+
+/* Makes the page's deletions return to this view, if it is a search and its query fits. */
+static void set_back(struct page *page, const struct folder_view *view)
+{
+    if (folder_view_is_plain(view) && !view->subfolders)
+        return;
+
+    SCOPED_BUF query = BUF_INIT;
+    add_query(&query, view);
+    if (buf_ok(&query) && query.len < sizeof page->back)
+        memcpy(page->back, buf_text(&query), query.len + 1);
+}
+
 /* Renders an error page and returns false on failure. */
 static bool read_folder(struct visit *visit, struct folder *folder)
 {
@@ -64,6 +87,7 @@ void route_folder(struct visit *visit)
         return;
     visit->page.kind = PAGE_LIST;
     visit->page.tab = TAB_OBJECTS;
+    set_back(&visit->page, &folder.view);
     if (!store_permissions(&visit->session, visit->key, &folder.may)) {
         visit_fail(visit, "list the objects");
     } else if (!folder.may.list || read_folder(visit, &folder)) {
@@ -77,15 +101,11 @@ void route_folder(struct visit *visit)
 
 void route_filter_folder(struct visit *visit)
 {
-    struct folder_view view = {0};
+    struct folder_view view = {.prefix = visit->key};
     if (!visit_parse_key(visit, "prefix", "") || !parse_view(visit, &view))
         return;
     visit_redirect(visit, "/keys");
-    url_put_text(&visit->request->location, "prefix", visit->key);
-    url_put_text(&visit->request->location, "filter", view.filter);
-    if (view.subfolders)
-        url_put_uint(&visit->request->location, "subfolders", 1);
-    url_put_text(&visit->request->location, "sort", folder_order_name(view.order));
+    add_query(&visit->request->location, &view);
 }
 
 /* --- A new folder, which is an empty object whose name ends in a slash, as in S3 --- */
