@@ -15,11 +15,10 @@ from store import VENV
 from transcript import SECRET_KEY, as_typed, fenced
 
 PAGES = ["tools/manual/larder-%s.7.md" % name for name in ("disks", "failover", "recovery", "services")]
-BY_HAND = "tools/manual/internals/larder-by-hand.7.md"
 SECURITY = "tools/manual/larder-security.7.md"
 PRODUCTION = "tools/manual/larder-production.7.md"
 HOSTS = ["store1", "store2", "store3"]
-SERVER = {"SERVICE": "larder-server", "INDEX": "/mnt/disk1/larder/index"}
+STOP, START = "systemctl stop larder-server", "systemctl start larder-server"
 STORE_FILES = "larder put -r $TOP/clone/tools/package files/"
 COMPARE_FILES = "rm -rf f; larder get -r files/ f; diff -r f $TOP/clone/tools/package"
 # Gives the machines the AWS CLI. A machine's own /root may hide the S3 clients and their Python.
@@ -42,16 +41,21 @@ def on(host, commands):
 
 
 def runbook(host, heading, steps=None, page=None, **fill):
-    """Returns a script with the procedure below a heading, or with the steps that have these numbers.
-
-    By default, it is for `larder server`, and takes the steps by hand if a command can replace them.
-    """
-    page = page or next(page for page in [BY_HAND, *PAGES] if heading in procedures.headings(page))
+    """Returns a script with the procedure below a heading, or with the steps that have these numbers."""
+    page = page or next(page for page in PAGES if heading in procedures.headings(page, blocks=True))
     text = "\n".join(line for number, step in enumerate(procedures.steps(page, heading), 1)
                      if not steps or number in steps for line in step)
-    for word, value in {**SERVER, **fill}.items():
+    for word, value in fill.items():
         text = text.replace(word, value)
     return on(host, text)
+
+
+def restore_index(host, source):
+    """Returns a script that restores the backup of the index that the machine `source` has made."""
+    return (on(host, f"scp {source}:/var/backups/larder/index index.backup")
+            + runbook(host, "Move the index away")
+            + runbook(host, "Restore the index from a backup", BACKUP="index.backup")
+            + on(host, "larder verify"))
 
 
 def section(page, heading):
@@ -120,10 +124,6 @@ class MachinesTest(CloneTest):
         """Returns a script that starts empty machines, and mounts new disks on them."""
         return "".join(f"boot {host[-1]}\n" + "".join(self.mount_disk(host, mount) for mount in mounts)
                        for host in hosts)
-
-    def replace_disk(self, host, mount):
-        return (runbook(host, "Replace a disk", [1], MOUNT=mount) + self.mount_disk(host, mount)
-                + runbook(host, "Replace a disk", [2, 3, 4, 5], MOUNT=mount))
 
     def blocks(self, markdown, hosts, typed=False):
         """Returns a script that runs each block of a section on those of `hosts` that it names.

@@ -167,7 +167,8 @@ class Founded(JobsTest):
     def test_two_wiped_machines_are_refilled(self):
         join = f"larder join --yes {TWO} < <(ssh store1 larder token)"
         self.check(self.founded(""), *(self.unplug(host) + self.installed(host, 2) for host in HOSTS[1:]),
-                   runbook("store1", "Refill two wiped machines", [1, 2, 3], MACHINES="store2,store3"),
+                   runbook("store1", "Take over"),
+                   runbook("store1", "Refill two wiped machines", [2], MACHINES="store2,store3"),
                    on("store2", f"expect 1 'still lack replicas' {join}"),
                    on("store3", f"says {FAILOVER} {join}"), on("store2", f"says Done {join}; {VERIFY}"))
 

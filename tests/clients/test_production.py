@@ -1,9 +1,10 @@
 """Follows larder-production(7) and its runbooks on three simulated machines."""
 import re
 
+import by_hand
 import procedures
-from machines import (AWS, COMPARE_FILES, HOSTS, PRODUCTION, SECRET_KEY, STORE_FILES, MachinesTest,
-                      access_runbooks, on, runbook, section)
+from machines import (AWS, COMPARE_FILES, HOSTS, PRODUCTION, SECRET_KEY, START, STORE_FILES, MachinesTest,
+                      access_runbooks, on, restore_index, runbook, section)
 from transcript import assert_shown
 
 METRICS = "tools/manual/larder-metrics.7.md"
@@ -12,7 +13,6 @@ STORE_HELLO = "larder bucket photos --create; echo hello | larder put photos/hel
 ASK_NGINX = ("curl -s -o /dev/null -w 'nginx: %{http_code}\\n' --retry 5 "
              "--cacert /mnt/disk1/larder/security/ca.pem https://store1/")
 ADD_READER = f"larder key add reader --permissions read | {SECRET_KEY} >$TOP/password"
-TOKEN = "Join with a token"
 READ_THROUGH_PROXY = ('curl -fsS --retry 30 --retry-delay 1 --retry-all-errors --cacert /etc/haproxy/ca.pem '
                       '-u "reader:$(cat $TOP/password)" https://s3.example/photos/hello.txt | '
                       "sed 's/$/ through the proxy/'")
@@ -41,13 +41,7 @@ def await_failover(host):
 
 
 def switch_failover(host, option):
-    return runbook(host, "Turn failover on or off", **{"--failover": option, "larder status": "true"})
-
-
-def remove_machine(host):
-    """The remaining master has just restarted, so the last step may need a moment."""
-    return runbook(host, "Remove a machine",
-                   **{"larder status": "until larder status >/dev/null; do sleep 0.2; done"})
+    return runbook(host, "Turn failover on or off", **{"--failover": option})
 
 
 class ProductionTest(MachinesTest):
@@ -76,11 +70,11 @@ class ProductionTest(MachinesTest):
     def test_one_machine_grows_with_tokens(self):
         said = self.apart(
             "".join(map(self.install_unlisted, HOSTS)) + on("store1", "systemctl start larder-server")
-            + "".join(runbook(host, TOKEN, [1, 3], OTHER="store1") for host in HOSTS[1:])
+            + "".join(by_hand.copy_token(host, "store1") + on(host, START) for host in HOSTS[1:])
             + on("store3", "stat -c '%U %a' /etc/larder/token")
             + await_failover("store3") + on("store3", STORE_FILES)
             + self.unplug("store1") + self.install_unlisted("store1")
-            + runbook("store1", TOKEN, OTHER="store3") + runbook("store1", "Replace a machine", [3])
+            + by_hand.replace_with_token("store1", "store3")
             + await_failover("store1") + on("store1", COMPARE_FILES))
         self.assertIn("root 600\nready\n", said)
         self.assertIn("\nsurvives: any two machines\n", said)
@@ -93,12 +87,7 @@ class ProductionTest(MachinesTest):
             + self.boot(["store5"]) + self.follow([2], ["store1"]).replace("ssh store1", "ssh store5")
             + "".join(on(host, "sed -i 's|,/mnt/disk2.*||; /^machines/s/$/,store5/' /etc/larder/server.conf")
                       for host in [*HOSTS, "store5"])
-            + runbook("store5", "Replace a machine", OTHER="store1")
-            + runbook("store5", "Replace a disk", [1], MOUNT="/mnt/disk1")
-            + self.mount_disk("store5", "/mnt/disk1")
-            + runbook("store5", "Replace a disk", [2], MOUNT="/mnt/disk1")
-            + on("store5", "rm /var/lib/larder/has-store")
-            + runbook("store5", "Replace a machine", OTHER="store1")
+            + by_hand.join("store5", "store1") + by_hand.replace_only_disk(self, "store5")
             + await_failover("store5") + on("store5", COMPARE_FILES))
         self.assertRegex(said.rpartition("\nready\n")[2], r"store5:3001\S* +up")
 
@@ -119,7 +108,7 @@ class ProductionTest(MachinesTest):
             AWS + self.boot(HOSTS) + self.follow([2, 3], HOSTS)
             + self.blocks(add_keys, HOSTS) + f"{SECRET_KEY} $TOP/owner >$TOP/password\n"
             + on("store1", USE_THE_KEY.format(ca=ca, console=console, user=user))
-            + self.replace_disk("store2", "/mnt/disk2")
+            + by_hand.replace_disk(self, "store2", "/mnt/disk2")
             + on("store1", f"curl -fsS --cacert {ca} https://store3:9000/photos/dog.jpg")
             + "".join(on(host, search) for host in HOSTS))
         self.assertIn(f"Added '{user}' to the store.", said)
@@ -142,18 +131,20 @@ class ProductionTest(MachinesTest):
             # A store with failover fetches a lost index from another machine instead.
             + switch_failover("store1", "--no-failover")
             + await_status("store1", "Failover is turned off")
-            + runbook("store1", "Restore the index from a backup") + on("store1", COMPARE_FILES)
-            + runbook("store1", "Rebuild the index from the objects")
+            + restore_index("store1", "store2") + on("store1", COMPARE_FILES)
+            + runbook("store1", "Move the index away")
+            + runbook("store1", "Rebuild the index from the objects") + on("store1", "larder verify")
             + switch_failover("store1", "--failover") + await_failover("store1")
-            + self.replace_disk("store2", "/mnt/disk2") + self.replace_disk("store1", "/mnt/disk1")
+            + by_hand.replace_disk(self, "store2", "/mnt/disk2")
+            + by_hand.replace_disk(self, "store1", "/mnt/disk1")
             + await_failover("store1") + self.unplug("store3") + self.install("store3")
-            + runbook("store3", "Replace a machine", OTHER="store1")
+            + by_hand.join("store3", "store1")
             + await_failover("store3") + self.unplug("store1") + self.install("store1")
             + on("lb", READ_THROUGH_PROXY)
-            + runbook("store1", "Replace a machine", OTHER="store3")
+            + by_hand.join("store1", "store3")
             + await_failover("store1") + on("store1", "larder key list")
             + access_runbooks("/mnt/disk1/larder/security")
-            + remove_machine("store3")
+            + runbook("store3", "Remove a machine")
             + await_status("store1", "Failover needs a third machine") + on("store1", COMPARE_FILES))
         assert_shown(said, section(PRODUCTION, "Step 4"))
         first_status = said.partition("\nhello\n")[0]

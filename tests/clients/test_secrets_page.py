@@ -12,16 +12,15 @@ from urllib.parse import quote
 from harness import ROOT
 from issuer import CLIENT_ID, CLIENT_SECRET, DISCOVERY
 from jobs import CONF, FAILOVER, VERIFY, JobsTest
-from machines import HOSTS, PRODUCTION, on, runbook, section
+from machines import HOSTS, PRODUCTION, on, restore_index, runbook, section
 from secret_peers import HOST, ISSUER_PORT, WEBHOOK_PORT
 from secret_search import BLOCK, MARKERS, search, secrets_in
-from transcript import assert_shown
 
 PAGE = "tools/manual/larder-secrets.7.md"
 TURN_ON, BACK_UP = "Keep the secrets off the data disks", "Back up the secrets"
 FROM_MACHINE, FROM_BACKUP = "Restore the secrets from another machine", "Restore the secrets from the backup"
 WITHOUT, LEAK = "Recover the objects without the secrets", "A disk, machine or token is lost"
-CHANGE = "Change only the cluster secret"
+INSTALL = "Install a new cluster secret"
 
 ISSUER, WEBHOOK = f"https://{HOST}:{ISSUER_PORT}", f"http://{HOST}:{WEBHOOK_PORT}/"
 WEBHOOK_TOKEN, ROOT_PASSWORD = "the+token/of=the-webhook", "the+password/of=the-owner"
@@ -45,22 +44,32 @@ REINSTALL = "systemctl stop larder-server; rm -r /etc/larder /var/lib/larder; ap
 REFUSES_TO_START = ("expect 1 '' systemctl start larder-server\n"
                     "says 'missing or outdated' journalctl -u larder-server")
 SAME_USERS = "describe_users | diff - $TOP/users"
-FINAL_CHECK = {"NAME:OLD_SECRET": "app:$(secret_key_of app $TOP/old/credentials)",
-               "larder ls": "expect 1 '' larder ls"}
+READY = "await larder status; says ^ready larder status"
+ONLY_THE_CA = ("ls /mnt/disk*/larder/security*/* | diff - <(printf '%s/ca.pem\\n' "
+               "/mnt/disk1/larder/security /mnt/disk2/larder/security-copy)")
+KEEP_OLD_SECRETS = """
+cd /mnt/disk1/larder
+cp "$(awk -F'"' '/^secret =/ {print $2}' client.conf)" ~/old-secret; cp $CA ~/old-ca.pem
+"""
+OLD_SECRETS_FAIL = READY + """
+expect 1 '403.*different cluster secret' larder ls --secret ~/old-secret
+says 403 status_of -u app:$(secret_key_of app $TOP/old/credentials) https://localhost:9000
+expect 60 '' curl -s --cacert ~/old-ca.pem https://localhost:9000
+"""
 
 
 def follow(hosts, heading, *steps, **fill):
-    """A reader repeats `larder status` while the store repairs what a machine has missed."""
-    fill["larder status"] = "await larder status; larder status"
     return "".join(runbook(host, heading, steps, PAGE, **fill) for host in hosts)
 
 
-def new_secret(hosts, heading=LEAK):
+def new_secret(hosts, prefix="larder-new-ca:"):
     """Returns a script that stops these machines, and starts them with a new cluster secret."""
-    stop, create = (2, 3) if heading == LEAK else (1, 2)
-    others = {"store2 store3": " ".join(hosts[1:])}
-    return (follow(hosts, heading, stop) + follow(hosts[:1], heading, create, **others)
-            + follow(hosts, LEAK, 4))
+    fill = {"store2 store3": " ".join(hosts[1:]), "larder-new-ca:": prefix}
+    return follow(hosts, INSTALL, 1) + follow(hosts[:1], INSTALL, 2, **fill) + follow(hosts, INSTALL, 3)
+
+
+def rotate_all(host):
+    return follow([host], LEAK, 3, larder="says 'ended all sessions.*replace them yourself' larder")
 
 
 class SecretsTest(JobsTest):
@@ -68,11 +77,6 @@ class SecretsTest(JobsTest):
         super().setUp()
         with open(self.home / "machines.sh", "a") as functions:
             functions.write(pathlib.Path(__file__).with_name("secrets.sh").read_text())
-
-    def check_page(self, headings, *scripts):
-        """Runs the scripts, and checks that they print what the page shows below these headings."""
-        said = re.sub(r"https://\S+:3000", "https://store1:3000", self.apart("".join(scripts)))
-        assert_shown(said, "".join(section(PAGE, heading) for heading in headings))
 
 
 class ThreeMachines(SecretsTest):
@@ -120,12 +124,11 @@ class ThreeMachines(SecretsTest):
 
     def test_no_leaked_secret_works_after_the_procedure(self):
         """store3 is down during the procedure. The secrets of the operator are in files."""
-        self.check_page(
-            [LEAK], self.used_store(FILES), on("store3", "copy_secrets store3; systemctl stop larder-server"),
-            on("store1", "copy_secrets store1"), follow(["store1"], LEAK, 1), new_secret(HOSTS[:2]),
-            follow(["store1"], LEAK, 5), on("store3", "scp -p store1:/etc/larder/secret /etc/larder/"),
-            follow(["store3"], LEAK, 4), on("store1", AWAIT_FAILOVER),
-            follow(["store1"], LEAK, 8, **FINAL_CHECK),
+        self.check(
+            self.used_store(FILES), on("store3", "copy_secrets store3; systemctl stop larder-server"),
+            on("store1", "copy_secrets store1" + KEEP_OLD_SECRETS), new_secret(HOSTS[:2]),
+            rotate_all("store1"), on("store3", "scp -p store1:/etc/larder/secret /etc/larder/"),
+            follow(["store3"], INSTALL, 3), on("store1", AWAIT_FAILOVER), on("store1", OLD_SECRETS_FAIL),
             *(on(host, f"try_credentials old >$TOP/after-{host}") for host in HOSTS),
             on("store2", f"""
                 {SAME_USERS}; {VERIFY}
@@ -141,8 +144,8 @@ class ThreeMachines(SecretsTest):
     def test_no_job_puts_a_secret_on_a_data_disk(self):
         """The secrets of the operator are in MinIO's variables. As a control, store2 drops the setting."""
         dirs, hosts = "/mnt/disk{1,2}/larder", [*HOSTS, "store5"]
-        self.check_page(
-            [FROM_MACHINE], VARIABLES, self.used_store(f"echo oidc-ca=$TOP/issuer.pem >>{CONF}"),
+        self.check(
+            VARIABLES, self.used_store(f"echo oidc-ca=$TOP/issuer.pem >>{CONF}"),
             *(on(host, f"copy_secrets first-{host}; {LOSE_SECRETS}") for host in HOSTS),
             *(on(host, "systemctl start larder-server") for host in HOSTS),
             on("store1", f"""
@@ -150,7 +153,9 @@ class ThreeMachines(SecretsTest):
                 plug added /mnt/disk3; says Done larder disk add /mnt/disk3/larder
                 plug replaced /mnt/disk1; says Done larder disk replace /mnt/disk1/larder
                 {AWAIT_FAILOVER}"""),
-            on("store3", REINSTALL), follow(["store3"], FROM_MACHINE, OTHER="store1"),
+            on("store3", REINSTALL),
+            follow(["store3"], FROM_MACHINE, OTHER="store1",
+                   **{"larder join": f"says 'already belong to the store.*'{FAILOVER} larder join"}),
             on("store3", f"""
                 plug both1 /mnt/disk1; plug both2 /mnt/disk2; says {FAILOVER} larder disk replace {dirs}"""),
             on("store5", f"ssh store3 larder token | says Done larder join {dirs}; {SAME_USERS}; {VERIFY}"),
@@ -171,36 +176,37 @@ class ThreeMachines(SecretsTest):
 class SmallStores(SecretsTest):
     def first_machine(self):
         return (self.alone("store1", 2, "listen=0.0.0.0") + on("store1", "fill") + follow(["store1"], TURN_ON)
-                + follow(["store1"], BACK_UP)
+                + on("store1", ONLY_THE_CA) + follow(["store1"], BACK_UP)
+                + on("store1", "says var/lib/larder/secrets/security/token tar -tzf ~/larder-secrets.tgz")
                 + on("store1", "add_users; describe_users >$TOP/users; cp $CA ~"))
 
     def test_one_machine_loses_its_system_disk(self):
         """The backup is older than the users."""
-        self.check_page(
-            [TURN_ON, BACK_UP, FROM_BACKUP, WITHOUT], self.first_machine(), on("store1", REINSTALL),
-            follow(["store1"], FROM_BACKUP),
+        self.check(
+            self.first_machine(), on("store1", REINSTALL),
+            follow(["store1"], FROM_BACKUP), on("store1", READY),
             on("store1", f"{SAME_USERS}; cmp $CA ca.pem; {LOSE_SECRETS}; {REFUSES_TO_START}"),
             new_secret(["store1"]), follow(["store1"], WITHOUT), on("store1", """
-                intact; expect 1 differ cmp $CA ca.pem; add_users
+                says 'all is well' larder verify; intact; expect 1 differ cmp $CA ca.pem; add_users
                 says 200 status_of -u app:$(secret_key_of app) https://store1:9000/objects/1
                 says 403 status_of https://store1:9000/objects/1"""))
 
     def test_two_machines_that_joined_with_a_token(self):
         """A backup of the index from before the leak brings back no secret key."""
         hosts = HOSTS[:2]
-        self.check_page(
-            [LEAK], self.first_machine(), self.installed("store2", 2),
+        self.check(
+            self.first_machine(), self.installed("store2", 2),
             follow(["store2"], FROM_MACHINE, OTHER="store1"),
-            new_secret(hosts, CHANGE), follow(["store1"], CHANGE, 4),
+            new_secret(hosts, prefix=""), on("store1", READY),
             on("store1", f"{SAME_USERS}; cmp $CA ca.pem; copy_secrets old"),
             on("store1", f"{LOSE_SECRETS}; {REFUSES_TO_START}"),
             follow(["store1"], FROM_MACHINE, OTHER="store2"), on("store1", "cmp $CA ca.pem"),
             on("store2", "mkdir /var/backups/larder; larder backup /var/backups/larder/index"),
-            follow(["store1"], LEAK, 1), new_secret(hosts), follow(["store1"], LEAK, 5),
+            on("store1", KEEP_OLD_SECRETS), new_secret(hosts), rotate_all("store1"),
             on("store1", "await larder status"),
-            runbook("store1", "Restore the index from a backup"), on("store1", """
+            restore_index("store1", "store2"), on("store1", """
                 await request -f -u app:$(secret_key_of app new-keys) https://store1:9000/objects/1"""),
-            follow(["store1"], LEAK, 8, **FINAL_CHECK), on("store2", f"""
+            on("store1", OLD_SECRETS_FAIL), on("store2", f"""
                 plug both1 /mnt/disk1; plug both2 /mnt/disk2
                 says Done larder disk replace /mnt/disk{{1,2}}/larder; {SAME_USERS}; {VERIFY}"""))
 

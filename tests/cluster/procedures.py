@@ -2,22 +2,23 @@
 
 A procedure is the numbered list below a heading. Its commands are in fenced blocks within the steps:
 
-    ### Remove a volume
-    1. Move its replicas to the other volumes.
+    ### Move or rename a volume
+    1. Stop the server.
 
        ```sh
-       larder drain --wait VOLUME
+       systemctl stop larder-volume
        ```
 
-A step that links to "#move-the-index-away" begins with the commands of that section.
+In a section without a numbered list, each block of commands is a step. A procedure can also be a row of a
+table, whose first cell is its name. Its one step is then the `larder` commands in that row.
 
-The last step may show its output in a ```text block, in which `...` stands for omitted text.
+A procedure may show its output in a ```text block, in which `...` stands for omitted text.
 
 A test supplies only what the page leaves to the reader:
 
-    procedures.run(cluster, "tools/manual/larder-services.7.md", "Remove a volume",
-                   fill={"VOLUME": volume.address},
-                   instead={"systemctl stop larder-volume": volume.stop, 3: swap_the_disk})
+    procedures.run(cluster, "tools/manual/larder-services.7.md", "Move or rename a volume",
+                   fill={"NEW": new.address},
+                   instead={"systemctl stop larder-volume": volume.stop, 2: new.start})
 """
 import os
 import re
@@ -27,25 +28,44 @@ import subprocess
 from harness import BIN, ROOT, SLOW, patience
 
 
-def _step_texts(page, heading):
+def _sections(page):
+    """Returns the heading and the text of each section."""
     with open(os.path.join(ROOT, page)) as f:
-        sections = re.split(r"^#+ +(.*)\n", f.read(), flags=re.M)
-    found = [text for title, text in zip(sections[1::2], sections[2::2]) if title == heading]
+        parts = re.split(r"^#+ +(.*)\n", f.read(), flags=re.M)
+    return list(zip(parts[1::2], parts[2::2]))
+
+
+def _section(page, heading):
+    found = [text for title, text in _sections(page) if title == heading]
     assert len(found) == 1, "%s has %d headings '%s'" % (page, len(found), heading)
-    items = re.findall(r"^(\d+)\. (.*\n(?:(?: .*)?\n)*)", found[0], flags=re.M)
+    return found[0]
+
+
+def _step_texts(page, heading):
+    section = _section(page, heading)
+    items = re.findall(r"^(\d+)\. (.*\n(?:(?: .*)?\n)*)", section, flags=re.M)
     numbers = [int(number) for number, _ in items]
-    assert items and numbers == list(range(1, len(items) + 1)), \
+    assert numbers == list(range(1, len(items) + 1)), \
         "'%s' must have one numbered list, but its steps are %s" % (heading, numbers)
-    return [_moving_the_index() + text if "#move-the-index-away)" in text else text for _, text in items]
+    texts = [text for _, text in items] or re.findall(r"```sh\n.*?```", section, flags=re.S)
+    assert texts, "'%s' has neither steps nor commands" % heading
+    return texts
 
 
-def _moving_the_index():
-    with open(os.path.join(ROOT, "tools/manual/larder-recovery.7.md")) as f:
-        return re.search(r"^### Move the index away\n(.*?)^#", f.read(), flags=re.M | re.S)[1]
+def rows(page, heading):
+    """The rows of a section's table, as a dictionary from the first cell to the code in the other cells."""
+    cells = re.findall(r"^\| (.*?) \|(.*)", _section(page, heading), flags=re.M)
+    return {name: re.findall(r"`(.*?)`", others) for name, others in cells[1:]}
 
 
 def steps(page, heading):
-    """The steps of the procedure below a heading, each as the list of its command lines."""
+    """The steps of a procedure, each as the list of its command lines.
+
+    For a row of a table, `heading` is a pair: the heading of the section, and the row's first cell.
+    """
+    if isinstance(heading, tuple):
+        section, name = heading
+        return [[code for code in rows(page, section)[name] if code.startswith("larder ")]]
     return [[line.strip()
              for block in re.findall(r"```sh\n(.*?)```", text, flags=re.S)
              for line in block.replace("\\\n", " ").splitlines() if line.strip()]
@@ -53,20 +73,21 @@ def steps(page, heading):
 
 
 def assert_shown(page, heading, output):
-    """Checks that `output` has the lines that the procedure's last step shows, with any numbers in them."""
-    shown, = re.findall(r"```text\n(.*?)```", _step_texts(page, heading)[-1], flags=re.S)
+    """Checks that `output` has the lines of the procedure's last output, with any numbers in them."""
+    shown = re.findall(r"```text\n(.*?)```", _section(page, heading), flags=re.S)[-1]
     for line in map(str.strip, shown.splitlines()):
         pattern = re.sub(r"\d[\d,]*(?<!,)", r"[0-9,]+", ".*".join(map(re.escape, line.split("..."))))
         assert re.search("^%s$" % pattern, output, flags=re.M) or not line, \
             "'%s' shows '%s', but the output is:\n%s" % (heading, line, output)
 
 
-def headings(page):
-    """The headings of all procedures on a page, so that a test can check that it leaves none out."""
-    with open(os.path.join(ROOT, page)) as f:
-        sections = re.split(r"^#+ +(.*)\n", f.read(), flags=re.M)
-    return [title for title, text in zip(sections[1::2], sections[2::2])
-            if re.search(r"^1\. ", text, flags=re.M)]
+def headings(page, blocks=False):
+    """The headings of all numbered procedures on a page, so that a test can check that it leaves none out.
+
+    With `blocks`, a section with a block of commands counts too.
+    """
+    return [title for title, text in _sections(page)
+            if re.search(r"^1\. ", text, flags=re.M) or blocks and "```sh" in text]
 
 
 def _shell(cluster, line, url, statuses):
@@ -85,7 +106,7 @@ def _quote(value):
 def run(cluster, page, heading, fill=None, instead=None, master=None, findings=False):
     """Runs every command in the cluster's directory, and returns the output of the last one.
 
-    Every command must exit with 0, and the last step must have one.
+    Every command must exit with 0.
 
     A command that the page runs as the user `larder` runs as the test's user, who owns the cluster.
 
@@ -98,7 +119,6 @@ def run(cluster, page, heading, fill=None, instead=None, master=None, findings=F
     """
     fill, instead = fill or {}, instead or {}
     procedure = steps(page, heading)
-    assert procedure[-1], "'%s' does not end with a command that confirms success" % heading
     unused, output = set(instead), None
     for number, commands in enumerate(procedure, 1):
         for line in commands or [number]:

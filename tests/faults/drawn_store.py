@@ -163,7 +163,7 @@ class DrawnStoreTest(OrchestratedTest):
             disk.machine.await_exit(0)
 
     def forget(self, disk):
-        """Does steps 2 and 3 of larder-by-hand(7), 'Remove a disk', while the disk's machine is stopped."""
+        """Removes a disk as in larder-by-hand(7), 'The jobs', while the disk's machine is stopped."""
         disk.machine.disks.remove(disk)
         disk.unplug()
         self.launch(disk.machine, options=["--setup-only", "--forget", disk.path])

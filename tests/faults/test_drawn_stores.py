@@ -265,7 +265,7 @@ class DrawnStores(DrawnStoreTest):
             self.accept_new_disk(disk)
 
     def removed_disk(self, _):
-        """Follows larder-by-hand(7), 'Remove a disk', for a disk that has died."""
+        """Removes a disk that has died, as in larder-by-hand(7), 'The jobs'."""
         if self.endangered(self.rotten, [[disk] for disk in self.all_disks()]):
             self.scrub()
         disk = self.rng.choice([disk for disk in self.all_disks() if not disk.is_first])

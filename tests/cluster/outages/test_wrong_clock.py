@@ -85,8 +85,8 @@ class OneMaster(LockTest, LifecycleTest):
         self.expect(self.s3.delete(self.k, versionId=short), 204)
         self.restart(2 * YEAR)
         self.is_kept(long)
-        procedures.run(self.c, "tools/manual/larder-recovery.7.md", "The master does not trust its clock",
-                       instead={1: lambda: None})
+        procedures.run(self.c, "tools/manual/larder-recovery.7.md", "The master does not trust its clock")
+        self.assertEqual(self.c.larder("status").returncode, 0)
         self.c.master.kill()
         self.c.start_master()
         self.assertEqual(self.warning(), "")

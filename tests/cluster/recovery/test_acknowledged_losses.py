@@ -101,9 +101,8 @@ class Replicas(LossTest, LockTest):
     def test_a_second_loss_is_reported_again(self):
         c = self.small_store()
         self.lose_files(c)
-        said = procedures.run(c, "tools/manual/larder-recovery.7.md", "Acknowledge a loss", {"KEY": "lost"},
-                              {1: lambda: None})
-        self.assertIn(ONE_LOSS, said)
+        procedures.run(c, "tools/manual/larder-recovery.7.md", "Acknowledge a loss", {"KEY": "lost"})
+        self.assertIn(ONE_LOSS, run(self, c, 0, "status"))
         self.assertIn(ONE_LOSS, on_terminal(c, "status")[1])
         self.recover(c, c.volume_of(c.record("/lost")["volumes"][0]))
         self.move_away(c, [file.path for file in coding.files_of(c, "/lost")])

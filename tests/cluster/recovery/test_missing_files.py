@@ -17,7 +17,8 @@ class MissingFilesTest(HealingTest):
 
     def follow(self, c, old, new):
         fill = {"OLD": old, "DIR": new.dir, "ASIDE": c.path("aside")}
-        return procedures.run(c, PAGE, HEADING, fill, findings=True)
+        procedures.run(c, PAGE, HEADING, fill, findings=True)
+        return c.larder("verify", "--missing-files").stderr.decode()
 
     def test_a_disk_that_was_given_up(self):
         c = self.new_cluster(volumes=1, subvolumes=1, master_options=["--grace", "0s", "--overwrite"])
@@ -52,7 +53,7 @@ class MissingFilesTest(HealingTest):
         self.assertRegex(said, "missing +/large on " + old.address)
         self.run_tool(c, 2, "verify", "--missing-files", "--repair")
 
-        procedures.assert_shown(PAGE, HEADING, self.follow(c, old.dir, new))
+        self.assertIn("larder: 0 keys that cannot be read\n", self.follow(c, old.dir, new))
         self.assertEqual(sorted(c.list()["keys"]), sorted(values))
         self.assertEqual(c.list(what="unlinked")["keys"], ["/heal/2"])
         for key, value in values.items():

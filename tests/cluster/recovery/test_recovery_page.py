@@ -11,14 +11,16 @@ from timing import racing, real_timeouts
 
 PAGE = "tools/manual/larder-recovery.7.md"
 SERVICES = "tools/manual/larder-services.7.md"
-CHECK, SHARD = "Check that all is well", "A shard's index is lost"
-ONE_INDEX = "Restore or rebuild the index of a separate master"
+CHECK, INDEX = "Check that all is well", "Restore or rebuild the index"
 # The commands that a reader skips to take each way through that procedure.
 RESTORE, REBUILD = ["larder rebuild"], ["larder restore", "--repair"]
-# clients/test_production.py runs these two.
-SERVER_INDEX = ["Restore the index from a backup", "Rebuild the index from the objects"]
-# clients/test_disks_page.py runs these two.
-FETCH, ERASE = "Fetch the index from another machine", "Before you erase an old disk"
+# clients/test_production.py runs these three.
+SERVER_INDEX = ["Move the index away", "Restore the index from a backup",
+                "Rebuild the index from the objects"]
+ERASE = "Before you erase an old disk"  # clients/test_recover_command.py runs this one.
+UNKNOWN = "Bring back unknown objects"  # test_recover_unknown.py runs this command.
+RETURNS = "A machine returns"  # test_failover_returns.py and test_failover_cut_off.py take these steps.
+READ = "Read objects without larder"  # test_server_disks.py runs this one.
 CLOCK = "The master does not trust its clock"  # test_wrong_clock.py runs this one.
 TOO_LATE = "A disk returns too late"  # test_given_up_disks.py runs this one.
 OLDER_COPY = "An older copy of a disk was put back"  # test_failover_snapshots.py takes these steps.
@@ -32,17 +34,19 @@ def index_of(master):
     return master.argv[master.argv.index("--db") + 1]
 
 
-def follow(store, heading, master, start, skip=(), shard="2"):
-    """Runs a procedure for one master, without the commands that contain a string in `skip`."""
+def follow(store, master, start, skip, shard=None):
+    """Recovers the index of one master, without the commands that contain a string in `skip`."""
     instead = {}
-    for line in (line for step in procedures.steps(SERVICES, heading) for line in step):
+    for line in (line for step in procedures.steps(SERVICES, INDEX) for line in step):
         if line.startswith("systemctl "):
             instead[line] = {"stop": master.stop, "start": start}[line.split()[1]]
         elif any(text in line for text in skip):
             instead[line] = lambda: None
-    fill = {"INDEX": index_of(master), "VOLUMES": ",".join(store.names()), "URL": store.url,
-            "NAME": shard, "OPTIONS": []}
-    return procedures.run(store, SERVICES, heading, fill, instead)
+
+    options = ["--shard", shard] if shard else []
+    if "larder restore" in skip:
+        options += ["--join", store.url] if shard else ["--volumes", ",".join(store.names())]
+    procedures.run(store, SERVICES, INDEX, {"INDEX": index_of(master), "OPTIONS": options}, instead)
 
 
 class RecoveryPageTest(ShardsTest):
@@ -60,7 +64,7 @@ class RecoveryPageTest(ShardsTest):
         store.wait_idle()
         return store
 
-    def recover(self, store, heading, master, skip=()):
+    def recover(self, store, master, skip, shard=None):
         store.lose_index(master)
 
         def start():  # systemctl returns when the master is ready, or after five seconds
@@ -70,12 +74,13 @@ class RecoveryPageTest(ShardsTest):
                 poll("the master is ready", 30, lambda: store.admin("/admin/status", master)["ready"])
                 store.wait_connected()
 
-        output = follow(store, heading, master, start, skip)
-        procedures.assert_shown(SERVICES, heading, output)
-        self.confirm(store, output)
+        follow(store, master, start, skip, shard)
+        self.confirm(store)
 
-    def confirm(self, store, output):
-        self.assertTrue(output.rstrip().endswith("all is well"), output)
+    def confirm(self, store):
+        verified = store.larder("verify")
+        self.assertEqual(verified.returncode, 0, verified)
+        self.assertTrue(verified.stdout.endswith(b"all is well\n"), verified)
         poll("the status is good", 30, lambda: store.larder("status").returncode == 0, every=0.2)
         found = collections.defaultdict(list)
         for volume in store.volumes:
@@ -86,20 +91,19 @@ class RecoveryPageTest(ShardsTest):
                                  for key, data in self.objects.items()})
 
     def test_every_procedure_is_tested(self):
-        self.assertEqual(procedures.headings(PAGE),
-                         [CHECK, FETCH, *SERVER_INDEX, DOUBT, ERASE, TOO_LATE, OLDER_COPY, TAR_COPY, LOSS,
-                          CLOCK])
-        separate = procedures.headings(SERVICES)
-        self.assertEqual(separate[separate.index(ONE_INDEX):], [ONE_INDEX, SHARD, *ETCD])
+        self.assertEqual(procedures.headings(PAGE, blocks=True),
+                         [CHECK, *SERVER_INDEX, DOUBT, ERASE, UNKNOWN, TOO_LATE, RETURNS, OLDER_COPY,
+                          TAR_COPY, READ, LOSS, CLOCK])
+        separate = procedures.headings(SERVICES, blocks=True)
+        self.assertEqual(separate[separate.index(INDEX):], [INDEX, *ETCD])
 
     def test_one_index(self):
         store = self.used_store(1)
-        self.recover(store, ONE_INDEX, store.master, RESTORE)
-        self.recover(store, ONE_INDEX, store.master, REBUILD)
+        self.recover(store, store.master, RESTORE)
+        self.recover(store, store.master, REBUILD)
         os.remove(os.path.join(store.volumes[0].dir, store.files(store.volumes[0])[0]))
-        output = procedures.run(store, PAGE, CHECK)
-        procedures.assert_shown(PAGE, CHECK, output)
-        self.confirm(store, output)
+        procedures.assert_shown(PAGE, CHECK, procedures.run(store, PAGE, CHECK))
+        self.confirm(store)
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     @real_timeouts
@@ -118,28 +122,30 @@ class RecoveryPageTest(ShardsTest):
             for master in store.masters:
                 store.lose_index(master)
                 master.argv += ["--cluster-prefix", prefix]
-            self.confirm(store, follow(store, ONE_INDEX, first, start, way))
+            follow(store, first, start, way)
+            self.confirm(store)
 
     def test_shards(self):
         store = self.used_store(2)
-        self.recover(store, SHARD, store.shards[1], skip=["larder rebuild"])
-        # If only one shard is lost, its rebuilt index must be complete even without step 4.
-        self.recover(store, SHARD, store.shards[1], skip=["larder restore", "--repair"])
+        self.recover(store, store.shards[1], RESTORE, shard="2")
+        # If only one shard is lost, its rebuilt index must be complete even without the last step.
+        self.recover(store, store.shards[1], REBUILD, shard="2")
 
     def test_several_shards(self):
         store = self.used_store(3)
         second, third = store.shards[1:]
         for master in second, third:
             store.lose_index(master)
-        # Steps 1 to 3 are done for each shard. The first round skips the later steps.
-        follow(store, SHARD, second, second.start, ["larder restore", "larder verify"])
+        # The last step waits until all shards are running.
+        follow(store, second, second.start, REBUILD, shard="2")
         with racing():  # The status stays partial until the index is repaired.
-            self.confirm(store, follow(store, SHARD, third, third.start, ["larder restore"], shard="3"))
+            follow(store, third, third.start, ["larder restore"], shard="3")
+            self.confirm(store)
 
     def test_all_shards(self):
         store = self.used_store(2)
         store.lose_index(store.shards[1])
-        self.recover(store, ONE_INDEX, store.master, REBUILD)
+        self.recover(store, store.master, REBUILD)
 
 
 if __name__ == "__main__":

@@ -11,11 +11,11 @@ from timing import racing
 
 PAGE = "tools/manual/larder-services.7.md"
 STOP, START = "systemctl stop larder-volume", "systemctl start larder-volume"
-DISABLE = "systemctl disable --now larder-volume"
-ADD, REMOVE, GIVE_UP = "Add a volume", "Remove a volume", "Give up a lost volume or disk"
+ADD, REMOVE, GIVE_UP, GIVE_UP_DISK, REFILL = ROWS = [
+    ("Volumes", job) for job in ("Add a volume", "Remove a volume", "Give up a lost volume",
+                                 "Give up a failed disk", "Refill an empty volume")]
 SWAP, MOVE_DISK = "Swap the disk of a subvolume", "Move a subvolume to another disk"
-MOVE, REFILL = "Move or rename a volume", "Refill an empty volume"
-REPLACE_MASTER = "Replace the master's machine"  # clients/test_services.py runs this one.
+MOVE = "Move or rename a volume"
 
 
 class ProceduresTest(ClusterTest):
@@ -28,28 +28,32 @@ class ProceduresTest(ClusterTest):
         return self.c, self.volume
 
     def follow(self, heading, instead=None, without=None, **fill):
-        """Runs a procedure, and checks the replicas. `without` is a volume that has left."""
+        """Runs a procedure, checks the replicas, and returns the status. The volume `without` leaves."""
         with racing():  # A procedure must include all the waiting that it needs.
             output = procedures.run(self.c, PAGE, heading, dict(self.fill, **fill), instead)
-        procedures.assert_shown(PAGE, heading, output)
+            if heading == REMOVE:
+                without.stop()
+            status = self.c.larder("status")
+        self.assertEqual(status.returncode, 0, output + status.stdout.decode())
+        self.assertRegex(status.stdout, b"(?m)^ready$")
         replicas.confirm(self.c, self.objects, [v for v in self.c.volumes if v is not without])
-        return output
+        return status.stdout.decode()
 
     def test_no_procedure_is_left_out(self):
-        headings = procedures.headings(PAGE)
-        self.assertEqual(headings[headings.index(ADD):headings.index("Several masters")],
-                         [ADD, REMOVE, GIVE_UP, SWAP, MOVE_DISK, MOVE, REFILL, REPLACE_MASTER])
+        self.assertEqual([("Volumes", job) for job in procedures.rows(PAGE, "Volumes")], ROWS)
+        headings = procedures.headings(PAGE, blocks=True)
+        self.assertEqual(headings[headings.index(SWAP):headings.index("Several masters")],
+                         [SWAP, MOVE_DISK, MOVE])
 
     def test_add_a_volume(self):
         c, _ = self.store(2)
-        new = c.new_volume(start=False)
-        self.follow(ADD, {1: new.start}, NEW=new.address)
+        new = c.new_volume()
+        self.follow(ADD, NEW=new.address)
         self.assertTrue(c.files(new))
 
     def test_retire_a_machine(self):
         _, volume = self.store()
-        output = self.follow(REMOVE, {DISABLE: volume.stop}, without=volume)
-        self.assertNotIn(volume.address, output)
+        self.assertNotIn(volume.address, self.follow(REMOVE, without=volume))
 
     def test_give_up_a_lost_volume(self):
         _, volume = self.store()
@@ -62,7 +66,8 @@ class ProceduresTest(ClusterTest):
         self.assertTrue(replicas.short(c, self.objects))
         os.mkdir(volume.dir + "/sv01")
         # Only clients/test_services.py formats and mounts a device.
-        skipped = {line: lambda: None for step in procedures.steps(PAGE, SWAP)[:2] for line in step}
+        unmount, _, (chown, *_) = procedures.steps(PAGE, SWAP)
+        skipped = dict.fromkeys([*unmount, 2, chown], lambda: None)
         self.follow(SWAP, {**skipped, STOP: volume.stop, START: volume.start})
 
     def test_give_up_a_failed_disk(self):
@@ -70,7 +75,7 @@ class ProceduresTest(ClusterTest):
         kept = [path for path in c.files(volume) if path.startswith("sv00/")]
         os.rename(volume.dir + "/sv01", c.path("failed"))
         poll("the disk is down", 20, lambda: re.search(rb"/sv01 +down", c.larder("status").stdout), every=0.1)
-        self.assertRegex(self.follow(GIVE_UP, VOLUME=volume.address + "/sv01"), r"/sv01 +given-up")
+        self.assertRegex(self.follow(GIVE_UP_DISK), r"/sv01 +given-up")
         self.assertEqual(c.files(volume), kept)
         c.wait_idle()  # Nothing waits for the disk any more.
         c.master.stop()
@@ -112,19 +117,16 @@ class ProceduresTest(ClusterTest):
         if not shutil.which("nginx") and not os.path.exists("/usr/sbin/nginx"):
             self.skipTest("needs nginx")
         c, volume = self.store(2, nginx=True)
-        new = c.new_volume(nginx=True, start=False)
-        self.follow(ADD, {1: new.start}, NEW=new.address)
-        self.follow(REMOVE, {DISABLE: volume.stop}, volume)
+        self.follow(ADD, NEW=c.new_volume(nginx=True).address)
+        self.follow(REMOVE, without=volume)
 
     def test_replace_a_dead_machine(self):
         c, volume = self.store(2)
         volume.kill()
         shutil.rmtree(volume.dir)
-
-        def start():
-            volume.start()
-            poll("it is foreign", 20, lambda: b"foreign" in c.larder("status").stdout, every=0.1)
-        self.follow(REFILL, {1: start})
+        volume.start()
+        poll("it is foreign", 20, lambda: b"foreign" in c.larder("status").stdout, every=0.1)
+        self.follow(REFILL)
 
 
 if __name__ == "__main__":
