@@ -131,6 +131,18 @@ class Setup(Site, ServerTest):
         self.assertEqual(json.loads((self.target / "@larder/settings.json").read_text()),
                          [{"bucket": "photos", "policy": policy}])
 
+    def test_a_bucket_is_closed_in_the_copy_before_its_next_object_arrives(self):
+        self.source.larder("bucket", "photos", "--public", "on")
+        self.shell("larder offsite setup ./copy")
+        settings = self.target / "@larder/settings.json"
+        self.assertIn("Allow", settings.read_text())
+        service = self.start_service()
+
+        self.source.larder("bucket", "photos", "--public", "off")
+        self.fill(self.source, {"/photos/secret": b"private"})
+        service.wait("the object is copied", (self.target / "photos/secret").exists)
+        self.assertNotIn("Allow", settings.read_text())
+
     def test_a_deny_for_everyone_must_exempt_the_token(self):
         def allow_only(*names):
             deny = {"Effect": "Deny", "NotPrincipal": {"AWS": names}, "Action": "s3:*",

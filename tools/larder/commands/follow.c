@@ -126,6 +126,13 @@ static bool job_may_begin(const struct follower *follower)
     return !follower->job || follower->job->may_begin(follower->job->arg);
 }
 
+static void job_before_copy(const struct follower *follower, const struct buf *names,
+                            bool is_trusted)
+{
+    if (follower->job)
+        follower->job->before_copy(follower->job->arg, names, is_trusted);
+}
+
 /* --- The watch's thread --- */
 
 static void expect_gap(struct follower *follower)
@@ -307,10 +314,11 @@ static void apply_batch(struct follower *follower, const char *const *events, si
                     (is_withheld || !follows_others(follower));
         if (!has_deleted && !only_adds)
             has_deleted = buf_ok(&deleted) && rclone_delete(&follower->remotes, &deleted);
-        if (!has_copied)
-            has_copied =
-                buf_ok(&written) && rclone_copy(&follower->remotes, &written,
-                                                only_adds ? RCLONE_KEEP : RCLONE_OVERWRITE);
+        if (!has_copied && buf_ok(&written)) {
+            job_before_copy(follower, &written, !only_adds);
+            has_copied = rclone_copy(&follower->remotes, &written,
+                                     only_adds ? RCLONE_KEEP : RCLONE_OVERWRITE);
+        }
     }
     if (has_deleted && has_copied && !only_adds &&
         (!follower->has_encrypted || rclone_check_labels(&follower->remotes, &written)))
@@ -619,15 +627,19 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
     if (suspects)
         history_withhold(&follower->history);
     if (has_too_many || suspects ||
-        (current_verdict(follower) == HISTORY_BROKEN && !extras->allowed))
+        (current_verdict(follower) == HISTORY_BROKEN && !extras->allowed)) {
+        job_before_copy(follower, NULL, false);
         return add_missing(follower, extras) && accept_source(follower, extras) ? COMPARED
                                                                                 : COMPARISON_FAILED;
+    }
     if (current_verdict(follower) != HISTORY_UNBROKEN && extras->allowed) {
         extras_log_unseen(extras, &follower->prefix, "deleting");
         extras_log_differing(extras, &follower->remotes, &follower->prefix, "replacing");
     }
     if (!accept_source(follower, extras))
         return COMPARISON_FAILED;
+
+    job_before_copy(follower, NULL, true);
     bool has_deleted = rclone_delete(&follower->remotes, &extras->seen) &&
                        rclone_delete(&follower->remotes, &extras->unseen);
     bool has_copied = is_empty || rclone_copy_all(&follower->remotes, RCLONE_OVERWRITE);

@@ -6,6 +6,8 @@
 #include <stddef.h>
 #include <time.h>
 
+struct buf;
+
 struct follow_round {
     time_t complete_at;  /* Unless this is 0, the target has every change up to that time. */
     size_t outside_keys; /* The last comparison has left out this many objects in no bucket. */
@@ -26,6 +28,10 @@ struct follow_job {
      */
     bool (*may_begin)(void *arg);
     bool (*may_continue)(void *arg);
+    /* Precedes the copying of `names`, which has one name per line, or of everything if that is
+     * NULL. If `is_trusted` is false, the source may have lost something, so nothing is replaced.
+     */
+    void (*before_copy)(void *arg, const struct buf *names, bool is_trusted);
     /* Follows each round in which the source's history is unbroken. After a failure, the copy
      * counts as incomplete. */
     bool (*end_round)(void *arg, const struct follow_round *round);

@@ -11,6 +11,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/access/restore_key.h"
+#include "common/base/json.h"
 #include "common/base/loop.h"
 #include "tools/larder/api/offsite_reports.h"
 #include "tools/larder/follow/follow_job.h"
@@ -25,7 +27,7 @@
 #include "tools/larder/terminal/output.h"
 
 enum {
-    SETTINGS_MS = 5 * 60 * 1000, /* A continuous copy saves the settings this often. */
+    SETTINGS_MS = 5 * 60 * 1000, /* A continuous copy saves all settings this often. */
     POLL_MS = 200,
     /* These three are the same as in the package's units. */
     RETRY_SECONDS = 10,
@@ -42,7 +44,8 @@ struct copy {
     bool is_sealed;  /* TARGET may have a seal, which must go before any object changes. */
     struct buf seal; /* The seal that TARGET had when the attempt began. */
     struct rclone_counts counts;
-    uint64_t add_at_ms, save_at_ms; /* When the settings are next added to, and replaced. */
+    struct json *settings; /* The settings that TARGET has, or NULL if they are unknown. */
+    uint64_t save_at_ms;   /* When the settings of all buckets are next saved. */
     uint64_t report_at_ms;
 };
 
@@ -78,14 +81,41 @@ static bool may_begin(void *arg)
     if (copy->is_sealed && !write_seal(copy, ""))
         return false;
     copy->is_sealed = false;
+    return true;
+}
 
-    /* New buckets and protections precede their objects, in case the copy never completes. A
-     * failure must not keep the objects from being copied, and end_round() tries again. */
-    if (loop_now_ms() >= copy->add_at_ms) {
-        (void)!offsite_save_settings(copy->store.client, copy->target.path.data, false);
-        copy->add_at_ms = loop_now_ms() + SETTINGS_MS;
+/* Returns true if TARGET has the current settings of each bucket in which `names` has an object. */
+static bool has_settings_for(const struct copy *copy, const struct buf *names)
+{
+    SCOPED_BUF bucket = BUF_INIT;
+    for (const char *name = buf_text(names); *name; name = strchr(name, '\n') + 1) {
+        size_t len = strcspn(name, "/\n");
+        bool is_same_bucket = len == bucket.len && !memcmp(name, buf_text(&bucket), len);
+        if (is_same_bucket)
+            continue;
+
+        buf_clear(&bucket);
+        buf_add(&bucket, name, len);
+        if (!restore_is_bucket_name(buf_text(&bucket)))
+            continue;
+        if (!offsite_settings_are_current(copy->store.client, copy->settings, bucket.data))
+            return false;
     }
     return true;
+}
+
+/* Saves the settings ahead of the objects, so that a restore cannot put a new object under an
+ * outdated policy. A failure does not keep the objects from being copied, and end_round() tries
+ * again. */
+static void before_copy(void *arg, const struct buf *names, bool is_trusted)
+{
+    struct copy *copy = arg;
+    if (names && has_settings_for(copy, names))
+        return;
+
+    enum saving saving = is_trusted ? SAVE_EXISTING : SAVE_ADDITIONS;
+    if (!offsite_save_settings(copy->store.client, copy->target.path.data, saving, &copy->settings))
+        copy->save_at_ms = 0;
 }
 
 static bool may_continue(void *arg)
@@ -128,9 +158,9 @@ static bool end_round(void *arg, const struct follow_round *round)
 
     /* The history is unbroken, so the settings are right even if an object could not be copied. */
     if (!offsite_target_check_marker(path, copy->store.token.store) ||
-        !offsite_save_settings(copy->store.client, path, true))
+        !offsite_save_settings(copy->store.client, path, SAVE_ALL, &copy->settings))
         return false;
-    copy->add_at_ms = copy->save_at_ms = loop_now_ms() + SETTINGS_MS;
+    copy->save_at_ms = loop_now_ms() + SETTINGS_MS;
 
     /* Without a seal, a reboot would make the next copy withhold the day's deletions. */
     if (copy->once) {
@@ -193,6 +223,7 @@ static int attempt(const struct offsite_options *options, bool once)
                                                      .seal = buf_text(&copy.seal),
                                                      .may_begin = may_begin,
                                                      .may_continue = may_continue,
+                                                     .before_copy = before_copy,
                                                      .end_round = end_round,
                                                      .arg = &copy});
     }
@@ -203,6 +234,7 @@ static int attempt(const struct offsite_options *options, bool once)
 
     buf_free(&copy.counts.misfits);
     buf_free(&copy.seal);
+    json_free(copy.settings);
     offsite_target_free(&copy.target);
     offsite_store_close(&copy.store);
     offsite_config_free(&copy.config);

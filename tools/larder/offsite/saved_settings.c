@@ -94,7 +94,7 @@ static void begin_bucket(struct buf *out)
 
 /* Keeps the `old` settings if the bucket's cannot be read, or if its restore is unfinished. */
 static bool add_current(struct buf *out, struct client *client, const char *bucket,
-                        const struct json *old, bool is_complete)
+                        const struct json *old, enum saving saving)
 {
     SCOPED_JSON *current = NULL;
     bool good = offsite_fetch_settings(client, bucket, &current);
@@ -105,7 +105,7 @@ static bool add_current(struct buf *out, struct client *client, const char *buck
     begin_bucket(out);
     if (!is_usable)
         json_add_value(out, old);
-    else if (old && !is_complete)
+    else if (old && saving == SAVE_ADDITIONS)
         restore_add_with_new_protection(out, old, current);
     else
         json_add_value(out, current);
@@ -128,8 +128,12 @@ static void add_absent(struct buf *out, const struct json *saved, const struct b
     }
 }
 
-bool offsite_save_settings(struct client *client, const char *path, bool is_complete)
+bool offsite_save_settings(struct client *client, const char *path, enum saving saving,
+                           struct json **known)
 {
+    json_free(*known);
+    *known = NULL;
+
     SCOPED_BUF before = BUF_INIT, text = BUF_INIT, why = BUF_INIT;
     struct bucket_list list;
     if (!read_file(path, &before))
@@ -147,9 +151,9 @@ bool offsite_save_settings(struct client *client, const char *path, bool is_comp
         const char *name = list.items[i].name;
         const struct json *old = json_find(saved, "bucket", name);
         if (restore_is_bucket_name(name))
-            good &= add_current(&text, client, name, old, is_complete);
+            good &= add_current(&text, client, name, old, saving);
     }
-    if (!is_complete)
+    if (saving != SAVE_ALL)
         add_absent(&text, saved, &list);
     buf_adds(&text, "\n]\n");
     buckets_free(&list);
@@ -158,7 +162,23 @@ bool offsite_save_settings(struct client *client, const char *path, bool is_comp
         output_error("cannot save the buckets' settings: out of memory");
         return false;
     }
-    if (!buf_equal(&text, &before))
-        good &= write_file(path, &text);
+    if (!buf_equal(&text, &before) && !write_file(path, &text))
+        return false;
+
+    *known = restore_parse_settings(text.data, text.len);
     return good;
+}
+
+bool offsite_settings_are_current(struct client *client, const struct json *known,
+                                  const char *bucket)
+{
+    const struct json *saved = json_find(known, "bucket", bucket);
+    SCOPED_JSON *current = NULL;
+    if (!saved || !offsite_fetch_settings(client, bucket, &current))
+        return false;
+
+    SCOPED_BUF saved_text = BUF_INIT, current_text = BUF_INIT;
+    json_add_value(&saved_text, saved);
+    json_add_value(&current_text, current);
+    return buf_ok(&current_text) && buf_equal(&saved_text, &current_text);
 }

@@ -11,10 +11,19 @@
 struct client;
 struct json;
 
-/* Saves the settings in the TARGET `path`, unless they are unchanged. Set `is_complete` only after
- * a complete copy. Otherwise the store may have lost something, so only new buckets and new
- * protections are added. */
-bool offsite_save_settings(struct client *client, const char *path, bool is_complete) MUST_CHECK;
+enum saving {
+    SAVE_ADDITIONS, /* Only adds buckets and protections, because the store may have lost some. */
+    SAVE_EXISTING,  /* Keeps the entries of deleted buckets, whose objects TARGET may still have. */
+    SAVE_ALL
+};
+
+/* Saves the settings in the TARGET `path`, unless they are unchanged. Replaces *known with the
+ * array that TARGET then has, or with NULL if that is uncertain. The caller frees it. */
+bool offsite_save_settings(struct client *client, const char *path, enum saving saving,
+                           struct json **known) MUST_CHECK;
+/* Returns true if the array `known` has the bucket's current settings. */
+bool offsite_settings_are_current(struct client *client, const struct json *known,
+                                  const char *bucket) MUST_CHECK;
 
 /* Sets *saved to the array, which the caller frees, or to NULL if TARGET has none. */
 bool offsite_load_settings(const char *path, struct json **saved) MUST_CHECK;
