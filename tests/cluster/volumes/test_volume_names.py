@@ -31,9 +31,9 @@ class NamesTest(ClusterTest):
         directory = os.path.realpath(first.dir)
         for name in (directory, directory + "/", f"{host.upper()}:{directory}", f"127.0.0.1:{directory}"):
             self.assertEqual(self.tool(0, "drain", "--stop", name)[0],
-                             first.address + ": the drain is canceled\n")
-        self.assertEqual(self.tool(0, "drain", "--stop", first.address)[0], "the drain is canceled\n")
-        self.assertEqual(self.tool(0, "drain", "--stop", host)[0].count("canceled"), 3)
+                             first.address + ": the volume is not draining\n")
+        self.assertEqual(self.tool(0, "drain", "--stop", first.address)[0], "the volume is not draining\n")
+        self.assertEqual(self.tool(0, "drain", "--stop", host)[0].count("not draining"), 3)
         unknown = "elsewhere", "/", os.path.dirname(directory), directory[:-1], "elsewhere:" + directory
         for name in unknown:
             self.assertIn(f"  {host}:{directory}  {first.address}\n",
@@ -67,7 +67,7 @@ class NamesTest(ClusterTest):
         for options, answer in (([], "y"), (["--yes"], "n")):
             self.assertEqual(on_terminal(c, "drain", "--no-wait", *options, directory, answer=answer)[0], 0)
             poll("it drains", 30 * SLOW, lambda: "draining" in self.volumes())
-            self.tool(0, "drain", "--stop", directory)
+            self.assertEqual(self.tool(0, "drain", "--stop", first.address)[0], "the drain is canceled\n")
 
         c.wait_idle()  # The canceled drains have flagged keys, which `verify` would report for a while.
         first.kill()

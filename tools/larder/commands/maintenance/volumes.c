@@ -101,14 +101,19 @@ static bool post(struct change *change, const char *path, const char *name)
     return ok;
 }
 
-/* Prints the last response with a final newline, and with the volume's name unless that was the
- * argument. */
+/* Begins a line with the volume's name, unless that was the argument. */
+static void print_subject(const struct change *change, const char *name)
+{
+    if (!volume_choice_is_address(change->argument))
+        say("%s: ", shown_name(change, name));
+}
+
+/* Prints the last response, which is about the volume `name`, with a final newline. */
 static void print_response(const struct change *change, const char *name)
 {
     size_t len;
     const char *text = client_body(change->client, &len);
-    if (!volume_choice_is_address(change->argument))
-        say("%s: ", shown_name(change, name));
+    print_subject(change, name);
     output_bytes(text, len);
     if (len && text[len - 1] != '\n')
         say("\n");
@@ -407,10 +412,25 @@ static bool start_drain(struct change *drain)
     return keys >= 0 && post_all(drain, ROUTE_DRAIN);
 }
 
+/* Sends the request for every volume, because a state such as "down" or "full" can hide a drain. */
+static bool stop_drain(struct change *drain)
+{
+    for (size_t i = 0; i < drain->choice.count; i++) {
+        const struct chosen_volume *volume = &drain->choice.items[i];
+        if (!post(drain, ROUTE_DRAIN "?stop", volume->name))
+            return false;
+
+        bool was_draining = volume->entry && volume->entry->now.state == VOLUME_DRAINING;
+        print_subject(drain, volume->name);
+        say(was_draining ? "the drain is canceled\n" : "the volume is not draining\n");
+    }
+    return true;
+}
+
 static int drain_volume(struct change *drain)
 {
     if (drain->stops)
-        return exit_status(post_all(drain, ROUTE_DRAIN "?stop"));
+        return exit_status(stop_drain(drain));
     prepare_warnings(drain);
     drain->cannot_finish =
         !drain->choice.items[0].is_disk && departure_lacks_volumes(&drain->store, &drain->choice);
@@ -678,7 +698,7 @@ static bool check_disks(struct change *change)
 static int choose_and_run(struct change *change)
 {
     bool gives_up_replicas = change->run != add_volume && !change->stops;
-    bool needs_list = !volume_choice_is_address(change->argument) || gives_up_replicas;
+    bool needs_list = !volume_choice_is_address(change->argument) || change->run != add_volume;
     if (needs_list && !fetch_volumes(change))
         return EXIT_FAILED;
     if (gives_up_replicas && change->store.has_volumes) {
