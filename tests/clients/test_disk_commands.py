@@ -24,6 +24,15 @@ class Basics(JobsTest):
             says 'is store1.*You may erase that directory on store1' larder disk remove --replicas 2 /mnt/a
             printf 'listen = 0.0.0.0\\nreplicas = 2\\n' | cat before - | diff - {CONF}; {VERIFY}"""))
 
+    def test_a_removed_disk_is_added_again(self):
+        self.check(self.alone("store1", 2, "replicas=1"), on("store1", f"""
+            fill; larder disk remove /mnt/disk2
+            refuses "run 'larder recover /mnt/disk2/larder'" larder disk add /mnt/disk2/larder
+            says 'You may erase /mnt/disk2/larder/volume[.]' larder recover /mnt/disk2/larder
+            rm -r /mnt/disk2/larder/volume
+            refuses 'such as /mnt/disk2/larder-2' larder disk add /mnt/disk2/larder
+            says 'Done: /mnt/disk2/larder-2 is up' larder disk add /mnt/disk2/larder-2; {VERIFY}"""))
+
     def test_a_store_moves_off_the_system_disk(self):
         self.check(self.installed("store1", 1), on("store1", f"""
             systemctl start larder-server; fill
@@ -155,6 +164,17 @@ class Interruptions(JobsTest):
             advice=$(grep -o 'larder drain --stop [0-9.:]*' said)
             refuses "being drained.*$advice" larder disk add /mnt/disk2
             $advice; says 'Done: /mnt/disk2/larder is up' larder disk add /mnt/disk2; {VERIFY}"""))
+
+    def test_fewer_replicas_are_called_off(self):
+        self.check(self.alone("store1", 2), on("store1", f"""
+            fill; touch said; larder disk remove --replicas 1 /mnt/disk2 2>said &
+            job=$!; await 'grep Checking said'
+            flock /run/larder-command.lock bash -c "await 'larder status | grep draining'; kill -INT $job"
+            wait $job || true
+            $(grep -o 'larder drain --stop [0-9.:]*' said)
+            sed -i "s/^replicas.*/$(grep -o 'replicas = auto' said)/" {CONF}
+            $(grep -o 'systemctl restart larder-server' said)
+            await 'larder repair --wait && larder status | grep "survives: any one"'; {VERIFY}"""))
 
     def test_jobs_that_release_1_5_0_left_unfinished(self):
         comment = "# Unfinished, so run it again: larder disk"

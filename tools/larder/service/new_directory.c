@@ -10,6 +10,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/disks/mounts.h"
 #include "tools/larder/server/disks/probe.h"
@@ -141,16 +142,49 @@ static bool check_path(const struct service *service, const char *path)
     return false;
 }
 
-static bool report_contents(const char *path, int error)
+static bool lacks_volume(const char *path)
+{
+    SCOPED_BUF evidence = BUF_INIT;
+    buf_addf(&evidence, "%s/" VOLUME_EVIDENCE, path);
+    return access(buf_text(&evidence), F_OK) && errno == ENOENT;
+}
+
+static bool is_mount_point(const char *path)
+{
+    SCOPED_BUF parent = BUF_INIT;
+    struct stat own, above;
+    buf_addf(&parent, "%s/..", path);
+    return !stat(path, &own) && !stat(buf_text(&parent), &above) && own.st_dev != above.st_dev;
+}
+
+/* Refuses what remains of a store's directory after its volume was erased. The advice erases
+ * nothing, because a store may still need an index or a secret from there. */
+static void report_remains(const struct disk_survey *survey, const char *path)
+{
+    SCOPED_BUF advice = BUF_INIT;
+    if (disk_survey_find_disk(survey, path)) /* A replacement must have the old disk's path. */
+        buf_adds(&advice, "Move them to another directory, and run this command again");
+    else
+        buf_addf(&advice, "Give a new directory on that disk instead, such as %s%s", path,
+                 is_mount_point(path) ? "/larder" : "-2");
+    output_error("cannot use %s, because it still has files that a store keeps beside its volume, "
+                 "such as secrets or an index. larder cannot tell whether they are needed. %s",
+                 path, buf_text(&advice));
+}
+
+static bool report_contents(const struct disk_survey *survey, const char *path, int error)
 {
     if (error == EEXIST && access(path, R_OK | W_OK))
         output_error(
             "%s has the files of a store, but they belong to another user. If you have reinstalled "
             "this machine, run 'chown -R larder: %s', and then this command again",
             path, path);
+    else if (error == EEXIST && lacks_volume(path))
+        report_remains(survey, path);
     else if (error == EEXIST)
         output_error("cannot use %s, because it still has the files of a store. To reuse an old "
-                     "disk of this store, empty it after 'larder recover %s' has said that you may",
+                     "disk of this store, run 'larder recover %s', erase only what it says that "
+                     "you may, and run this command again",
                      path, path);
     else if (error == ENOTEMPTY)
         output_error("cannot use %s, because it is not empty. Give a directory that is empty, or "
@@ -227,8 +261,8 @@ bool new_directory_check(const struct service *service, const struct disk_survey
     const struct surveyed *dir = disk_survey_find_dir(survey, path);
     dev_t device;
     if (dir && probe_is_disk_failure(dir->error))
-        return report_contents(path, dir->error);
+        return report_contents(survey, path, dir->error);
     return check_path(service, path) && check_no_disk_inside(service, path) &&
-           report_contents(path, examine(service, path, &device)) &&
+           report_contents(survey, path, examine(service, path, &device)) &&
            check_neighbors(service, survey, path, device, may_share);
 }

@@ -257,6 +257,21 @@ static bool drain(struct job *job, struct removal *removal)
     return job_announce_restart(job);
 }
 
+/* Says how to undo --replicas. If an earlier run has set the number, the old one is unknown. */
+static void add_replicas_advice(const struct job *job, struct buf *advice)
+{
+    const struct membership *members = job->survey.members;
+    buf_adds(advice, "That does not undo --replicas. To do so, ");
+    if (!members->fixed_replicas)
+        buf_adds(advice, "write 'replicas = auto'");
+    else if (members->replicas != job->options.replicas)
+        buf_addf(advice, "write 'replicas = %u'", members->replicas);
+    else
+        buf_adds(advice, "set 'replicas' to its earlier value, or to 'auto',");
+    buf_addf(advice, " in %s, and run 'systemctl restart " SERVICE_UNIT "'.\n",
+             buf_text(&job->service.conf_path));
+}
+
 /* An interrupted job leaves its drains running, so its last message says how to stop them. */
 static bool drain_with_advice(struct job *job, struct removal *removal)
 {
@@ -265,6 +280,8 @@ static bool drain_with_advice(struct job *job, struct removal *removal)
         if (removal->drained[i][0])
             buf_addf(&advice, "To keep %s instead, run 'larder drain --stop %s'.\n", job->paths[i],
                      removal->drained[i]);
+    if (job->options.replicas)
+        add_replicas_advice(job, &advice);
 
     signals_set_advice(buf_text(&advice));
     bool ok = drain(job, removal);
