@@ -11,7 +11,7 @@ from corruption import flip_in_file
 from failover import FailoverTest, status
 from harness import SLOW, fetch, patience, poll
 from shards import ShardsTest
-from supervised import LARDER
+from supervised import LARDER, is_alive
 
 
 def status_on_terminal(machine):
@@ -42,6 +42,18 @@ class OkToStop(FailoverTest):
             first.larder("ok-to-stop", re.search(re.escape(machine.host) + r":\d+", table)[0], status=code)
         self.assert_serves(second)
 
+    def test_a_member_of_etcd_has_just_stopped(self):
+        first, _, third = self.start_cluster()
+        first.until("the second machine may stop",
+                    lambda: "may be stopped" in first.larder("ok-to-stop", "store2", status=None))
+
+        third.server.pause()  # Otherwise the supervisor would start etcd again.
+        self.addCleanup(third.server.process.send_signal, signal.SIGCONT)
+        etcd = third.parts()["etcd"]
+        os.kill(etcd, signal.SIGKILL)
+        poll("etcd has died", 30 * SLOW, lambda: not is_alive(etcd))
+        self.assertIn("Do not stop", first.larder("ok-to-stop", "store2", status=1))
+
     def test_a_corrupt_fragment_is_repaired_first(self):
         first, second, third = self.new_hosts(3)
         first.more["master"] = ["--grace=0", "--erasure-pause=0"]
@@ -63,6 +75,10 @@ class OkToStop(FailoverTest):
     def test_the_first_machine_of_a_grown_store(self):
         first, second = self.new_hosts(2)
         first.start("a")
+        refusal = first.larder("ok-to-stop", "store1", status=1)
+        self.assertIn("it has all of the store's disks", refusal)
+        self.assertNotIn("again", refusal)
+
         first.restart("a", "--listen", "0.0.0.0")
         self.join(second, first)
         first.until("both machines are listed", lambda: "store2 (10.9.0.2:3000)" in status_on_terminal(first))

@@ -81,6 +81,53 @@ START_TEST(each_obstacle_is_found)
 }
 END_TEST
 
+START_TEST(the_other_members_of_etcd_must_form_a_quorum)
+{
+    static const struct {
+        const char *name;
+        enum seat_state own, second, third;
+        enum stop_obstacle expected;
+    } rows[] = {
+        {"all are up", SEAT_UP, SEAT_UP, SEAT_UP, STOP_NONE},
+        {"only this member is down", SEAT_DOWN, SEAT_UP, SEAT_UP, STOP_NONE},
+        {"this member has missed a probe", SEAT_DOWN, SEAT_UP, SEAT_DOWN, STOP_CRITICAL},
+        {"etcd elects a leader", SEAT_DOWN, SEAT_DOWN, SEAT_DOWN, STOP_CRITICAL},
+        {"the machine has no member", SEAT_NONE, SEAT_UP, SEAT_DOWN, STOP_NONE},
+    };
+    FOR_EACH (row, rows) {
+        struct status_machine machines[] = {{.address = "a:3000", .etcd = row->own},
+                                            {.address = "b:3000", .etcd = row->second},
+                                            {.address = "c:3000", .etcd = row->third}};
+        const struct last_keys last = {.is_known = true};
+        struct departure store = store_of("aabc");
+        store.status = (struct store_status){
+            .survives = {.known = true, .zones = 1},
+            .availability = {.is_cluster = true, .machines = machines, .machine_count = 3},
+            .min_replicas = 2};
+        ck_row(stop_rules_obstacle(&store, &machine, &last) == row->expected);
+    }
+}
+END_TEST
+
+START_TEST(masters_that_have_crashed_do_not_count)
+{
+    /* Nothing can listen on port 0. */
+    struct status_machine machines[] = {
+        {.address = "a:3000", .master = MASTER_SINGLE, .serves = true},
+        {.address = "127.0.0.1:0", .master = MASTER_FOLLOWER, .serves = true}};
+    const struct last_keys last = {.is_known = true};
+    struct departure store = store_of("aabc");
+    store.status = (struct store_status){
+        .survives = {.known = true, .zones = 1},
+        .availability = {.is_cluster = true, .machines = machines, .machine_count = 2},
+        .min_replicas = 2};
+    ck_assert(stop_rules_obstacle(&store, &machine, &last) == STOP_NONE);
+
+    departure_check_masters(&store);
+    ck_assert(stop_rules_obstacle(&store, &machine, &last) == STOP_CRITICAL);
+}
+END_TEST
+
 START_TEST(a_scrub_is_needed_without_a_spare_fragment)
 {
     static const struct {
@@ -126,8 +173,11 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {each_obstacle_is_found,
+                                  masters_that_have_crashed_do_not_count,
+                                  the_other_members_of_etcd_must_form_a_quorum,
                                   a_scrub_is_needed_without_a_spare_fragment,
-                                  a_code_that_was_just_set_is_not_advised, NULL};
+                                  a_code_that_was_just_set_is_not_advised,
+                                  NULL};
     Suite *suite = suite_create("tool_stop_rules");
     (void)suite_case(suite, "rules", tests);
     return suite_run(suite);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/format/roster.h"
 #include "common/protocol/store_status.h"
 #include "common/protocol/volume_list.h"
 #include "tools/larder/server/disks/membership.h"
@@ -55,6 +56,27 @@ bool disk_rules_survives(const struct membership *members, size_t lost)
     return lost < members->replicas && (!is_coded || lost <= code.parity);
 }
 
+/* The master does not call a machine critical if its etcd has failed the last probe. That member
+ * may still be part of the quorum, so the other members must form a quorum by themselves. */
+bool disk_rules_is_critical(const struct status_availability *availability,
+                            const struct status_machine *machine)
+{
+    if (machine->critical)
+        return true;
+    if (!availability->is_cluster)
+        return false;
+
+    size_t members = 0, masters = 0;
+    for (size_t i = 0; i < availability->machine_count; i++) {
+        const struct status_machine *other = &availability->machines[i];
+        members += other != machine && other->etcd == SEAT_UP;
+        masters += other != machine && other->serves;
+    }
+    if (machine->serves && !masters)
+        return true;
+    return machine->etcd != SEAT_NONE && members <= ROSTER_SEATS / 2;
+}
+
 enum restart_effect disk_rules_restart_effect(const struct store_status *status,
                                               const char *address)
 {
@@ -62,7 +84,7 @@ enum restart_effect disk_rules_restart_effect(const struct store_status *status,
     for (size_t i = 0; i < availability->machine_count; i++) {
         if (strcmp(availability->machines[i].address, address) != 0)
             continue;
-        if (availability->machines[i].critical)
+        if (disk_rules_is_critical(availability, &availability->machines[i]))
             return INTERRUPTS_STORE;
         return availability->ready ? INTERRUPTS_MACHINE : INTERRUPTS_SOME;
     }

@@ -8,6 +8,8 @@
 #include "common/base/attr.h"
 
 struct membership;
+struct status_availability;
+struct status_machine;
 struct store_status;
 struct volume_list;
 
@@ -23,6 +25,10 @@ bool disk_rules_is_refilling(const struct store_status *status,
 /* Returns whether the store's layout survives the loss of this many more disks. This stands in for
  * a count of the objects if the only index is lost too. */
 bool disk_rules_survives(const struct membership *members, size_t lost) MUST_CHECK;
+
+/* Returns whether the store may stop without `machine`, which is an item of `availability`. */
+bool disk_rules_is_critical(const struct status_availability *availability,
+                            const struct status_machine *machine) MUST_CHECK;
 
 /* Whom a restart of this machine's service interrupts, in ascending order. */
 enum restart_effect {

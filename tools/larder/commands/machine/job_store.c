@@ -60,6 +60,16 @@ static bool fetch_when_ready(struct job *job, const char *masters)
     }
 }
 
+/* Fetches a status that includes any master or member of etcd that has just stopped. */
+static bool fetch_current(struct job *job)
+{
+    departure_await_etcd(job->client);
+    if (!fetch(job, NULL))
+        return false;
+    departure_check_masters(&job->store);
+    return true;
+}
+
 static bool lacks_only_index(const struct job *job)
 {
     const struct membership *members = job->survey.members;
@@ -94,7 +104,7 @@ bool job_store_examine(struct job *job, const char *masters)
     if (!(lacks_only_index(job) ? fetch(job, masters) : fetch_when_ready(job, masters)))
         return false;
     if (departure_await_checks(job->client))
-        return fetch(job, masters);
+        return masters ? fetch(job, masters) : fetch_current(job);
 
     /* No count of losses may rely on a disk that is untested. */
     departure_free(&job->store);

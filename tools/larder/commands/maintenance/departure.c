@@ -19,10 +19,14 @@
 #include "tools/larder/api/disk_checks.h"
 #include "tools/larder/api/report.h"
 #include "tools/larder/api/volume_choice.h"
+#include "tools/larder/server/network/network.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
-enum { PAUSE_MS = 500 }; /* The pause between polls of the roster. */
+enum {
+    PAUSE_MS = 500,       /* The pause between polls of the roster or the status. */
+    NOTICE_MS = 10 * 1000 /* A leader notices within this time that etcd has stopped. */
+};
 
 /* --- Fetching --- */
 
@@ -249,6 +253,57 @@ bool departure_gives_up_running(const struct volume_choice *choice)
 }
 
 /* --- Machines --- */
+
+/* Connects to the port that is `below` the port of the machine's master. */
+static bool accepts_connections(const struct status_machine *machine, unsigned below)
+{
+    struct address master;
+    if (address_parse(&master, machine->address, strlen(machine->address), 0))
+        return false;
+    return network_accepts(master.host, master.port - below);
+}
+
+/* The status can be wrong either way: it calls a running member down while etcd elects a leader. */
+static bool has_etcd_as_reported(const struct status_machine *machine)
+{
+    if (machine->etcd != SEAT_UP && machine->etcd != SEAT_DOWN)
+        return true;
+    return accepts_connections(machine, ETCD_CLIENT_PORT) == (machine->etcd == SEAT_UP);
+}
+
+static bool has_current_status(struct client *client)
+{
+    SCOPED_STATUS status = {0};
+    if (!store_status_take(&status, client_get_json(client, ROUTE_STATUS, NULL)))
+        return false;
+
+    const struct status_availability *availability = &status.availability;
+    for (size_t i = 0; availability->is_cluster && i < availability->machine_count; i++)
+        if (!has_etcd_as_reported(&availability->machines[i]))
+            return false;
+    return true;
+}
+
+/* A firewall may hide a port that the leader can reach. The leader's own checks therefore decide
+ * after NOTICE_MS, when all of them are newer than this call. */
+void departure_await_etcd(struct client *client)
+{
+    uint64_t until_ms = loop_now_ms() + NOTICE_MS;
+    while (!has_current_status(client) && !interrupt_seen() && loop_now_ms() < until_ms)
+        interrupt_sleep(PAUSE_MS);
+}
+
+void departure_check_masters(struct departure *departure)
+{
+    struct status_availability *availability = &departure->status.availability;
+    for (size_t i = 0; i < availability->machine_count; i++) {
+        struct status_machine *machine = &availability->machines[i];
+        if (machine->master >= MASTER_FOLLOWER && !accepts_connections(machine, 0)) {
+            machine->master = MASTER_DOWN;
+            machine->serves = false;
+        }
+    }
+}
 
 /* Returns whether the machine has a volume that is not part of `choice`, which may be NULL. */
 static bool keeps_volume(const struct departure *departure, const struct roster_machine *machine,

@@ -65,6 +65,12 @@ bool departure_ends_failover(const struct departure *departure, const struct vol
 
 /* --- Machines --- */
 
+/* Connects to the members of etcd, and waits until the status agrees with the result. That takes a
+ * few seconds if any of them has just stopped. It prints nothing. */
+void departure_await_etcd(struct client *client);
+/* Connects to a cluster's masters, and marks those that have stopped in the fetched status. The
+ * leader lists a master that has crashed until its lease expires. */
+void departure_check_masters(struct departure *departure);
 /* Returns the roster's machine that has any of these volumes, or NULL. */
 const struct roster_machine *departure_machine_of(const struct departure *departure,
                                                   const struct volume_choice *choice);

@@ -1,7 +1,8 @@
 /*
  * Implements `larder ok-to-stop`, in these steps:
  *
- * 1. Have every disk read, count the objects that depend on the machine, and apply stop_rules.h.
+ * 1. Have every disk read, check which members of etcd run, count the objects that depend on
+ *    the machine, and apply stop_rules.h.
  * 2. If coded objects would have no fragment to spare, scrub the store, and repeat step 1.
  * 3. Send the readiness probe to every master. This comes last, because it covers the objects that
  *    were uploaded during the other steps.
@@ -83,6 +84,12 @@ static void say_obstacle(const struct stop_check *check, enum stop_obstacle obst
 {
     const struct store_status *status = &check->store.status;
     say("Do not stop or replace %s: ", check->name);
+    if (check->machine.count == check->store.volumes.count) {
+        say("it has all of the store's disks, so the store is unavailable while it is stopped.\n");
+        say("To change that, see larder-disks(7), 'Add a machine'.\n");
+        return;
+    }
+
     switch (obstacle) {
     case STOP_LAST_REPLICAS:
         say("%" PRIu64 " object%s cannot be read without it.\n", objects, objects == 1 ? "" : "s");
@@ -115,7 +122,10 @@ static void say_obstacle(const struct stop_check *check, enum stop_obstacle obst
 /* Runs step 1, and returns an exit status. */
 static int examine(struct stop_check *check)
 {
-    if (!departure_await_checks(check->client) || !fetch_when_counted(check))
+    if (!departure_await_checks(check->client))
+        return EXIT_TROUBLE;
+    departure_await_etcd(check->client);
+    if (!fetch_when_counted(check))
         return EXIT_TROUBLE;
 
     struct last_keys last = departure_count_last(&check->machine, check->client);

@@ -6,6 +6,7 @@
 #include "common/format/network/address.h"
 #include "tools/larder/api/report.h"
 #include "tools/larder/api/volume_choice.h"
+#include "tools/larder/service/disk_rules.h"
 
 bool stop_rules_is_in_use(const struct volume_choice *machine)
 {
@@ -34,7 +35,7 @@ static bool is_critical(const struct status_availability *availability,
                         const struct volume_choice *machine)
 {
     for (size_t i = 0; i < availability->machine_count; i++)
-        if (availability->machines[i].critical &&
+        if (disk_rules_is_critical(availability, &availability->machines[i]) &&
             address_same_host(availability->machines[i].address, machine->items[0].entry->address))
             return true;
     return false;
