@@ -10,7 +10,7 @@ import costs
 import inventory
 
 SUITES = "cluster", "clients", "faults"
-BUDGET = 1810  # In the seconds of price(). tests/README.md says how long that takes.
+BUDGET = 1860  # In the seconds of price(). tests/README.md says how long that takes.
 WAITING_TESTS_PER_CORE = 8
 # These need an idle machine, versions of etcd that take minutes to build, the build with planted faults,
 # or clients that only `tools/deps.sh test` installs.
