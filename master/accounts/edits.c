@@ -93,7 +93,7 @@ static enum status check_document(const struct master *master, const char *docum
     struct policy *policy = policy_parse_stored(document, dialect, NULL, problem);
     enum status st = policy ? ST_OK : ST_BAD_REQUEST;
     buf_adds(why, problem);
-    if (!old_servers_allow_policy(master, policy_level(policy), too_old)) {
+    if (!old_servers_allow_policy(master, policy_needs(policy), too_old)) {
         buf_adds(why, too_old);
         st = ST_CONDITION;
     }
@@ -116,7 +116,7 @@ static bool check_removal(const struct account_table *table, const char *entry, 
 static bool check_groups_are_known(const struct master *master, struct buf *why)
 {
     char too_old[OLD_SERVERS_WHY];
-    if (old_servers_allow_groups(master, too_old))
+    if (old_servers_allow(master, ABILITY_GROUPS, "groups", too_old))
         return true;
     buf_adds(why, too_old);
     return false;

@@ -64,11 +64,11 @@ static enum status check_releases(const struct master *master, const struct acco
 
     bool is_allowed = true;
     if (group_entry_name(entry->name) || account.details[DETAIL_GROUPS]) {
-        is_allowed = old_servers_allow_groups(master, too_old);
+        is_allowed = old_servers_allow(master, ABILITY_GROUPS, "groups", too_old);
     } else if (account.details[DETAIL_DOCUMENT]) {
         struct policy *policy = policy_parse_stored(account.details[DETAIL_DOCUMENT],
                                                     account.details[DETAIL_DIALECT], NULL, problem);
-        is_allowed = old_servers_allow_policy(master, policy_level(policy), too_old);
+        is_allowed = old_servers_allow_policy(master, policy_needs(policy), too_old);
         policy_free(policy);
     }
 

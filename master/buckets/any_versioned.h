@@ -15,13 +15,14 @@ static inline bool any_bucket_is_versioned(const struct master *master)
     return settings != NULL;
 }
 
-/* Returns true if the policy of any bucket is above the level. It must run on an event loop. */
-static inline bool any_bucket_policy_exceeds(const struct master *master, enum policy_level level)
+/* Returns policy_needs() for the policies of all buckets. It must run on an event loop. */
+static inline unsigned bucket_policies_need(const struct master *master)
 {
-    const struct bucket_settings *settings = bucket_settings_next(master, "");
-    while (settings && policy_level(settings->parsed[SETTING_POLICY]) <= level)
-        settings = bucket_settings_next(master, settings->bucket);
-    return settings != NULL;
+    unsigned needs = 0;
+    for (const struct bucket_settings *settings = bucket_settings_next(master, ""); settings;
+         settings = bucket_settings_next(master, settings->bucket))
+        needs |= policy_needs(settings->parsed[SETTING_POLICY]);
+    return needs;
 }
 
 /* Returns true if any bucket has any setting. It must run on an event loop. */

@@ -7,7 +7,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/buf.h"
-#include "common/format/policy_level.h"
+#include "common/format/abilities.h"
 #include "master/buckets/action.h"
 
 struct http_head;
@@ -65,7 +65,7 @@ struct condition {
     unsigned claims;                    /* The set of claims that the key and the values use. */
     struct buf tag;                     /* The name of the tag, if the key is about a tag. */
     struct buf values;                  /* Each value is followed by a NUL. */
-    enum policy_level level;
+    unsigned needs;                     /* See policy_needs(). */
 };
 
 enum { POLICY_WHY = 320 };

@@ -66,7 +66,7 @@ static enum status check_long_skip(struct append_claim *claim)
     for (unsigned ms = 0; !cluster_old_master(claim->cluster, old); ms += RETRY_MS)
         if (ms >= RELEASES_MS || !may_try(claim, true))
             return ST_NOT_LEADER;
-    if (claim->cluster->all_know_long_skips)
+    if (claim->cluster->abilities & ABILITY_LONG_SKIPS)
         return ST_OK;
     static _Atomic uint64_t warned_term;
     if (atomic_exchange(&warned_term, claim->term) != claim->term)

@@ -17,7 +17,7 @@
 #include "common/base/attr.h"
 #include "common/base/loop.h"
 #include "common/base/status.h"
-#include "common/format/policy_level.h"
+#include "common/format/abilities.h"
 #include "common/protocol/store_status.h"
 #include "master/cluster/sickness.h"
 
@@ -88,14 +88,9 @@ bool cluster_has_other_masters(struct cluster *cluster);
 /* Copies the address of a master, running or not, whose last release was too old for object
  * versions, or "" if there is none. Returns false if etcd has not been read yet. Accepts NULL. */
 bool cluster_old_master(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX]);
-/* Returns true if every other master, running or not, has announced that it accepts deposits. */
-bool cluster_accepts_deposits(struct cluster *cluster);
-/* Likewise, returns true if all understand fragments. Accepts NULL. */
-bool cluster_knows_fragments(struct cluster *cluster);
-/* Likewise for objects that are encrypted with a client's key. */
-bool cluster_knows_client_keys(struct cluster *cluster);
-/* Returns the highest level of policies that all masters are known to understand. Accepts NULL. */
-enum policy_level cluster_policy_level(struct cluster *cluster);
+/* Returns the abilities that every other master, running or not, has announced, or 0 if etcd has
+ * not been read yet. Accepts NULL. */
+unsigned cluster_abilities(struct cluster *cluster);
 
 /* A member of etcd, as it was at most about 3 seconds ago. */
 struct cluster_etcd {

@@ -107,7 +107,7 @@ void election_extend_read_lease(struct cluster *cluster, uint64_t sent_ms)
 
 bool election_has_read_lease(struct cluster *cluster)
 {
-    return cluster->all_honor_read_leases && cluster_may_write(cluster) &&
+    return cluster->abilities & ABILITY_READ_LEASES && cluster_may_write(cluster) &&
            election_leads_at(cluster, clock_boot_ms());
 }
 

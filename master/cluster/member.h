@@ -93,11 +93,7 @@ struct cluster {
     _Atomic bool space_alarm;       /* true if the last healthy member of etcd reported its quota */
     _Atomic bool parked;            /* see election_is_parked() */
     _Atomic bool read_lease_wanted; /* true once a request has asked for the next poll */
-    _Atomic bool all_honor_read_leases;     /* false if a master may run an older release */
-    _Atomic bool all_accept_deposits;       /* see cluster_accepts_deposits() */
-    _Atomic bool all_know_fragments;        /* see cluster_knows_fragments() */
-    _Atomic bool all_know_client_keys;      /* see cluster_knows_client_keys() */
-    _Atomic enum policy_level policy_level; /* see cluster_policy_level() */
+    _Atomic unsigned abilities;     /* see cluster_abilities() */
     _Atomic bool must_trim; /* true while etcd is too full to keep entries for other masters */
     /* true while etcd has no log, and --cluster-join forbids creating it */
     _Atomic bool awaits_log;
@@ -126,9 +122,8 @@ struct cluster {
     uint64_t difference_ms;  /* when they began to differ */
     /* The masters that peer_check.c cannot reach, in CLUSTER_ADDRESS_MAX bytes each. */
     struct buf unreachable;
-    struct buf checkers;              /* Likewise, the masters whose checks have arrived here. */
-    _Atomic bool all_know_long_skips; /* see entry_long_skip() */
-    bool releases_known;              /* true once `old_master` has been read from etcd */
+    struct buf checkers; /* Likewise, the masters whose checks have arrived here. */
+    bool releases_known; /* true once `old_master` has been read from etcd */
     char old_master[CLUSTER_ADDRESS_MAX]; /* see cluster_old_master() */
     struct buf known_masters;             /* an array of addresses; see cluster_known_master() */
 };

@@ -18,26 +18,6 @@ enum {
     REQUEST_MS = 3000 /* the timeout for a request to etcd */
 };
 
-/* A master that supports object versions appends this to its position. Older releases read only the
- * number, and overwrite the key without it. */
-#define KNOWS_VERSIONS " versions"
-/* Likewise, this says that the master waits for its predecessor's read lease (election.c). */
-#define HONORS_LEASES " leases"
-/* This says that it can decode a long skip (entry.h). */
-#define KNOWS_SKIPS " skips"
-/* This says that it accepts a receipt instead of a body (master/s3/objects/deposit.h). */
-#define ACCEPTS_DEPOSITS " deposits"
-/* This says that it understands records with fragments. */
-#define KNOWS_FRAGMENTS " fragments"
-/* These say that it has POLICY_LEVEL_1_4 and POLICY_LEVEL_1_5. */
-#define KNOWS_CONDITIONS " conditions"
-#define KNOWS_IF_MATCH   " if-match"
-/* This says that it understands encrypted objects. */
-#define KNOWS_CLIENT_KEYS " client-keys"
-#define ABILITIES                                                                                  \
-    KNOWS_VERSIONS HONORS_LEASES KNOWS_SKIPS ACCEPTS_DEPOSITS KNOWS_FRAGMENTS KNOWS_CONDITIONS     \
-        KNOWS_IF_MATCH KNOWS_CLIENT_KEYS
-
 struct publisher {
     struct cluster *cluster;
     struct etcd *etcd;
@@ -55,7 +35,7 @@ static bool publish_position(struct publisher *publisher)
     char member[OPLOG_KEY_MAX];
     char position[OPLOG_KEY_MAX];
     struct buf status = BUF_INIT;
-    char value[24 + sizeof ABILITIES];
+    SCOPED_BUF value = BUF_INIT;
     int64_t lease = election_lease(cluster);
     if (!lease)
         return false;
@@ -69,10 +49,15 @@ static bool publish_position(struct publisher *publisher)
         buf_free(&status);
         return true;
     }
-    (void)snprintf(value, sizeof value, "%" PRIu64 ABILITIES, synced);
+
+    buf_addf(&value, "%" PRIu64, synced);
+    abilities_write_words(&value);
     const struct etcd_txn txn = {
-        .puts = {{member, buf_text(&status), 0, lease}, {position, value, 0, 0}}};
-    enum status st = buf_ok(&status) ? etcd_txn(publisher->etcd, &txn, REQUEST_MS) : ST_NO_MEMORY;
+        .puts = {{member, buf_text(&status), 0, lease}, {position, buf_text(&value), 0, 0}}};
+    enum status st = ST_NO_MEMORY;
+    if (buf_ok(&status) && buf_ok(&value))
+        st = etcd_txn(publisher->etcd, &txn, REQUEST_MS);
+
     buf_free(&publisher->published);
     publisher->published = status;
     publisher->published_lease = st ? 0 : lease;
@@ -117,8 +102,7 @@ static int64_t read_releases(struct publisher *publisher)
         return 0;
     const struct etcd_response *response = etcd_last(publisher->etcd);
     const char *old = "";
-    bool all_honor = true, all_skip = true, all_accept = true, all_code = true, all_decrypt = true;
-    enum policy_level level = POLICY_LEVEL_OWN;
+    unsigned shared = ABILITIES_ALL;
     size_t own = response->count;
     for (size_t i = 0; i < response->count; i++) {
         const struct etcd_kv *kv = &response->kvs[i];
@@ -127,27 +111,18 @@ static int64_t read_releases(struct publisher *publisher)
             own = i;
             continue;
         }
-        if (!*old && !strstr(kv->value, KNOWS_VERSIONS))
+
+        unsigned abilities = abilities_read_words(kv->value);
+        shared &= abilities;
+        if (!*old && !(abilities & ABILITY_VERSIONS))
             old = address;
-        all_honor = all_honor && strstr(kv->value, HONORS_LEASES);
-        all_skip = all_skip && strstr(kv->value, KNOWS_SKIPS);
-        all_accept = all_accept && strstr(kv->value, ACCEPTS_DEPOSITS);
-        all_code = all_code && strstr(kv->value, KNOWS_FRAGMENTS);
-        all_decrypt = all_decrypt && strstr(kv->value, KNOWS_CLIENT_KEYS);
-        if (!strstr(kv->value, KNOWS_CONDITIONS))
-            level = POLICY_LEVEL_1_3;
-        else if (!strstr(kv->value, KNOWS_IF_MATCH) && level > POLICY_LEVEL_1_4)
-            level = POLICY_LEVEL_1_4;
     }
+
     if (own == response->count) /* the leader has dropped this master's position */
         publisher->published_lease = 0;
     cluster->rank = own;
-    cluster->all_honor_read_leases = all_honor;
-    cluster->all_know_long_skips = all_skip;
-    cluster->all_accept_deposits = all_accept;
-    cluster->all_know_fragments = all_code;
-    cluster->all_know_client_keys = all_decrypt;
-    cluster->policy_level = level;
+    cluster->abilities = shared;
+
     (void)pthread_mutex_lock(&cluster->lock);
     (void)snprintf(cluster->old_master, sizeof cluster->old_master, "%s", old);
     cluster->releases_known = true;
@@ -171,24 +146,9 @@ bool cluster_known_master(struct cluster *cluster, size_t i, char address[CLUSTE
     return exists;
 }
 
-bool cluster_accepts_deposits(struct cluster *cluster)
+unsigned cluster_abilities(struct cluster *cluster)
 {
-    return cluster->all_accept_deposits;
-}
-
-bool cluster_knows_fragments(struct cluster *cluster)
-{
-    return !cluster || cluster->all_know_fragments;
-}
-
-bool cluster_knows_client_keys(struct cluster *cluster)
-{
-    return !cluster || cluster->all_know_client_keys;
-}
-
-enum policy_level cluster_policy_level(struct cluster *cluster)
-{
-    return cluster ? cluster->policy_level : POLICY_LEVEL_OWN;
+    return cluster ? cluster->abilities : ABILITIES_ALL;
 }
 
 bool cluster_old_master(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX])

@@ -124,7 +124,7 @@ static enum status store(struct accounts_change *change, uint64_t base, bool may
 /* A shard without a reserve would refuse this table and all later ones, and so miss revocations. */
 static enum status check_shards_have_reserve(const struct accounts_change *change, struct buf *why)
 {
-    unsigned shard = old_servers_shard_without_reserve(change->worker->master);
+    unsigned shard = old_servers_shard_without(change->worker->master, ABILITY_KEY_RESERVE);
     if (!shard)
         return ST_OK;
 

@@ -57,7 +57,7 @@ static enum status check_peer(const struct shard *shard, const struct peer *peer
 {
     char address[SHARD_ADDRESS];
     bool reported = peer->address[0] && peer->status.number;
-    if (peer->status.knows_versions)
+    if (peer->status.abilities & ABILITY_VERSIONS)
         return peer->status.old_master[0] ? refuse_member(peer->status.old_master, why) : ST_OK;
     if (reported || !shard_master(shard, 0, address))
         memcpy(address, peer->address, sizeof address);
@@ -89,75 +89,49 @@ enum status old_servers_check(struct master *master, char why[OLD_SERVERS_WHY])
     return st ? st : check_shards(master->shards, why);
 }
 
-/* What every master must have announced. */
-struct abilities {
-    bool fragments, client_keys;
-    enum policy_level policy_level;
-    bool key_reserve;
-};
-
-static bool suffices(struct abilities announced, struct abilities needed)
+unsigned old_servers_shard_without(const struct master *master, unsigned needed)
 {
-    return announced.fragments >= needed.fragments && announced.client_keys >= needed.client_keys &&
-           announced.policy_level >= needed.policy_level &&
-           announced.key_reserve >= needed.key_reserve;
-}
-
-/* Returns the name of another shard that has not announced the abilities, or 0. */
-static unsigned shard_without(struct shards *shards, struct abilities needed)
-{
-    unsigned name = 0;
+    struct shards *shards = master->shards;
     if (!shards_active(shards))
         return 0;
+
+    unsigned name = 0;
     const struct shard_map *map = shards_hold(shards);
-    for (size_t i = 0; i < map->count && !name; i++) {
-        const struct peer_status *status = &shards->peers[i].status;
+    for (size_t i = 0; i < map->count && !name; i++)
         if (map->shards[i].name != map->self &&
-            !suffices((struct abilities){status->knows_fragments, status->knows_client_keys,
-                                         status->policy_level, status->has_key_reserve},
-                      needed))
+            !abilities_include(shards->peers[i].status.abilities, needed))
             name = map->shards[i].name;
-    }
     shards_release(shards);
     return name;
 }
 
-static bool all_have(const struct master *master, struct abilities needed, const char *what,
-                     char why[OLD_SERVERS_WHY])
+bool old_servers_allow(const struct master *master, unsigned needed, const char *what,
+                       char why[OLD_SERVERS_WHY])
 {
+    unsigned shard = old_servers_shard_without(master, needed);
+    if (!shard && abilities_include(cluster_abilities(master->cluster), needed))
+        return true;
+
     char where[32] = "this cluster";
-    unsigned shard = shard_without(master->shards, needed);
-    const struct abilities own = {cluster_knows_fragments(master->cluster),
-                                  cluster_knows_client_keys(master->cluster),
-                                  cluster_policy_level(master->cluster), true};
     if (shard)
         (void)snprintf(where, sizeof where, "shard %u", shard);
-    else if (suffices(own, needed))
-        return true;
-    (void)snprintf(
-        why, OLD_SERVERS_WHY,
-        "not every master of %s has announced that it understands %s: run %s%s on all of them. If "
-        "one is gone for good, see larder-services(7), 'A retired master prevents "
-        "versioning'",
-        where, what, needed.fragments ? "release 1.3.0 or later" : "a release after ",
-        needed.fragments ? "" : policy_level_refused_by(needed.policy_level));
+    (void)snprintf(why, OLD_SERVERS_WHY,
+                   "not every master of %s has announced that it understands %s: run a release "
+                   "after %s on all of them. If one is gone for good, see larder-services(7), 'A "
+                   "retired master prevents versioning'",
+                   where, what, abilities_last_release_without(needed));
     return false;
 }
 
 bool old_servers_allow_fragments(struct master *master, char why[OLD_SERVERS_WHY])
 {
-    return all_have(master, (struct abilities){.fragments = true}, "fragments", why);
+    return old_servers_allow(master, ABILITY_FRAGMENTS, "fragments", why);
 }
 
-bool old_servers_allow_policy(const struct master *master, enum policy_level level,
+bool old_servers_allow_policy(const struct master *master, unsigned needed,
                               char why[OLD_SERVERS_WHY])
 {
-    return all_have(master, (struct abilities){.policy_level = level}, "this policy", why);
-}
-
-bool old_servers_allow_groups(const struct master *master, char why[OLD_SERVERS_WHY])
-{
-    return all_have(master, (struct abilities){.policy_level = POLICY_LEVEL_1_5}, "groups", why);
+    return old_servers_allow(master, needed, "this policy", why);
 }
 
 /* A volume that has not responded is no obstacle, because it receives no encrypted object until it
@@ -180,19 +154,14 @@ static bool volumes_keep_labels(struct volumes *volumes, char why[OLD_SERVERS_WH
  * read-only, and an old master can neither follow the log nor receive keys. */
 bool old_servers_allow_client_keys(const struct master *master, char why[OLD_SERVERS_WHY])
 {
-    const struct abilities needed = {.client_keys = true, .policy_level = POLICY_LEVEL_1_5};
+    const unsigned needed = ABILITY_CLIENT_KEYS | ABILITY_POLICIES_1_5;
     if (master->config->client_keys)
         return index_has_encrypted(master->index) ||
                (volumes_keep_labels(master->volumes, why) &&
-                all_have(master, needed, "encrypted objects", why));
+                old_servers_allow(master, needed, "encrypted objects", why));
     (void)snprintf(why, OLD_SERVERS_WHY,
                    "encryption with a client's key (SSE-C) is off in this store: start 'larder "
                    "server', or every larder-master, with --client-keys. In a container, set "
                    "LARDER_CLIENT_KEYS=on");
     return false;
-}
-
-unsigned old_servers_shard_without_reserve(const struct master *master)
-{
-    return shard_without(master->shards, (struct abilities){.key_reserve = true});
 }

@@ -7,11 +7,9 @@
  * never decrease: the version of the list, a shard's incarnation, and the positions within one
  * version and incarnation.
  *
- * In a report, `versions` is true if the sender's release supports object versions, and
- * `old_master` names a master of its cluster whose release does not. While any bucket has
- * versioning, a master without `versions` cannot join, and no keys move if a shard lacks it.
- * `fragments` is true if all masters of the shard understand fragments. No keys move from an index
- * that has had fragments while a shard lacks it. `client_keys` does the same for encrypted objects.
+ * A report has the abilities of its shard (abilities.h), and `old_master` names a master of its
+ * cluster that lacks ABILITY_VERSIONS. No keys move while a shard lacks an ability that the objects
+ * in this index need.
  *
  * If the first shard receives an outdated digest of the volume list, it includes the list in its
  * response. `buckets` is the digest of all bucket settings. A new or rebuilt shard serves no bucket
@@ -74,11 +72,7 @@ void report_write(struct shards *shards, const struct shard_report *requester, s
                                   .ready = report_is_ready(shards),
                                   .volumes_digest = shards->volumes_digest,
                                   .owning_ms = index_owning_ms(master->index)};
-    report.knows_versions = true;
-    report.has_key_reserve = true;
-    report.knows_fragments = cluster_knows_fragments(master->cluster);
-    report.knows_client_keys = cluster_knows_client_keys(master->cluster);
-    report.policy_level = cluster_policy_level(master->cluster);
+    report.abilities = ABILITIES_OF_SENDER | cluster_abilities(master->cluster);
     report.buckets_digest = master->buckets->list->digest;
     (void)cluster_old_master(master->cluster, report.old_master);
     index_store(master->index, report.store);
@@ -329,9 +323,9 @@ static void report_merged(void *arg, enum status st UNUSED)
     bool trusted = report->is_leader && is_same_store(shards, report);
     /* No keys move while a shard is not ready, so one that is too old receives no versions,
      * fragments or encrypted objects. */
-    if ((!report->knows_versions && any_bucket_is_versioned(shards->master)) ||
-        (!report->knows_fragments && index_has_fragments(shards->master->index)) ||
-        (!report->knows_client_keys && index_has_encrypted(shards->master->index)))
+    if ((!(report->abilities & ABILITY_VERSIONS) && any_bucket_is_versioned(shards->master)) ||
+        (!(report->abilities & ABILITY_FRAGMENTS) && index_has_fragments(shards->master->index)) ||
+        (!(report->abilities & ABILITY_CLIENT_KEYS) && index_has_encrypted(shards->master->index)))
         incoming->report.ready = false;
     (void)pthread_rwlock_wrlock(&shards->lock);
     trusted = trusted && is_trusted(shards->map, report);

@@ -37,7 +37,7 @@ bool settings_can_spread(struct shards *shards, char why[SHARDS_WHY])
             continue;
         if (peer->down)
             down = map->shards[i].name;
-        else if (peer->address[0] && !peer->status.knows_versions)
+        else if (peer->address[0] && !(peer->status.abilities & ABILITY_VERSIONS))
             old = map->shards[i].name;
     }
     shards_release(shards);

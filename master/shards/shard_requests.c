@@ -146,28 +146,29 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
                       request->shards->settings, report->settings);
     /* Such a master would also ignore bucket settings, including a policy that denies access. */
     const struct master *master = request->worker->master;
-    if (!report->knows_versions &&
+    if (!(report->abilities & ABILITY_VERSIONS) &&
         (any_bucket_has_settings(master) || index_has_versions(master->index)))
         return refuse(request, ST_CONFLICT,
                       "the master %s is too old for object versions and bucket settings, which "
                       "this store uses: upgrade it",
                       report->address);
     /* This refusal is not final, because a new cluster may not have checked its masters yet. */
-    if (!report->knows_fragments && index_has_fragments(master->index))
+    if (!(report->abilities & ABILITY_FRAGMENTS) && index_has_fragments(master->index))
         return refuse(request, ST_SHARD_UNAVAILABLE,
                       "this store uses erasure coding: run release 1.3.0 or later on %s, and on "
                       "all other masters of its shard",
                       report->address);
-    if (!report->knows_client_keys && index_has_encrypted(master->index))
+    if (!(report->abilities & ABILITY_CLIENT_KEYS) && index_has_encrypted(master->index))
         return refuse(request, ST_SHARD_UNAVAILABLE,
                       "this store has encrypted objects: run a release after 1.4.0 on %s, and on "
                       "all other masters of its shard",
                       report->address);
-    if (any_bucket_policy_exceeds(master, report->policy_level))
+    unsigned lacking = bucket_policies_need(master) & ~report->abilities;
+    if (lacking)
         return refuse(request, ST_SHARD_UNAVAILABLE,
                       "a bucket of this store has a policy that release %s cannot read: run a "
                       "later release on %s, and on all other masters of its shard",
-                      policy_level_refused_by(report->policy_level + 1), report->address);
+                      abilities_last_release_without(lacking), report->address);
     char volume[VOLUME_NAME_MAX + 1];
     if (volumes_lack_shards(request->worker->master->volumes, volume))
         return refuse(request, ST_CONFLICT,

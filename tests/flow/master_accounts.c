@@ -400,8 +400,9 @@ END_TEST
 
 static unsigned old_shard;
 
-FAKE(unsigned, old_servers_shard_without_reserve, const struct master *master UNUSED)
+FAKE(unsigned, old_servers_shard_without, const struct master *master UNUSED, unsigned needed)
 {
+    ck_assert_uint_eq(needed, ABILITY_KEY_RESERVE);
     return old_shard;
 }
 

@@ -89,8 +89,8 @@ FAKE(uint64_t, clock_latest_ms, const struct master *master UNUSED)
     return NOW_S * 1000;
 }
 
-FAKE(bool, old_servers_allow_policy, const struct master *master UNUSED,
-     enum policy_level level UNUSED, char why[OLD_SERVERS_WHY])
+FAKE(bool, old_servers_allow_policy, const struct master *master UNUSED, unsigned needed UNUSED,
+     char why[OLD_SERVERS_WHY])
 {
     why[0] = 0;
     return !current->has_old_server;

@@ -227,11 +227,7 @@ void peer_status_from_report(struct peer_status *news, const struct shard_report
                                  .ready = report->ready,
                                  .sent_all = !report->stale && report->map->state == SHARD_NORMAL &&
                                              shard_map_sent_all(report->map)};
-    news->knows_versions = report->knows_versions;
-    news->knows_fragments = report->knows_fragments;
-    news->knows_client_keys = report->knows_client_keys;
-    news->has_key_reserve = report->has_key_reserve;
-    news->policy_level = report->policy_level;
+    news->abilities = report->abilities;
     news->has_events = report->has_events;
     memcpy(news->old_master, report->old_master, SHARD_ADDRESS);
     memcpy(news->sent, report->map->sent, SHARD_POSITION);

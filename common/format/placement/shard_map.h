@@ -23,8 +23,8 @@
 
 #include "common/base/attr.h"
 #include "common/base/durable.h"
+#include "common/format/abilities.h"
 #include "common/format/objects/key.h"
-#include "common/format/policy_level.h"
 
 struct buf;
 struct json;
@@ -195,14 +195,10 @@ struct shard_report {
     /* False for a follower. A follower's map may be outdated, so the receiver records only the
      * follower's address and does not adopt the map. */
     bool is_leader;
-    bool stale;             /* true if the positions in the map cannot be trusted */
-    bool ready;             /* true if the sender can send and receive keys */
-    bool knows_versions;    /* false if the sender's release is too old for object versions */
-    bool knows_fragments;   /* true if all masters of the sender's shard understand fragments */
-    bool knows_client_keys; /* likewise for encrypted objects */
-    enum policy_level policy_level; /* the highest level that they all understand */
-    bool has_key_reserve; /* true if the sender accepts access keys beyond ACCOUNTS_TABLE_MAX */
-    bool has_events; /* true if the sender is leaving, and may have undelivered notifications */
+    bool stale;         /* true if the positions in the map cannot be trusted */
+    bool ready;         /* true if the sender can send and receive keys */
+    unsigned abilities; /* see ABILITIES_OF_SENDER */
+    bool has_events;    /* true if the sender is leaving, and may have undelivered notifications */
     char old_master[SHARD_ADDRESS]; /* a master of the sender's cluster that is too old, or "" */
     /* The digest of the sender's copy of the first shard's volume list, or 0 if it has no copy. */
     uint64_t volumes_digest;
@@ -221,9 +217,8 @@ bool shard_report_read(struct shard_report *report, const struct json *json) MUS
 struct peer_status {
     uint64_t number, volumes_digest, buckets_digest, owning_ms;
     uint64_t our_incarnation; /* this shard's incarnation according to the peer */
-    bool stale, ready, sent_all, knows_versions, knows_fragments, knows_client_keys, has_events;
-    bool has_key_reserve;
-    enum policy_level policy_level;
+    bool stale, ready, sent_all, has_events;
+    unsigned abilities;
     char old_master[SHARD_ADDRESS];
     /* `sent` is the peer's own `sent` position. `taken` is the position up to which the peer has
      * received keys from this shard. */

@@ -71,17 +71,7 @@ void shard_report_write(const struct shard_report *report, struct buf *out)
     json_put_bool(out, "writes", report->is_leader);
     json_put_bool(out, "astray", report->stale);
     json_put_bool(out, "ready", report->ready);
-    json_put_bool(out, "versions", report->knows_versions);
-    if (report->knows_fragments)
-        json_put_bool(out, "fragments", true);
-    if (report->knows_client_keys)
-        json_put_bool(out, "client_keys", true);
-    if (report->policy_level >= POLICY_LEVEL_1_4)
-        json_put_bool(out, "conditions", true);
-    if (report->policy_level >= POLICY_LEVEL_1_5)
-        json_put_bool(out, "if_match", true);
-    if (report->has_key_reserve)
-        json_put_bool(out, "key_reserve", true);
+    abilities_write_members(out, report->abilities);
     if (report->has_events)
         json_put_bool(out, "events", true);
     if (report->old_master[0])
@@ -189,13 +179,7 @@ bool shard_report_read(struct shard_report *report, const struct json *json)
     read_text(&parser, "id", HEX, report->id, sizeof report->id);
     read_text(&parser, "address", ADDRESS, report->address, SHARD_ADDRESS);
     read_text(&parser, "settings", NULL, report->settings, SHARD_SETTINGS);
-    report->knows_versions = json_bool(json_member(json, "versions"), false);
-    report->knows_fragments = json_bool(json_member(json, "fragments"), false);
-    report->knows_client_keys = json_bool(json_member(json, "client_keys"), false);
-    report->has_key_reserve = json_bool(json_member(json, "key_reserve"), false);
-    report->policy_level = json_bool(json_member(json, "if_match"), false)     ? POLICY_LEVEL_1_5
-                           : json_bool(json_member(json, "conditions"), false) ? POLICY_LEVEL_1_4
-                                                                               : POLICY_LEVEL_1_3;
+    report->abilities = abilities_read_members(json);
     report->has_events = json_bool(json_member(json, "events"), false);
     if (json_member(json, "old_master"))
         read_text(&parser, "old_master", ADDRESS, report->old_master, SHARD_ADDRESS);

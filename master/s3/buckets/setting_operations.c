@@ -214,7 +214,7 @@ bool s3_check_policy(struct s3 *s3, const char *text)
                   "master with --credentials");
     else if (repeats_blocked_policy(s3, text))
         s3_refuse(s3, S3_AccessDenied, BLOCKED_POLICY);
-    else if (!old_servers_allow_policy(s3->worker->master, policy_level(policy), too_old))
+    else if (!old_servers_allow_policy(s3->worker->master, policy_needs(policy), too_old))
         s3_refuse(s3, S3_NotImplemented, too_old);
     else
         ok = repeats_policy(s3, text) || s3_check_policy_encryption(s3, policy);

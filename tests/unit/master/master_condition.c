@@ -368,23 +368,23 @@ START_TEST(minio_has_one_set_of_tags_for_both_keys)
 }
 END_TEST
 
-START_TEST(a_key_has_the_level_of_the_release_that_introduced_it)
+START_TEST(a_key_needs_the_release_that_introduced_it)
 {
+    static const unsigned needs[] = {0, ABILITY_POLICIES_1_4, ABILITY_POLICIES_1_5};
     static const char *const keys[][20] = {
-        [POLICY_LEVEL_1_3] = {"aws:SourceIp", "aws:SecureTransport", "aws:Referer", "aws:UserAgent",
-                              "s3:prefix", "s3:delimiter", "s3:max-keys", "s3:x-amz-acl",
-                              "s3:x-amz-grant-read", "s3:x-amz-copy-source", SENT_TAG, STORED_TAG},
-        [POLICY_LEVEL_1_4] = {"aws:PrincipalType", "aws:username", "aws:userid", "aws:CurrentTime",
-                              "aws:EpochTime", "s3:signatureAge", "s3:signatureversion",
-                              "s3:authType", "s3:versionid", "s3:x-amz-storage-class",
-                              "s3:x-amz-content-sha256"},
-        [POLICY_LEVEL_1_5] = {"s3:if-match", "s3:if-none-match", "s3:ObjectCreationOperation",
-                              "s3:x-amz-server-side-encryption-customer-algorithm"}};
-    for (enum policy_level level = 0; level <= POLICY_LEVEL_OWN; level++)
-        for (const char *const *key = keys[level]; *key; key++) {
+        {"aws:SourceIp", "aws:SecureTransport", "aws:Referer", "aws:UserAgent", "s3:prefix",
+         "s3:delimiter", "s3:max-keys", "s3:x-amz-acl", "s3:x-amz-grant-read",
+         "s3:x-amz-copy-source", SENT_TAG, STORED_TAG},
+        {"aws:PrincipalType", "aws:username", "aws:userid", "aws:CurrentTime", "aws:EpochTime",
+         "s3:signatureAge", "s3:signatureversion", "s3:authType", "s3:versionid",
+         "s3:x-amz-storage-class", "s3:x-amz-content-sha256"},
+        {"s3:if-match", "s3:if-none-match", "s3:ObjectCreationOperation",
+         "s3:x-amz-server-side-encryption-customer-algorithm"}};
+    for (size_t i = 0; i < sizeof needs / sizeof *needs; i++)
+        for (const char *const *key = keys[i]; *key; key++) {
             struct condition condition = {0};
-            ck_assert_msg(parse(&condition, "Null", *key, "true") && condition.level == level, "%s",
-                          *key);
+            ck_assert_msg(parse(&condition, "Null", *key, "true") && condition.needs == needs[i],
+                          "%s", *key);
             condition_free(&condition);
         }
 }
@@ -427,7 +427,7 @@ int main(void)
                                   each_key_has_the_value_that_the_manual_gives,
                                   an_absent_key_grants_no_more_than_on_minio,
                                   minio_has_one_set_of_tags_for_both_keys,
-                                  a_key_has_the_level_of_the_release_that_introduced_it,
+                                  a_key_needs_the_release_that_introduced_it,
                                   an_unsuitable_value_is_refused,
                                   NULL};
     Suite *suite = suite_create("condition");

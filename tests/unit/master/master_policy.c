@@ -259,21 +259,22 @@ START_TEST(a_policy_can_demand_conditional_writes)
 }
 END_TEST
 
-START_TEST(a_policy_has_the_level_of_its_newest_key)
+START_TEST(a_policy_needs_the_abilities_of_all_its_keys)
 {
     static const struct {
         const char *condition;
-        enum policy_level level;
+        unsigned needs;
     } cases[] = {
-        {"'Null':{'s3:prefix':true}", POLICY_LEVEL_1_3},
-        {"'Null':{'s3:prefix':true,'s3:x-amz-content-sha256':true}", POLICY_LEVEL_1_4},
-        {"'Null':{'s3:if-match':true,'aws:username':true}", POLICY_LEVEL_1_5},
-        {CREATE_ONLY, POLICY_LEVEL_1_5},
-        {CREATES, POLICY_LEVEL_1_5},
+        {"'Null':{'s3:prefix':true}", 0},
+        {"'Null':{'s3:prefix':true,'s3:x-amz-content-sha256':true}", ABILITY_POLICIES_1_4},
+        {"'Null':{'s3:if-match':true,'aws:username':true}",
+         ABILITY_POLICIES_1_4 | ABILITY_POLICIES_1_5},
+        {CREATE_ONLY, ABILITY_POLICIES_1_5},
+        {CREATES, ABILITY_POLICIES_1_5},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct policy *policy = with_condition(cases[i].condition);
-        ck_assert_msg(policy && policy_level(policy) == cases[i].level, "%s", cases[i].condition);
+        ck_assert_msg(policy && policy_needs(policy) == cases[i].needs, "%s", cases[i].condition);
         policy_free(policy);
     }
 }
@@ -368,13 +369,15 @@ END_TEST
 
 /* --- The kinds of policy --- */
 
-/* `levels` has a character for each kind: '-' if it refuses the text, or N for the level 1.N. */
+/* `levels` has a character for each kind: '-' if it refuses the text, or N if the policy needs
+ * release 1.N. */
 static void expect_levels(const char *text, const char *levels)
 {
     for (enum kind kind = OF_BUCKET; kind <= OF_MINIO; kind++) {
         struct policy *policy = parse_document(kind, text);
-        ck_assert_msg((policy ? "345"[policy_level(policy)] : '-') == levels[kind],
-                      "kind %d: %.300s", kind, text);
+        unsigned needs = policy_needs(policy);
+        int level = needs & ABILITY_POLICIES_1_5 ? '5' : needs ? '4' : '3';
+        ck_assert_msg((policy ? level : '-') == levels[kind], "kind %d: %.300s", kind, text);
         policy_free(policy);
     }
 }
@@ -622,7 +625,7 @@ int main(void)
                                   a_read_cannot_pass_for_a_write,
                                   a_version_counts_only_where_it_is_used,
                                   a_policy_can_demand_conditional_writes,
-                                  a_policy_has_the_level_of_its_newest_key,
+                                  a_policy_needs_the_abilities_of_all_its_keys,
                                   a_signature_does_not_get_around_a_deny_for_anonymous_clients,
                                   an_unknown_address_denies_and_never_allows,
                                   what_would_be_ignored_is_refused,
