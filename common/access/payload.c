@@ -40,6 +40,8 @@ struct payload {
     struct checksum_request expected;
     struct checksum checksum;
     struct digests *digests;
+    const char *(*why_late)(void *arg); /* May be NULL. */
+    void *late_arg;
     const char *why; /* An explanation of the error that the sink received, or NULL. */
 };
 
@@ -135,8 +137,16 @@ static void on_end(void *arg, enum status st)
     struct payload *p = arg;
     const struct http_body_sink *sink = p->sink;
     p->sink = NULL;
-    if (sink)
-        sink->end(p->arg, st ? st : check_body(p));
+    if (!sink)
+        return;
+
+    if (!st)
+        st = check_body(p);
+    if (!st && p->why_late) {
+        p->why = p->why_late(p->late_arg);
+        st = p->why ? ST_LAGGING : ST_OK;
+    }
+    sink->end(p->arg, st);
 }
 
 /* Handles the end of the HTTP body. The server reports ST_CHECKSUM for a digest in an HTTP trailer,
@@ -306,6 +316,12 @@ enum status payload_new(struct payload **out, struct http_request *req,
 void payload_read_from(struct payload *p, struct http_source *origin)
 {
     p->origin = origin;
+}
+
+void payload_refuse_if_late(struct payload *p, const char *(*why_late)(void *arg), void *arg)
+{
+    p->why_late = why_late;
+    p->late_arg = arg;
 }
 
 struct http_source *payload_source(struct payload *p)

@@ -30,6 +30,9 @@ enum status payload_new(struct payload **out, struct http_request *req,
 /* Makes the payload read from `origin` instead of the request. `origin` must outlive the reading.
  */
 void payload_read_from(struct payload *p, struct http_source *origin);
+/* Makes the payload call `why_late` once it has verified the complete body. If that returns a
+ * static message instead of NULL, the sink ends with ST_LAGGING. */
+void payload_refuse_if_late(struct payload *p, const char *(*why_late)(void *arg), void *arg);
 /* Returns the source from which the body is read. If the source's `length` is known, the sink never
  * receives more than that many bytes. */
 struct http_source *payload_source(struct payload *p);
@@ -39,8 +42,8 @@ bool payload_has_started(const struct payload *p) MUST_CHECK;
  * client sent the checksum in a header, it is available immediately, before it has been verified.
  * Otherwise, its `base64` member is empty until the body has ended. */
 const struct checksum_value *payload_checksum(const struct payload *p);
-/* If the sink's `end` has received ST_CHECKSUM, this may return a static message for the client
- * that explains why. Otherwise it returns NULL. */
+/* If the sink's `end` has received ST_CHECKSUM or ST_LAGGING, this may return a static message for
+ * the client that explains why. Otherwise it returns NULL. */
 const char *payload_why(const struct payload *p);
 /* Frees the payload, and accepts NULL. Once reading has started, do not call it before responding
  * to the request. A sink may respond and then free the payload from within its `data` callback. */

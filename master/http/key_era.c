@@ -1,4 +1,4 @@
-/* Implements key_era.h. */
+/* Records the era of a request, and compares it with that of the master's access keys. */
 #include "master/http/key_era.h"
 
 #include <stdlib.h>

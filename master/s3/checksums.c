@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/access/payload.h"
+#include "master/http/key_era.h"
 #include "master/objects/reader.h"
 #include "master/s3/objects/post_object.h"
 #include "master/s3/s3.h"
@@ -34,7 +35,7 @@ bool s3_verify_md5(struct s3 *s3, const unsigned char digest[MD5_SIZE])
     return s3_check(s3, differs ? ST_DIGEST : ST_OK, NULL);
 }
 
-bool s3_open_payload(struct s3 *s3, bool of_body)
+static bool open_payload(struct s3 *s3, bool of_body)
 {
     const char *why;
     const char *md5 = s3_header(s3, "Content-MD5");
@@ -46,6 +47,25 @@ bool s3_open_payload(struct s3 *s3, bool of_body)
     if (!st && s3->post)
         payload_read_from(s3->payload, post_object_source(s3->post));
     return s3_check(s3, st, why);
+}
+
+static const char *why_late(void *arg)
+{
+    const struct s3 *s3 = arg;
+    return key_era_has_ended(s3->worker, s3->req) ? KEY_ERA_ENDED : NULL;
+}
+
+bool s3_open_payload(struct s3 *s3, bool of_body)
+{
+    if (!open_payload(s3, of_body))
+        return false;
+    payload_refuse_if_late(s3->payload, why_late, s3);
+    return true;
+}
+
+bool s3_open_upload(struct s3 *s3)
+{
+    return open_payload(s3, true);
 }
 
 /* --- Responses --- */

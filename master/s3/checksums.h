@@ -24,12 +24,15 @@ struct s3;
  *
  * s3_open_payload() sets s3->payload, from which the body is read, and s3->content_md5. Pass true
  * for `of_body` if the x-amz-checksum- headers describe the body, which is then verified against
- * them.
+ * them. If the request's era (key_era.h) ends before the body does, the body ends with ST_LAGGING.
  *
- * Both return false if they have refused the request.
+ * s3_open_upload() does the same for the content of an object, which may outlast its era.
+ *
+ * All return false if they have refused the request.
  */
 bool s3_read_checksum(struct s3 *s3, struct checksum_request *request) MUST_CHECK;
 bool s3_open_payload(struct s3 *s3, bool of_body) MUST_CHECK;
+bool s3_open_upload(struct s3 *s3) MUST_CHECK;
 
 /* Compares the digest of the payload with the Content-MD5 header, if there is one. Returns false if
  * it has refused the request. */

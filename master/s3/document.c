@@ -10,7 +10,6 @@
 #include "common/access/payload.h"
 #include "common/base/hashes/md5.h"
 #include "common/format/xml.h"
-#include "master/http/key_era.h"
 #include "master/s3/checksums.h"
 #include "master/s3/s3.h"
 
@@ -72,8 +71,6 @@ static void body_ended(void *arg, enum status st)
         s3_refuse(doc->s3, S3_MalformedXML, doc->kind->expected);
     else if (st || (st = md5_finish(doc->md5, digest)))
         s3_fail(doc->s3, st, NULL);
-    else if (key_era_has_ended(doc->s3->worker, doc->s3->req))
-        s3_fail(doc->s3, ST_LAGGING, KEY_ERA_ENDED);
     else if (s3_verify_md5(doc->s3, digest))
         doc->kind->done(doc->s3->state);
     document_free(doc);

@@ -14,7 +14,6 @@
 #include "common/base/text.h"
 #include "common/format/xml.h"
 #include "master/context.h"
-#include "master/http/key_era.h"
 #include "master/s3/buckets/buckets.h"
 #include "master/s3/buckets/guarded_change.h"
 #include "master/s3/checksums.h"
@@ -226,8 +225,6 @@ static void body_ended(void *arg, enum status st)
     else if (st == ST_BAD_REQUEST)
         s3_refuse(s3, reading->setting == SETTING_ACL ? S3_MalformedACLError : S3_MalformedXML,
                   NULL);
-    else if (key_era_has_ended(s3->worker, s3->req))
-        s3_fail(s3, ST_LAGGING, KEY_ERA_ENDED);
     else if (s3_check(s3, st, NULL))
         reading->read(s3, buf_text(&text));
 }
