@@ -12,11 +12,9 @@
 #include "common/format/objects/meta.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/protocol/ciphertext.h"
-#include "master/buckets/encryption.h"
 #include "master/context.h"
-#include "master/s3/buckets/bucket_settings.h"
+#include "master/s3/objects/client_keys.h"
 #include "master/s3/s3.h"
-#include "master/shards/old_servers.h"
 
 #define LABEL STORED_USER_PREFIX CIPHERTEXT_LABEL
 /* rclone stores the MD5 of its uploads as metadata, and compares its downloads with it. The plain
@@ -116,11 +114,11 @@ struct restore ciphertext_restore(const struct s3 *s3, struct buf *lines, const 
         return refusal(S3_InvalidArgument,
                        "it needs its original bucket and name. To keep a mere copy here, use an "
                        "access key without the permission 'ciphertext'");
-    if (encryption_blocks_client_keys(s3_settings(s3)))
-        return refusal(S3_AccessDenied,
-                       "the bucket blocks SSE-C. Change its BlockedEncryptionTypes");
-    if (!old_servers_allow_client_keys(s3->worker->master, why))
-        return refusal(S3_NotImplemented, why);
+
+    enum status st = s3_may_encrypt(s3, why);
+    if (st)
+        return refusal(s3_error_of(st), why);
+
     if (size && (*size < 0 || !cipher_label_segments(&label, (uint64_t)*size, &unused)))
         return refusal(S3_InvalidArgument, "its size is not declared, or does not match " LABEL);
     if (size)
