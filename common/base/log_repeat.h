@@ -1,4 +1,4 @@
-/* Keeps a failure that a client provokes again and again from flooding the log. */
+/* Keeps a failure that happens again and again from flooding the log. */
 #ifndef LARDER_COMMON_LOG_REPEAT_H
 #define LARDER_COMMON_LOG_REPEAT_H
 

@@ -35,6 +35,7 @@
 #include <string.h>
 
 #include "common/base/log.h"
+#include "common/base/log_repeat.h"
 #include "common/base/planted.h"
 #include "common/base/pool.h"
 #include "common/format/entry.h"
@@ -102,7 +103,6 @@ struct key_sender {
     bool pausing, stopped;
     bool busy;         /* true if clients were busy when this batch began */
     uint64_t began_ms; /* the time when this batch began */
-    uint64_t warned_ms;
 
     /* The current batch: */
     struct shard_map *map; /* a copy of the map from the start of the batch; NULL between batches */
@@ -151,9 +151,8 @@ static void on_pool(struct key_sender *sender, void (*run)(void *arg), void (*do
 
 static void warn(struct key_sender *sender, unsigned shard, const char *why)
 {
-    if (sender->stopped || loop_now_ms() < sender->warned_ms + 10000)
+    if (sender->stopped || log_is_repeat("shards", "move-held-up"))
         return;
-    sender->warned_ms = loop_now_ms();
     log_event(LOG_WARN, "shards", "event=move-held-up shard=%u error=\"%.*s\"", shard,
               (int)strcspn(why, "\"\r\n"), why);
 }
