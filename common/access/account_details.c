@@ -11,7 +11,7 @@
 
 #define MEMBER_PARENT "/groups" /* No access key has a '/'. */
 
-enum { LABEL_MAX = 1024 };
+enum { TEXT_DETAIL_MAX = 1024 };
 
 const char *const account_detail_names[DETAIL_COUNT] = {"policies", "parent",      "status",
                                                         "name",     "description", "dialect",
@@ -115,8 +115,9 @@ static const char *check_values(char *const details[DETAIL_COUNT], bool is_group
     if (details[DETAIL_DIALECT] &&
         (!details[DETAIL_DOCUMENT] || strcmp(details[DETAIL_DIALECT], DIALECT_MINIO) != 0))
         return "the only dialect is 'minio', and it needs a document";
-    if (!is_text(details[DETAIL_NAME], LABEL_MAX) || !is_text(details[DETAIL_PARENT], LABEL_MAX) ||
-        !is_text(details[DETAIL_DESCRIPTION], LABEL_MAX))
+    if (!is_text(details[DETAIL_NAME], TEXT_DETAIL_MAX) ||
+        !is_text(details[DETAIL_PARENT], TEXT_DETAIL_MAX) ||
+        !is_text(details[DETAIL_DESCRIPTION], TEXT_DETAIL_MAX))
         return "a name or a description must be at most 1,024 bytes of UTF-8";
     return is_text(details[DETAIL_DOCUMENT], POLICY_DOCUMENT_MAX)
                ? NULL

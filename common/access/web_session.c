@@ -203,7 +203,7 @@ static bool is_accepted(const struct oidc_options *issuer, const char *audience)
 struct account *web_session_open(struct credentials *credentials, const char *description)
 {
     char salt[SHA256_HEX + 1];
-    SCOPED_BUF words = BUF_INIT, principal = BUF_INIT, label = BUF_INIT, policies = BUF_INIT;
+    SCOPED_BUF words = BUF_INIT, principal = BUF_INIT, display_name = BUF_INIT, policies = BUF_INIT;
     buf_adds(&words, description);
     char *audience = buf_ok(&words) ? words.data : NULL;
     char *id = strsep(&audience, " ");
@@ -220,17 +220,17 @@ struct account *web_session_open(struct credentials *credentials, const char *de
     if (!is_console && strcmp(kind, kinds[WEB_S3]) != 0)
         return NULL;
     add_principal(&principal, issuer, subject);
-    buf_addf(&label, "%s%s", buf_text(&principal), *name ? "/" : "");
-    add_encoded(&label, name, NAME_SHOWN);
+    buf_addf(&display_name, "%s%s", buf_text(&principal), *name ? "/" : "");
+    add_encoded(&display_name, name, NAME_SHOWN);
     if (!web_session_missing_policy(credentials, issuer, subject, audience))
         add_policies(&policies, issuer, subject, audience, claimed);
-    if (!buf_ok(&principal) || !buf_ok(&label) || !buf_ok(&policies) ||
+    if (!buf_ok(&principal) || !buf_ok(&display_name) || !buf_ok(&policies) ||
         !make_salt(salt, issuer, is_admin))
         return NULL;
     /* Another issuer's claims could pass for those of a person from the main issuer. */
     return credentials_new_identity(
         credentials, &(struct web_identity){.principal = principal.data,
-                                            .label = label.data,
+                                            .display_name = display_name.data,
                                             .claims = has_main_url(issuer) ? claims : NULL,
                                             .policies = is_admin ? NULL : buf_text(&policies),
                                             .secret_entry = WEB_SECRET_ENTRY,

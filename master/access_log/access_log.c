@@ -76,24 +76,24 @@ static void add_time(struct buf *line)
     buf_adds(line, queue.time);
 }
 
-static void add_bytes(struct buf *line, const char *label, const char *bytes, size_t len)
+static void add_bytes(struct buf *line, const char *prefix, const char *bytes, size_t len)
 {
-    buf_adds(line, label);
+    buf_adds(line, prefix);
     if (len)
         json_add_string(line, bytes, len);
     else
         buf_adds(line, "null");
 }
 
-static void add_text(struct buf *line, const char *label, const char *text)
+static void add_text(struct buf *line, const char *prefix, const char *text)
 {
-    add_bytes(line, label, text, text ? strlen(text) : 0);
+    add_bytes(line, prefix, text, text ? strlen(text) : 0);
 }
 
-static void add_if_any(struct buf *line, const char *label, const char *text)
+static void add_if_any(struct buf *line, const char *prefix, const char *text)
 {
     if (text && *text)
-        add_text(line, label, text);
+        add_text(line, prefix, text);
 }
 
 struct access_target access_log_target(const struct access_entry *entry)

@@ -59,7 +59,7 @@ struct signing_in {
 static void send_key(struct http_request *req, const struct exchange *exchange)
 {
     const struct session_key *key = &exchange->key, *tools = &exchange->tools_key;
-    const char *label = account_label(exchange->identity);
+    const char *display_name = account_display_name(exchange->identity);
     SCOPED_BUF text = BUF_INIT, encrypted = BUF_INIT;
     struct wire wire = wire_writer(&text);
     wire_sign_on_key(
@@ -71,9 +71,9 @@ static void send_key(struct http_request *req, const struct exchange *exchange)
                                      {tools->access_key, tools->secret, buf_text(&tools->token)}});
     wire_close(&wire);
     log_event(LOG_INFO, "oidc", "request=%s event=signed-in account=%s session=%s admin=%s",
-              http_request_id(req), label, key->access_key,
+              http_request_id(req), display_name, key->access_key,
               account_has_policies(exchange->identity) ? "no" : "yes");
-    request_log_note_change(req, "signed-in", label);
+    request_log_note_change(req, "signed-in", display_name);
     if (buf_ok(&text) && secret_encrypt(&encrypted, SIGN_ON_RESPONSE, &text))
         http_reply(req, 200, encrypted.data, encrypted.len);
     else

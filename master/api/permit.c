@@ -333,7 +333,8 @@ static bool check_later(const struct permit *start, enum status st)
 static void note_sender(struct http_request *req, const struct account *account)
 {
     char *user = http_request_trace(req)->user;
-    const char *name = account && !account_is_anonymous(account) ? account_label(account) : "";
+    const char *name =
+        account && !account_is_anonymous(account) ? account_display_name(account) : "";
     *(char *)mempcpy(user, name, strnlen(name, HTTP_USER_SIZE - 1)) = 0;
     http_request_trace(req)->may_write = *name && account_permissions(account) & RIGHT_WRITE;
 }
@@ -394,7 +395,7 @@ static struct account *find_signing_holder(const struct permit *permit, const ch
     if (!signature_check(permit->worker->master->credentials, http_request_head(permit->req),
                          &context, &signer) &&
         account_is_console_session(signer.account) &&
-        !strncmp(account_label(signer.account), name, HTTP_USER_SIZE - 1))
+        !strncmp(account_display_name(signer.account), name, HTTP_USER_SIZE - 1))
         return signer.account;
     account_release(signer.account);
     return account_nobody();

@@ -21,7 +21,7 @@ static const char *name_sender(const struct s3 *s3)
 {
     const struct account *account = s3->signer.account;
     if (account)
-        return account_is_anonymous(account) ? NULL : account_label(account);
+        return account_is_anonymous(account) ? NULL : account_display_name(account);
     return secret_has_signed(s3->sent) ? REQUEST_LOG_BY_SECRET : NULL;
 }
 

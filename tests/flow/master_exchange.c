@@ -43,7 +43,8 @@ struct row {
     bool gets_secret;  /* The sign-in secret is created at that moment. */
     int token_status;  /* The token endpoint fails with this status. */
     enum exchange_result result;
-    const char *cause, *grants, *label; /* A session has "readonly" unless `grants` is set. */
+    const char *cause, *grants,
+        *display_name; /* A session has "readonly" unless `grants` is set. */
 };
 
 static const struct oidc_options usual = {
@@ -219,8 +220,8 @@ static void check_session(const struct row *row, const struct session_key *key)
     add_grants(&grants, account_parent(session));
     assert_text(row->name, grants.data, or_else(row->grants, "readonly"));
     assert_text(row->name, account_policy_text(session), row->session_policy);
-    if (row->label)
-        assert_text(row->name, account_label(session), row->label);
+    if (row->display_name)
+        assert_text(row->name, account_display_name(session), row->display_name);
     account_release(session);
 }
 
@@ -384,8 +385,8 @@ START_TEST(what_a_token_is_granted)
         {"parts of the path", "'a':'readonly','b':'readonly'", .claim_option = "a.b", NO_POLICY},
         {"a session policy", .session_policy = "{}"},
         {"only a session policy", "'groups':[]", .session_policy = "{}", NO_POLICY},
-        {"a name", "'preferred_username':'a b','email':'c@d'", .label = "oidc:ann/a%20b"},
-        {"an address", "'sub':'a/b','email':'c@d'", .label = "oidc:a%2Fb/c@d"},
+        {"a name", "'preferred_username':'a b','email':'c@d'", .display_name = "oidc:ann/a%20b"},
+        {"an address", "'sub':'a/b','email':'c@d'", .display_name = "oidc:a%2Fb/c@d"},
     };
     FOR_EACH (row, rows)
         play(row);
@@ -429,15 +430,16 @@ START_TEST(each_issuer_has_its_own_keys_and_grants)
 {
 #define OF_CI(claims) "'iss':'https://ci'," claims, .signature = "ci"
     static const struct row rows[] = {
-        {"the main issuer", .label = "oidc:ann"},
-        {"the same subject", OF_CI("'aud':'builds'"), .grants = "p1", .label = "oidc@ci:ann"},
+        {"the main issuer", .display_name = "oidc:ann"},
+        {"the same subject", OF_CI("'aud':'builds'"), .grants = "p1",
+         .display_name = "oidc@ci:ann"},
         {"the main issuer's subject", OF_CI("'aud':'builds','sub':'job'"), NO_POLICY},
         {"the main issuer's audience", OF_CI("'aud':'jobs'"), INVALID("('aud')")},
         {"the main issuer's key", "'iss':'https://ci','aud':'builds'", INVALID("no key")},
         {"the extra issuer's audience", "'aud':'builds'", INVALID("('aud')")},
         {"the extra issuer's key", .signature = "ci", INVALID("no key")},
         {"a second client", "'aud':'app'", .role = ROLE_OF_APP, .grants = "p2",
-         .label = "oidc:ann"},
+         .display_name = "oidc:ann"},
         {"without its role", "'aud':'app'", REFUSED(ROLE_OF_APP)},
         {"its role for the first client", .role = ROLE_OF_APP, INVALID("('aud')")},
         {"its role for another issuer", OF_CI("'aud':'app'"), .role = ROLE_OF_APP,
@@ -488,7 +490,7 @@ END_TEST
 START_TEST(who_signs_in_to_the_console)
 {
     static const struct row rows[] = {
-        {"a person", .label = "oidc:ann"},
+        {"a person", .display_name = "oidc:ann"},
         {"an admin", "'groups':['readonly','operators']", .grants = "(admin)", .tools = "readonly"},
         {"an admin without a policy", "'groups':'operators'", .grants = "(admin)", .tools = ""},
         {"a workload's party", "'azp':'ci'", INVALID("('azp')")},
@@ -504,7 +506,7 @@ START_TEST(who_signs_in_to_the_console)
         {"two audiences and the party", .claims = "'aud':['larder','other'],'azp':'larder'"},
         {"the claim from userinfo", "'groups':null",
          .userinfo = "'sub':'ann','groups':'writeonly','email':'a@b'", .grants = "writeonly",
-         .label = "oidc:ann/a@b"},
+         .display_name = "oidc:ann/a@b"},
         {"the token's claim comes first", .userinfo = "'sub':'ann','groups':'operators'"},
         {"userinfo of another person", .without = "'groups'",
          .userinfo = "'sub':'anna','groups':'readonly'", REFUSED("another subject")},

@@ -52,12 +52,13 @@ static inline struct credentials *web_credentials(void)
 
 static inline void check_identity(const struct account *identity)
 {
-    const char *name = account_name(identity), *label = account_label(identity);
+    const char *name = account_name(identity), *display_name = account_display_name(identity);
     check(!strncmp(name, "oidc:", strlen("oidc:")) && strlen(name) <= 255 && !strchr(name, '/'),
           "the principal is no access key, fits into an ACL, and names one folder");
-    check(!strncmp(label, name, strlen(name)), "the label starts with the principal");
-    for (; *label; label++)
-        check(*label > ' ' && *label <= '~' && !strchr("\"\\", *label), "it is safe in a log");
+    check(!strncmp(display_name, name, strlen(name)), "the display name starts with the principal");
+    for (; *display_name; display_name++)
+        check(*display_name > ' ' && *display_name <= '~' && !strchr("\"\\", *display_name),
+              "it is safe in a log");
     check(!(account_permissions(identity) & RIGHT_KEYS), "no identity manages access keys");
     const char *policy = account_policy(identity, 0);
     check(!policy ||
