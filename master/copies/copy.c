@@ -41,7 +41,7 @@
 #include "master/copies/copy_timeout.h"
 #include "master/copies/fanout.h"
 #include "master/copies/replicate.h"
-#include "master/volumes/reach.h"
+#include "master/volumes/volume_request.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -122,7 +122,7 @@ static enum status call_source(struct copy_job *job)
         .arg = job,
         .stall_ms = copy_timeout_ms(job->spec.worker) + (unsigned)verify_ms};
     job->next_source++;
-    job->call = reach_call(job->spec.worker, source(job), buf_text(&job->path), &spec);
+    job->call = volume_request(job->spec.worker, source(job), buf_text(&job->path), &spec);
     return job->call ? ST_OK : ST_NO_MEMORY;
 }
 
@@ -417,7 +417,7 @@ static enum status check_source(struct copy_job *job)
                                         .done = source_checked,
                                         .arg = job,
                                         .timeout_ms = copy_timeout_ms(job->spec.worker)};
-    job->call = reach_call(job->spec.worker, job->spec.sources[0], buf_text(&job->path), &spec);
+    job->call = volume_request(job->spec.worker, job->spec.sources[0], buf_text(&job->path), &spec);
     return job->call ? ST_OK : ST_NO_MEMORY;
 }
 

@@ -22,7 +22,7 @@
 #include "common/protocol/features.h"
 #include "common/protocol/headers.h"
 #include "master/context.h"
-#include "master/volumes/reach.h"
+#include "master/volumes/volume_request.h"
 #include "master/volumes/volumes.h"
 
 enum { WATCH_MS = 250 };
@@ -163,7 +163,7 @@ static enum status launch(struct fanout_call *slot, const char *method, const st
     enum status st = name_path(&path, key, item->generation, item->naming, item->label);
     if (!st && strcmp(method, "HEAD") != 0 && !master_may_write(worker->master))
         st = ST_NOT_LEADER;
-    if (!st && !(slot->call = reach_call(worker, item->location, buf_text(&path), &spec)))
+    if (!st && !(slot->call = volume_request(worker, item->location, buf_text(&path), &spec)))
         st = ST_NO_MEMORY;
     free(lines);
     return st;

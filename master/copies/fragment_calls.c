@@ -22,7 +22,7 @@
 #include "common/protocol/features.h"
 #include "common/protocol/headers.h"
 #include "master/copies/copy_timeout.h"
-#include "master/volumes/reach.h"
+#include "master/volumes/volume_request.h"
 
 enum {
     WATCH_MS = 250,
@@ -44,7 +44,7 @@ enum {
     OWN_HEADERS_MAX = 6,
     WHY_SIZE = 1024
 };
-_Static_assert(OWN_HEADERS_MAX + STORED_LINES_MAX <= REACH_CALLER_HEADERS,
+_Static_assert(OWN_HEADERS_MAX + STORED_LINES_MAX <= VOLUME_REQUEST_HEADERS,
                "no header may be dropped");
 
 static const struct {
@@ -331,7 +331,7 @@ static void add_headers(struct buf *lines, const struct fragment_call_spec *spec
 static void send_request(struct fragment_call *call, const struct fragment_call_spec *spec)
 {
     SCOPED_BUF path = BUF_INIT, lines = BUF_INIT;
-    const char *headers[REACH_CALLER_HEADERS + 1] = {NULL};
+    const char *headers[VOLUME_REQUEST_HEADERS + 1] = {NULL};
     bool proves = spec->task == FRAGMENT_PROVE;
     add_path(&path, spec, spec->number);
     if (proves)
@@ -339,7 +339,7 @@ static void send_request(struct fragment_call *call, const struct fragment_call_
     else
         add_headers(&lines, spec);
     char *rest = buf_ok(&lines) ? lines.data : NULL;
-    for (size_t i = 0; rest && *rest && i < REACH_CALLER_HEADERS; i++)
+    for (size_t i = 0; rest && *rest && i < VOLUME_REQUEST_HEADERS; i++)
         headers[i] = strsep(&rest, "\n");
     const struct http_call_spec request = {.method = tasks[spec->task].method,
                                            .headers = headers,
@@ -349,7 +349,7 @@ static void send_request(struct fragment_call *call, const struct fragment_call_
                                            .timeout_ms = deadline_ms(spec),
                                            .stall_ms = proves ? stall_ms(spec) : 0};
     if (buf_ok(&path) && buf_ok(&lines))
-        call->http = reach_call(spec->worker, spec->location, buf_text(&path), &request);
+        call->http = volume_request(spec->worker, spec->location, buf_text(&path), &request);
 }
 
 /* Returns an error if the call must not be sent. A volume server without FEATURE_FRAGMENTS is

@@ -35,7 +35,7 @@
 #include "master/index/trust.h"
 #include "master/objects/stored.h"
 #include "master/volumes/disks.h"
-#include "master/volumes/reach.h"
+#include "master/volumes/volume_request.h"
 
 enum { TIMEOUT_MS = 5000 };
 
@@ -236,7 +236,8 @@ static void check_tombstones(struct confirmation *check)
     buf_clear(&check->path);
     buf_adds(&check->path, ROUTE_TOMBSTONES);
     url_put_text(&check->path, "place", *disk ? disk : "/");
-    if (!buf_ok(&check->path) || !reach_call(check->worker, volume, buf_text(&check->path), &spec))
+    if (!buf_ok(&check->path) ||
+        !volume_request(check->worker, volume, buf_text(&check->path), &spec))
         finish(check, ST_NO_MEMORY);
 }
 
@@ -329,7 +330,7 @@ static void send_step(struct confirmation *check, enum step step)
     buf_adds(&check->path,
              head ? file->data + check->directory_len : "?meta&fragments&client-keys");
     if (!buf_ok(&check->path) ||
-        !reach_call(check->worker, check->file.location, buf_text(&check->path), &spec))
+        !volume_request(check->worker, check->file.location, buf_text(&check->path), &spec))
         finish(check, ST_NO_MEMORY);
 }
 

@@ -13,7 +13,7 @@
 #include "master/context.h"
 #include "master/objects/stored.h"
 #include "master/volumes/gatherers.h"
-#include "master/volumes/reach.h"
+#include "master/volumes/volume_request.h"
 
 /* A direct read reserves a connection for each data fragment, out of this fraction of
  * --max-connections. That limits its memory too, so the gatherer needs no limits of its own, and
@@ -67,7 +67,7 @@ static const struct manifest *find_manifest(const struct stored *object, uint64_
 }
 
 /* Adds the fragments in the set `files` to the plan, data before parity. A source's address is its
- * location, which reach_call() resolves. */
+ * location, which volume_request() resolves. */
 static void add_sources(struct gather_plan *plan, const struct record *rec, uint64_t files)
 {
     files &= form_files(rec->labels, rec->location_count, plan->manifest.code);
@@ -83,7 +83,7 @@ static struct http_call *call_source(void *arg, const char *location, const char
     const struct direct_read *read = arg;
     struct http_call_spec full = *spec;
     full.new_connection = read->is_long && spec->write;
-    return reach_call(read->worker, location, path, &full);
+    return volume_request(read->worker, location, path, &full);
 }
 
 /* Gives up if a fragment is missing. The volume server that gathers instead reports the loss to

@@ -39,7 +39,7 @@
 #include "master/repair/late_md5.h"
 #include "master/repair/locked_record.h"
 #include "master/shards/map/shards.h"
-#include "master/volumes/reach.h"
+#include "master/volumes/volume_request.h"
 #include "master/volumes/volumes.h"
 
 #define IN_HISTORY "history\n"
@@ -215,7 +215,7 @@ struct http_call *stored_call(struct worker *worker, const struct stored *object
     SCOPED_BUF path = BUF_INIT;
     struct http_call *call = NULL;
     if (!name_path(&path, &object->key, object->rec.generation, object->rec.naming, file.label))
-        call = reach_call(worker, file.location, buf_text(&path), spec);
+        call = volume_request(worker, file.location, buf_text(&path), spec);
     return call;
 }
 

@@ -115,8 +115,8 @@ bool stored_may_be_outdated(const struct master *master, const struct stored *ob
  * location is NULL if all have been tried. `small` means that the read can be sent in a batch. */
 struct object_file stored_next_file(struct worker *worker, const struct stored *object, bool small,
                                     uint64_t *tried);
-/* Sends a request for one of the object's files, using reach_call(). Returns NULL if the request
- * cannot be started. */
+/* Sends a request for one of the object's files, using volume_request(). Returns NULL if the
+ * request cannot be started. */
 struct http_call *stored_call(struct worker *worker, const struct stored *object,
                               struct object_file file,
                               const struct http_call_spec *spec) MUST_CHECK;

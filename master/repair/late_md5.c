@@ -31,7 +31,7 @@
 #include "master/repair/janitor.h"
 #include "master/repair/locked_record.h"
 #include "master/repair/md5_retries.h"
-#include "master/volumes/reach.h"
+#include "master/volumes/volume_request.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -255,8 +255,8 @@ static bool ask(struct job *job, bool sets)
     SCOPED_BUF path = BUF_INIT;
     job->sets = sets;
     if (!name_path(&path, &job->entry.key, job->rec.generation, job->rec.naming, REPLICA_LABEL))
-        job->call = reach_call(job->entry.worker, job->rec.locations[current_replica(job)],
-                               buf_text(&path), &spec);
+        job->call = volume_request(job->entry.worker, job->rec.locations[current_replica(job)],
+                                   buf_text(&path), &spec);
     return job->call != NULL;
 }
 
@@ -300,8 +300,8 @@ static void ask_leader(struct job *job, const struct buf *leader)
     key_encode(&path, job->entry.key.bytes, job->entry.key.len);
     buf_adds(&path, "?record");
     if (buf_ok(&path) && buf_ok(leader))
-        job->call = reach_address(job->entry.worker, buf_text(leader), buf_text(&path),
-                                  REACH_ANONYMOUS, &spec);
+        job->call = volume_request_at(job->entry.worker, buf_text(leader), buf_text(&path),
+                                      SEND_ANONYMOUSLY, &spec);
     if (!job->call)
         job_end(job, true);
 }

@@ -19,7 +19,7 @@
 #include "master/shards/map/shards.h"
 #include "master/volumes/disks.h"
 #include "master/volumes/owners/stale.h"
-#include "master/volumes/reach.h"
+#include "master/volumes/volume_request.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -218,6 +218,6 @@ void member_list_send(struct member_list *list, size_t volume)
                                         .timeout_ms = TIMEOUT_MS};
     bool is_larder = volumes_kind(master->volumes, delivery->name) == VOLUME_LARDER;
     if (buf_ok(&delivery->body))
-        delivery->call = reach_call(list->worker, delivery->name,
-                                    is_larder ? ROUTE_MEMBERS : "/.larder/members", &spec);
+        delivery->call = volume_request(list->worker, delivery->name,
+                                        is_larder ? ROUTE_MEMBERS : "/.larder/members", &spec);
 }

@@ -13,7 +13,7 @@
 #include "master/objects/versions/sidecar.h"
 #include "master/repair/locked_record.h"
 #include "master/shards/map/shards.h"
-#include "master/volumes/reach.h"
+#include "master/volumes/volume_request.h"
 #include "master/volumes/volumes.h"
 #include "tests/unit/fake.h"
 #include "tests/unit/rows.h"
@@ -126,7 +126,7 @@ FAKE(enum volume_kind, volumes_kind, struct volumes *volumes UNUSED, const char 
     return VOLUME_LARDER;
 }
 
-FAKE(struct http_call *, reach_call, struct worker *worker UNUSED, const char *location,
+FAKE(struct http_call *, volume_request, struct worker *worker UNUSED, const char *location,
      const char *path UNUSED, const struct http_call_spec *spec)
 {
     asked = current->replicas[*location - 'a'];

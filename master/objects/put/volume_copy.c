@@ -25,7 +25,7 @@
 #include "master/objects/stored.h"
 #include "master/repair/flag.h"
 #include "master/shards/map/shards.h"
-#include "master/volumes/reach.h"
+#include "master/volumes/volume_request.h"
 #include "master/volumes/volumes.h"
 
 /* Up to this many bytes pass through the master. Such objects have no block checksums, so every
@@ -142,7 +142,7 @@ static struct http_call *send_request(const struct volume_copy_spec *spec, const
     SCOPED_BUF from = BUF_INIT;
     char range[sizeof HEADER_COPY_RANGE + 48];
     char timeout[sizeof HEADER_COPY_TIMEOUT + 16];
-    const char *headers[REACH_CALLER_HEADERS + 1] = {NULL};
+    const char *headers[VOLUME_REQUEST_HEADERS + 1] = {NULL};
     size_t count = 0;
     enum status st = add_source_header(spec, location, source, &from);
     (void)snprintf(range, sizeof range, HEADER_COPY_RANGE ": %" PRIu64 "-%" PRIu64, spec->offset,
@@ -154,11 +154,11 @@ static struct http_call *send_request(const struct volume_copy_spec *spec, const
     headers[count++] = HEADER_COPY_HEADERS ": request";
     if (spec->length != spec->original->meta.stored_size)
         headers[count++] = range;
-    for (const char *const *line = base->headers; *line && count < REACH_CALLER_HEADERS; line++)
+    for (const char *const *line = base->headers; *line && count < VOLUME_REQUEST_HEADERS; line++)
         headers[count++] = *line;
     const struct http_call_spec request = {
         .method = "PUT", .headers = headers, .done = base->done, .arg = base->arg};
-    return st ? NULL : reach_call(spec->worker, location, path, &request);
+    return st ? NULL : volume_request(spec->worker, location, path, &request);
 }
 
 static bool is_fault_of_source(int http)

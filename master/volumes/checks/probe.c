@@ -25,7 +25,7 @@
 #include "master/context.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/owners/sharing.h"
-#include "master/volumes/reach.h"
+#include "master/volumes/volume_request.h"
 #include "master/volumes/volumes.h"
 
 /* A stalled disk gets new objects only if no other volume can take them. After this long, it gets
@@ -228,5 +228,5 @@ struct http_call *probe_start(struct worker *worker, const char *address, const 
                                         .timeout_ms = config->voltimeout_ms};
     const char *path =
         loop_now_ms() < wakes_until_ms ? ROUTE_HEALTH "?owners&wake" : ROUTE_HEALTH "?owners";
-    return reach_address(worker, address, path, id ? REACH_AS_OWNER : REACH_AS_SHARD, &spec);
+    return volume_request_at(worker, address, path, id ? SEND_AS_OWNER : SEND_AS_SHARD, &spec);
 }

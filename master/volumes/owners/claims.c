@@ -31,7 +31,7 @@
 #include "master/volumes/owners/plain_owner.h"
 #include "master/volumes/owners/sharing.h"
 #include "master/volumes/owners/stale.h"
-#include "master/volumes/reach.h"
+#include "master/volumes/volume_request.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -150,7 +150,7 @@ static struct http_call *post(struct claims *claims, const char *disk, const cha
         .timeout_ms = CLAIM_MS + volumes_spin_up_ms(claims->worker->master->volumes, NULL)};
     struct http_call *call = NULL;
     if (buf_ok(&line))
-        call = reach_address(claims->worker, claims->address, path, REACH_AS_SHARD, &spec);
+        call = volume_request_at(claims->worker, claims->address, path, SEND_AS_SHARD, &spec);
     return call;
 }
 
@@ -240,7 +240,7 @@ static void send_list(struct claims *claims, const char *list)
                                         .timeout_ms = CLAIM_MS};
     if (buf_ok(&claims->list))
         claims->list_call =
-            reach_address(claims->worker, claims->address, ROUTE_SHARDS, REACH_AS_OWNER, &spec);
+            volume_request_at(claims->worker, claims->address, ROUTE_SHARDS, SEND_AS_OWNER, &spec);
 }
 
 /* --- Checking the owners of all disks --- */

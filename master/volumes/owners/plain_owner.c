@@ -40,7 +40,7 @@
 #include "master/shards/map/shards.h"
 #include "master/volumes/checks/probe.h"
 #include "master/volumes/owners/plain_shards.h"
-#include "master/volumes/reach.h"
+#include "master/volumes/volume_request.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -159,7 +159,7 @@ static struct http_call *start(struct plain_owner *plain, const char *method, co
     if (!buf_ok(&plain->body))
         return NULL;
     plain->sent_ms = loop_now_ms();
-    return reach_address(plain->worker, address, path, REACH_ANONYMOUS, &spec);
+    return volume_request_at(plain->worker, address, path, SEND_ANONYMOUSLY, &spec);
 }
 
 static void reset(struct plain_owner *plain)

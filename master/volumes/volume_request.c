@@ -11,7 +11,7 @@
  * carries one. A change therefore carries the term only if the volume server may lack epochs.
  * Health checks always carry it. They are never refused, and they shut out an older master.
  */
-#include "master/volumes/reach.h"
+#include "master/volumes/volume_request.h"
 
 #include <string.h>
 
@@ -27,7 +27,7 @@
 /* The headers of one request. Up to five are added to those of the caller. */
 struct headers {
     const char
-        *lines[REACH_CALLER_HEADERS + 5 + 1]; /* The "Name: value" lines, followed by NULL. */
+        *lines[VOLUME_REQUEST_HEADERS + 5 + 1]; /* The "Name: value" lines, followed by NULL. */
     size_t count;
     char shard[32], term[MASTER_TERM_HEADER], epoch[72]; /* Storage for lines. */
 };
@@ -40,19 +40,19 @@ static void add(struct headers *headers, const char *line)
 
 /* Fills the zeroed `headers` with the caller's `lines` and those that identify the sender. */
 static void add_all(struct headers *headers, struct master *master, const char *const *lines,
-                    const char *identity, enum reach_sender sender, bool with_term)
+                    const char *identity, enum request_sender sender, bool with_term)
 {
     struct epoch epoch;
     add(headers, HEADER_INTERNAL ": 1");
-    for (size_t i = 0; lines && lines[i] && i < REACH_CALLER_HEADERS; i++)
+    for (size_t i = 0; lines && lines[i] && i < VOLUME_REQUEST_HEADERS; i++)
         add(headers, lines[i]);
     add(headers, identity);
     unsigned self = shards_active(master->shards) ? shards_self(master->shards) : 0;
-    if (self && sender != REACH_ANONYMOUS) {
+    if (self && sender != SEND_ANONYMOUSLY) {
         (void)snprintf(headers->shard, sizeof headers->shard, HEADER_SHARD ": %u", self);
         add(headers, headers->shard);
     }
-    if (sender != REACH_AS_OWNER)
+    if (sender != SEND_AS_OWNER)
         return;
     if (with_term && shards_self(master->shards) == 1)
         add(headers, master_term_header(master, headers->term));
@@ -64,7 +64,7 @@ static void add_all(struct headers *headers, struct master *master, const char *
 }
 
 static struct http_call *call_location(struct worker *worker, const char *location,
-                                       const char *path, enum reach_sender sender,
+                                       const char *path, enum request_sender sender,
                                        const struct http_call_spec *spec)
 {
     struct master *master = worker->master;
@@ -96,26 +96,26 @@ static struct http_call *call_location(struct worker *worker, const char *locati
         (void)stpcpy(mempcpy(batch_url, url.data, batch_base), ROUTE_BATCH);
         full.batch_url = batch_url;
     }
-    if (buf_ok(&url) && (reads || sender == REACH_ANONYMOUS ||
+    if (buf_ok(&url) && (reads || sender == SEND_ANONYMOUSLY ||
                          (master_may_write(master) && shards_self(master->shards))))
         call = http_call_start(worker->client, &full);
     return call;
 }
 
-struct http_call *reach_call(struct worker *worker, const char *location, const char *path,
-                             const struct http_call_spec *spec)
+struct http_call *volume_request(struct worker *worker, const char *location, const char *path,
+                                 const struct http_call_spec *spec)
 {
-    return call_location(worker, location, path, REACH_AS_OWNER, spec);
+    return call_location(worker, location, path, SEND_AS_OWNER, spec);
 }
 
-struct http_call *reach_deposit(struct worker *worker, const char *location, const char *path,
-                                const struct http_call_spec *spec)
+struct http_call *volume_request_deposit(struct worker *worker, const char *location,
+                                         const char *path, const struct http_call_spec *spec)
 {
-    return call_location(worker, location, path, REACH_ANONYMOUS, spec);
+    return call_location(worker, location, path, SEND_ANONYMOUSLY, spec);
 }
 
-struct http_call *reach_address(struct worker *worker, const char *address, const char *path,
-                                enum reach_sender sender, const struct http_call_spec *spec)
+struct http_call *volume_request_at(struct worker *worker, const char *address, const char *path,
+                                    enum request_sender sender, const struct http_call_spec *spec)
 {
     struct http_call_spec full = *spec;
     struct headers headers = {.count = 0};
