@@ -6,7 +6,7 @@
 #include "tests/unit/rows.h"
 #include "tools/larder/api/volume_choice.h"
 #include "tools/larder/commands/machine/disk.h"
-#include "tools/larder/commands/machine/job_store.h"
+#include "tools/larder/commands/machine/store_steps.h"
 #include "tools/larder/service/new_directory.h"
 #include "tools/larder/terminal/question.h"
 
@@ -33,7 +33,7 @@ static const struct scene {
 static const struct scene *scene;
 static bool has_asked, has_changed;
 
-FAKE(bool, job_store_examine, struct job *job, const char *masters UNUSED)
+FAKE(bool, job_examine_store, struct job *job, const char *masters UNUSED)
 {
     static struct listed_volume volume = {.name = "a:1", .address = "a:1"};
     job->store.volumes = (struct volume_list){.items = &volume, .count = !scene->is_unexamined};

@@ -13,7 +13,7 @@
 #include "common/http/client/http_fetch.h"
 #include "common/protocol/resolved_name.h"
 #include "common/protocol/routes.h"
-#include "tools/larder/commands/machine/job_store.h"
+#include "tools/larder/commands/machine/store_steps.h"
 #include "tools/larder/server/failover/roster_client.h"
 #include "tools/larder/server/joining/founding.h"
 #include "tools/larder/server/network/addresses.h"
@@ -237,7 +237,7 @@ bool contact_identify(struct contact *contact, struct job *job)
     char name[NETWORK_HOST_SIZE];
     if (!await_masters(contact))
         return identify_without_master(contact, job);
-    if (!job_store_examine(job, buf_text(&contact->masters))) {
+    if (!job_examine_store(job, buf_text(&contact->masters))) {
         output_error("cannot check the volumes of the store at %s. Run 'larder status' there",
                      buf_text(&contact->masters));
         return false;

@@ -24,7 +24,7 @@ bool contact_open(struct contact *contact, const struct job *job,
 /* Appends a token that is derived from the lines `machines` and `secret`, or that the service has
  * kept. Returns false, and prints nothing, unless a master accepts that token. */
 bool contact_recall_token(const struct job *job, struct buf *token) MUST_CHECK;
-/* Finds the masters, examines the store (job_store.h), and sets the other members. */
+/* Finds the masters, examines the store (store_steps.h), and sets the other members. */
 bool contact_identify(struct contact *contact, struct job *job) MUST_CHECK;
 void contact_close(struct contact *contact);
 

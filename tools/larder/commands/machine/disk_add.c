@@ -2,7 +2,7 @@
 #include <errno.h>
 
 #include "tools/larder/commands/machine/disk.h"
-#include "tools/larder/commands/machine/job_store.h"
+#include "tools/larder/commands/machine/store_steps.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/service/conf_edit.h"
 #include "tools/larder/service/new_directory.h"
@@ -63,7 +63,7 @@ static bool plan(struct job *job, unsigned *added)
             !disk_survey_add(&job->survey, path) || !check_port(job, first_port + (*added)++))
             return false;
     }
-    if (*added && !job_store_check_encryption(job))
+    if (*added && !job_check_encryption(job))
         return false;
     const struct membership *members = job->survey.members;
     for (size_t i = 0; i < job->count; i++)
@@ -81,7 +81,7 @@ static bool plan(struct job *job, unsigned *added)
             "capacity.\n");
     if (adds_replica && role_of(members) == ROLE_VOLUMES)
         say("The master will restart for that, which briefly interrupts the whole store.\n");
-    job_store_examine_others(job);
+    job_examine_others(job);
     return job_announce_restart(job);
 }
 
@@ -116,9 +116,9 @@ bool disk_add(struct job *job)
         return false;
     if (job_is_dry(job))
         return true;
-    if (!(added ? apply(job) : service_start(&job->service)) || !job_store_await_disks(job) ||
-        !check_none_draining(job) || !job_store_await_failover(job))
+    if (!(added ? apply(job) : service_start(&job->service)) || !job_await_disks(job) ||
+        !check_none_draining(job) || !job_await_failover(job))
         return false;
-    job_store_say_state(job);
+    job_say_state(job);
     return true;
 }

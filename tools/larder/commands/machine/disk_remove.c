@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "tools/larder/commands/machine/disk.h"
-#include "tools/larder/commands/machine/job_store.h"
+#include "tools/larder/commands/machine/store_steps.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/service/conf_edit.h"
@@ -93,7 +93,7 @@ static bool check_drains(struct job *job, struct removal *removal)
         }
         bool has_begun = volume.entry ? volume.entry->now.state == VOLUME_DRAINING
                                       : job->store.volumes.count > 0;
-        if (!has_begun && !job_store_check_complete(job, disk->path))
+        if (!has_begun && !job_check_not_refilling(job, disk->path))
             return false;
         removal->has_log[i] = files_exist_at_path(disk, "access-log");
         removal->drains |= volume.entry != NULL;
@@ -118,7 +118,7 @@ static bool check_remaining(struct job *job)
             disk ? member_volumes_find(&members->volumes, disk->name) : NULL;
         remaining -= volume && !volume->lost && !volume->removed;
         if (disk)
-            job_store_choose(job, disk->name, &choice);
+            job_choose_volume(job, disk->name, &choice);
     }
     job->store.replicas = replicas;
     struct code code;
@@ -173,9 +173,9 @@ static bool check_space(const struct job *job, const struct removal *removal)
 
 static bool plan(struct job *job, struct removal *removal)
 {
-    (void)job_store_examine(job, NULL);
+    (void)job_examine_store(job, NULL);
     if (!check_drains(job, removal) || !check_remaining(job) || !check_space(job, removal) ||
-        !job_store_check_lost_disks(job))
+        !job_check_lost_disks(job))
         return false;
 
     say("This machine is %s.\n", job->service.host_name);
@@ -219,8 +219,8 @@ static bool run_drains(const struct job *job, const struct removal *removal, con
     bool ok = true;
     for (size_t i = 0; i < job->count && ok; i++)
         if (removal->drained[i][0])
-            ok = job_store_command(
-                job, (const char *[]){"drain", option, removal->drained[i], NULL}, &advice);
+            ok = job_run_command(job, (const char *[]){"drain", option, removal->drained[i], NULL},
+                                 &advice);
     return ok;
 }
 
@@ -233,7 +233,7 @@ static bool drain(struct job *job, struct removal *removal)
     if (job->options.replicas && job->options.replicas != job->store.status.replicas) {
         set_replicas(job);
         ok = job_restart_or_undo(job) &&
-             job_store_await(job, has_new_replicas, "the store keeps the new number of replicas");
+             job_await(job, has_new_replicas, "the store keeps the new number of replicas");
     }
     service_unlock(&job->service);
     if (ok)
@@ -244,14 +244,14 @@ static bool drain(struct job *job, struct removal *removal)
                      "the same command again");
     /* A drain does not move what is left of a lost object, and a rebuild may forget that object. */
     removal->has_no_losses =
-        ok && job_store_command(job, (const char *[]){"lost", NULL}, &losses) && !losses.len;
+        ok && job_run_command(job, (const char *[]){"lost", NULL}, &losses) && !losses.len;
     if (!ok || !service_lock(&job->service) || !server_conf_check(&job->service) ||
         !job_reload(job) || !job_require_store(job) || !check_directories(job))
         return false;
 
     /* Another machine may have failed during the drain. */
     enum restart_effect announced = job->announced;
-    job_store_examine_others(job);
+    job_examine_others(job);
     if (needs_new_index(job) || job_restart_effect(job) <= announced)
         return true;
     return job_announce_restart(job);
@@ -361,7 +361,7 @@ static void say_verdict(const struct job *job, const struct removal *removal)
             job->count == 1 ? "that directory" : "those directories", job->service.host_name,
             job->survey.members->secrets_at[0] ? "data" : "secrets");
     else
-        job_store_say_keep();
+        job_say_keep();
 }
 
 static bool is_forgotten(const struct job *job)
@@ -376,7 +376,7 @@ static bool is_forgotten(const struct job *job)
 bool disk_remove(struct job *job)
 {
     struct removal removal = {0};
-    if (!job_require_store(job) || !check_directories(job) || !job_store_start(job))
+    if (!job_require_store(job) || !check_directories(job) || !job_start_if_stopped(job))
         return false;
     bool continues = is_forgotten(job);
     if (continues)
@@ -395,11 +395,10 @@ bool disk_remove(struct job *job)
         !(continues ? service_start(&job->service) : forget(job)))
         return false;
     job_unlist(job, "forget");
-    bool ok = job_save(job) && job_store_await_disks(job) && job_store_await_repair(job) &&
-              job_store_finish(job);
+    bool ok = job_save(job) && job_await_disks(job) && job_await_repair(job) && job_finish(job);
     if (ok)
         say_verdict(job, &removal);
     else
-        job_store_say_keep();
+        job_say_keep();
     return ok;
 }

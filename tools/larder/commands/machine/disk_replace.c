@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "tools/larder/commands/machine/disk.h"
-#include "tools/larder/commands/machine/job_store.h"
 #include "tools/larder/commands/machine/join.h"
+#include "tools/larder/commands/machine/store_steps.h"
 #include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/processes/child.h"
 #include "tools/larder/service/new_directory.h"
@@ -42,13 +42,13 @@ static bool refuse_working(struct job *job, const struct disk *disk)
                      disk->path);
         return false;
     }
-    (void)job_store_examine(job, NULL);
+    (void)job_examine_store(job, NULL);
     output_error("nothing was changed, because %s holds a working disk of the store", disk->path);
-    if (!job_store_check_complete(job, disk->path))
+    if (!job_check_not_refilling(job, disk->path))
         return false;
     output_note("If that is already the new disk, its replacement is finished. Leave it mounted.");
 
-    job_store_choose(job, disk->name, &choice);
+    job_choose_volume(job, disk->name, &choice);
     if (choice.count)
         last = departure_count_last(&choice, job->client);
     if (!last.is_known || last.readable || last.unreadable)
@@ -93,10 +93,10 @@ static bool is_replaced(const struct job *job, const struct disk *disk)
 
 static bool plan(struct job *job, bool rebuilds)
 {
-    if (!job_check_other_disks(job, rebuilds) || !job_store_start(job))
+    if (!job_check_other_disks(job, rebuilds) || !job_start_if_stopped(job))
         return false;
-    (void)job_store_examine(job, NULL);
-    if (!job_store_check_encryption(job) || !job_store_check_lost_disks(job))
+    (void)job_examine_store(job, NULL);
+    if (!job_check_encryption(job) || !job_check_lost_disks(job))
         return false;
     for (size_t i = 0; i < job->count; i++)
         say("The old disk of %s will be given up, and the new disk will be filled.\n",
@@ -140,7 +140,7 @@ static bool set_up(struct job *job)
         return false;
     if (job->survey.members->revision == revision)
         job_undo(job, &before);
-    (void)!job_store_start(job);
+    (void)!job_start_if_stopped(job);
     output_error("the disk was not replaced. Correct the cause above, and run the command again");
     return false;
 }

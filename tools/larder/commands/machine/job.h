@@ -3,7 +3,7 @@
  * package's service by editing server.conf, and by running `larder server --setup-only`, systemctl,
  * and other commands of larder. Each job has the same stages:
  *
- * 1. It checks the directories and the store (job_store.h), and changes nothing if a check fails.
+ * 1. It checks the directories and the store (store_steps.h), and changes nothing if a check fails.
  * 2. It says what will happen, and asks before a loss or an unexpected outage.
  * 3. It makes its changes, in such an order that the service can start after each. If it has
  *    stopped the service, it starts it again, even after a failure or a signal (signals.h).

@@ -14,7 +14,7 @@
 #include "common/base/file_advice.h"
 #include "common/format/network/address.h"
 #include "tools/larder/commands/machine/contact.h"
-#include "tools/larder/commands/machine/job_store.h"
+#include "tools/larder/commands/machine/store_steps.h"
 #include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/joining/stored_token.h"
 #include "tools/larder/server/network/addresses.h"
@@ -113,7 +113,7 @@ static bool plan_replacement(struct job *job, const struct contact *contact)
     struct volume_choice choice = {.items = items};
     for (size_t i = 0; i < job->store.volumes.count; i++)
         if (address_has_host(job->store.volumes.items[i].address, contact->old_host))
-            job_store_choose(job, job->store.volumes.items[i].name, &choice);
+            job_choose_volume(job, job->store.volumes.items[i].name, &choice);
     /* This machine's own service may not have noticed yet that its disks were unmounted. */
     for (size_t i = 0; i < choice.count && !job->service.is_active; i++)
         if (departure_is_running(&items[i])) {
@@ -129,7 +129,7 @@ static bool plan_replacement(struct job *job, const struct contact *contact)
         "will be filled.\n",
         contact->old_host);
     if (!contact->takes_over)
-        return job_store_check_loss(job, &choice) && confirm(job);
+        return job_check_loss(job, &choice) && confirm(job);
     output_error("the old machine had the only index, which will be rebuilt from the other "
                  "machines. Any object that was only on the old disks will be lost, and larder "
                  "cannot count those objects. The old machine must stay switched off");
@@ -140,7 +140,7 @@ static bool plan(struct job *job, struct contact *contact)
 {
     SCOPED_BUF ports = BUF_INIT;
     if (!check_token(job, &contact->machine.token) || !contact_identify(contact, job) ||
-        !job_store_check_encryption(job))
+        !job_check_encryption(job))
         return false;
     say("This machine will join the store at %s%s%s.\n", contact->machine.token.master,
         *contact->advertise ? ", as " : "", contact->advertise);
@@ -310,7 +310,7 @@ static bool give_up_old_volumes(struct job *job)
     SCOPED_BUF responses = BUF_INIT;
     if (!conf_edit_count_comments(&job->conf.saved, JOB_REPLACES))
         return true;
-    bool ok = job_store_await(job, is_in_roster, "the other machines know this machine");
+    bool ok = job_await(job, is_in_roster, "the other machines know this machine");
     const struct membership *members = job->survey.members;
     for (size_t i = 0; i < job->store.volumes.count && ok; i++) {
         const struct listed_volume *volume = &job->store.volumes.items[i];
@@ -320,7 +320,7 @@ static bool give_up_old_volumes(struct job *job)
         if (known && !addresses_is_local(members, known) && volume_offline(volume->now.state) &&
             is_on_old_machine(job, volume)) {
             say("Giving up the old volume %s.\n", volume->name);
-            ok = job_store_command(job, words, &responses);
+            ok = job_run_command(job, words, &responses);
         }
     }
     return ok;
@@ -328,13 +328,13 @@ static bool give_up_old_volumes(struct job *job)
 
 bool join_refill(struct job *job)
 {
-    bool ok = service_start(&job->service) && job_store_await_disks(job) &&
-              give_up_old_volumes(job) && job_store_await_repair(job) && job_store_finish(job);
+    bool ok = service_start(&job->service) && job_await_disks(job) && give_up_old_volumes(job) &&
+              job_await_repair(job) && job_finish(job);
     if (ok) {
-        job_store_await_availability(job);
-        job_store_say_state(job);
+        job_await_availability(job);
+        job_say_state(job);
     }
-    job_store_say_keep();
+    job_say_keep();
     return ok;
 }
 
@@ -362,7 +362,7 @@ static bool join_store(struct job *job, struct contact *contact, const struct bu
                      !needs_secret(job, &contact->machine.token) &&
                      !needs_token(job->survey.members, &contact->machine.token);
     if (is_member && !is_set_up) {
-        job_store_examine_others(job);
+        job_examine_others(job);
         if (!job_announce_restart(job))
             return false;
     }
@@ -373,11 +373,10 @@ static bool join_store(struct job *job, struct contact *contact, const struct bu
         return false;
     if (job_is_unfinished(job, "replace", job->paths[0]))
         return join_refill(job);
-    if (!service_start(&job->service) || !job_store_await_disks(job) ||
-        !job_store_await_failover(job))
+    if (!service_start(&job->service) || !job_await_disks(job) || !job_await_failover(job))
         return false;
-    job_store_await_availability(job);
-    job_store_say_state(job);
+    job_await_availability(job);
+    job_say_state(job);
     return true;
 }
 

@@ -1,6 +1,6 @@
 /* Implements `larder token`. Standard output goes to `larder join`, so it gets only the token. */
 #include "common/format/network/address.h"
-#include "tools/larder/commands/machine/job_store.h"
+#include "tools/larder/commands/machine/store_steps.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/service/conf_edit.h"
 #include "tools/larder/terminal/arguments.h"
@@ -91,7 +91,7 @@ static bool work(struct job *job)
         return false;
     if (job_is_dry(job))
         return true;
-    if (job->options.listen && !(service_start(&job->service) && job_store_await_disks(job)))
+    if (job->options.listen && !(service_start(&job->service) && job_await_disks(job)))
         return false;
     if (is_exposed(job))
         return print_token(job);

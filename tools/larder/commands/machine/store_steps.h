@@ -3,8 +3,8 @@
  *
  * Functions that return false have printed an error, unless their comment says otherwise.
  */
-#ifndef LARDER_TOOLS_JOB_STORE_H
-#define LARDER_TOOLS_JOB_STORE_H
+#ifndef LARDER_TOOLS_STORE_STEPS_H
+#define LARDER_TOOLS_STORE_STEPS_H
 
 #include "tools/larder/api/volume_choice.h"
 #include "tools/larder/commands/machine/job.h"
@@ -13,49 +13,49 @@
 
 /* Starts a stopped service if it can run, except in a dry run, so that the store sees this
  * machine's remaining disks. It reloads the job, and returns false only if that fails. */
-bool job_store_start(struct job *job) MUST_CHECK;
+bool job_start_if_stopped(struct job *job) MUST_CHECK;
 /* Fetches the store's state after a new check of its volumes. If `masters` is NULL, this machine's
  * disks name the masters. Returns false if the store has not responded, for which it prints no
  * error, or if a disk could not be tested. */
-bool job_store_examine(struct job *job, const char *masters);
+bool job_examine_store(struct job *job, const char *masters);
 /* Examines the store if job_restart_effect() needs to know about the other machines. */
-void job_store_examine_others(struct job *job);
+void job_examine_others(struct job *job);
 /* Adds the named volume to `choice`, which has space for DISKS_MAX, if the store lists it. */
-void job_store_choose(const struct job *job, const char *name, struct volume_choice *choice);
+void job_choose_volume(const struct job *job, const char *name, struct volume_choice *choice);
 /* Counts the objects that depend on these volumes, and calls job_accept_loss() if there may be any.
  */
-bool job_store_check_loss(struct job *job, const struct volume_choice *choice) MUST_CHECK;
+bool job_check_loss(struct job *job, const struct volume_choice *choice) MUST_CHECK;
 /* Does that for those of the job's disks that do not work, even if they held the only index. */
-bool job_store_check_lost_disks(struct job *job) MUST_CHECK;
+bool job_check_lost_disks(struct job *job) MUST_CHECK;
 /* Checks that the store is not being refilled, so that the working disk `path` may leave. */
-bool job_store_check_complete(const struct job *job, const char *path) MUST_CHECK;
+bool job_check_not_refilling(const struct job *job, const char *path) MUST_CHECK;
 /* Checks that server.conf declares encrypted disks, if the store demands that of new disks. Unless
  * the store has been examined, this relies on the machine's record. */
-bool job_store_check_encryption(const struct job *job) MUST_CHECK;
+bool job_check_encryption(const struct job *job) MUST_CHECK;
 
 /* --- After a change --- */
 
 /* Runs `larder WORD...` for the store, which prints its own errors. `words` ends with NULL. */
-bool job_store_command(const struct job *job, const char *const *words,
-                       struct buf *output) MUST_CHECK;
+bool job_run_command(const struct job *job, const char *const *words,
+                     struct buf *output) MUST_CHECK;
 /* Waits for up to two minutes until `has_happened` returns true. `what` follows "until". */
-bool job_store_await(struct job *job, bool (*has_happened)(const struct job *job),
-                     const char *what) MUST_CHECK;
+bool job_await(struct job *job, bool (*has_happened)(const struct job *job),
+               const char *what) MUST_CHECK;
 /* Releases the service's lock, reloads the job, and waits until the store uses this machine's
  * working disks, and none that the machine has given up. */
-bool job_store_await_disks(struct job *job) MUST_CHECK;
+bool job_await_disks(struct job *job) MUST_CHECK;
 /* Waits until the store has failover, if it has the machines for that. */
-bool job_store_await_failover(struct job *job) MUST_CHECK;
+bool job_await_failover(struct job *job) MUST_CHECK;
 /* Waits until every object has its replicas. */
-bool job_store_await_repair(struct job *job) MUST_CHECK;
+bool job_await_repair(struct job *job) MUST_CHECK;
 /* Does that if the store needs more replicas to stay available. The verdict shows any failure. */
-void job_store_await_availability(struct job *job);
+void job_await_availability(struct job *job);
 /* Waits for failover, and then removes the comments that mark the job as unfinished. */
-bool job_store_finish(struct job *job) MUST_CHECK;
+bool job_finish(struct job *job) MUST_CHECK;
 
 /* Says which volume each of the job's directories is, and whether the store has failover. */
-void job_store_say_state(const struct job *job);
+void job_say_state(const struct job *job);
 /* Says that the disks that were given up must be kept, and how to check them. */
-void job_store_say_keep(void);
+void job_say_keep(void);
 
 #endif

@@ -1,5 +1,5 @@
-/* Asks the store's leader, and runs larder's commands for a job; see job_store.h. */
-#include "tools/larder/commands/machine/job_store.h"
+/* Asks the store's leader, and runs larder's commands for a job; see store_steps.h. */
+#include "tools/larder/commands/machine/store_steps.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -89,7 +89,7 @@ static bool can_start(const struct job *job)
     return !lacks_only_index(job);
 }
 
-bool job_store_start(struct job *job)
+bool job_start_if_stopped(struct job *job)
 {
     if (job->service.is_active || job->options.dry_run || !can_start(job))
         return true;
@@ -97,7 +97,7 @@ bool job_store_start(struct job *job)
     return job_reload(job) && job_require_store(job);
 }
 
-bool job_store_examine(struct job *job, const char *masters)
+bool job_examine_store(struct job *job, const char *masters)
 {
     output_note("Checking the store.");
     /* A master whose disk was unmounted may still respond, but will not become ready. */
@@ -112,13 +112,13 @@ bool job_store_examine(struct job *job, const char *masters)
     return false;
 }
 
-void job_store_examine_others(struct job *job)
+void job_examine_others(struct job *job)
 {
     if (!job->service.is_stopped && role_of(job->survey.members) != ROLE_SOLE)
-        (void)job_store_examine(job, NULL);
+        (void)job_examine_store(job, NULL);
 }
 
-void job_store_choose(const struct job *job, const char *name, struct volume_choice *choice)
+void job_choose_volume(const struct job *job, const char *name, struct volume_choice *choice)
 {
     const struct listed_volume *entry = volume_list_by_name(&job->store.volumes, name);
     if (!entry || choice->count == DISKS_MAX)
@@ -151,12 +151,12 @@ static bool check_count(struct job *job, struct last_keys last)
     return (last.is_known && !lost) || job_accept_loss(job);
 }
 
-bool job_store_check_loss(struct job *job, const struct volume_choice *choice)
+bool job_check_loss(struct job *job, const struct volume_choice *choice)
 {
     return check_count(job, count_loss(job, choice));
 }
 
-bool job_store_check_lost_disks(struct job *job)
+bool job_check_lost_disks(struct job *job)
 {
     const struct membership *members = job->survey.members;
     struct chosen_volume items[DISKS_MAX];
@@ -168,7 +168,7 @@ bool job_store_check_lost_disks(struct job *job)
         if (!disk->name[0])
             continue;
         if (job_names(job, disk->path) && disk_survey_condition(&job->survey, disk) != DISK_WORKS) {
-            job_store_choose(job, disk->name, &choice);
+            job_choose_volume(job, disk->name, &choice);
             lost++;
         } else {
             unfilled += job_is_unfinished(job, "replace", disk->path);
@@ -188,7 +188,7 @@ bool job_store_check_lost_disks(struct job *job)
     return job_accept_loss(job);
 }
 
-bool job_store_check_complete(const struct job *job, const char *path)
+bool job_check_not_refilling(const struct job *job, const char *path)
 {
     if (!job->store.volumes.count || job->store.status.restored)
         output_error("%s must stay for now, because the store cannot tell which objects depend on "
@@ -231,7 +231,7 @@ static bool lacks_encryption(const struct job *job)
     return is_needed && !declares_encryption(job);
 }
 
-bool job_store_check_encryption(const struct job *job)
+bool job_check_encryption(const struct job *job)
 {
     if (!lacks_encryption(job))
         return true;
@@ -246,7 +246,7 @@ bool job_store_check_encryption(const struct job *job)
 
 /* --- Waiting --- */
 
-bool job_store_command(const struct job *job, const char *const *words, struct buf *output)
+bool job_run_command(const struct job *job, const char *const *words, struct buf *output)
 {
     const char *dir = disk_survey_find_file(&job->survey, CLIENT_CONF);
     struct child command = {0};
@@ -261,7 +261,7 @@ bool job_store_command(const struct job *job, const char *const *words, struct b
     return service_run(&job->service, &command, NULL, output);
 }
 
-bool job_store_await(struct job *job, bool (*has_happened)(const struct job *job), const char *what)
+bool job_await(struct job *job, bool (*has_happened)(const struct job *job), const char *what)
 {
     SCOPED_BUF note = BUF_INIT;
     const struct server_options *options = &job->conf.options;
@@ -365,16 +365,16 @@ static bool poll_decision(const struct job *job)
     return !try_former_disks(job, &why);
 }
 
-bool job_store_await_disks(struct job *job)
+bool job_await_disks(struct job *job)
 {
     service_unlock(&job->service);
     if (!job_reload(job) || !job_require_store(job) ||
-        !job_store_await(job, poll_decision, "the store has accepted the change"))
+        !job_await(job, poll_decision, "the store has accepted the change"))
         return false;
     if (has_disks(job))
         return true;
     if (refuses_disks(job))
-        return job_store_check_encryption(job);
+        return job_check_encryption(job);
 
     SCOPED_BUF why = BUF_INIT;
     (void)try_former_disks(job, &why);
@@ -417,9 +417,9 @@ static bool has_failover(const struct job *job)
     return job->store.status.availability.is_cluster;
 }
 
-bool job_store_await_failover(struct job *job)
+bool job_await_failover(struct job *job)
 {
-    return job_store_await(job, has_failover, "the machines have formed their cluster");
+    return job_await(job, has_failover, "the machines have formed their cluster");
 }
 
 static bool run_repair(struct job *job)
@@ -428,10 +428,10 @@ static bool run_repair(struct job *job)
     output_note(
         "Waiting until every object has its replicas. The store continues if you press Ctrl-C.");
     (void)fetch_when_ready(job, NULL);
-    return job_store_command(job, (const char *[]){"repair", "--wait", NULL}, &summary);
+    return job_run_command(job, (const char *[]){"repair", "--wait", NULL}, &summary);
 }
 
-bool job_store_await_repair(struct job *job)
+bool job_await_repair(struct job *job)
 {
     if (run_repair(job))
         return true;
@@ -440,7 +440,7 @@ bool job_store_await_repair(struct job *job)
     return false;
 }
 
-void job_store_await_availability(struct job *job)
+void job_await_availability(struct job *job)
 {
     const struct status_availability *availability = &job->store.status.availability;
     if (availability->is_cluster && !availability->ready && !has_offline_volume(job)) {
@@ -449,9 +449,9 @@ void job_store_await_availability(struct job *job)
     }
 }
 
-bool job_store_finish(struct job *job)
+bool job_finish(struct job *job)
 {
-    if (!job_store_await_failover(job) || !service_lock(&job->service) ||
+    if (!job_await_failover(job) || !service_lock(&job->service) ||
         !server_conf_load(&job->conf, &job->service))
         return false;
     for (size_t i = 0; i < job->count; i++) {
@@ -464,7 +464,7 @@ bool job_store_finish(struct job *job)
 
 /* --- Verdicts --- */
 
-void job_store_say_state(const struct job *job)
+void job_say_state(const struct job *job)
 {
     const struct membership *members = job->survey.members;
     const struct status_statement *availability = &job->store.status.availability.statement;
@@ -488,7 +488,7 @@ void job_store_say_state(const struct job *job)
         say("  %s\n", availability->notes.list[i]);
 }
 
-void job_store_say_keep(void)
+void job_say_keep(void)
 {
     say("Do not erase an old disk yet. If it can still be read, mount it elsewhere, and run\n"
         "'larder recover MOUNT', which copies or lists lost objects, and says whether you may "
