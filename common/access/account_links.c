@@ -1,4 +1,4 @@
-/* Implements account_links.h. */
+/* Checks and maintains the references of accounts to their parents, policies and groups. */
 #include "common/access/account_links.h"
 
 #include <stdio.h>
@@ -6,6 +6,8 @@
 
 #include "common/access/account_overrides.h"
 #include "common/access/credentials.h"
+
+#define PARENT_WORD "parent="
 
 static void explain_use(const char *used, const char *user, struct buf *why)
 {
@@ -110,12 +112,23 @@ static bool is_removed(const struct account_table *table, const char *name)
     return entry && !entry->line;
 }
 
+/* Returns false if the line is certainly not that of a service account, which saves parsing it. The
+ * member of a group has a false parent that begins with '/', which no access key does. */
+static bool may_have_parent(const char *line)
+{
+    for (const char *at = line; (at = strstr(at, PARENT_WORD)); at++)
+        if (at[strlen(PARENT_WORD)] != '/')
+            return true;
+    return false;
+}
+
 void account_links_remove_children(struct account_table *table, const char *parent)
 {
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
         SCOPED_ACCOUNT_TEXT child = {0};
-        if (!entry->line || !strstr(entry->line, DETAILS_MARK))
+        if (!entry->line || !may_have_parent(entry->line))
             continue;
+
         table->failed |= account_request_find(table, entry->name, &child) != ST_OK;
         const char *own = child.details[DETAIL_PARENT];
         if (own && (parent ? strcmp(own, parent) == 0 : is_removed(table, own)))

@@ -199,6 +199,9 @@ bool text_decode(struct buf *out, const char *text, size_t len)
 size_t text_space(const char *at)
 {
     const unsigned char *c = (const unsigned char *)at;
+    if (*c > ' ' && *c <= '~') /* This is by far the most common case. */
+        return 0;
+
     if (isspace(*c))
         return 1;
     if (c[0] == 0xc2 && c[1] == 0xa0) /* U+00A0 */
