@@ -5,8 +5,8 @@
  *
  * The command is a supervisor: child processes, its *parts*, do all the work. It makes blocking
  * calls, and has one thread apart from that of announcer.c. A start goes through the phases of
- * `enum phase`, for each of which commands/server.c has a function. standing.h says what state the
- * machine's index is in.
+ * `enum phase`, for each of which commands/server.c has a function. index_state.h says what state
+ * the machine's index is in.
  *
  * In the last phase, supervisor.c runs the parts, with the command lines from programs.c.
  * Meanwhile:

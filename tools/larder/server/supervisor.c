@@ -26,9 +26,9 @@
 #include "tools/larder/server/disks/giving_up.h"
 #include "tools/larder/server/failover/etcd_program.h"
 #include "tools/larder/server/failover/failover.h"
+#include "tools/larder/server/failover/index_state.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/failover/roster_client.h"
-#include "tools/larder/server/failover/standing.h"
 #include "tools/larder/server/joining/rival.h"
 #include "tools/larder/server/monitor.h"
 #include "tools/larder/server/network/addresses.h"
@@ -154,11 +154,12 @@ static bool rebuild_index(struct supervisor *supervisor)
         return false;
     }
     /* A master that was restarting when it was first asked may have a cluster by now. */
-    if (standing_of(members) == STANDING_TAKING_OVER)
+    if (index_state_of(members) == INDEX_STATE_TAKING_OVER)
         (void)roster_client_ask_all(machine);
-    if (standing_of(members) == STANDING_TAKING_OVER && !roster_client_make_sole(machine, true))
+    if (index_state_of(members) == INDEX_STATE_TAKING_OVER &&
+        !roster_client_make_sole(machine, true))
         return false;
-    standing_finish_rebuild(members);
+    index_state_finish_rebuild(members);
     /* The new index has all volumes of the record, so the lost ones must be removed again. */
     for (size_t i = 0; i < members->volumes.count; i++)
         members->volumes.items[i].removed = false;
@@ -210,7 +211,7 @@ static bool learn_roster(struct supervisor *supervisor)
     const struct membership *members = machine->members;
     if (role_of(members) == ROLE_MEMBER) /* A second store should give way before an election. */
         announcer_update(&supervisor->failover.announcer, members, false);
-    if (!machine->is_new || standing_of(members) == STANDING_TAKING_OVER)
+    if (!machine->is_new || index_state_of(members) == INDEX_STATE_TAKING_OVER)
         (void)roster_client_ask_all(machine);
     if (!outlast_rival(supervisor) || !parts_wait(supervisor->parts, 0))
         return false;

@@ -10,8 +10,8 @@
 #include "common/base/loop.h"
 #include "tools/larder/server/disks/giving_up.h"
 #include "tools/larder/server/disks/inspection.h"
+#include "tools/larder/server/failover/index_state.h"
 #include "tools/larder/server/failover/role.h"
-#include "tools/larder/server/failover/standing.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/terminal/output.h"
 
@@ -62,7 +62,7 @@ static void give_up_volume(struct membership *members, struct disk *disk)
 static void give_up_index(struct membership *members, const struct disk *disk)
 {
     if (disk->has_index)
-        standing_give_up(members);
+        index_state_give_up(members);
 }
 
 /* --- Directories that have a record --- */
@@ -90,7 +90,7 @@ static bool check_contents(struct membership *members, struct disk *disk, bool r
         disk->replaces = true;
     }
     if (lacks_index && role_of(members) == ROLE_SOLE)
-        standing_set_lost(members, true);
+        index_state_set_lost(members, true);
     if (replace && !disk->replaces && !members->needs_rebuild && !lacks_index)
         output_error("--replace %s has no effect, because the directory is intact. Leave the "
                      "option out, so that an unmounted disk is noticed in future",

@@ -7,7 +7,7 @@
 #include "common/checkpoint/checkpoint_load.h"
 #include "common/format/leveldb/ldb.h"
 #include "tools/larder/server/disks/directories.h"
-#include "tools/larder/server/failover/standing.h"
+#include "tools/larder/server/failover/index_state.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/terminal/output.h"
 
@@ -57,7 +57,7 @@ bool index_move_copy(struct machine *machine)
 {
     assert(machine->phase == PHASE_WRITE);
     struct disk *target = find_target(machine->members);
-    if (!target || !machine->old_index[0] || standing_of(machine->members) != STANDING_LOST) {
+    if (!target || !machine->old_index[0] || index_state_of(machine->members) != INDEX_STATE_LOST) {
         machine->old_index[0] = 0;
         return true;
     }
@@ -110,6 +110,6 @@ bool index_move_finish(struct machine *machine)
         return false;
     }
 
-    standing_set_lost(machine->members, false);
+    index_state_set_lost(machine->members, false);
     return directories_save(machine);
 }

@@ -21,10 +21,10 @@
 #include "common/protocol/volume_keys.h"
 #include "common/protocol/volume_list.h"
 #include "tools/larder/server/disks/directories.h"
+#include "tools/larder/server/failover/index_state.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/failover/roster_client.h"
 #include "tools/larder/server/failover/sole_master.h"
-#include "tools/larder/server/failover/standing.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/network/master_client.h"
@@ -393,7 +393,7 @@ void returning_check_divergence(struct machine *machine)
     const struct disk *home = directories_home(machine);
     SCOPED_BUF path = BUF_INIT;
     /* The role is no guide, because a machine whose disk has just returned has yet to resume it. */
-    bool follows_log = standing_is_in_log(members) && members->roster->mode == ROSTER_CLUSTER &&
+    bool follows_log = index_state_is_in_log(members) && members->roster->mode == ROSTER_CLUSTER &&
                        roster_find(members->roster, members->machine) &&
                        !role_missing_home(members);
     if (follows_log && files_exist(home, INDEX_EVIDENCE) && describe_index(home, &path) &&
@@ -404,7 +404,7 @@ void returning_check_divergence(struct machine *machine)
                      "revocations of access keys and any deletions that were lost; see "
                      "larder-recovery(7), 'A disk returns too late'",
                      home->path);
-        standing_give_up(members);
+        index_state_give_up(members);
         directories_save(machine);
     }
 }

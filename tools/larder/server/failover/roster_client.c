@@ -10,8 +10,8 @@
 #include "common/format/network/address.h"
 #include "common/http/client/http_fetch.h"
 #include "common/protocol/routes.h"
+#include "tools/larder/server/failover/index_state.h"
 #include "tools/larder/server/failover/role.h"
-#include "tools/larder/server/failover/standing.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/network/master_client.h"
 #include "tools/larder/server/options/shared_options.h"
@@ -30,7 +30,7 @@ void roster_client_adopt(struct machine *machine, struct roster *roster)
         roster_free(roster);
         return;
     }
-    standing_follow_roster(machine, roster);
+    index_state_follow_roster(machine, roster);
     if (roster->mode == ROSTER_CLUSTER || roster->failover == FAILOVER_OFF)
         members->awaits_cluster = false;
     shared_options_follow(machine);
@@ -100,7 +100,7 @@ static void list_addresses(const struct machine *machine, struct buf *list)
             buf_add(list, other->address, strlen(other->address) + 1);
     }
     unsigned port = addresses_split(machine->token.master, host);
-    bool uses_token = machine->is_new || standing_of(members) == STANDING_TAKING_OVER;
+    bool uses_token = machine->is_new || index_state_of(members) == INDEX_STATE_TAKING_OVER;
     for (size_t i = 0; uses_token && i < volumes->count; i++) {
         (void)addresses_split(volumes->items[i].address, host);
         (void)address_format(address, sizeof address, host, port);
@@ -223,8 +223,8 @@ bool roster_client_make_sole(struct machine *machine, bool by_operator)
         return false;
     }
     uint64_t now_s = loop_wall_ms() / 1000;
-    standing_begin_log(members, roster,
-                       by_operator && now_s > roster->log ? now_s : roster->log + 1);
+    index_state_begin_log(members, roster,
+                          by_operator && now_s > roster->log ? now_s : roster->log + 1);
     roster->revision++;
     roster->mode = ROSTER_SINGLE;
     memcpy(roster->founder, self.id, sizeof roster->founder);

@@ -10,9 +10,9 @@
 #include "common/protocol/routes.h"
 #include "common/protocol/volume_list.h"
 #include "tools/larder/server/disks/directories.h"
+#include "tools/larder/server/failover/index_state.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/failover/roster_client.h"
-#include "tools/larder/server/failover/standing.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/network/master_client.h"
 #include "tools/larder/server/security/client_conf.h"
@@ -53,7 +53,7 @@ static enum status mark_restored(struct ldb *db, const char *mark, char **error)
 
 static enum index_kind classify(const struct membership *members, struct ldb *db)
 {
-    bool is_of_this_log = standing_is_in_log(members);
+    bool is_of_this_log = index_state_is_in_log(members);
     if (!has_entry(db, INDEX_VOLUME))
         return INDEX_UNUSABLE;
     if (has_entry(db, INDEX_CLUSTER))
@@ -181,7 +181,7 @@ bool sole_master_begin(struct machine *machine)
         !roster_client_make_sole(machine, true))
         return false;
     members->roster->remembers_options = true;
-    standing_set_lost(members, kind == INDEX_UNUSABLE);
+    index_state_set_lost(members, kind == INDEX_UNUSABLE);
     role_choose_master(machine, false);
     if (!directories_save(machine))
         return false;

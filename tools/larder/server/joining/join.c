@@ -11,9 +11,9 @@
 #include "common/protocol/routes.h"
 #include "common/protocol/volume_list.h"
 #include "tools/larder/server/disks/directories.h"
+#include "tools/larder/server/failover/index_state.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/failover/roster_client.h"
-#include "tools/larder/server/failover/standing.h"
 #include "tools/larder/server/joining/founding.h"
 #include "tools/larder/server/joining/stored_token.h"
 #include "tools/larder/server/network/addresses.h"
@@ -80,7 +80,7 @@ static bool take_over(struct machine *machine, const char *host, unsigned port)
         members->disks[i].replaces = true;
     memcpy(members->host, host, strlen(host) + 1);
     machine->port = port;
-    standing_take_over(members);
+    index_state_take_over(members);
     struct roster *roster = members->roster;
     members->roster = NULL;
     roster_client_adopt(machine, roster); /* This puts the machine in the founder's place. */
@@ -190,7 +190,7 @@ bool join_load_token(struct machine *machine)
     members->tls = token->tls;
     members->tls_declined = !token->tls;
     /* Any other record knows the volumes better than a token, which may be old. */
-    return standing_of(members) != STANDING_TAKING_OVER || adopt_volumes(machine, NULL);
+    return index_state_of(members) != INDEX_STATE_TAKING_OVER || adopt_volumes(machine, NULL);
 }
 
 /* --- The first contact --- */

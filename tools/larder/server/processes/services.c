@@ -9,9 +9,9 @@
 #include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/failover/etcd_program.h"
 #include "tools/larder/server/failover/etcd_seat.h"
+#include "tools/larder/server/failover/index_state.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/failover/roster_client.h"
-#include "tools/larder/server/failover/standing.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/options/shared_options.h"
 #include "tools/larder/server/processes/programs.h"
@@ -151,13 +151,13 @@ static bool prepare_member(struct services *services)
     struct membership *members = machine->members;
     directories_keep_index_here(machine);
     const struct disk *home = directories_home(machine);
-    if (!standing_is_in_log(members) &&
+    if (!index_state_is_in_log(members) &&
         !(parts_stop_one(services->parts, PART_MASTER) && files_set_aside(home, "index")))
         return false;
     if (!part_at(services, PART_MASTER)->wanted && !files_exist(home, INDEX_EVIDENCE)) {
-        standing_begin_copy(members);
+        index_state_begin_copy(members);
         if (!directories_save(machine)) {
-            standing_cancel_copy(members);
+            index_state_cancel_copy(members);
             return false;
         }
     }

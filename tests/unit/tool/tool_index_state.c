@@ -1,4 +1,4 @@
-/* The standing of a machine's index: which one each record has, and how each event changes it. */
+/* The state of a machine's index: which one each record has, and how each event changes it. */
 #include <netinet/in.h>
 #include <signal.h>
 #include <stdio.h>
@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 
 #include "tests/unit/suite.h"
-#include "tools/larder/server/failover/standing.h"
+#include "tools/larder/server/failover/index_state.h"
 
 enum { LOG = 5, MODES = ROSTER_DISSOLVING + 1, LOGS = 4 };
 
@@ -54,26 +54,26 @@ static void reset(struct roster *roster, uint64_t index_log, bool joined)
     machine.absence = ABSENCE_NONE;
 }
 
-static void expect(enum standing standing)
+static void expect(enum index_state state)
 {
-    ck_assert_int_eq(standing_of(&members), standing);
+    ck_assert_int_eq(index_state_of(&members), state);
 }
 
-START_TEST(the_flags_give_the_standing)
+START_TEST(the_flags_give_the_state)
 {
     reset(NULL, 0, false);
-    expect(STANDING_OWN);
+    expect(INDEX_STATE_OWN);
     reset(NULL, 0, true);
-    expect(STANDING_DETACHED);
+    expect(INDEX_STATE_DETACHED);
     for (size_t i = 0; i < LOGS; i++) {
         reset(new_roster(ROSTER_CLUSTER, LOG, "self"), logs[i], false);
-        expect(logs[i] == LOG ? STANDING_OWN : STANDING_DETACHED);
+        expect(logs[i] == LOG ? INDEX_STATE_OWN : INDEX_STATE_DETACHED);
         members.index_is_copy = true;
-        expect(logs[i] == LOG ? STANDING_COPY : STANDING_DETACHED);
+        expect(logs[i] == LOG ? INDEX_STATE_COPY : INDEX_STATE_DETACHED);
         members.needs_rebuild = true;
-        expect(STANDING_LOST);
+        expect(INDEX_STATE_LOST);
         members.takes_over = true;
-        expect(STANDING_TAKING_OVER);
+        expect(INDEX_STATE_TAKING_OVER);
     }
 }
 END_TEST
@@ -81,20 +81,20 @@ END_TEST
 START_TEST(a_sole_master_rebuilds_and_is_later_outranked)
 {
     reset(new_roster(ROSTER_SINGLE, LOG, "self"), LOG, false);
-    standing_give_up(&members);
-    expect(STANDING_LOST);
-    standing_finish_rebuild(&members);
-    expect(STANDING_DETACHED);
-    standing_follow_roster(&machine, new_roster(ROSTER_FORMING, LOG + 1, "self"));
-    expect(STANDING_OWN);
+    index_state_give_up(&members);
+    expect(INDEX_STATE_LOST);
+    index_state_finish_rebuild(&members);
+    expect(INDEX_STATE_DETACHED);
+    index_state_follow_roster(&machine, new_roster(ROSTER_FORMING, LOG + 1, "self"));
+    expect(INDEX_STATE_OWN);
     ck_assert_int_eq(machine.absence, ABSENCE_NONE);
-    standing_follow_roster(&machine, new_roster(ROSTER_SINGLE, LOG + 2, "other"));
-    expect(STANDING_DETACHED);
+    index_state_follow_roster(&machine, new_roster(ROSTER_SINGLE, LOG + 2, "other"));
+    expect(INDEX_STATE_DETACHED);
     ck_assert_int_eq(machine.absence, ABSENCE_OUTRANKED);
-    standing_follow_roster(&machine, new_roster(ROSTER_SINGLE, LOG + 3, "other"));
+    index_state_follow_roster(&machine, new_roster(ROSTER_SINGLE, LOG + 3, "other"));
     ck_assert_int_eq(machine.absence, ABSENCE_OUTRANKED);
     machine.absence = ABSENCE_NONE;
-    standing_follow_roster(&machine, new_roster(ROSTER_SINGLE, LOG + 4, "other"));
+    index_state_follow_roster(&machine, new_roster(ROSTER_SINGLE, LOG + 4, "other"));
     ck_assert_int_eq(machine.absence, ABSENCE_LEFT_OUT);
 }
 END_TEST
@@ -102,27 +102,27 @@ END_TEST
 START_TEST(a_member_fetches_a_copy_and_goes_on_alone)
 {
     reset(new_roster(ROSTER_CLUSTER, LOG, "other"), LOG, true);
-    standing_give_up(&members);
-    expect(STANDING_DETACHED);
-    standing_begin_copy(&members);
-    expect(STANDING_COPY);
-    standing_cancel_copy(&members);
-    expect(STANDING_DETACHED);
-    standing_begin_copy(&members);
-    standing_begin_log(&members, members.roster, LOG + 1);
-    expect(STANDING_OWN);
+    index_state_give_up(&members);
+    expect(INDEX_STATE_DETACHED);
+    index_state_begin_copy(&members);
+    expect(INDEX_STATE_COPY);
+    index_state_cancel_copy(&members);
+    expect(INDEX_STATE_DETACHED);
+    index_state_begin_copy(&members);
+    index_state_begin_log(&members, members.roster, LOG + 1);
+    expect(INDEX_STATE_OWN);
 }
 END_TEST
 
 START_TEST(a_takeover_ends_if_a_cluster_has_formed)
 {
     reset(NULL, 0, true);
-    standing_take_over(&members);
-    standing_follow_roster(&machine, new_roster(ROSTER_SINGLE, LOG, "other"));
-    expect(STANDING_TAKING_OVER);
+    index_state_take_over(&members);
+    index_state_follow_roster(&machine, new_roster(ROSTER_SINGLE, LOG, "other"));
+    expect(INDEX_STATE_TAKING_OVER);
     ck_assert(!members.joined && strcmp(members.roster->founder, "self") == 0);
-    standing_follow_roster(&machine, new_roster(ROSTER_CLUSTER, LOG + 1, "other"));
-    expect(STANDING_DETACHED);
+    index_state_follow_roster(&machine, new_roster(ROSTER_CLUSTER, LOG + 1, "other"));
+    expect(INDEX_STATE_DETACHED);
     ck_assert(members.joined && !members.needs_rebuild);
 }
 END_TEST
@@ -130,9 +130,9 @@ END_TEST
 START_TEST(a_takeover_ends_if_the_port_of_the_founder_is_in_use)
 {
     reset(NULL, 0, true);
-    standing_take_over(&members);
-    standing_follow_roster(&machine, new_roster(ROSTER_SINGLE, LOG, "self"));
-    expect(STANDING_LOST);
+    index_state_take_over(&members);
+    index_state_follow_roster(&machine, new_roster(ROSTER_SINGLE, LOG, "self"));
+    expect(INDEX_STATE_LOST);
 }
 END_TEST
 
@@ -160,25 +160,25 @@ START_TEST(no_record_and_no_roster_causes_an_abort)
 {
     for (unsigned n = 0; n < RECORDS; n++) {
         load_nth_record(n);
-        standing_give_up(&members);
+        index_state_give_up(&members);
         load_nth_record(n);
-        standing_set_lost(&members, true);
+        index_state_set_lost(&members, true);
         load_nth_record(n);
-        standing_set_lost(&members, false);
+        index_state_set_lost(&members, false);
         load_nth_record(n);
-        standing_finish_rebuild(&members);
-        ck_assert(!(standing_of(&members) & (STANDING_LOST | STANDING_TAKING_OVER)));
+        index_state_finish_rebuild(&members);
+        ck_assert(!(index_state_of(&members) & (INDEX_STATE_LOST | INDEX_STATE_TAKING_OVER)));
         load_nth_record(n);
-        standing_begin_log(&members, members.roster ? members.roster : nth_roster(0), LOG + 2);
-        ck_assert(standing_is_in_log(&members));
+        index_state_begin_log(&members, members.roster ? members.roster : nth_roster(0), LOG + 2);
+        ck_assert(index_state_is_in_log(&members));
         load_nth_record(n);
         if (members.roster) {
-            standing_begin_copy(&members);
-            standing_cancel_copy(&members);
+            index_state_begin_copy(&members);
+            index_state_cancel_copy(&members);
         }
         for (unsigned next = 0; next < ROSTERS; next++) {
             load_nth_record(n);
-            standing_follow_roster(&machine, nth_roster(next));
+            index_state_follow_roster(&machine, nth_roster(next));
         }
     }
 }
@@ -187,13 +187,13 @@ END_TEST
 START_TEST(a_machine_that_has_an_index_must_not_take_over)
 {
     reset(NULL, 0, false);
-    standing_take_over(&members);
+    index_state_take_over(&members);
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {the_flags_give_the_standing,
+    const TTest *const tests[] = {the_flags_give_the_state,
                                   a_sole_master_rebuilds_and_is_later_outranked,
                                   a_member_fetches_a_copy_and_goes_on_alone,
                                   a_takeover_ends_if_a_cluster_has_formed,
@@ -202,8 +202,8 @@ int main(void)
                                   NULL};
     if (!reserve_port(&self, true) || !reserve_port(&other, false))
         return 1;
-    Suite *suite = suite_create("standing");
-    tcase_add_test_raise_signal(suite_case(suite, "standing", tests),
+    Suite *suite = suite_create("index_state");
+    tcase_add_test_raise_signal(suite_case(suite, "state", tests),
                                 a_machine_that_has_an_index_must_not_take_over, SIGABRT);
     return suite_run(suite);
 }

@@ -1,5 +1,5 @@
-/* The transitions between the standings of an index. See standing.h. */
-#include "tools/larder/server/failover/standing.h"
+/* The transitions between the states of an index. See index_state.h. */
+#include "tools/larder/server/failover/index_state.h"
 
 #include <assert.h>
 #include <string.h>
@@ -10,51 +10,52 @@
 enum event { GIVE_UP, LOSE, TAKE_OVER, RECOVER, BEGIN_LOG, BEGIN_COPY, CANCEL_COPY, NEW_ROSTER };
 
 enum {
-    IN_LOG = STANDING_OWN | STANDING_COPY,
-    NOT_LOST = STANDING_DETACHED | IN_LOG,
-    REBUILDING = STANDING_LOST | STANDING_TAKING_OVER
+    IN_LOG = INDEX_STATE_OWN | INDEX_STATE_COPY,
+    NOT_LOST = INDEX_STATE_DETACHED | IN_LOG,
+    REBUILDING = INDEX_STATE_LOST | INDEX_STATE_TAKING_OVER
 };
 
-/* An event either leaves the standing as it is, or changes it as one of these rows says. A new log
+/* An event either leaves the state as it is, or changes it as one of these rows says. A new log
  * or a copy never ends a rebuild, and a roster never starts one. */
 static const struct {
     enum event event;
     unsigned from, to;
 } transitions[] = {
-    {GIVE_UP, NOT_LOST, STANDING_LOST | STANDING_DETACHED},
-    {LOSE, NOT_LOST, STANDING_LOST},
-    {TAKE_OVER, STANDING_DETACHED, STANDING_TAKING_OVER},
+    {GIVE_UP, NOT_LOST, INDEX_STATE_LOST | INDEX_STATE_DETACHED},
+    {LOSE, NOT_LOST, INDEX_STATE_LOST},
+    {TAKE_OVER, INDEX_STATE_DETACHED, INDEX_STATE_TAKING_OVER},
     {RECOVER, REBUILDING, NOT_LOST},
-    {BEGIN_LOG, NOT_LOST, STANDING_OWN},
-    {BEGIN_COPY, NOT_LOST, STANDING_COPY},
-    {CANCEL_COPY, STANDING_COPY, STANDING_DETACHED},
-    {NEW_ROSTER, IN_LOG, STANDING_DETACHED | STANDING_OWN},
-    {NEW_ROSTER, STANDING_DETACHED, IN_LOG},
-    {NEW_ROSTER, REBUILDING, STANDING_LOST | NOT_LOST},
+    {BEGIN_LOG, NOT_LOST, INDEX_STATE_OWN},
+    {BEGIN_COPY, NOT_LOST, INDEX_STATE_COPY},
+    {CANCEL_COPY, INDEX_STATE_COPY, INDEX_STATE_DETACHED},
+    {NEW_ROSTER, IN_LOG, INDEX_STATE_DETACHED | INDEX_STATE_OWN},
+    {NEW_ROSTER, INDEX_STATE_DETACHED, IN_LOG},
+    {NEW_ROSTER, REBUILDING, INDEX_STATE_LOST | NOT_LOST},
 };
 
-bool standing_is_in_log(const struct membership *members)
+bool index_state_is_in_log(const struct membership *members)
 {
     return members->roster && members->index_log == members->roster->log;
 }
 
-enum standing standing_of(const struct membership *members)
+enum index_state index_state_of(const struct membership *members)
 {
     if (members->takes_over)
-        return STANDING_TAKING_OVER;
+        return INDEX_STATE_TAKING_OVER;
     if (members->needs_rebuild)
-        return STANDING_LOST;
-    if (members->roster ? !members->index_log || !standing_is_in_log(members) : members->joined)
-        return STANDING_DETACHED;
-    return members->index_is_copy ? STANDING_COPY : STANDING_OWN;
+        return INDEX_STATE_LOST;
+    if (members->roster ? !members->index_log || !index_state_is_in_log(members) : members->joined)
+        return INDEX_STATE_DETACHED;
+    return members->index_is_copy ? INDEX_STATE_COPY : INDEX_STATE_OWN;
 }
 
 /* Asserts that the table allows the change that was just made. Only TAKE_OVER and CANCEL_COPY
- * restrict the standing before them, and their callers have just established it. So no stored
+ * restrict the state before them, and their callers have just established it. So no stored
  * record and no roster can cause an abort. */
-static void check_transition(const struct membership *members, enum event event, enum standing from)
+static void check_transition(const struct membership *members, enum event event,
+                             enum index_state from)
 {
-    enum standing to = standing_of(members);
+    enum index_state to = index_state_of(members);
     bool is_allowed = to == from;
     for (size_t i = 0; i < sizeof transitions / sizeof *transitions; i++)
         is_allowed |=
@@ -64,59 +65,59 @@ static void check_transition(const struct membership *members, enum event event,
 
 /* --- Losing and rebuilding the index --- */
 
-void standing_give_up(struct membership *members)
+void index_state_give_up(struct membership *members)
 {
-    enum standing from = standing_of(members);
+    enum index_state from = index_state_of(members);
     members->needs_rebuild |= role_of(members) == ROLE_SOLE;
     members->index_log = 0;
     members->seat.address[0] = 0;
     check_transition(members, GIVE_UP, from);
 }
 
-void standing_set_lost(struct membership *members, bool is_lost)
+void index_state_set_lost(struct membership *members, bool is_lost)
 {
-    enum standing from = standing_of(members);
+    enum index_state from = index_state_of(members);
     members->needs_rebuild = is_lost;
     check_transition(members, is_lost ? LOSE : RECOVER, from);
 }
 
-void standing_take_over(struct membership *members)
+void index_state_take_over(struct membership *members)
 {
-    enum standing from = standing_of(members);
+    enum index_state from = index_state_of(members);
     members->joined = false;
     members->needs_rebuild = members->takes_over = true;
     check_transition(members, TAKE_OVER, from);
 }
 
-void standing_finish_rebuild(struct membership *members)
+void index_state_finish_rebuild(struct membership *members)
 {
-    enum standing from = standing_of(members);
+    enum index_state from = index_state_of(members);
     members->needs_rebuild = members->takes_over = false;
     check_transition(members, RECOVER, from);
 }
 
 /* --- Entering a log --- */
 
-void standing_begin_log(struct membership *members, struct roster *roster, uint64_t log)
+void index_state_begin_log(struct membership *members, struct roster *roster, uint64_t log)
 {
-    enum standing from = standing_of(members);
+    enum index_state from = index_state_of(members);
     members->roster = roster;
     members->index_log = roster->log = log;
     members->index_is_copy = false;
     check_transition(members, BEGIN_LOG, from);
 }
 
-void standing_begin_copy(struct membership *members)
+void index_state_begin_copy(struct membership *members)
 {
-    enum standing from = standing_of(members);
+    enum index_state from = index_state_of(members);
     members->index_log = members->roster->log;
     members->index_is_copy = true;
     check_transition(members, BEGIN_COPY, from);
 }
 
-void standing_cancel_copy(struct membership *members)
+void index_state_cancel_copy(struct membership *members)
 {
-    enum standing from = standing_of(members);
+    enum index_state from = index_state_of(members);
     members->index_log = 0;
     check_transition(members, CANCEL_COPY, from);
 }
@@ -161,10 +162,10 @@ static void note_absence(struct machine *machine, const struct roster *next)
  * case, a new log means that the index must be fetched again (services.c). That includes a founder
  * that first hears of its cluster when it is complete, because its index is then from a snapshot.
  */
-void standing_follow_roster(struct machine *machine, struct roster *roster)
+void index_state_follow_roster(struct machine *machine, struct roster *roster)
 {
     struct membership *members = machine->members;
-    enum standing from = standing_of(members);
+    enum index_state from = index_state_of(members);
     if (role_of(members) == ROLE_SOLE && !members->needs_rebuild && !roster_is_clustered(roster) &&
         strcmp(roster->founder, members->machine) == 0) {
         members->index_log = roster->log;
