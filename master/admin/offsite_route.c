@@ -1,7 +1,7 @@
 /*
  * Keeps the list of offsite copies in the index entry INDEX_OFFSITE. Followers of every release get
  * that entry through the log. Unlike a change of a bucket's settings, a report writes no object, so
- * it wakes no disk.
+ * it wakes no disk. It starts no background scan either (index_version.h).
  *
  * Every shard has a list of its own, so that any shard can leave or be rebuilt. A request goes to
  * all shards, and the readers merge the lists.

@@ -33,6 +33,7 @@
 #include "master/index/index_later.h"
 #include "master/index/index_notifications.h"
 #include "master/index/index_state.h"
+#include "master/index/index_version.h"
 #include "master/index/ledger.h"
 
 enum {
@@ -261,6 +262,7 @@ void index_fill_batch(struct index *index, const char *ops, size_t len)
     index_stage_usage(index, ops, len); /* It needs the key filter as it is before the change. */
     while (entry_next_op(&ops, end, &op)) {
         bool is_key = op.key_len && *op.key == '/';
+        index->version_next |= !is_entry(&op, INDEX_OFFSITE);
         if (!is_key && apply_internal(index, &op))
             continue;
         unsigned new_marks = entry_op_marks(&op) & ~index->format_marks;
@@ -358,6 +360,7 @@ static enum status reopen(struct index *index)
     index_drop_snapshots(index);
     ldb_close(index->db);
     index->reopenings++;
+    index->version++;
     index->notifications_stamp++;
     ledger_forget(index->options.ledger);
     index_suspect_all(index);
@@ -423,6 +426,9 @@ enum status index_write_changes(struct index *index, bool sync, uint64_t sequenc
     if (index->notifications_next)
         index->notifications_stamp++;
     index->notifications_next = false;
+    if (index->version_next)
+        index->version++;
+    index->version_next = false;
     if (st)
         index->mark_next = index->mark;
     else
@@ -592,8 +598,7 @@ static void commit_group(struct index *index, struct index_change *group, uint64
         if (count)
             index->write_failed = st != ST_OK;
     }
-    /* The changes are counted only now that readers can see them. A scan that began earlier
-     * therefore finds that census_index_version() has changed, and is repeated. */
+    /* The changes are counted only now that readers can see them, for index_await_later(). */
     index->changes += submitted;
     post_results(&refused, space);
     post_results(&group, st);
@@ -708,6 +713,7 @@ enum status index_open_db(struct index *index)
         (void)!swap_sync_parent(index->path);
     enum status st = ldb_open(&index->db, index->path, &index->db_options, &error);
     index_suspect_all(index);
+    index->version++;
     index->notifications_stamp++;
     ledger_forget(index->options.ledger);
     if (!st)
@@ -837,6 +843,11 @@ void index_close(struct index *index)
 uint64_t index_sequence(struct index *index)
 {
     return index->sequence;
+}
+
+uint64_t index_version(const struct index *index)
+{
+    return index->version;
 }
 
 size_t index_queued(struct index *index)

@@ -41,6 +41,7 @@ struct index {
      * `suspicions_cleared`, unless it changed during the scan. If the two are equal, no key is
      * suspect. */
     _Atomic uint64_t suspicions, suspicions_cleared;
+    _Atomic uint64_t version;                       /* See index_version(). */
     _Atomic uint64_t notifications_stamp;           /* See index_notifications_stamp(). */
     _Atomic uint64_t suspects[INDEX_SUSPECT_WORDS]; /* A bitmap of the hashes of suspect keys. */
 
@@ -107,6 +108,7 @@ struct index {
     bool id_lacks_suffix;    /* The stored INDEX_ID must be written again. */
     bool notifications_next; /* Writing the batch must increment `notifications_stamp`. */
     bool suspects_next;      /* Writing the batch must increment `suspicions`. */
+    bool version_next;       /* Writing the batch must increment `version`. */
     enum index_mark mark_next; /* The value that `mark` has once the batch is written. */
     struct buf buckets;        /* The buckets that the batch concerns, each followed by a NUL. */
     struct staged_size *sizes; /* The metadata that the batch changes in the ledger's buckets. */

@@ -5,6 +5,7 @@
 #include "common/base/pool.h"
 #include "common/format/objects/record.h"
 #include "master/index/index.h"
+#include "master/index/index_version.h"
 #include "master/repair/census/folder_totals.h"
 #include "master/repair/erasure/conversion_need.h"
 #include "tests/flow/fake_cursor.h"
@@ -24,12 +25,7 @@ enum status index_get_all(struct index *index UNUSED, const struct key *key,
     return ST_CORRUPT;
 }
 
-void index_counters(struct index *index UNUSED, uint64_t *changes, uint64_t *writes)
-{
-    *changes = *writes = changes_made;
-}
-
-uint64_t index_sequence(struct index *index UNUSED)
+uint64_t index_version(const struct index *index UNUSED)
 {
     return changes_made;
 }

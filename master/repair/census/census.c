@@ -28,6 +28,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/index.h"
+#include "master/index/index_version.h"
 #include "master/repair/census/folder_totals.h"
 #include "master/repair/census/replica_sets.h"
 #include "master/repair/erasure/conversion_need.h"
@@ -111,14 +112,9 @@ struct census {
     struct folder_totals *totals;            /* Its totals, or NULL. */
 };
 
-/* This is the sum of two counters. The sequence number increases before a commit becomes visible,
- * and the number of changes increases afterwards. If a count begins in the middle of a commit, the
- * sum therefore changes once more, and the count is recognized as outdated. */
 uint64_t census_index_version(struct index *index)
 {
-    uint64_t changes, writes;
-    index_counters(index, &changes, &writes);
-    return index_sequence(index) + changes;
+    return index_version(index);
 }
 
 /* Returns a number that changes whenever the volumes do in a way that affects the counts. */

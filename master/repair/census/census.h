@@ -107,7 +107,7 @@ void census_get_totals(struct census *census, struct totals_page *page);
 /* Returns the number of keys that have neither `wanted` available replicas nor all fragments. */
 uint64_t census_below(const struct census_count *count, unsigned wanted) MUST_CHECK;
 
-/* Returns a number that changes whenever the index does. May be called from any thread. */
+/* Returns index_version(). May be called from any thread. */
 uint64_t census_index_version(struct index *index) MUST_CHECK;
 
 /* Sets `census`. */

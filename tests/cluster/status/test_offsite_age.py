@@ -6,7 +6,7 @@ from harness import SLOW, fetch, poll
 from masters import MastersTest
 from sessions import policy, statement
 from shards import ShardsTest
-from supervised import Endpoint, ServerTest, snapshot
+from supervised import Endpoint, ServerTest, objects, snapshot
 from timing import real_timeouts
 
 HOUR = 3600
@@ -82,6 +82,26 @@ class OneMachine(ServerTest):
             self.expect(change(store, query), 400)
         statuses = [report(store, 0, name=f"copy{number}").status for number in range(16)]
         self.assertEqual(statuses, [200] * 15 + [412])
+
+    def test_a_report_causes_no_new_count(self):
+        def counted():
+            status = store.admin("status")
+            return status["buckets"].get("current") and status
+
+        def status_after_report():
+            """Returns False if a background job has changed the index too."""
+            before = store.until("the keys are counted", counted)
+            self.expect(report(store, 0), 200)
+            after = store.admin("status")
+            return after["sequence"] == before["sequence"] + 1 and after
+
+        store = self.local_machine()
+        store.start("a")
+        self.fill(store, objects(1))
+        store.settle()
+        for _ in range(3):
+            status = store.until("the report is the only change", status_after_report)
+            self.assertTrue(status["buckets"].get("current"), status)
 
 
 class Failover(MastersTest):

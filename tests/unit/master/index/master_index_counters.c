@@ -1,8 +1,12 @@
 /* Background scans compare the index's counters to learn whether they have missed a change. */
 #include "tests/unit/master/index/index_fixture.h"
 
+#include "common/format/entry.h"
+#include "common/format/index_keys.h"
+#include "master/index/index_version.h"
+
 static atomic_bool watches;
-static _Atomic uint64_t changes_at_sync;
+static _Atomic uint64_t changes_at_sync, version_at_sync;
 
 static uint64_t count_changes(void)
 {
@@ -15,8 +19,10 @@ static uint64_t count_changes(void)
 // NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name)
 int fdatasync(int fd)
 {
-    if (atomic_exchange(&watches, false))
+    if (atomic_exchange(&watches, false)) {
         changes_at_sync = count_changes();
+        version_at_sync = index_version(tested);
+    }
     return fsync(fd);
 }
 
@@ -24,18 +30,81 @@ START_TEST(a_change_is_counted_only_when_it_can_be_read)
 {
     index_is_opened(&(struct index_options){.path = path, .sync = true});
     ck_assert_int_eq(save("/first", "v:1", ""), ST_OK);
-    uint64_t before = count_changes();
+    uint64_t before = count_changes(), version = index_version(tested);
     watches = true;
     ck_assert_int_eq(save("/second", "v:1", ""), ST_OK);
     ck_assert(!watches);
     ck_assert_uint_eq(changes_at_sync, before);
     ck_assert_uint_eq(count_changes(), before + 1);
+    ck_assert_uint_eq(version_at_sync, version);
+    ck_assert_uint_gt(index_version(tested), version);
+}
+END_TEST
+
+START_TEST(an_offsite_report_alone_keeps_the_version)
+{
+    struct commit commit;
+    index_is_opened(&(struct index_options){.path = path});
+    ck_assert_int_eq(save("/first", "v:1", ""), ST_OK);
+    uint64_t version = index_version(tested);
+
+    begin_change(&commit);
+    index_change_offsite(&commit.change, "{}");
+    ck_assert_int_eq(commit_alone(&commit), ST_OK);
+    ck_assert_uint_eq(index_version(tested), version);
+
+    /* A report can share a write with a client's change. */
+    begin_change(&commit);
+    add_record(&commit, "/second", "v:1", "");
+    index_change_offsite(&commit.change, "{}");
+    ck_assert_int_eq(commit_alone(&commit), ST_OK);
+    ck_assert_uint_gt(index_version(tested), version);
+}
+END_TEST
+
+static void ignore_applied(void *arg UNUSED, uint64_t sequence UNUSED)
+{
+}
+
+/* Applies a log entry that sets `key`, as a follower does. */
+static void apply(const char *key, const char *value)
+{
+    SCOPED_BUF ops = BUF_INIT;
+    entry_add_op(&ops, "", key, strlen(key), value, strlen(value));
+
+    const struct entry entry = {
+        .first = index_sequence(tested) + 1, .count = 1, .ops = buf_text(&ops), .ops_len = ops.len};
+    ck_assert_int_eq(index_apply(tested, &entry), ST_OK);
+}
+
+static enum status keep_database(void *arg UNUSED, const char *directory UNUSED)
+{
+    return ST_OK;
+}
+
+START_TEST(a_follower_counts_entries_and_checkpoints_but_no_offsite_report)
+{
+    static const struct index_log follower = {.applied = ignore_applied};
+    index_is_opened(&(struct index_options){.path = path, .log = &follower});
+    uint64_t version = index_version(tested);
+
+    apply(INDEX_OFFSITE, "{}");
+    ck_assert_uint_eq(index_version(tested), version);
+
+    apply("/first", "v:1");
+    ck_assert_uint_gt(index_version(tested), version);
+
+    version = index_version(tested);
+    ck_assert_int_eq(index_replace(tested, keep_database, NULL), ST_OK);
+    ck_assert_uint_gt(index_version(tested), version);
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const all[] = {a_change_is_counted_only_when_it_can_be_read, NULL};
+    const TTest *const all[] = {
+        a_change_is_counted_only_when_it_can_be_read, an_offsite_report_alone_keeps_the_version,
+        a_follower_counts_entries_and_checkpoints_but_no_offsite_report, NULL};
     Suite *suite = suite_create("master_index_counters");
     tcase_add_checked_fixture(suite_case(suite, "counters", all), place_is_made, place_is_removed);
     return suite_run(suite);
