@@ -256,7 +256,15 @@ bool offsite_store_connect(struct offsite_store *store)
     if (store->client && find_endpoint(store, &store->s3))
         return define_remote(store);
 
-    if (!interrupt_seen())
+    if (interrupt_seen())
+        return false;
+
+    bool is_refused = store->client && client_status(store->client) == 403;
+    if (is_refused && token->restores)
+        output_note(
+            "A token for a restore lasts 24 hours, unless it is revoked. To continue, get a "
+            "new token with\n'larder offsite token --restore'.");
+    else
         output_note(
             "The store must be reachable from this machine. If its addresses, its CA or its "
             "access keys\nhave changed, get a new token; see 'larder help offsite'.");
