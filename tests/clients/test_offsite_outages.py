@@ -1,0 +1,133 @@
+"""Neither an outage at 03:00 nor the loss of a machine costs a backup, or hides a missed one."""
+import base64
+import json
+import pathlib
+import signal
+import time
+import types
+
+from access import basic
+from clocks import DAY, Clock
+from console import Console
+from failover import FailoverTest, status
+from following import Follower
+from harness import fetch
+from offsite_drill import Host, needs_rclone, new_directory
+from supervised import LARDER, ServerTest, objects
+from timing import real_timeouts
+
+MINUTE, HOUR = 60, 3600
+ROOT_KEY = ["LARDER_ROOT_USER=owner", "LARDER_ROOT_PASSWORD=for-this-test"]
+
+
+def copied(target):
+    return {f"/photos/{path.name}": path.read_bytes() for path in target.glob("photos/*")}
+
+
+def console_of(machine):
+    """Returns a console that needs no sign-in."""
+    store = types.SimpleNamespace(url=machine.url, path=lambda name: str(machine.root / name))
+    return Console(store, "--secret", machine.settings["secret"], "--tls-ca", machine.settings["tls-ca"])
+
+
+def zone_in_which_it_is(seconds_of_day):
+    """Returns a value for TZ."""
+    behind = (int(time.time()) - seconds_of_day) % DAY
+    return time.strftime("TEST+%H:%M:%S", time.gmtime(behind))
+
+
+def awaits_next_attempt(service):
+    """Returns whether `larder offsite run` has no child, and has chosen the time of its next attempt."""
+    task = pathlib.Path("/proc/{0}/task/{0}".format(service.process.pid))
+    return not (task / "children").read_text() and "State:\tS" in (task / "status").read_text()
+
+
+@needs_rclone
+class Night(ServerTest):
+    def await_attempt(self, service, text, count=1):
+        service.wait(f"the log says '{text}'",
+                     lambda: service.log().count(text) >= count and awaits_next_attempt(service))
+
+    def test_an_outage_at_three_costs_no_backup(self):
+        """The copy's clock stays within the 15 minutes that the store tolerates in a signature."""
+        store, target = self.local_machine(), new_directory(self)
+        store.start("a", env=ROOT_KEY)
+        self.fill(store, objects(2))
+        host = Host(self)
+        host.env["LARDER_STORE"] = str(store.home)
+        host.larder("offsite", "setup", target, "--nightly")
+
+        clock = Clock(str(host.home / "clock"))
+        clock.shift(-13 * MINUTE)  # It is 02:50.
+        env = host.env | clock.environment() | {"TZ": zone_in_which_it_is(3 * HOUR + 3 * MINUTE)}
+        service = Follower(self, [LARDER, "offsite", "run"], env, host.home / "stamp")
+        self.await_attempt(service, "The copy is complete")
+
+        stored = self.fill(store, {"/photos/late": b"late"}) | objects(2)
+        store.stop()
+        clock.shift(-3 * MINUTE)  # It is 03:00.
+        self.await_attempt(service, "no master responds")
+
+        store.start("a", env=ROOT_KEY)
+        self.assertEqual(copied(target), objects(2))
+        clock.shift(12 * MINUTE)  # It is 03:15.
+        self.await_attempt(service, "The copy is complete", count=2)
+        service.stop()
+        self.assertEqual(copied(target), stored)
+
+
+@needs_rclone
+@real_timeouts
+class LostLeader(FailoverTest):
+    def host_for(self, machine):
+        host = Host(self)
+        host.env["LARDER_STORE"] = str(machine.home)
+        return host
+
+    def report_missed_night(self, machine, token):
+        fields = json.loads(base64.b64decode(token.partition(":")[2]))
+        url = f"{machine.url}/admin/offsite?name=usb&schedule=nightly&age={31 * HOUR}"
+        self.expect(fetch("PUT", url, b"", basic(f"{fields['access_key']}:{fields['secret_key']}")), 200)
+
+    def await_metric(self, machine, overdue):
+        line = f'larder_offsite_overdue{{copy="usb"}} {overdue}\n'.encode()
+        machine.until(f"{machine.host} exports {line}",
+                      lambda: line in machine.request("GET", "/admin/metrics").body)
+
+    def test_the_other_machines_warn_and_serve_the_copies(self):
+        machines = self.start_cluster()
+        address = status(machines[0])["cluster"]["writer"]
+        leader, *others = sorted(machines, key=lambda machine: not machine.url.endswith(address))
+        site, target = Host(self), new_directory(self)
+        old_token = self.host_for(leader).token()
+        site.larder("offsite", "setup", target, "--nightly", "--name", "usb", data=old_token)
+        self.report_missed_night(leader, old_token)
+
+        # As after a power failure, the machine does not even refuse connections.
+        self.disconnect(leader)
+        leader.stop(signal.SIGKILL)
+        self.assert_serves(others[0])
+
+        with self.subTest("the missed night shows"):
+            for machine in others:
+                self.assertIn("offsite copy usb (nightly) is overdue", machine.larder("status", status=None))
+                self.await_metric(machine, overdue=1)
+            self.assertIn("usb (nightly) is overdue", site.larder("offsite", "status", exit_status=1))
+            with console_of(others[0]) as console:
+                console.shows("usb (nightly) is overdue")
+
+        with self.subTest("the next copy ends the warning"):
+            others[0].larder("rm", "photos/0")
+            del self.stored["/photos/0"]
+            self.assertIn("1 object copied, 1 deleted", site.larder("offsite", "run", "--once"))
+            self.assertEqual(copied(target), self.stored)
+            for machine in others:
+                self.await_metric(machine, overdue=0)
+
+        with self.subTest("setup needs only two machines"):
+            token, target = self.host_for(others[1]).token(), new_directory(self)
+            output = Host(self).larder("offsite", "setup", target, "--name", "second", data=token)
+            self.assertEqual(copied(target), self.stored)
+            self.assertNotIn("will not show", output)
+            self.assertIn("second (continuous) last succeeded", others[0].larder("status", status=None))
+            self.assertIn(leader.url.encode(), base64.b64decode(token.partition(":")[2]))
