@@ -64,24 +64,25 @@ START_TEST(a_start_may_need_the_declaration)
         {"a declared disk", STARTS, .option = "true", .needs_encryption = true, .adds_disk = true},
     };
     FOR_EACH (row, rows) {
-        struct server_options options = {.given = give(row->option),
-                                         .encrypted_disks = row->option && *row->option == 't'};
-        const struct machine machine = {.options = &options,
-                                        .members = &members,
-                                        .is_new = !row->exists,
-                                        .token.store = {row->joins ? 's' : 0},
-                                        .part_lines = give(row->line)};
+        struct server_options options = {
+            .given = give(row->option), .environment = give(*row->variable ? row->variable : NULL)};
+        struct machine machine = {.options = &options,
+                                  .members = &members,
+                                  .is_new = !row->exists,
+                                  .token.store = {row->joins ? 's' : 0},
+                                  .volume_lines = give(row->line)};
         options.variables[MINIO_KMS_AUTO_ENCRYPTION] = *row->minio ? row->minio : NULL;
-        options.variables[LARDER_ENCRYPTED_DISKS] = *row->variable ? row->variable : NULL;
         members.needs_encryption = row->needs_encryption;
         members.disks[1].initialized = !row->adds_disk;
         messages = 0;
-        bool starts =
-            encrypted_disks_check_variables(&machine) && encrypted_disks_check_new(&machine);
+        bool starts = variables_apply(&machine) && encrypted_disks_check_variables(&machine) &&
+                      encrypted_disks_check_new(&machine);
         ck_row(starts == (row->expected != REFUSED));
         ck_row(messages == (row->expected != STARTS));
         given_free(options.given);
-        given_free(machine.part_lines);
+        given_free(options.environment);
+        given_free(machine.volume_lines);
+        given_free(machine.variables);
     }
 }
 END_TEST

@@ -10,6 +10,7 @@
 #include "tools/larder/commands/server.h"
 #include "tools/larder/server/options/given.h"
 #include "tools/larder/server/settings/report.h"
+#include "tools/larder/server/settings/table.h"
 #include "tools/larder/server/settings/unset.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -112,68 +113,15 @@ static int show(const struct settings_report *report, const char *name, bool as_
 
 /* --- Unsetting --- */
 
-/* A setting without an entry needs confirmation too. */
-static const struct effect {
-    const char *name;
-    bool is_harmless;
-    const char *text;
-} effects[] = {
-    {"abandon-after", false, "Multipart uploads that have been open for longer will be deleted."},
-    {"advertise", false,
-     "Clients will be redirected to the IP address, and the certificate may lose the name."},
-    {"client-keys", false,
-     "S3 clients can then store encrypted objects, after which release 1.4.0 refuses the store."},
-    {"cors", true, "Web pages can then use only the buckets whose own CORS rules allow that."},
-    {"credentials", false,
-     "The store keeps its access keys and still requires them, but editing this file will no "
-     "longer change or revoke any."},
-    {"down-after", false, "That changes how long objects stay under-replicated after a failure."},
-    {"erasure", false,
-     "All coded objects will be converted to replicas, which may need much more space, and may "
-     "survive fewer failures."},
-    {"failover", false, "With three or more machines, each will run a master and serve clients."},
-    {"lifecycle-day", true, "Lifecycle rules will count real days."},
-    {"max-value", false, "Clients can then store objects of any size."},
-    {"md5sum", true, "The store will record the MD5 of each new object."},
-    {"min-replicas", false, "A write may then succeed with fewer replicas than now, or need more."},
-    {"name", false, "The console will refuse these names, and new certificates will lack them."},
-    {"overwrite", false, "A PUT can then replace an existing object."},
-    {"protect", false, "A DELETE will then remove an object without an UNLINK before it."},
-    {"relay", false, "Native clients must then be able to reach every volume server."},
-    {"repair-share", false, "That changes how fast lost replicas are recreated in a busy store."},
-    {"replicas", false,
-     "The number of replicas will not fall. It rises with the disks, up to 3, and each further "
-     "replica needs space."},
-    {"s3-domain", false, "S3 clients must then put the bucket into the path."},
-    {"s3-url", true, "New shared links will have the machine's own address."},
-    {"secret", false,
-     "The cluster secret stays the same. The store will keep it in security/secret, and will no "
-     "longer read this file."},
-    {"secrets-dir", false,
-     "The secrets will move back to the data disks, so that any lost disk opens the store."},
-    {"tls", false,
-     "The store will use TLS only if it listens beyond loopback or has a tls-cert. Clients may "
-     "have to change between http:// and https://."},
-    {"tls-cert", false,
-     "tls-key and tls-ca are dropped too. Clients must then trust the store's own CA, in "
-     "security/ca.pem."},
-    {"trusted-proxy", false,
-     "The store will ignore X-Forwarded-For. Policies will see a proxy's address for all its "
-     "clients, and may therefore allow or deny other requests."},
-    {"zone", false,
-     "Several replicas of an object may then be put on machines that fail together."},
-};
-
 /* Says what will change, and returns whether that needs no confirmation. */
 static bool announce(const struct settings_report *report, const struct setting_row *row)
 {
-    bool is_harmless = false;
+    const struct setting_spec *setting = settings_find(row->name);
+    bool is_harmless = setting && setting->is_harmless;
     say("%s will change from %s to its default (%s).\n", row->name, row->value, row->standard);
-    for (size_t i = 0; i < sizeof effects / sizeof *effects; i++)
-        if (strcmp(effects[i].name, row->name) == 0) {
-            say("%s\n", effects[i].text);
-            is_harmless = effects[i].is_harmless;
-        }
+    if (setting && setting->effect)
+        say("%s\n", setting->effect);
+
     say("This machine's servers will restart.\n");
     for (size_t i = 0; i < json_count(report->rows); i++) {
         struct setting_row other = setting_row_read(json_item(report->rows, i));

@@ -31,13 +31,14 @@
 #include "tools/larder/server/options/given.h"
 #include "tools/larder/server/options/minio_openid.h"
 #include "tools/larder/server/options/minio_options.h"
-#include "tools/larder/server/options/part_options.h"
+#include "tools/larder/server/options/own_files.h"
 #include "tools/larder/server/options/shared_options.h"
 #include "tools/larder/server/options/stray_words.h"
 #include "tools/larder/server/options/webhook_file.h"
 #include "tools/larder/server/security/secrets_dir.h"
 #include "tools/larder/server/security/security.h"
 #include "tools/larder/server/settings/unset.h"
+#include "tools/larder/server/settings/value.h"
 #include "tools/larder/server/supervisor.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
@@ -102,8 +103,7 @@ static bool apply_store_options(struct machine *machine)
     struct membership *members = machine->members;
     if (members->joined && !options->sole_master && !options->peers.count &&
         !(members->roster && members->roster->remembers_options) &&
-        (options->replicas || options->automatic_replicas ||
-         options->settings[SETTING_CREDENTIALS] ||
+        (setting_choice(machine, "replicas") || options->settings[SETTING_CREDENTIALS] ||
          (options->settings[SETTING_SECRET] && machine->is_new))) {
         output_error("--replicas, --credentials and --secret apply to the whole store, so give "
                      "them only on the first machine");
@@ -133,12 +133,16 @@ static int load_directories(struct machine *machine)
     if (!directories_load(machine) || !state_file_check(machine) || !check_rebuild(machine) ||
         !secrets_dir_load(machine))
         return EXIT_FAILED;
-    part_options_read_files(machine);
+    if (!own_files_read(machine))
+        return EXIT_TROUBLE;
+
     unset_begin(machine);
     if (!security_keep_dropped_secret(machine))
         return EXIT_FAILED;
-    if (!shared_options_read(machine) || !erasure_option_check(machine) ||
-        !parse_settings(machine) || !private_tmp_check(machine->members))
+
+    shared_options_begin(machine);
+    if (!erasure_option_check(machine) || !parse_settings(machine) ||
+        !private_tmp_check(machine->members))
         return EXIT_TROUBLE;
     return NEXT_PHASE;
 }
@@ -162,10 +166,12 @@ static int find_store(struct machine *machine)
  * require. It needs the token, and needs to know whether the machine has joined. */
 static int configure(struct machine *machine)
 {
-    if (!apply_store_options(machine) || !security_check_files(machine->members) ||
-        !provisions_choose(machine) || !minio_options_apply(machine) ||
-        !encrypted_disks_check_variables(machine) || !shared_options_choose_client_keys(machine))
+    if (!variables_apply(machine) || !apply_store_options(machine) ||
+        !security_check_files(machine->members) || !provisions_choose(machine) ||
+        !minio_options_apply(machine) || !encrypted_disks_check_variables(machine))
         return EXIT_TROUBLE;
+    shared_options_choose_client_keys(machine);
+
     listed_name_follow(machine);
     if (!addresses_choose(machine))
         return EXIT_FAILED;
@@ -253,6 +259,8 @@ static bool add_directories(struct option_list *dirs, char *const *args, size_t 
 static int run_once(const struct server_options *options)
 {
     struct machine machine = {.options = options, .port = options->port};
+    network_host_name(machine.host_name);
+
     int result = run_machine(&machine);
     if (result == EXIT_AGAIN && security_is_requested(&machine))
         say("\nThe store now has a credentials file, so it restarts to require access keys.\n");
@@ -260,12 +268,14 @@ static int run_once(const struct server_options *options)
         output_error("a disk has been mounted, so the directories are examined again");
     if (result > EXIT_OK && unset_cancel(&machine))
         result = EXIT_RETRY;
-    given_free(machine.part_lines);
+
+    given_free(machine.master_lines);
+    given_free(machine.volume_lines);
+    given_free(machine.variables);
     buf_free(&machine.report);
     master_client_close(&machine);
     security_free(&machine);
     provisions_free(&machine);
-    shared_options_free(&machine);
     directories_close(&machine);
     return result;
 }
@@ -292,9 +302,10 @@ static int run(struct server_options *options)
 
 /* Parses a number from 1 to `max`, or the word that stands for 0. It leaves `*number` unchanged if
  * the option was not given. */
-static bool parse_number(const char *option, const char *text, const char *word, unsigned max,
-                         unsigned *number)
+static bool parse_number(const struct server_options *options, const char *option, const char *word,
+                         unsigned max, unsigned *number)
 {
+    const char *text = given_text(options->given, option);
     uint64_t parsed = 0;
     if (!text)
         return true;
@@ -308,23 +319,14 @@ static bool parse_number(const char *option, const char *text, const char *word,
     return true;
 }
 
-/* Sets `*text` to the items, separated by commas, if the option was given. */
-static bool join_list(const struct option_program *program, const char *name,
-                      const struct option_list *list, char **text)
+static bool check_names(const struct server_options *options)
 {
-    struct buf joined = BUF_INIT;
-    if (!options_was_set(program, name))
+    const char *names = given_text(options->given, "name");
+    if (!network_check_names(&options->names))
+        return false;
+    if (!names || strlen(names) < DISK_PATH_SIZE)
         return true;
-    for (size_t i = 0; i < list->count; i++)
-        buf_addf(&joined, "%s%s", i ? "," : "", list->items[i]);
-    *text = buf_ok(&joined) ? strdup(buf_text(&joined)) : NULL;
-    buf_free(&joined);
-    if (!*text)
-        output_error("out of memory");
-    else if (strlen(*text) >= DISK_PATH_SIZE && strcmp(name, "name") == 0)
-        output_error("--name: the names may have at most %d characters in all", DISK_PATH_SIZE - 1);
-    else
-        return true;
+    output_error("--name: the names may have at most %d characters in all", DISK_PATH_SIZE - 1);
     return false;
 }
 
@@ -381,177 +383,68 @@ static const char summary[] =
     "  # Create a store with failover. Run the same command on all three machines.\n"
     "  larder server --machines store1,store2,store3 --secret secret.txt data";
 
+/* Parses the command line and its files into `options`. */
+static enum options_result parse(struct settings_parser *parser, struct server_options *options,
+                                 int argc, char **argv)
+{
+    struct stray_word stray;
+    if (!stray_words_find(argc, argv, &stray))
+        return OPTIONS_BAD;
+
+    int rest = argc;
+    enum options_result parsed = settings_parse(parser, options, argc, argv, &rest);
+    if (parsed != OPTIONS_OK)
+        return parsed;
+    if (!options->volume_port)
+        options->volume_port = options->port + 1;
+
+    bool ok = check_wake_hours(given_text(options->given, "wake-hours")) &&
+              add_directories(&options->dirs, argv + rest, (size_t)(argc - rest)) &&
+              stray_words_check(&stray, options) &&
+              parse_number(options, "s3", "off", PORT_MAX, &options->s3_port) &&
+              parse_number(options, "console", "off", PORT_MAX, &options->console_port) &&
+              parse_number(options, "replicas", "auto", PLACEMENT_BEST_MAX, &options->replicas) &&
+              check_names(options);
+    return ok ? OPTIONS_OK : OPTIONS_BAD;
+}
+
+/* Adds the environment to the options, and checks what only a real start needs. */
+static bool prepare(struct server_options *options, int argc, char **argv)
+{
+    if (!variables_take(options) || !webhook_file_choose(options) ||
+        !minio_openid_take(&options->minio_openid, options->oidc) || !variables_drop_unused())
+        return false;
+
+    if (!peers_parse(&options->peers, &options->machines, options->port) || !check_secret(options))
+        return false;
+    if (options->sole_master && !check_sole_master(argc, argv))
+        return false;
+    if (options->dirs.count || options->replace.count)
+        return true;
+    output_error("server: give at least one directory, as in 'larder server data'; see "
+                 "'larder server --help'");
+    return false;
+}
+
 static int parse_and_run(int argc, char **argv, bool only_parses)
 {
-    static const char *const levels[] = {"debug", "info", "warn", "error"};
-    static const char *const logged_requests[] = {"off", "changes", "all"};
-    struct sso_options sso = {0};
-    struct server_options o = {
-        .port = 3000, .s3_port = 9000, .console_port = 3080, .rebalance = true, .sso = &sso};
-    char *s3 = NULL, *console = NULL, *replicas = NULL, **settings = o.settings;
-    struct option_list names = {0}, proxies = {0}, buckets = {0}, machines = {0};
-    unsigned level = 2, logged = 1;
-    const struct option_spec own[] = {
-        {"dir", 0, OPTION_LIST, &o.dirs, 0, 0, NULL, "DIR",
-         "directories to use in addition to the arguments; meant for the file of --config"},
-        {"token", 0, OPTION_TEXT, &o.token, 0, 0, NULL, "FILE",
-         "join the store that created this token file, and add the directories to it"},
-        {"machines", 0, OPTION_LIST, &machines, 0, 0, NULL, "HOST[:PORT],...",
-         "all machines of the store, which then create or join it together; needs --secret"},
-        {"replace", 0, OPTION_LIST, &o.replace, 0, 0, NULL, "DIR",
-         "refill this empty directory in place of a lost disk"},
-        {"without", 0, OPTION_LIST, &o.without, 0, 0, NULL, "DIR",
-         "start without this disk, which remains part of the store"},
-        {"forget", 0, OPTION_LIST, &o.forget, 0, 0, NULL, "DIR",
-         "remove this disk from the store permanently"},
-        {"allow-loss", 0, OPTION_FLAG, &o.allow_loss, 0, 0, NULL, NULL,
-         "with --forget, give up a working disk even if objects are lost with it"},
-        {"state-file", 0, OPTION_TEXT, &o.state_file, 0, 0, NULL, "FILE",
-         "record in FILE that a store exists, and create no new store while FILE exists (default: "
-         "none)"},
-        {"replicas", 'r', OPTION_TEXT, &replicas, 0, 0, NULL, "N|auto",
-         "replicas of each object (default: auto, one per disk up to 3)"},
-        {"erasure", 0, OPTION_TEXT, &o.erasure, 0, 0, NULL, "K+M|off",
-         "store objects above 1MiB as K data and M parity fragments, such as 4+2; see "
-         "larder-erasure(7) (default: replicas only)"},
-        {"zone", 0, OPTION_TEXT, &settings[SETTING_ZONE], 0, 0, NULL, "NAME",
-         "name for machines that can fail together, such as a rack (default: the host name)"},
-        {"failover", 0, OPTION_SWITCH, &o.failover, 0, 0, NULL, NULL,
-         "run a master on every machine once there are three; --no-failover turns that off "
-         "(default: on for a new store)"},
-        {"sole-master", 0, OPTION_FLAG, &o.sole_master, 0, 0, NULL, NULL,
-         "continue from this machine's index after the other machines are lost"},
-        {"listen", 0, OPTION_TEXT, &settings[SETTING_LISTEN], 0, 0, NULL, "ADDRESS",
-         "address to listen on; 0.0.0.0 means all (default: 127.0.0.1, or all if the machine joins "
-         "others)"},
-        {"advertise", 0, OPTION_TEXT, &settings[SETTING_ADVERTISE], 0, 0, NULL, "HOST",
-         "name at which others reach this machine (default: its IP address)"},
-        {"name", 0, OPTION_LIST, &names, 0, 0, NULL, "HOST",
-         "further host names at which clients reach the store, for the certificates and the "
-         "console (default: none)"},
-        {"trusted-proxy", 0, OPTION_LIST, &proxies, 0, 0, NULL, "ADDRESS[/BITS]",
-         "proxies whose X-Forwarded-For header names the client (default: none)"},
-        {"port", 'p', OPTION_UNSIGNED, &o.port, 1, PORT_MAX, NULL, "PORT",
-         "port of the native API (default: 3000)"},
-        {"volume-port", 0, OPTION_UNSIGNED, &o.volume_port, 1, PORT_MAX, NULL, "PORT",
-         "port of the first disk; the others follow (default: --port plus 1)"},
-        {"s3", 0, OPTION_TEXT, &s3, 0, 0, NULL, "PORT|off",
-         "port of the S3 endpoint (default: 9000)"},
-        {"s3-url", 0, OPTION_TEXT, &o.s3_url, 0, 0, NULL, "URL",
-         "public URL of the S3 endpoint, for shared links and new access keys (default: this "
-         "machine's address, with the port of --s3)"},
-        {"console", 0, OPTION_TEXT, &console, 0, 0, NULL, "PORT|off",
-         "port of the console (default: 3080)"},
-        {"root-user", 0, OPTION_TEXT, &o.root_user, 0, 0, NULL, "NAME",
-         "create an access key with this name and all permissions (default: LARDER_ROOT_USER)"},
-        {"root-password-file", 0, OPTION_TEXT, &o.root_password_file, 0, 0, NULL, "FILE",
-         "file with the secret key of --root-user (default: the secret key in "
-         "LARDER_ROOT_PASSWORD)"},
-        {"buckets", 0, OPTION_LIST, &buckets, 0, 0, NULL, "LIST",
-         "buckets to create if they are missing, separated by commas; NAME:download, NAME:upload "
-         "or NAME:public opens a new bucket to everyone (default: LARDER_BUCKETS)"},
-        {"webhooks", 0, OPTION_TEXT, &o.webhooks, 0, 0, NULL, "FILE",
-         "file with the targets for event notifications, one NAME URL [TOKEN] per line (default: "
-         "none)"},
-        {"credentials", 0, OPTION_TEXT, &settings[SETTING_CREDENTIALS], 0, 0, NULL, "FILE",
-         "your own file of access keys and their permissions (default: generated when the store "
-         "first listens beyond loopback)"},
-        {"secret", 0, OPTION_TEXT, &settings[SETTING_SECRET], 0, 0, NULL, "FILE",
-         "your own file with the cluster secret (default: generated when the store first listens "
-         "beyond loopback)"},
-        {"secrets-dir", 0, OPTION_TEXT, &settings[SETTING_SECRETS_DIR], 0, 0, NULL, "DIR",
-         "keep this machine's secrets in this directory on the system disk; see larder-secrets(7) "
-         "(default: on the data disks)"},
-        {"previous-secret", 0, OPTION_TEXT, &o.previous_secret, 0, 0, NULL, "FILE",
-         "file with the former cluster secret, if the access keys are still encrypted with it"},
-        OIDC_OPTION_SPECS(sso.oidc),
-        {"minio-openid", 0, OPTION_FLAG, &o.minio_openid.is_requested, 0, 0, NULL, NULL,
-         "let an older store follow MinIO's OpenID variables as a new store does; "
-         "LARDER_MINIO_OPENID=on does the same"},
-        {"tls", 0, OPTION_SWITCH, &o.tls, 0, 0, NULL, NULL,
-         "use TLS; --no-tls turns it off (default: on once the store has listened beyond "
-         "loopback)"},
-        {"tls-cert", 0, OPTION_TEXT, &settings[SETTING_TLS_CERT], 0, 0, NULL, "FILE",
-         "your own TLS certificate (default: one that the store's CA issues)"},
-        {"tls-key", 0, OPTION_TEXT, &settings[SETTING_TLS_KEY], 0, 0, NULL, "FILE",
-         "TLS key for --tls-cert (default: read from the certificate file)"},
-        {"tls-ca", 0, OPTION_TEXT, &settings[SETTING_TLS_CA], 0, 0, NULL, "FILE",
-         "CA certificates to trust with --tls-cert (default: the system's)"},
-        {"encrypted-disks", 0, OPTION_FLAG, &o.encrypted_disks, 0, 0, NULL, NULL,
-         "declare that you have encrypted this machine's disks; LARDER_ENCRYPTED_DISKS=on does the "
-         "same"},
-        {"client-keys", 0, OPTION_SWITCH, &o.client_keys, 0, 0, NULL, NULL,
-         "let S3 clients encrypt objects with their own keys (SSE-C); LARDER_CLIENT_KEYS=on does "
-         "the same. The store remembers this, and a store from before 1.5.0 begins with "
-         "--no-client-keys (default: on)"},
-        {"wake-hours", 0, OPTION_TEXT, &o.wake_hours, 0, 0, NULL, "FROM-TO",
-         "let this machine's idle disks sleep, and wake them for the scrub and the audit only in "
-         "these hours of local time, such as 2-6 (default: off)"},
-        {"overwrite", 0, OPTION_SWITCH, &o.overwrite, 0, 0, NULL, NULL,
-         "let a PUT replace an existing object; --no-overwrite forbids that (default: on)"},
-        {"relay", 0, OPTION_SWITCH, &o.relay, 0, 0, NULL, NULL,
-         "pass objects and changes on to other servers, instead of redirecting clients there "
-         "(default: off)"},
-        {"rebalance", 0, OPTION_FLAG, &o.rebalance, 0, 0, NULL, NULL,
-         "move objects to new disks automatically; --no-rebalance turns that off (default: on)"},
-        {"master-config", 0, OPTION_TEXT, &o.master_config, 0, 0, NULL, "FILE",
-         "file with further options for larder-master, as 'name = value' lines"},
-        {"volume-config", 0, OPTION_TEXT, &o.volume_config, 0, 0, NULL, "FILE",
-         "file with further options for each larder-volume, as 'name = value' lines"},
-        {"log-level", 0, OPTION_CHOICE, &level, 0, 0, "debug|info|warn|error", "LEVEL",
-         "least severe messages to log: debug, info, warn or error (default: warn)"},
-        {"access-log", 0, OPTION_CHOICE, &logged, 0, 0, "off|changes|all", "WHAT",
-         "requests to log: off, changes or all (default: changes)"},
-        {"access-log-dir", 0, OPTION_TEXT, &o.access_log_dir, 0, 0, NULL, "DIR",
-         "directory of the access log (default: on the index disk)"},
-        {"setup-only", 0, OPTION_FLAG, &o.setup_only, 0, 0, NULL, NULL,
-         "prepare the directories, and exit without starting the store"},
-    };
-    struct option_spec options[sizeof own / sizeof *own + PART_OPTIONS];
-    memcpy(options, own, sizeof own);
-    part_options_describe(options + sizeof own / sizeof *own);
-    const struct option_program program = {"larder server", "[OPTION]... DIR...", summary, options,
-                                           sizeof options / sizeof options[0]};
-    o.program = &program;
-    int rest = argc;
-    struct stray_word stray;
-    enum options_result parsed = stray_words_find(argc, argv, &stray)
-                                     ? part_options_parse(&o, argc, argv, &rest)
-                                     : OPTIONS_BAD;
-    bool ok = parsed == OPTIONS_OK && check_wake_hours(o.wake_hours) &&
-              add_directories(&o.dirs, argv + rest, (size_t)(argc - rest)) &&
-              stray_words_check(&stray, &o) &&
-              parse_number("s3", s3, "off", PORT_MAX, &o.s3_port) &&
-              parse_number("console", console, "off", PORT_MAX, &o.console_port) &&
-              parse_number("replicas", replicas, "auto", PLACEMENT_BEST_MAX, &o.replicas) &&
-              network_check_names(&names) && join_list(&program, "name", &names, &o.name) &&
-              join_list(&program, "trusted-proxy", &proxies, &o.trusted_proxies) &&
-              join_list(&program, "buckets", &buckets, &o.buckets);
-    bool is_done = parsed == OPTIONS_EXIT || (ok && only_parses);
-    ok = ok && !only_parses && variables_take(o.variables) && webhook_file_choose(&o) &&
-         minio_openid_take(&o.minio_openid, &sso.oidc) && variables_drop_unused() &&
-         peers_parse(&o.peers, &machines, o.port) && check_secret(&o) &&
-         (!o.sole_master || check_sole_master(argc, argv));
-    if (ok && !o.dirs.count && !o.replace.count) {
-        output_error("server: give at least one directory, as in 'larder server data'; see "
-                     "'larder server --help'");
-        ok = false;
-    }
-    sso_options_note_given(&sso, &program);
-    o.automatic_replicas = replicas && !o.replicas;
-    o.volume_port = o.volume_port ? o.volume_port : o.port + 1;
-    o.log_level = levels[level];
-    o.access_log = logged_requests[logged];
+    struct settings_parser parser = {
+        .program = {.name = "larder server", .synopsis = "[OPTION]... DIR...", .summary = summary}};
+    struct oidc_options oidc = {0};
+    struct server_options options = {
+        .port = 3000, .s3_port = 9000, .console_port = 3080, .rebalance = true, .oidc = &oidc};
+
     /* NOLINTBEGIN(clang-analyzer-unix.Malloc): options_free() frees the directories. */
-    int result = ok ? run(&o) : is_done ? EXIT_OK : EXIT_TROUBLE;
-    options_free(&program);
-    given_free(o.given);
-    variables_free(o.variables);
-    buf_free(&o.minio_webhooks);
-    minio_openid_free(&o.minio_openid);
-    free(o.buckets);
-    free(o.name);
-    free(o.trusted_proxies);
+    enum options_result parsed = parse(&parser, &options, argc, argv);
+    int result = parsed == OPTIONS_BAD ? EXIT_TROUBLE : EXIT_OK;
+    if (parsed == OPTIONS_OK && !only_parses)
+        result = prepare(&options, argc, argv) ? run(&options) : EXIT_TROUBLE;
+
+    options_free(&parser.program);
+    given_free(options.given);
+    variables_free(&options);
+    buf_free(&options.minio_webhooks);
+    minio_openid_free(&options.minio_openid);
     return result;
     /* NOLINTEND(clang-analyzer-unix.Malloc) */
 }

@@ -20,6 +20,8 @@
  * - provisions.c creates the *provisions*: the root access key and the buckets that were given.
  * - in_force.c reports the settings to `larder config`, and unset.c drops remembered ones.
  *
+ * settings/table.c lists the settings, and settings/value.h says how each gets its value.
+ *
  * Functions that return false have printed an error, unless their comment says otherwise.
  */
 #ifndef LARDER_TOOLS_MACHINE_H
@@ -48,30 +50,28 @@ enum {
     SECURITY_FILES = 6 /* The number of files in DIR/security. */
 };
 
-/* The command line. A string is NULL, and a number is 0, if its option was not given. */
+/* The command line. An option has a member only if the start needs more than its text. A string is
+ * NULL, and a number is 0, if its option was not given. */
 struct server_options {
-    struct option_list dirs, replace, without, forget;
+    /* Every option of the command line and of --config, as text. This comes first, so that no
+     * option's member has the offset 0 (settings/table.h). */
+    struct given *given;
+    struct option_list dirs, replace, without, forget, machines, names;
     struct peers peers;
     char *settings[SETTINGS];
     char *token, *master_config, *volume_config, *state_file, *previous_secret;
     unsigned port, volume_port;     /* These have their defaults filled in. */
     unsigned s3_port, console_port; /* 0 means that the service is turned off. */
-    unsigned replicas;
-    bool automatic_replicas; /* --replicas auto was given. */
-    char *erasure, *s3_url, *wake_hours;
+    unsigned replicas;              /* This is also 0 for "auto". */
     char *root_user, *root_password_file;
     char *variables[VARIABLES];
-    char *name, *trusted_proxies, *buckets; /* Lists, separated by commas. */
-    enum option_switch tls, overwrite, relay, failover, client_keys;
-    bool rebalance, setup_only, sole_master, encrypted_disks, allow_loss;
-    const char *log_level, *access_log;
-    char *access_log_dir;
+    struct given *environment; /* The settings' variables, under the settings' names. */
+    enum option_switch tls, failover;
+    bool rebalance, setup_only, sole_master, allow_loss;
     char *webhooks;
     struct buf minio_webhooks; /* The targets in MinIO's variables, as the lines of a file. */
-    struct sso_options *sso;   /* sso_options_choose() normalizes these in place. */
+    struct oidc_options *oidc; /* sso_options_choose() normalizes these in place. */
     struct minio_openid minio_openid;
-    const struct option_program *program; /* The option table. */
-    struct given *given; /* Every option of the command line and of --config, as text. */
 };
 
 /* The paths that the programs are given. A path is "" if the store does not use that file. */
@@ -118,7 +118,7 @@ struct machine {
     struct token token;
     struct buf token_text; /* The token as it was last written. */
 
-    char listen[NETWORK_HOST_SIZE];
+    char listen[NETWORK_HOST_SIZE], host_name[NETWORK_HOST_SIZE];
     char own[VOLUME_NAME_MAX + 1];    /* The HOST:PORT that a master on this machine has. */
     unsigned port;                    /* Its port. */
     char master[VOLUME_NAME_MAX + 1]; /* The master to which requests go (role.h). */
@@ -127,15 +127,16 @@ struct machine {
     char no_master[ROSTER_REASON_SIZE], no_etcd[ROSTER_REASON_SIZE];
     struct etcd_program etcd;
 
-    /* The shared options that this start was given, or NULL (shared_options.h). */
-    char *given[ROSTER_OPTIONS];
-    bool has_new_options; /* The roster has yet to receive them. */
+    /* The lines of --master-config and --volume-config, under the names that they have there. */
+    struct given *master_lines, *volume_lines;
+    struct given *variables; /* The entries of `options->environment` that are valid here. */
+    bool has_master_pipe;    /* --master-config is a pipe, so its lines are unknown. */
+    bool has_new_options;    /* The roster has yet to receive this start's choices. */
 
-    struct given *part_lines;      /* What applies of --master-config and --volume-config. */
     struct buf report;             /* The settings as they were last reported (in_force.h). */
     uint64_t reported_revision;    /* The record's revision at that time. */
-    char unset[SETTING_NAME_SIZE]; /* The setting that this start is dropping (unset.h), or "". */
-    struct server_options changed_options; /* In such a start, `options` points here. */
+    char unset[SETTING_NAME_SIZE]; /* The request that this start has found (unset.h), or "". */
+    const struct setting_spec *dropped; /* Its setting if this start drops it, or NULL. */
 
     enum absence absence;      /* returning.c resets it when it has acted on it. */
     bool has_met_other_store;  /* A master has sent the roster of another store (rival.h). */

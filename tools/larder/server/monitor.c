@@ -15,6 +15,7 @@
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/network/master_client.h"
+#include "tools/larder/server/settings/value.h"
 #include "tools/larder/terminal/output.h"
 
 #define MEMBER_LIST_FILE "volume/.larder/members"
@@ -40,13 +41,15 @@ void monitor_choose_replicas(struct machine *machine)
 {
     const struct server_options *options = machine->options;
     struct membership *members = machine->members;
+    bool is_chosen = setting_choice(machine, "replicas") != NULL;
     if (options->replicas)
         set_replicas(machine, options->replicas);
-    if (options->replicas || options->automatic_replicas)
-        members->fixed_replicas = !options->automatic_replicas;
+    if (is_chosen)
+        members->fixed_replicas = options->replicas != 0;
+
     if (role_of(members) == ROLE_SOLE)
         grow_replicas(machine, members->disk_count);
-    else if (options->automatic_replicas)
+    else if (is_chosen && !options->replicas)
         grow_replicas(machine, members->volumes.count);
 }
 

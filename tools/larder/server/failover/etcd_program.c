@@ -11,12 +11,14 @@
 #include <unistd.h>
 
 #include "common/access/secret.h"
+#include "common/base/text.h"
 #include "common/format/network/address.h"
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/security/certificates.h"
 #include "tools/larder/server/security/secrets_dir.h"
+#include "tools/larder/server/settings/value.h"
 #include "tools/larder/terminal/output.h"
 
 #define CERT_FILE "security/etcd.pem"
@@ -176,7 +178,7 @@ void etcd_program_command(const struct machine *machine, struct child *child)
     child_add(child, "--name=%s", members->machine);
     child_add(child, "--logger=zap");
     child_add(child, "--log-level=%s",
-              strcmp(machine->options->log_level, "debug") == 0 ? "info" : "error");
+              text_is_one_of("debug", setting_choice(machine, "log-level")) ? "info" : "error");
     /* With pre-vote, a member that returns after a network fault does not depose the leader. */
     child_add(child, "--pre-vote");
     /* These two keep an idle etcd cheap. Its log is still synced before every response. */

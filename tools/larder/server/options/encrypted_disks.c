@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "tools/larder/server/machine.h"
-#include "tools/larder/server/options/given.h"
+#include "tools/larder/server/settings/value.h"
 #include "tools/larder/terminal/output.h"
 
 #define MANUAL  "larder-encryption(7)"
@@ -12,31 +12,17 @@
 
 bool encrypted_disks_are_declared(const struct machine *machine)
 {
-    const struct server_options *options = machine->options;
-    if (given_find(options->given, "encrypted-disks"))
-        return options->encrypted_disks;
-    const struct given *line = given_find(machine->part_lines, "encrypted-disks");
-    return line ? strcmp(buf_text(&line->value), "true") == 0
-                : variables_switch(options->variables[LARDER_ENCRYPTED_DISKS]) == OPTION_ON;
-}
-
-static bool is_malformed(const char *value)
-{
-    return value && variables_switch(value) == OPTION_UNSET;
+    const char *choice = setting_choice(machine, "encrypted-disks");
+    return choice ? strcmp(choice, "true") == 0 : setting_is_on(machine, "encrypted-disks");
 }
 
 bool encrypted_disks_check_variables(const struct machine *machine)
 {
-    char *const *values = machine->options->variables;
-    if (is_malformed(values[LARDER_ENCRYPTED_DISKS])) {
-        output_error("LARDER_ENCRYPTED_DISKS is not valid. Set it to 'on' or 'off'");
-        return false;
-    }
-    if (is_malformed(values[MINIO_KMS_AUTO_ENCRYPTION]))
+    const char *value = machine->options->variables[MINIO_KMS_AUTO_ENCRYPTION];
+    if (value && variables_switch(value) == OPTION_UNSET)
         output_error("MINIO_KMS_AUTO_ENCRYPTION is ignored, because it is neither 'on' nor 'off'. "
                      "larder does NOT encrypt objects; see " MANUAL);
-    if (variables_switch(values[MINIO_KMS_AUTO_ENCRYPTION]) != OPTION_ON ||
-        encrypted_disks_are_declared(machine))
+    if (variables_switch(value) != OPTION_ON || encrypted_disks_are_declared(machine))
         return true;
     bool creates_store = machine->is_new && !machine->token.store[0];
     output_error("%s: MINIO_KMS_AUTO_ENCRYPTION is on, but larder does NOT encrypt objects. Either "

@@ -9,12 +9,13 @@
 
 struct machine;
 
-/* --encrypted-disks overrides a line in --volume-config, which overrides LARDER_ENCRYPTED_DISKS. */
+/* Returns whether the setting is on. For the checks of a start, --no-encrypted-disks counts even
+ * though a line in --volume-config overrides it for the volume servers. */
 bool encrypted_disks_are_declared(const struct machine *machine) MUST_CHECK;
 
 /* The next functions return false after printing an error. */
 
-/* Checks LARDER_ENCRYPTED_DISKS and MINIO_KMS_AUTO_ENCRYPTION. Call it once the token is loaded. */
+/* Checks MINIO_KMS_AUTO_ENCRYPTION. Call it once the token is loaded. */
 bool encrypted_disks_check_variables(const struct machine *machine) MUST_CHECK;
 /* Checks that the store would accept the disks that this start adds or replaces. The master may not
  * be running yet, so this relies on the record's `needs_encryption`. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/format/erasure/code_option.h"
+#include "tools/larder/server/settings/value.h"
 #include "tools/larder/terminal/output.h"
 
 /* Writes the usual spelling of a value. Leaves `text` unchanged if `typed` is NULL or malformed. */
@@ -17,7 +18,7 @@ static void normalize(const char *typed, char text[CODE_TEXT])
 bool erasure_option_check(const struct machine *machine)
 {
     struct code code;
-    const char *typed = machine->given[SHARED_ERASURE];
+    const char *typed = setting_choice(machine, "erasure");
     const char *why = typed ? code_option_parse(typed, &code) : NULL;
     if (why)
         output_error("--erasure: '%s' is not a valid code: %s. " CODE_OPTION_ADVICE,
@@ -29,7 +30,7 @@ void erasure_option_choose(struct machine *machine)
 {
     struct membership *members = machine->members;
     char given[CODE_TEXT] = "";
-    normalize(machine->given[SHARED_ERASURE], given);
+    normalize(setting_choice(machine, "erasure"), given);
     bool is_newcomer = machine->is_new && members->erasure[0];
     if (*given && !is_newcomer && strcmp(given, members->given_erasure) != 0) {
         memcpy(members->erasure, given, sizeof given);

@@ -1,4 +1,4 @@
-/* See given.h. */
+/* Keeps the lists of given options, and detects changes to their files. */
 #include "tools/larder/server/options/given.h"
 
 #include <fcntl.h>
@@ -37,6 +37,15 @@ uint64_t given_stamp(const char *file)
     return 1 + hash % UINT32_MAX;
 }
 
+static void add_items(struct buf *list, const char *value)
+{
+    struct option_list items = {0};
+    list->failed |= !options_list_add(&items, value);
+    for (size_t i = 0; i < items.count; i++)
+        buf_addf(list, "%s%s", list->len ? "," : "", items.items[i]);
+    options_list_clear(&items);
+}
+
 /* A list grows, except that the command line replaces the items from files. */
 static bool update(struct given *entry, bool is_list, const char *value, const char *file,
                    unsigned line)
@@ -46,9 +55,13 @@ static bool update(struct given *entry, bool is_list, const char *value, const c
         buf_clear(&entry->value);
     if (!is_list || !is_same_place)
         buf_clear(&entry->lines);
+
     buf_clear(&entry->file);
     buf_adds(&entry->file, file);
-    buf_addf(&entry->value, "%s%s", entry->value.len && *value ? "," : "", value);
+    if (is_list)
+        add_items(&entry->value, value);
+    else
+        buf_adds(&entry->value, value);
     buf_addf(&entry->lines, "%s%u", entry->lines.len ? "," : "", line);
     entry->stamp = given_stamp(file);
     return buf_ok(&entry->name) && buf_ok(&entry->value) && buf_ok(&entry->file) &&
@@ -71,11 +84,33 @@ bool given_add(struct given **list, const struct option_spec *option, const char
     return false;
 }
 
+bool given_set(struct given **list, const char *name, const char *value)
+{
+    return given_add(list, &(struct option_spec){name, .kind = OPTION_TEXT}, value, NULL, 0);
+}
+
 const struct given *given_find(const struct given *list, const char *name)
 {
     while (list && strcmp(buf_text(&list->name), name) != 0)
         list = list->next;
     return list;
+}
+
+const char *given_text(const struct given *list, const char *name)
+{
+    const struct given *entry = given_find(list, name);
+    return entry ? buf_text(&entry->value) : NULL;
+}
+
+/* The value is left out, because it may be a secret. */
+void given_warn_ignored(const struct given *entry, const char *why)
+{
+    if (entry && entry->file.len)
+        output_error("warning: %s:%s: '%s' has no effect, because %s", buf_text(&entry->file),
+                     buf_text(&entry->lines), buf_text(&entry->name), why);
+    else if (entry)
+        output_error("warning: '%s' on the command line has no effect, because %s",
+                     buf_text(&entry->name), why);
 }
 
 void given_free(struct given *list)

@@ -9,6 +9,7 @@
 #include "common/base/hashes/crypto.h"
 #include "common/base/text.h"
 #include "tools/larder/server/machine.h"
+#include "tools/larder/server/settings/value.h"
 #include "tools/larder/terminal/output.h"
 
 #define USE_OPTIONS "replace all the variables with --oidc options; see larder-sso(7)"
@@ -215,12 +216,6 @@ bool minio_openid_take(struct minio_openid *openid, const struct oidc_options *t
 
 /* --- Applying them --- */
 
-static bool applies_in_full(const struct machine *machine)
-{
-    return machine->members->minio_openid_full || machine->options->minio_openid.is_requested ||
-           variables_switch(machine->options->variables[LARDER_MINIO_OPENID]) == OPTION_ON;
-}
-
 static void digest_issuer(const struct minio_openid *openid, size_t provider,
                           char hex[IDENTITY_SIZE + 1])
 {
@@ -292,7 +287,7 @@ bool minio_openid_apply(struct machine *machine)
     if (machine->is_new && !machine->token.store[0])
         members->minio_openid = members->minio_openid_full =
             members->secured && (members->minio_root || providers->variable_count);
-    bool is_full = applies_in_full(machine);
+    bool is_full = setting_is_on(machine, "minio-openid");
     SCOPED_BUF text = BUF_INIT, conflict = BUF_INIT;
     const char *why = why_unsupported(openid, is_full, &text);
     if (sso->overriding) {
@@ -337,7 +332,7 @@ void minio_openid_report(const struct machine *machine)
                 "MinIO's variables set up single sign-on, and the claim '%s' may name any policy",
                 openid->claim.data);
     }
-    if (!applies_in_full(machine))
+    if (!setting_is_on(machine, "minio-openid"))
         output_error(
             "release 1.4.0 created this store, so it still refuses some tokens that MinIO "
             "accepts, such as Keycloak's access tokens. To accept them, and to use MinIO's "

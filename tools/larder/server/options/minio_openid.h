@@ -18,7 +18,6 @@
 struct machine;
 
 struct minio_openid {
-    bool is_requested; /* --minio-openid */
     struct minio_providers providers;
     /* These hold the values of the options that the variables set. */
     struct buf claim, redirect_uri;

@@ -4,10 +4,11 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "common/format/network/origin.h"
 #include "tools/larder/server/machine.h"
+#include "tools/larder/server/options/given.h"
+#include "tools/larder/server/settings/value.h"
 #include "tools/larder/terminal/output.h"
 
 #define SEPARATORS ", \t\r\n\"'" /* Compose leaves the quotes in `- NAME="VALUE"`. */
@@ -32,16 +33,20 @@ static const char *normalize_url(const char *text, char url[ORIGIN_SIZE])
 }
 
 static const struct mapping {
-    enum variable variable;
     enum roster_option option;
     const char *replacement;
     const char *(*normalize)(const char *text, char normal[ORIGIN_SIZE]);
 } mappings[] = {
-    {MINIO_API_CORS_ALLOW_ORIGIN, SHARED_CORS, "'cors' in the file of --config", normalize_origin},
-    {MINIO_DOMAIN, SHARED_S3_DOMAIN, "'s3-domain' in the file of --config", origin_domain},
-    {MINIO_SERVER_URL, SHARED_S3_URL, "--s3-url", normalize_url},
+    {SHARED_CORS, "'cors' in the file of --config", normalize_origin},
+    {SHARED_S3_DOMAIN, "'s3-domain' in the file of --config", origin_domain},
+    {SHARED_S3_URL, "--s3-url", normalize_url},
 };
 enum { MAPPINGS = sizeof mappings / sizeof *mappings };
+
+static const struct setting_spec *setting_of(const struct mapping *mapping)
+{
+    return settings_find(roster_option_names[mapping->option]);
+}
 
 /* Appends the usable items of `list`, separated by commas. */
 static void add_items(const struct mapping *mapping, const char *list, struct buf *out)
@@ -55,7 +60,7 @@ static void add_items(const struct mapping *mapping, const char *list, struct bu
         if (!why && out->len && mapping->option != SHARED_CORS)
             why = "larder supports only one";
         if (why)
-            output_error("%s: '%s' is ignored: %s", variable_names[mapping->variable],
+            output_error("%s: '%s' is ignored: %s", setting_of(mapping)->variable,
                          options_redact(item), why);
         else
             buf_addf(out, "%s%s", out->len ? "," : "", normal);
@@ -64,15 +69,13 @@ static void add_items(const struct mapping *mapping, const char *list, struct bu
 
 /* Returns why the variable is ignored, or NULL if it applies. If --master-config is a pipe, only
  * the master can read it, so the supervisor cannot tell whether it sets the same option. */
-static const char *why_ignored(const struct machine *machine, const struct mapping *mapping)
+static const char *why_ignored(const struct machine *machine, const char *text)
 {
-    const char *config = machine->options->master_config;
-    struct stat info;
     if (!machine->members->minio_options)
         return "the store was not created with MINIO_ROOT_USER by release 1.2.0 or later";
-    if (config && !stat(config, &info) && S_ISFIFO(info.st_mode))
+    if (machine->has_master_pipe)
         return "--master-config is a pipe";
-    if (strlen(machine->options->variables[mapping->variable]) > VALUE_MAX)
+    if (strlen(text) > VALUE_MAX)
         return "it is longer than 16 KiB";
     return NULL;
 }
@@ -88,25 +91,33 @@ static bool contradicts_store(const struct roster *roster, enum roster_option op
 
 static bool apply(struct machine *machine, const struct mapping *mapping)
 {
-    const char *name = variable_names[mapping->variable];
-    char **given = &machine->given[mapping->option];
-    if (*given) {
-        output_error("%s is ignored, because the option '%s' is set", name,
-                     roster_option_names[mapping->option]);
+    const struct setting_spec *setting = setting_of(mapping);
+    const char *text = given_text(machine->options->environment, setting->name);
+    if (!text)
+        return true;
+    if (setting_choice(machine, setting->name)) {
+        output_error("%s is ignored, because the option '%s' is set", setting->variable,
+                     setting->name);
         return true;
     }
+
     SCOPED_BUF value = BUF_INIT;
-    const char *why = why_ignored(machine, mapping);
+    const char *why = why_ignored(machine, text);
     if (!why)
-        add_items(mapping, machine->options->variables[mapping->variable], &value);
+        add_items(mapping, text, &value);
     if (!why && contradicts_store(machine->members->roster, mapping->option, buf_text(&value)))
         why = "the store's machines already share a different value";
     if (why)
-        output_error("%s is ignored, because %s; use %s", name, why, mapping->replacement);
-    bool ok = buf_ok(&value) && (why || !value.len || (*given = strdup(value.data)));
-    if (!ok)
+        output_error("%s is ignored, because %s; use %s", setting->variable, why,
+                     mapping->replacement);
+
+    if (!buf_ok(&value)) {
         output_error("out of memory");
-    return ok;
+        return false;
+    }
+    if (why || !value.len)
+        return true;
+    return given_set(&machine->variables, setting->name, value.data);
 }
 
 /* Enables the variables for a new store only if it has a root access key. Without one the store may
@@ -114,14 +125,15 @@ static bool apply(struct machine *machine, const struct mapping *mapping)
 bool minio_options_apply(struct machine *machine)
 {
     struct membership *members = machine->members;
-    char *const *values = machine->options->variables;
     bool has_any = members->minio_root;
     for (size_t i = 0; i < MAPPINGS; i++)
-        has_any = has_any || values[mappings[i].variable];
+        has_any =
+            has_any || given_find(machine->options->environment, setting_of(&mappings[i])->name);
     if (machine->is_new && !machine->token.store[0])
         members->minio_options = has_any && machine->root_key.name;
+
     for (size_t i = 0; i < MAPPINGS; i++)
-        if (values[mappings[i].variable] && !apply(machine, &mappings[i]))
+        if (!apply(machine, &mappings[i]))
             return false;
     return true;
 }

@@ -16,13 +16,11 @@
 
 /* Returns the option with this name, or ROSTER_OPTIONS if it is not shared. */
 enum roster_option shared_options_find(const char *name);
-/* Collects the options that this start was given. */
-bool shared_options_read(struct machine *machine) MUST_CHECK;
+/* Marks this start's choices as new, so that they apply until the roster has received them. */
+void shared_options_begin(struct machine *machine);
 /* Leaves --replicas in the record for the next start to publish. Call it only after the last check,
  * so that a start that was refused changes nothing. */
 void shared_options_postpone(struct machine *machine);
-/* Returns the value that applies on this machine now, or NULL for the default. */
-const char *shared_options_value(const struct machine *machine, enum roster_option option);
 /* Puts the choices that the roster has yet to receive into `next`. `is_accepted` says that this
  * machine's master is running with them. Returns false if memory runs out. */
 bool shared_options_propose(const struct machine *machine, bool is_accepted,
@@ -31,10 +29,8 @@ bool shared_options_propose(const struct machine *machine, bool is_accepted,
 void shared_options_note_published(struct machine *machine, bool is_accepted);
 /* Copies the roster's --replicas and --erasure to the record, unless this machine decides them. */
 void shared_options_follow(struct machine *machine);
-void shared_options_free(struct machine *machine);
-
-/* Applies LARDER_CLIENT_KEYS, and records --client-keys, which is on in a new store. Call it once
- * it is known whether the machine joins a store. Prints an error on failure. */
-bool shared_options_choose_client_keys(struct machine *machine) MUST_CHECK;
+/* Records --client-keys, which is on in a new store. Call it after variables_apply(), once it is
+ * known whether the machine joins a store. */
+void shared_options_choose_client_keys(struct machine *machine);
 
 #endif

@@ -1,58 +1,45 @@
-/* See sso_options.h. */
+/* Chooses between the --oidc options and MinIO's variables, and checks the result. */
 #include "tools/larder/server/options/sso_options.h"
 
-#include <fcntl.h>
-#include <stdlib.h>
-#include <sys/stat.h>
+#include <string.h>
 
 #include "common/base/text.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/machine.h"
-#include "tools/larder/server/processes/child.h"
+#include "tools/larder/server/options/given.h"
 #include "tools/larder/server/security/secrets_dir.h"
 #include "tools/larder/server/security/security.h"
+#include "tools/larder/server/settings/table.h"
 #include "tools/larder/terminal/output.h"
 
 #define ADD_TO_VARIABLES                                                                           \
     "oidc-admin|oidc-ca|oidc-party|oidc-extra-issuer|oidc-redirect-uri|"                           \
     "oidc-insecure-http|oidc-other-address"
 
-void sso_options_note_given(struct sso_options *sso, const struct option_program *program)
+struct option_spec sso_options_find(struct oidc_options *oidc, const char *name)
 {
-    const struct option_spec specs[] = {OIDC_OPTION_SPECS(sso->oidc)};
-    for (size_t i = 0; i < sizeof specs / sizeof *specs; i++)
-        if (options_was_set(program, specs[i].name)) {
-            sso->given |= 1U << i;
-            if (!sso->overriding && !text_is_one_of(ADD_TO_VARIABLES, specs[i].name))
-                sso->overriding = specs[i].name;
-        }
+    const struct option_spec specs[] = {OIDC_OPTION_SPECS(*oidc)};
+    size_t i = 0;
+    while (i + 1 < sizeof specs / sizeof *specs && strcmp(specs[i].name, name) != 0)
+        i++;
+    return specs[i];
 }
 
-/* Sets `found` if the file has an option for single sign-on, or is a pipe, which only the master
- * may read. It parses lists as text, so that it also finds an empty list. */
-static bool scan_config(const char *path, bool *found)
+/* Notes where options for single sign-on were given. */
+static struct sso_options find_sources(const struct machine *machine)
 {
-    struct stat info;
-    SCOPED_BUF text = BUF_INIT;
-    bool exists = path && !stat(path, &info);
-    *found = exists && S_ISFIFO(info.st_mode);
-    if (!exists || !S_ISREG(info.st_mode) || durable_read(AT_FDCWD, path, &text))
-        return true; /* The master reports a file that cannot be read. */
-    struct oidc_options unused;
-    struct option_spec specs[] = {OIDC_OPTION_SPECS(unused)};
-    const struct option_program program = {
-        .name = "larder server", .options = specs, .count = sizeof specs / sizeof *specs};
-    char *last = NULL;
-    enum option_switch flag = OPTION_UNSET;
-    for (size_t i = 0; i < program.count; i++)
-        specs[i] =
-            specs[i].kind == OPTION_FLAG
-                ? (struct option_spec){specs[i].name, .kind = OPTION_SWITCH, .target = &flag}
-                : (struct option_spec){specs[i].name, .kind = OPTION_TEXT, .target = (void *)&last};
-    bool ok = options_config_subset(&program, buf_text(&text), text.len, path);
-    *found = last || flag != OPTION_UNSET;
-    free(last);
-    return ok;
+    struct sso_options sso = {.in_config = machine->has_master_pipe};
+    for (const struct setting_spec *row = settings_table(); row->name; row++) {
+        if (!setting_is_sso(row))
+            continue;
+
+        bool is_given = given_find(machine->options->given, row->name) != NULL;
+        sso.has_options |= is_given;
+        sso.in_config |= given_find(machine->master_lines, row->name) != NULL;
+        if (is_given && !sso.overriding && !text_is_one_of(ADD_TO_VARIABLES, row->name))
+            sso.overriding = row->name;
+    }
+    return sso;
 }
 
 /* Normalizes and checks the options. An error message begins with `context`. */
@@ -77,13 +64,13 @@ static bool check(const struct machine *machine, struct oidc_options *oidc, cons
 /* If --master-config has some of the options, the master combines and checks them. */
 bool sso_options_choose(struct machine *machine)
 {
-    struct sso_options *typed = machine->options->sso, *sso = &machine->sso;
-    bool in_config;
-    if (!scan_config(machine->options->master_config, &in_config) ||
-        (!in_config && !check(machine, &typed->oidc, "")))
+    struct sso_options *sso = &machine->sso;
+    *sso = find_sources(machine);
+    bool in_config = sso->in_config, has_options = sso->has_options;
+    if (!in_config && !check(machine, machine->options->oidc, ""))
         return false;
-    *sso = *typed;
-    sso->in_config = in_config;
+    sso->oidc = *machine->options->oidc;
+
     if (!minio_openid_apply(machine)) {
         if (!in_config && !sso->oidc.issuer && sso->oidc.extra_issuers.count)
             output_error("--oidc-extra-issuer is ignored, because single sign-on is off. Give the "
@@ -93,9 +80,10 @@ bool sso_options_choose(struct machine *machine)
             *sso = (struct sso_options){0};
         return true;
     }
-    if (!check(machine, &sso->oidc, typed->given ? "" : MINIO_OPENID "* is ignored: ")) {
+
+    if (!check(machine, &sso->oidc, has_options ? "" : MINIO_OPENID "* is ignored: ")) {
         *sso = (struct sso_options){0};
-        return !typed->given;
+        return !has_options;
     }
     minio_openid_report(machine);
     return true;
@@ -116,32 +104,18 @@ bool sso_options_prepare(const struct machine *machine)
     return files_write(home, MINIO_CLIENT_SECRET_FILE, &content, FILE_PRIVATE);
 }
 
-void sso_options_format(const struct option_spec *option, struct buf *value)
+void sso_options_format(const struct machine *machine, const char *name, struct buf *value)
 {
-    const struct option_list *list = option->kind == OPTION_LIST ? option->target : NULL;
+    struct oidc_options oidc = machine->sso.oidc;
+    const struct option_spec option = sso_options_find(&oidc, name);
+
+    const struct option_list *list = option.kind == OPTION_LIST ? option.target : NULL;
     for (size_t n = 0; list && n < list->count; n++)
         buf_addf(value, "%s%s", n ? "," : "", list->items[n]);
-    if (option->kind == OPTION_FLAG && *(bool *)option->target)
+    if (option.kind == OPTION_FLAG && *(bool *)option.target)
         buf_adds(value, "true");
-    if (option->kind == OPTION_TEXT && *(char **)option->target)
-        buf_adds(value, *(char **)option->target);
-}
-
-/* An option that was given empty is passed too, so that it overrides --master-config. */
-void sso_options_add(const struct machine *machine, struct child *master)
-{
-    struct sso_options sso = machine->sso;
-    const struct option_spec specs[] = {OIDC_OPTION_SPECS(sso.oidc)};
-    for (size_t i = 0; i < sizeof specs / sizeof *specs; i++) {
-        SCOPED_BUF value = BUF_INIT;
-        sso_options_format(&specs[i], &value);
-        if (!value.len && (sso.given & 1U << i) && specs[i].kind == OPTION_FLAG)
-            buf_adds(&value, "false");
-        if (value.len || (sso.given & 1U << i))
-            child_add(master, "--%s=%s", specs[i].name, buf_text(&value));
-        master->arguments.failed |= !buf_ok(&value);
-    }
-    if (sso.client_secret)
-        child_add(master, "--oidc-client-secret-file=%s/" MINIO_CLIENT_SECRET_FILE,
-                  secrets_home(machine)->path);
+    if (option.kind == OPTION_TEXT && *(char **)option.target)
+        buf_adds(value, *(char **)option.target);
+    if (option.target == (void *)&oidc.client_secret_file && machine->sso.client_secret)
+        buf_addf(value, "%s/" MINIO_CLIENT_SECRET_FILE, secrets_home(machine)->path);
 }

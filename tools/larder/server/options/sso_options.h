@@ -11,26 +11,24 @@
 
 #include "common/access/oidc_options.h"
 
-struct child;
 struct machine;
 
 /* The strings belong to the command line's option table, or to `struct minio_openid`. */
 struct sso_options {
     struct oidc_options oidc;
-    unsigned given;            /* Bit N is set if row N of OIDC_OPTION_SPECS was given. */
     const char *overriding;    /* A given option that replaces MinIO's variables, or NULL. */
+    bool has_options;          /* The command line or --config has options that the master gets. */
     bool in_config;            /* --master-config has such options too, or is a pipe. */
     const char *client_secret; /* The secret in MinIO's variable, if that is used. */
 };
 
-/* Records which options were given. Call it after `program` has parsed them into `sso->oidc`. */
-void sso_options_note_given(struct sso_options *sso, const struct option_program *program);
+/* Returns the row of OIDC_OPTION_SPECS that has this name, with its target in `oidc`. */
+struct option_spec sso_options_find(struct oidc_options *oidc, const char *name);
 /* Chooses and checks the options, and sets `machine->sso`. Call it after security_decide(). */
 bool sso_options_choose(struct machine *machine) MUST_CHECK;
 /* Writes or deletes DIR/minio-client-secret. */
 bool sso_options_prepare(const struct machine *machine) MUST_CHECK;
-void sso_options_add(const struct machine *machine, struct child *master);
-/* Appends the value of one row of OIDC_OPTION_SPECS. */
-void sso_options_format(const struct option_spec *option, struct buf *value);
+/* Appends the value that `machine->sso` has for an option, if that is neither empty nor off. */
+void sso_options_format(const struct machine *machine, const char *name, struct buf *value);
 
 #endif

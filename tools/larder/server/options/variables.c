@@ -9,6 +9,8 @@
 #include "common/base/buf.h"
 #include "common/base/text.h"
 #include "tools/larder/server/failover/etcd_program.h"
+#include "tools/larder/server/options/given.h"
+#include "tools/larder/server/settings/table.h"
 #include "tools/larder/terminal/output.h"
 
 const char *const variable_names[VARIABLES] = {
@@ -16,18 +18,11 @@ const char *const variable_names[VARIABLES] = {
     [LARDER_ROOT_USER_FILE] = "LARDER_ROOT_USER_FILE",
     [LARDER_ROOT_PASSWORD] = "LARDER_ROOT_PASSWORD",
     [LARDER_ROOT_PASSWORD_FILE] = "LARDER_ROOT_PASSWORD_FILE",
-    [LARDER_BUCKETS] = "LARDER_BUCKETS",
-    [LARDER_CLIENT_KEYS] = "LARDER_CLIENT_KEYS",
-    [LARDER_ENCRYPTED_DISKS] = "LARDER_ENCRYPTED_DISKS",
-    [LARDER_MINIO_OPENID] = "LARDER_MINIO_OPENID",
     [LARDER_API_LINE] = "LARDER_API_LINE",
     [MINIO_ROOT_USER] = "MINIO_ROOT_USER",
     [MINIO_ROOT_USER_FILE] = "MINIO_ROOT_USER_FILE",
     [MINIO_ROOT_PASSWORD] = "MINIO_ROOT_PASSWORD",
     [MINIO_ROOT_PASSWORD_FILE] = "MINIO_ROOT_PASSWORD_FILE",
-    [MINIO_API_CORS_ALLOW_ORIGIN] = "MINIO_API_CORS_ALLOW_ORIGIN",
-    [MINIO_DOMAIN] = "MINIO_DOMAIN",
-    [MINIO_SERVER_URL] = "MINIO_SERVER_URL",
     [MINIO_KMS_AUTO_ENCRYPTION] = "MINIO_KMS_AUTO_ENCRYPTION",
 };
 
@@ -43,26 +38,61 @@ static void clear_client_variables(void)
     (void)setenv("LARDER_CONFIG_DIR", "", 1);
 }
 
+/* Leaves `*value` unchanged if the variable is blank. */
 static bool take(const char *name, char **value)
 {
     const char *raw = getenv(name);
     char *copy = strdup(raw ? raw : "");
     const char *trimmed = copy ? text_trim(copy) : "";
     bool ok = copy && (!*trimmed || (*value = strdup(trimmed)));
+    if (!ok)
+        output_error("out of memory");
+
     free(copy);
     (void)unsetenv(name);
     return ok;
 }
 
-bool variables_take(char *values[VARIABLES])
+bool variables_take(struct server_options *options)
 {
     clear_client_variables();
     etcd_program_clear_environment();
-    for (enum variable i = 0; i < VARIABLES; i++)
-        if (!take(variable_names[i], &values[i])) {
-            output_error("out of memory");
-            return false;
+
+    bool ok = true;
+    for (enum variable i = 0; i < VARIABLES && ok; i++)
+        ok = take(variable_names[i], &options->variables[i]);
+
+    for (const struct setting_spec *row = settings_table(); row->name && ok; row++) {
+        char *value = NULL;
+        if (row->variable)
+            ok = take(row->variable, &value);
+        if (value)
+            ok = given_set(&options->environment, row->name, value);
+        free(value);
+    }
+    return ok;
+}
+
+/* An invalid value stops the start if it is meant for a server. */
+bool variables_apply(struct machine *machine)
+{
+    for (const struct setting_spec *row = settings_table(); row->name; row++) {
+        const char *value = given_text(machine->options->environment, row->name);
+        if (!value || text_after_prefix(row->variable, "MINIO_"))
+            continue;
+
+        if (setting_is_flag(row) && variables_switch(value) == OPTION_UNSET) {
+            output_error("%s is not valid. Set it to 'on' or 'off'", row->variable);
+            if (row->to)
+                return false;
+            continue;
         }
+
+        if (setting_is_flag(row))
+            value = variables_switch(value) == OPTION_ON ? "true" : "false";
+        if (!given_set(&machine->variables, row->name, value))
+            return false;
+    }
     return true;
 }
 
@@ -114,10 +144,11 @@ bool variables_drop_unused(void)
     return ok;
 }
 
-void variables_free(char *values[VARIABLES])
+void variables_free(struct server_options *options)
 {
     for (enum variable i = 0; i < VARIABLES; i++)
-        free(values[i]);
+        free(options->variables[i]);
+    given_free(options->environment);
 }
 
 enum option_switch variables_switch(const char *value)

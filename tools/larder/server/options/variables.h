@@ -10,35 +10,35 @@
 #include "common/base/attr.h"
 #include "common/base/options.h"
 
+struct machine;
+struct server_options;
+
+/* The variables that do not simply stand for a setting. The others are in settings/table.c. */
 enum variable {
     LARDER_ROOT_USER,
     LARDER_ROOT_USER_FILE,
     LARDER_ROOT_PASSWORD,
     LARDER_ROOT_PASSWORD_FILE,
-    LARDER_BUCKETS,
-    LARDER_CLIENT_KEYS,
-    LARDER_ENCRYPTED_DISKS,
-    LARDER_MINIO_OPENID,
     LARDER_API_LINE, /* The images set this for MinIO's command; see banner_print_api(). */
     MINIO_ROOT_USER,
     MINIO_ROOT_USER_FILE,
     MINIO_ROOT_PASSWORD,
     MINIO_ROOT_PASSWORD_FILE,
-    MINIO_API_CORS_ALLOW_ORIGIN,
-    MINIO_DOMAIN,
-    MINIO_SERVER_URL,
     MINIO_KMS_AUTO_ENCRYPTION,
     VARIABLES
 };
 extern const char *const variable_names[VARIABLES];
 
-/* Fills a zeroed array with the values, without surrounding white space. A variable that is unset
- * or blank stays NULL. Call variables_free() even after a failure. */
-bool variables_take(char *values[VARIABLES]) MUST_CHECK;
+/* Fills `variables` and `environment` with the values, without surrounding white space. A blank
+ * variable counts as unset. Call variables_free() even after a failure. */
+bool variables_take(struct server_options *options) MUST_CHECK;
+/* Checks larder's own variables for settings, and adds them to `machine->variables`. For MinIO's,
+ * see minio_options.h. */
+bool variables_apply(struct machine *machine) MUST_CHECK;
 /* Names every MINIO_ variable that is still in the environment in a warning, and removes it. Call
  * this after variables_take(), webhook_file_choose() and minio_openid_take() have taken theirs. */
 bool variables_drop_unused(void) MUST_CHECK;
-void variables_free(char *values[VARIABLES]);
+void variables_free(struct server_options *options);
 
 /* Parses "on", "off" and their synonyms. Returns OPTION_UNSET for NULL and for any other value. */
 enum option_switch variables_switch(const char *value) MUST_CHECK;

@@ -12,8 +12,7 @@
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/options/encrypted_disks.h"
-#include "tools/larder/server/options/part_options.h"
-#include "tools/larder/server/options/shared_options.h"
+#include "tools/larder/server/settings/value.h"
 
 /* Adds the option unless its value is NULL or empty. */
 static void add_text(struct child *child, const char *name, const char *value)
@@ -22,19 +21,18 @@ static void add_text(struct child *child, const char *name, const char *value)
         child_add(child, "--%s=%s", name, value);
 }
 
-/* Adds the options with which a program contacts the store's servers. */
-static void add_client_options(const struct machine *machine, struct child *child)
+static void add_settings(const struct machine *machine, enum recipient to, struct child *child)
 {
-    add_text(child, "secret", machine->paths.secret);
-    add_text(child, "tls-ca", machine->paths.ca);
-}
+    for (const struct setting_spec *setting = settings_table(); setting->name; setting++) {
+        if (!(setting->to & to))
+            continue;
 
-static void add_listener_options(const struct machine *machine, struct child *child, unsigned port)
-{
-    add_text(child, "listen", machine->listen);
-    child_add(child, "--port=%u", port);
-    add_text(child, "tls-cert", machine->paths.cert);
-    add_text(child, "tls-key", machine->paths.key);
+        SCOPED_BUF scratch = BUF_INIT;
+        struct setting_value value = setting_resolve(machine, setting, to, &scratch);
+        if (value.text && !value.is_omitted)
+            child_add(child, "--%s=%s", setting_own_name(setting), value.text);
+        child->arguments.failed |= !buf_ok(&scratch);
+    }
 }
 
 /* New disks would also register themselves, but the store is ready sooner if the master knows them
@@ -50,17 +48,6 @@ void programs_add_new_disks(const struct machine *machine, struct child *child)
             buf_addf(&list, "%s,", address);
     }
     add_text(child, "volumes", buf_ok(&list) ? buf_text(&list) : NULL);
-}
-
-static void add_shared_options(const struct machine *machine, struct child *child)
-{
-    for (enum roster_option i = SHARED_OVERWRITE; i < ROSTER_OPTIONS; i++) {
-        const char *value = shared_options_value(machine, i);
-        if (value)
-            child_add(child, "--%s=%s", roster_option_names[i], value);
-        else if (i == SHARED_OVERWRITE)
-            child_add(child, "--overwrite");
-    }
 }
 
 /* The master tries the members of etcd in order, so this machine's comes first. */
@@ -91,35 +78,22 @@ static void add_cluster_options(const struct machine *machine, struct child *chi
 
 void programs_master(const struct machine *machine, struct child *child)
 {
-    const struct server_options *options = machine->options;
     child_set_program(child, "master", "larder-master");
     child_add(child, "--db=%s/index", directories_home(machine)->path);
-    child_add(child, "--replicas=%u", machine->members->replicas);
     child_add(child, "--subvolumes=1");
-    add_shared_options(machine, child);
+    child_add(child, "--port=%u", machine->port);
+    add_text(child, "advertise", machine->own);
+    add_text(child, "socket-dir", machine->sockets.path);
+
     if (role_of(machine->members) == ROLE_MEMBER)
         add_cluster_options(machine, child);
     if (machine->members->awaits_cluster)
         child_add(child, "--founding");
-    if (options->s3_port)
-        child_add(child, "--s3=%u", options->s3_port);
-    add_text(child, "advertise", machine->own);
     access_keys_add_options(machine, child);
     provisions_add_options(machine, child);
-    add_text(child, "webhooks", machine->webhooks);
-    sso_options_add(machine, child);
-    add_text(child, "wake-hours", options->wake_hours);
-    add_text(child, "log-level", options->log_level);
-    add_text(child, "access-log", options->access_log);
-    if (options->access_log_dir && *options->access_log_dir)
-        add_text(child, "access-log-dir", options->access_log_dir);
-    else
-        child_add(child, "--access-log-dir=%s/access-log", directories_home(machine)->path);
-    add_text(child, "socket-dir", machine->sockets.path);
-    part_options_add(machine, TO_MASTER, child);
-    add_text(child, "config", options->master_config);
-    add_listener_options(machine, child, machine->port);
-    add_client_options(machine, child);
+
+    add_settings(machine, TO_MASTER, child);
+    add_text(child, "config", machine->options->master_config);
 }
 
 unsigned programs_sharing_count(const struct machine *machine, const struct disk *disk)
@@ -162,39 +136,36 @@ void programs_list_volume_masters(const struct machine *machine, struct buf *out
 
 void programs_volume(const struct machine *machine, const struct disk *disk, struct child *child)
 {
-    const char *zone = machine->members->settings[SETTING_ZONE];
-    char address[VOLUME_NAME_MAX + 1], host_name[NETWORK_HOST_SIZE];
-    SCOPED_BUF masters = BUF_INIT;
-    uint64_t size = size_in_mib(machine, disk);
+    char address[VOLUME_NAME_MAX + 1];
     addresses_of_disk(machine, disk, address);
-    network_host_name(host_name);
     child_set_program(child, disk->path, "larder-volume");
     child_add(child, "--dir=%s/volume", disk->path);
+    child_add(child, "--port=%u", addresses_port(machine, disk));
     add_text(child, "base", address);
+    add_text(child, "socket-dir", machine->sockets.path);
+
+    SCOPED_BUF masters = BUF_INIT;
     programs_list_volume_masters(machine, &masters);
     add_text(child, "master", buf_text(&masters));
     child->arguments.failed |= !buf_ok(&masters);
-    add_text(child, "zone", *zone ? zone : host_name);
+
+    uint64_t size = size_in_mib(machine, disk);
     if (size)
         child_add(child, "--weight=%" PRIu64 "M", size);
-    if (encrypted_disks_are_declared(machine))
-        child_add(child, "--encrypted-disks");
-    else if (variables_switch(machine->options->variables[MINIO_KMS_AUTO_ENCRYPTION]) == OPTION_ON)
+    if (variables_switch(machine->options->variables[MINIO_KMS_AUTO_ENCRYPTION]) == OPTION_ON &&
+        !encrypted_disks_are_declared(machine))
         child_add(child, "--minio-auto-encryption=on");
-    add_text(child, "wake-hours", machine->options->wake_hours);
-    add_text(child, "log-level", machine->options->log_level);
-    add_text(child, "socket-dir", machine->sockets.path);
-    part_options_add(machine, TO_VOLUMES, child);
+
+    add_settings(machine, TO_VOLUMES, child);
     add_text(child, "config", machine->options->volume_config);
-    add_listener_options(machine, child, addresses_port(machine, disk));
-    add_client_options(machine, child);
 }
 
 static void set_command(const struct machine *machine, struct child *child, const char *command)
 {
     child_set_program(child, command, "larder");
     child_add(child, "%s", command);
-    add_client_options(machine, child);
+    add_text(child, "secret", machine->paths.secret);
+    add_text(child, "tls-ca", machine->paths.ca);
 }
 
 void programs_console(const struct machine *machine, struct child *child)
@@ -202,12 +173,16 @@ void programs_console(const struct machine *machine, struct child *child)
     set_command(machine, child, "console");
     child_add(child, "--master=%s%s", url_scheme(), machine->master);
     child_add(child, "--no-open");
-    add_text(child, "name", shared_options_value(machine, SHARED_NAME));
+    add_text(child, "name", setting_shared_value(machine, SHARED_NAME));
     if (machine->members->secured)
         child_add(child, "--login");
     if (machine->is_exposed && !machine->members->tls)
         child_add(child, "--no-tls");
-    add_listener_options(machine, child, machine->options->console_port);
+
+    add_text(child, "listen", machine->listen);
+    child_add(child, "--port=%u", machine->options->console_port);
+    add_text(child, "tls-cert", machine->paths.cert);
+    add_text(child, "tls-key", machine->paths.key);
     child->hides_output = true; /* It prints only its address there, which the banner has too. */
 }
 

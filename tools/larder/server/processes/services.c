@@ -13,8 +13,8 @@
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/failover/roster_client.h"
 #include "tools/larder/server/files.h"
-#include "tools/larder/server/options/shared_options.h"
 #include "tools/larder/server/processes/programs.h"
+#include "tools/larder/server/settings/value.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
 
@@ -216,7 +216,7 @@ static bool keep_master(struct services *services)
 static void keep_console(struct services *services)
 {
     struct part *part = part_at(services, PART_CONSOLE);
-    const char *names = shared_options_value(services->machine, SHARED_NAME);
+    const char *names = setting_shared_value(services->machine, SHARED_NAME);
     if (!names)
         names = "";
     if (!services->machine->options->console_port ||

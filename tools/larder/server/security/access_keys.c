@@ -55,7 +55,6 @@ void access_keys_add_options(const struct machine *machine, struct child *child)
     const struct disk *home = secrets_home(machine);
     if (!machine->members->secured)
         return;
-    child_add(child, "--credentials=%s", machine->paths.credentials);
     child_add(child, "--credentials-role=%s", is_imported(machine) ? "import" : "mirror");
     if (machine->options->previous_secret)
         child_add(child, "--previous-secret=%s", machine->options->previous_secret);

@@ -11,8 +11,8 @@
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/network/addresses.h"
-#include "tools/larder/server/options/shared_options.h"
 #include "tools/larder/server/security/secrets_dir.h"
+#include "tools/larder/server/settings/value.h"
 
 /* A file in DIR/security is replaced by the copy on `disk`, so that the command works as long as
  * that disk does. */
@@ -41,7 +41,7 @@ static void add_s3(const struct machine *machine, const char *scheme, struct buf
     (void)address_format(address, sizeof address, host, port);
     if (port)
         buf_addf(text, "s3 = %s%s\n", scheme, address);
-    const char *typed = shared_options_value(machine, SHARED_S3_URL);
+    const char *typed = setting_shared_value(machine, SHARED_S3_URL);
     char url[ORIGIN_SIZE];
     if (typed && !strncasecmp(typed, "http", 4) && !origin_normalize(typed, url))
         buf_addf(text, "s3-url = %s\n", url);

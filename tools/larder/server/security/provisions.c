@@ -21,7 +21,9 @@
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/network/master_client.h"
+#include "tools/larder/server/options/given.h"
 #include "tools/larder/server/processes/child.h"
+#include "tools/larder/server/settings/value.h"
 #include "tools/larder/terminal/output.h"
 
 #define PENDING_FILE "pending"
@@ -158,16 +160,16 @@ static bool parse_buckets(const char *origin, const char *list, struct buf *buck
 
 bool provisions_choose(struct machine *machine)
 {
-    const struct server_options *options = machine->options;
-    const char *list = options->buckets ? options->buckets : options->variables[LARDER_BUCKETS];
+    const char *list = setting_choice(machine, "buckets");
+    bool is_option = given_find(machine->options->given, "buckets") != NULL;
     for (size_t i = 0; machine->is_new && i < machine->members->disk_count; i++) {
         const struct disk *disk = &machine->members->disks[i];
         if (disk->fd >= 0 && !bucket_folders_list(disk->path, &machine->provisions.buckets))
             return false;
     }
     return root_key_choose(machine) &&
-           parse_buckets(options->buckets ? "--buckets" : variable_names[LARDER_BUCKETS],
-                         list ? list : "", &machine->provisions.buckets);
+           parse_buckets(is_option ? "--buckets" : "LARDER_BUCKETS", list ? list : "",
+                         &machine->provisions.buckets);
 }
 
 /* A store must be able to start on a full disk, so only --setup-only depends on the file. */

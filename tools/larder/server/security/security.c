@@ -20,11 +20,11 @@
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/joining/stored_token.h"
 #include "tools/larder/server/network/master_client.h"
-#include "tools/larder/server/options/shared_options.h"
 #include "tools/larder/server/security/certificates.h"
 #include "tools/larder/server/security/client_conf.h"
 #include "tools/larder/server/security/replacement.h"
 #include "tools/larder/server/security/secrets_dir.h"
+#include "tools/larder/server/settings/value.h"
 #include "tools/larder/terminal/output.h"
 
 enum file { CREDENTIALS, SECRET, CA, CA_KEY, SERVER_CERT, TOKEN };
@@ -231,9 +231,9 @@ static bool prepare_credentials(struct machine *machine, bool is_first)
  * s3-domain or s3-url. */
 static void add_shared_hosts(const struct machine *machine, struct buf *hosts)
 {
-    const char *names = shared_options_value(machine, SHARED_NAME);
-    const char *typed = shared_options_value(machine, SHARED_S3_DOMAIN);
-    const char *url = shared_options_value(machine, SHARED_S3_URL);
+    const char *names = setting_shared_value(machine, SHARED_NAME);
+    const char *typed = setting_shared_value(machine, SHARED_S3_DOMAIN);
+    const char *url = setting_shared_value(machine, SHARED_S3_URL);
     char domain[ORIGIN_SIZE];
     if (names && *names)
         buf_addf(hosts, ",%s", names);

@@ -10,17 +10,18 @@
 #define LARDER_TOOLS_UNSET_H
 
 #include "tools/larder/server/machine.h"
+#include "tools/larder/server/settings/table.h"
 
 #define UNSET_REQUEST "unset.request"
 
 /* Returns whether the directory has a request, and copies its name, or otherwise "". */
 bool unset_read_request(int dir, char name[SETTING_NAME_SIZE]) MUST_CHECK;
 /* Returns why this machine cannot drop the remembered setting and what to do, or otherwise "". */
-const char *unset_find_obstacle(const struct machine *machine, const char *name);
+const char *unset_find_obstacle(const struct machine *machine, const struct setting_spec *setting);
 
 /* Returns whether a new request is waiting, so that the machine must start again. */
 bool unset_is_requested(const struct machine *machine) MUST_CHECK;
-/* If there is a request, this changes the options of this start. Call it once the record is loaded.
+/* Makes this start drop the setting of a request, if there is one. Call it after own_files_read().
  */
 void unset_begin(struct machine *machine);
 /* Deletes a request that has been carried out. Call it after in_force_report(). */

@@ -1,0 +1,156 @@
+"""`larder config` shows the values that the servers have, whichever of its sources a setting comes from.
+
+CLUSTER_ROUNDS sets the number of combinations that are drawn.
+"""
+import json
+import os
+import pathlib
+import random
+import re
+
+from harness import seed
+from supervised import ServerTest
+
+ROOT = ["MINIO_ROOT_USER=root", "MINIO_ROOT_PASSWORD=the-root-password"]
+FLAG = ("true", "false")
+# The servers that have each option, and the values to draw from.
+OPTIONS = {
+    "access-log": ("master", ("off", "all")),
+    "access-log-dir": ("master", ("log1", "log2")),
+    "client-keys": ("master", FLAG),
+    "encrypted-disks": ("volume", FLAG),
+    "erasure": ("master", ("2+1", "off")),
+    "log-level": ("master volume", ("warn", "error")),
+    "overwrite": ("master", FLAG),
+    "relay": ("master", FLAG),
+    "replicas": ("master", ("1",)),
+    "s3-url": ("master", ("https://one.example", "https://two.example")),
+    "trusted-proxy": ("master", ("192.0.2.1", "192.0.2.2,192.0.2.3", "")),
+    "wake-hours": ("master volume", ("1-2", "3-4", "")),
+    "zone": ("volume", ("rack1", "rack2")),
+}
+OPTIONS_OF_FILES = {
+    "cache": ("master", ("8M", "9M")),
+    "cors": ("master", ("https://a.example", "https://b.example,https://c.example", "")),
+    "down-after": ("master", ("10m", "20m")),
+    "max-value": ("master volume", ("1G", "2G")),
+    "md5sum": ("master", FLAG),
+    "protect": ("master", FLAG),
+    "reserve": ("master volume", ("1M", "2M")),
+    "s3-domain": ("master", ("one.example", "two.example")),
+    "threads": ("master volume", ("1", "2")),
+}
+VARIABLES = {"LARDER_CLIENT_KEYS": ("on", "off"), "LARDER_ENCRYPTED_DISKS": ("on", "off"),
+             "MINIO_API_CORS_ALLOW_ORIGIN": ("https://d.example",), "MINIO_DOMAIN": ("three.example",),
+             "MINIO_SERVER_URL": ("https://three.example",)}
+
+
+def draw(rng):
+    """Returns a list of NAME=VALUE for each source."""
+    sources = {name: [] for name in ("arguments", "config", "master", "volume")}
+    for name, (servers, values) in (OPTIONS | OPTIONS_OF_FILES).items():
+        for source in ["config", *servers.split(), *["arguments"] * (name in OPTIONS)]:
+            if rng.random() < 0.25:
+                sources[source].append(f"{name}={rng.choice(values)}")
+
+    sources["variables"] = [f"{name}={rng.choice(values)}"
+                            for name, values in VARIABLES.items() if rng.random() < 0.4]
+    return sources
+
+
+def start(machine, arguments=(), config=(), master=(), volume=(), variables=()):
+    if machine.running():
+        machine.stop()
+    (machine / "server.conf").write_text("".join(line + "\n" for line in config))
+    machine.more = {"master": ["--" + line for line in master], "volume": ["--" + line for line in volume]}
+
+    # The barrier of Machine.start() would only add time.
+    machine.launch("a", "--config=server.conf", *("--" + word for word in arguments), env=variables)
+    return machine.await_banner()
+
+
+def values_of(machine, server):
+    """Returns the options of a running server. Its arguments override the lines of its file."""
+    pid = machine.parts()["master" if server == "master" else "a"]
+    words = pathlib.Path(f"/proc/{pid}/cmdline").read_text().split("\0")
+    arguments = dict(word[2:].partition("=")[::2] for word in words if word.startswith("--"))
+    lines = pathlib.Path(arguments["config"]).read_text().splitlines()
+    return dict(line.partition("=")[::2] for line in lines) | arguments
+
+
+def report(machine):
+    rows = machine.larder("config", "--json").splitlines()[0]  # Warnings about deleted lines may follow.
+    return {row["name"]: row for row in json.loads(rows)}
+
+
+def shown(machine, name):
+    row = report(machine)[name]
+    return row["value"], row["origin"]
+
+
+def ignored(output):
+    """Returns the settings that the warnings call ineffective."""
+    return re.findall(r"warning: .*?'([\w-]+)' (?:on the command line )?has no effect", output)
+
+
+class SourcesTest(ServerTest):
+    def assert_shown(self, rows, server, name, value):
+        row = rows.get(f"{server}-{name}")
+        if not row and (server, name) == ("volume", "max-value"):
+            self.assertIsNone(value)
+            return
+
+        row = row or rows[name]
+        expected = {"true": "on", "false": "off"}.get(value, value) or row["default"]
+        self.assertEqual(row["value"].removesuffix(" (auto)"), expected, (server, row))
+
+    def test_the_report_has_the_values_of_the_servers(self):
+        rng = random.Random(seed(101))
+        store = self.local_machine()
+        store.env = ROOT  # MinIO's other variables apply only in a store that was created with these.
+        for _ in range(int(os.environ.get("CLUSTER_ROUNDS") or 15)):
+            sources = draw(rng)
+            start(store, **sources)
+            rows = report(store)
+            values = {server: values_of(store, server) for server in ("master", "volume")}
+
+            with self.subTest(sources=sources):
+                for name, (servers, _) in (OPTIONS | OPTIONS_OF_FILES).items():
+                    for server in servers.split():
+                        self.assert_shown(rows, server, name, values[server].get(name))
+
+    def test_minio_openid_is_on_by_its_variable(self):
+        store = self.local_machine()
+        start(store)
+        self.assertEqual(shown(store, "minio-openid"), ("off", "default"))
+
+        start(store, variables=["LARDER_MINIO_OPENID=on"])
+        self.assertEqual(shown(store, "minio-openid"), ("on", "variable"))
+
+    def test_minio_openid_is_on_in_a_store_with_minios_variables(self):
+        store = self.local_machine()
+        said = start(store, arguments=["no-minio-openid"], variables=ROOT)
+        self.assertEqual(shown(store, "minio-openid"), ("on", "default"))
+        self.assertEqual(ignored(said), ["minio-openid"])
+
+    def test_encrypted_disks_is_on_by_a_line_for_the_volume_servers(self):
+        store = self.local_machine()
+        said = start(store, config=["encrypted-disks=false"], volume=["encrypted-disks=true"])
+        self.assertEqual(values_of(store, "volume")["encrypted-disks"], "true")
+        self.assertEqual(shown(store, "encrypted-disks"), ("on", "file"))
+        self.assertIn("server.conf:1: 'encrypted-disks' has no effect", said)
+
+    def test_a_line_that_the_supervisor_overrides_gets_a_warning(self):
+        store = self.local_machine()
+        said = start(store, master=["overwrite=false", "log-level=warn", "cache=8M"],
+                     volume=["zone=rack", "weight=1G"])
+        self.assertEqual(sorted(ignored(said)), ["overwrite", "weight", "zone"])
+        self.assertRegex(said, r"master-defaults.conf:\d+: 'overwrite' has no effect.* Move the line")
+        self.assertEqual(shown(store, "overwrite"), ("on", "default"))
+        self.assertEqual(values_of(store, "master")["overwrite"], "true")
+        self.assertNotEqual(values_of(store, "volume")["zone"], "rack")
+
+    def test_an_invalid_line_is_not_remembered(self):
+        store = self.local_machine()
+        store.more["master"] = ["--client-keys=ture"]
+        self.assert_refused(store, ["a"], "client-keys: 'ture' is not true or false", status=2)

@@ -1,0 +1,12 @@
+/* Reads the servers' own files (settings/table.h), which --master-config and --volume-config name.
+ */
+#ifndef LARDER_TOOLS_OWN_FILES_H
+#define LARDER_TOOLS_OWN_FILES_H
+
+#include "tools/larder/server/machine.h"
+
+/* Sets `master_lines`, `volume_lines` and `has_master_pipe`. It fails only for a mistake in a line
+ * that `larder server` acts on itself, and leaves other mistakes to the servers. */
+bool own_files_read(struct machine *machine) MUST_CHECK;
+
+#endif
