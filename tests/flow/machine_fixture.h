@@ -30,8 +30,8 @@ enum { LOG = 5, REVISION = 3, WALL_S = 1800000000 };
 static struct server_options options;
 static struct membership record;
 static struct machine self;
-static struct parts programs;
-static struct services running = {.machine = &self, .parts = &programs};
+static struct processes programs;
+static struct services running = {.machine = &self, .processes = &programs};
 static struct failover state;
 static struct disk scratch = {.path = "/dev/shm/larder-machine.XXXXXX"}, *const home = record.disks;
 static uint64_t now_ms;
@@ -121,9 +121,9 @@ FAKE(void, child_signal, const struct child *child UNUSED, int number)
     done.signal = number;
 }
 
-FAKE(bool, parts_stop_one, struct parts *parts, size_t position)
+FAKE(bool, processes_stop_one, struct processes *processes, size_t position)
 {
-    parts->list[position].wanted = false;
+    processes->list[position].wanted = false;
     return true;
 }
 
@@ -257,7 +257,7 @@ static void prepare(const char *roster)
     self = (struct machine){
         .options = &options, .members = &record, .own = "a:3000", .master = "a:3000"};
     state = (struct failover){.services = &running, .returning.services = &running};
-    programs.list[PART_MASTER].wanted = programs.list[PART_VOLUMES].wanted = true;
+    programs.list[PROCESS_MASTER].wanted = programs.list[PROCESS_VOLUMES].wanted = true;
     record = (struct membership){.host = "a",
                                  .secured = true,
                                  .replicas = 1,

@@ -222,8 +222,8 @@ START_TEST(the_founder_goes_alone_when_no_other_master_runs)
     /* A machine confirms a dissolution only when its master neither runs nor will start. */
     for (int bits = 0; bits < 8; bits++) {
         arrange(&(struct plan){.before = bits & 4 ? THREE : "dissolving b abc abc"});
-        programs.list[PART_MASTER].wanted = bits & 1;
-        programs.list[PART_MASTER].child.pid = bits & 2;
+        programs.list[PROCESS_MASTER].wanted = bits & 1;
+        programs.list[PROCESS_MASTER].child.pid = bits & 2;
         run_round(204, true);
         ck_assert(record.roster->machines[0].stopped == !bits);
     }

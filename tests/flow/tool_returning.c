@@ -124,7 +124,7 @@ START_TEST(an_announced_roster_stops_an_outdated_master)
         put_in_index(INDEX_ROSTER, buf_text(stored));
         if (row->old_mark)
             put_in_index(INDEX_RESTORED, row->old_mark);
-        programs.list[PART_MASTER].wanted = !row->is_stopped;
+        programs.list[PROCESS_MASTER].wanted = !row->is_stopped;
         ck_row(returning_has_news(&state.returning));
         returning_listen(&state.returning);
         expect_roster(row->name, record.roster, row->is_ignored ? "single a - ab" : row->announced);
@@ -197,7 +197,7 @@ START_TEST(only_a_volume_that_the_leader_keeps_refusing_is_set_aside)
         ck_row(files_exist(home, SET_ASIDE) == row->is_set_aside && files_exist(home, "volume"));
         ck_row(files_exist(home, "rejoining") != row->is_accepted);
         ck_row(home->replaces == (row->replaces || row->is_set_aside));
-        ck_row(programs.list[PART_VOLUMES].wanted != row->is_set_aside);
+        ck_row(programs.list[PROCESS_VOLUMES].wanted != row->is_set_aside);
         home->replaces = row->replaces; /* The new volume must not be set aside too. */
         returning_check_volumes(&state.returning);
         ck_row(done.volumes_started == row->is_set_aside && done.saves == row->is_set_aside);

@@ -3,12 +3,12 @@
  * the store is called the first machine, and the others have joined it. role.h says which of them
  * run a master. common/format/roster.h defines the *roster*, a *seat* and the *founder*.
  *
- * The command is a supervisor: child processes, its *parts*, do all the work. It makes blocking
- * calls, and has one thread apart from that of announcer.c. A start goes through the phases of
- * `enum phase`, for each of which commands/server.c has a function. index_state.h says what state
- * the machine's index is in.
+ * The command is a supervisor: its child processes do all the work. It makes blocking calls, and
+ * has one thread apart from that of announcer.c. A start goes through the phases of `enum phase`,
+ * for each of which commands/server.c has a function. index_state.h says what state the machine's
+ * index is in.
  *
- * In the last phase, supervisor.c runs the parts, with the command lines from programs.c.
+ * In the last phase, supervisor.c runs the processes, with the command lines from programs.c.
  * Meanwhile:
  *
  * - monitor.c keeps the record and the master's list of volumes in agreement.

@@ -34,7 +34,7 @@
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/network/master_client.h"
 #include "tools/larder/server/network/own_address.h"
-#include "tools/larder/server/processes/parts.h"
+#include "tools/larder/server/processes/processes.h"
 #include "tools/larder/server/processes/programs.h"
 #include "tools/larder/server/security/security.h"
 #include "tools/larder/server/settings/in_force.h"
@@ -61,7 +61,7 @@ enum {
 
 struct supervisor {
     struct machine *machine;
-    struct parts *parts;
+    struct processes *processes;
     struct services services;
     struct failover failover;
     struct disk_watch disk_watch;
@@ -74,19 +74,19 @@ struct supervisor {
     uint64_t removal_due_ms;            /* When that may be repeated. */
 };
 
-static struct part *part_at(const struct supervisor *supervisor, size_t position)
+static struct process *process_at(const struct supervisor *supervisor, size_t position)
 {
-    return &supervisor->parts->list[position];
+    return &supervisor->processes->list[position];
 }
 
 /* --- Starting --- */
 
-/* Waits until a part listens. There is no deadline, because a master may need minutes to open a
- * large index, and a part that cannot start exits. */
+/* Waits until a process listens. There is no deadline, because a master may need minutes to open a
+ * large index, and a process that cannot start exits. */
 static bool await_port(struct supervisor *supervisor, unsigned port)
 {
     while (!network_accepts(supervisor->machine->listen, port))
-        if (!parts_wait(supervisor->parts, START_POLL_MS))
+        if (!processes_wait(supervisor->processes, START_POLL_MS))
             return false;
     return true;
 }
@@ -112,7 +112,7 @@ static bool start_volumes(struct supervisor *supervisor)
         const struct disk *disk = &members->disks[i];
         if (directories_uses(disk) && !await_port(supervisor, addresses_port(machine, disk)))
             return false;
-        (void)snprintf(part_at(supervisor, PART_VOLUMES + i)->needs, FILE_PATH_SIZE,
+        (void)snprintf(process_at(supervisor, PROCESS_VOLUMES + i)->needs, FILE_PATH_SIZE,
                        "%s/" VOLUME_EVIDENCE, disk->path);
     }
     return true;
@@ -132,7 +132,7 @@ static bool rebuild_index(struct supervisor *supervisor)
 {
     struct machine *machine = supervisor->machine;
     struct membership *members = machine->members;
-    struct child *job = &part_at(supervisor, PART_JOB)->child;
+    struct child *job = &process_at(supervisor, PROCESS_JOB)->child;
     ino_t earlier_index = identify_index(machine);
 
     output_note("Rebuilding the index from the objects on the remaining disks.");
@@ -140,7 +140,7 @@ static bool rebuild_index(struct supervisor *supervisor)
     if (!child_start(job))
         return false;
     while (job->pid)
-        if (!parts_wait(supervisor->parts, CHECK_MS))
+        if (!processes_wait(supervisor->processes, CHECK_MS))
             return false;
 
     /* A rebuild that could not read some files exits with 1, although it has made the index. A
@@ -171,7 +171,7 @@ static bool rebuild_index(struct supervisor *supervisor)
 static bool start_service(struct supervisor *supervisor, size_t position, unsigned port)
 {
     (void)services_apply(&supervisor->services);
-    return part_at(supervisor, position)->child.pid && await_port(supervisor, port);
+    return process_at(supervisor, position)->child.pid && await_port(supervisor, port);
 }
 
 /* A sole master from a snapshot may know none of the store's present machines. They get time to
@@ -186,7 +186,7 @@ static bool await_announcement(struct supervisor *supervisor)
         returning_listen(&supervisor->failover.returning);
         if (!may_be_snapshot || role_of(machine->members) != ROLE_SOLE || loop_now_ms() >= until_ms)
             return true;
-        if (!parts_wait(supervisor->parts, START_POLL_MS))
+        if (!processes_wait(supervisor->processes, START_POLL_MS))
             return false;
     }
 }
@@ -197,14 +197,14 @@ static bool outlast_rival(struct supervisor *supervisor)
     if (!rival_is_running(machine))
         return true;
     announcer_update(&supervisor->failover.announcer, machine->members, true);
-    if (!rival_await_end(machine, supervisor->parts))
+    if (!rival_await_end(machine, supervisor->processes))
         return false;
     (void)roster_client_ask_all(machine);
     return true;
 }
 
 /* Asks the other machines for their roster, because one may have become the sole master meanwhile.
- * No part is running yet, so nothing has acted on an outdated roster. */
+ * No process is running yet, so nothing has acted on an outdated roster. */
 static bool learn_roster(struct supervisor *supervisor)
 {
     struct machine *machine = supervisor->machine;
@@ -213,7 +213,7 @@ static bool learn_roster(struct supervisor *supervisor)
         announcer_update(&supervisor->failover.announcer, members, false);
     if (!machine->is_new || index_state_of(members) == INDEX_STATE_TAKING_OVER)
         (void)roster_client_ask_all(machine);
-    if (!outlast_rival(supervisor) || !parts_wait(supervisor->parts, 0))
+    if (!outlast_rival(supervisor) || !processes_wait(supervisor->processes, 0))
         return false;
     returning_give_way(&supervisor->failover.returning);
     role_choose_master(machine, false);
@@ -227,7 +227,7 @@ static bool prepare_index(struct supervisor *supervisor)
 {
     struct machine *machine = supervisor->machine;
     const struct membership *members = machine->members;
-    assert(!part_at(supervisor, PART_MASTER)->child.pid);
+    assert(!process_at(supervisor, PROCESS_MASTER)->child.pid);
     if (!machine->has_met_older_log) /* An outranked master would deny the store's history. */
         returning_check_divergence(machine);
     if (roster_has_seat(members->roster, members->machine))
@@ -244,8 +244,8 @@ static bool start_servers(struct supervisor *supervisor)
         !await_announcement(supervisor) || !prepare_index(supervisor))
         return false;
     return role_of(machine->members) == ROLE_VOLUMES ||
-           (start_service(supervisor, PART_MASTER, machine->port) &&
-            (!console_port || start_service(supervisor, PART_CONSOLE, console_port)));
+           (start_service(supervisor, PROCESS_MASTER, machine->port) &&
+            (!console_port || start_service(supervisor, PROCESS_CONSOLE, console_port)));
 }
 
 /* --- Following the store --- */
@@ -253,7 +253,7 @@ static bool start_servers(struct supervisor *supervisor)
 /* The command counts the objects that are lost, and saves those of a volume that is running. */
 static void remove_lost(struct supervisor *supervisor, const char *volume)
 {
-    struct child *job = &part_at(supervisor, PART_JOB)->child;
+    struct child *job = &process_at(supervisor, PROCESS_JOB)->child;
     if (job->pid || supervisor->job != IDLE ||
         (loop_now_ms() < supervisor->removal_due_ms && strcmp(volume, supervisor->removing) == 0))
         return;
@@ -328,7 +328,7 @@ static bool await_store(struct supervisor *supervisor)
             banner_print(machine, responded ? &status : NULL, seen.disks_up);
             return true;
         }
-        if (!parts_wait(supervisor->parts, START_POLL_MS))
+        if (!processes_wait(supervisor->processes, START_POLL_MS))
             return false;
     }
 }
@@ -358,11 +358,11 @@ static void finish_rebalance(struct supervisor *supervisor, const struct child *
 static void spread_objects(struct supervisor *supervisor, const struct observation *seen)
 {
     struct machine *machine = supervisor->machine;
-    struct child *job = &part_at(supervisor, PART_JOB)->child;
+    struct child *job = &process_at(supervisor, PROCESS_JOB)->child;
     if (supervisor->job != IDLE && !job->pid)
         finish_rebalance(supervisor, job);
     if (!machine->members->needs_rebalance || !seen->responded || !supervisor->failover.is_leader ||
-        part_at(supervisor, PART_MASTER)->restarting)
+        process_at(supervisor, PROCESS_MASTER)->restarting)
         return;
     if (!supervisor->requested_repair)
         supervisor->requested_repair = master_client_post(machine, ROUTE_REPAIR, NULL);
@@ -388,16 +388,16 @@ static unsigned pause_ms(const struct machine *machine, uint64_t check_ms)
     return machine->members->secured && check_ms > now ? (unsigned)(check_ms - now) : POLL_MS;
 }
 
-static bool is_failing(const struct part *part)
+static bool is_failing(const struct process *process)
 {
-    return part->wanted && !part->child.pid;
+    return process->wanted && !process->child.pid;
 }
 
 static bool have_disks_changed(struct supervisor *supervisor)
 {
     return disk_watch_check(&supervisor->disk_watch, supervisor->machine,
-                            is_failing(part_at(supervisor, PART_MASTER)) ||
-                                is_failing(part_at(supervisor, PART_ETCD)));
+                            is_failing(process_at(supervisor, PROCESS_MASTER)) ||
+                                is_failing(process_at(supervisor, PROCESS_ETCD)));
 }
 
 /* Returns whether this machine has its own master, all its programs are running, and the last check
@@ -405,14 +405,14 @@ static bool have_disks_changed(struct supervisor *supervisor)
 static bool is_at_rest(const struct supervisor *supervisor, const struct observation *seen)
 {
     const struct machine *machine = supervisor->machine;
-    for (size_t i = 0; i < PARTS; i++)
-        if (is_failing(part_at(supervisor, i)))
+    for (size_t i = 0; i < PROCESSES; i++)
+        if (is_failing(process_at(supervisor, i)))
             return false;
-    return part_at(supervisor, PART_MASTER)->child.pid &&
-           !part_at(supervisor, PART_JOB)->child.pid && seen->all_up && supervisor->job == IDLE &&
-           supervisor->failover.is_settled && !supervisor->failover.returning.awaits_judgment &&
-           !machine->provisions.is_pending && !machine->unset[0] &&
-           !is_changing_mode(machine->members->roster);
+    return process_at(supervisor, PROCESS_MASTER)->child.pid &&
+           !process_at(supervisor, PROCESS_JOB)->child.pid && seen->all_up &&
+           supervisor->job == IDLE && supervisor->failover.is_settled &&
+           !supervisor->failover.returning.awaits_judgment && !machine->provisions.is_pending &&
+           !machine->unset[0] && !is_changing_mode(machine->members->roster);
 }
 
 /* Returns true if the machine must start again, with credentials, another address or other disks,
@@ -423,16 +423,17 @@ static bool keep_running(struct supervisor *supervisor)
     struct observation seen = {.responded = false};
     bool has_skipped = false; /* The last check was skipped, because the store is idle. */
     bool owes_api_line = supervisor->machine->options->variables[LARDER_API_LINE];
-    supervisor->parts->have_started = true;
+    supervisor->processes->have_started = true;
     notify_manager("READY=1");
-    while (parts_wait(supervisor->parts, pause_ms(supervisor->machine, check_ms))) {
+    while (processes_wait(supervisor->processes, pause_ms(supervisor->machine, check_ms))) {
         if (security_is_requested(supervisor->machine) ||
             (!has_skipped && own_address_has_changed(supervisor->machine)))
             return true;
-        /* This follows the wall clock, so that a corrected clock takes effect at once. */
+        /* This follows the wall clock, so that a corrected clock takes effect at once. The console
+         * must restart, because it does not reload the CA. */
         uint64_t hour = loop_wall_ms() / HOUR_MS;
         if (hour != renewed_hour && security_renew(supervisor->machine))
-            parts_restart(part_at(supervisor, PART_CONSOLE)); /* It does not reload the CA. */
+            processes_restart(process_at(supervisor, PROCESS_CONSOLE));
         renewed_hour = hour;
         bool has_news = returning_has_news(&supervisor->failover.returning);
         if (has_news || !is_at_rest(supervisor, &seen))
@@ -453,7 +454,7 @@ static bool keep_running(struct supervisor *supervisor)
                                             : idle_delay_ms(CHECK_MS));
         }
     }
-    if (supervisor->parts->is_covered)
+    if (supervisor->processes->is_covered)
         return true;
     notify_manager("STOPPING=1");
     /* A stopped store shows the access keys in its file. */
@@ -462,12 +463,12 @@ static bool keep_running(struct supervisor *supervisor)
     return false;
 }
 
-static enum supervisor_end explain_failure(const struct parts *parts)
+static enum supervisor_end explain_failure(const struct processes *processes)
 {
-    const struct child *failed = parts->failed;
+    const struct child *failed = processes->failed;
     if (!failed)
         return SUPERVISOR_FAILED;
-    bool is_volume = failed >= &parts->list[PART_VOLUMES].child;
+    bool is_volume = failed >= &processes->list[PROCESS_VOLUMES].child;
     bool refused = child_exited_with(failed, EXIT_TROUBLE);
     output_error("the store cannot start, because [%s] %s; its messages are above%s", failed->label,
                  child_describe_exit(failed),
@@ -477,32 +478,32 @@ static enum supervisor_end explain_failure(const struct parts *parts)
 
 enum supervisor_end supervisor_run(struct machine *machine)
 {
-    struct supervisor supervisor = {.machine = machine, .parts = parts_new()};
-    if (!supervisor.parts)
+    struct supervisor supervisor = {.machine = machine, .processes = processes_new()};
+    if (!supervisor.processes)
         return SUPERVISOR_FAILED;
-    supervisor.services = (struct services){.machine = machine, .parts = supervisor.parts};
+    supervisor.services = (struct services){.machine = machine, .processes = supervisor.processes};
     supervisor.failover.services = supervisor.failover.returning.services = &supervisor.services;
-    supervisor.parts->home = directories_home(machine);
+    supervisor.processes->home = directories_home(machine);
     if (machine->paths.secret[0])
         socket_dir_create(&machine->sockets);
     bool started = start_servers(&supervisor) && await_store(&supervisor);
     bool again = started && keep_running(&supervisor);
     disk_watch_free(&supervisor.disk_watch);
     announcer_free(supervisor.failover.announcer);
-    parts_stop(supervisor.parts);
+    processes_stop(supervisor.processes);
     socket_dir_remove(&machine->sockets);
-    again = again || supervisor.parts->is_covered;
-    if (supervisor.parts->is_covered)
+    again = again || supervisor.processes->is_covered;
+    if (supervisor.processes->is_covered)
         output_error("another disk has appeared at %s, so this machine has stopped using the "
                      "directory that was there. That keeps its files; see larder-server(8), "
                      "'Starting without the disks'",
                      directories_home(machine)->path);
     else
         security_refresh(machine); /* An access key may have changed since the last check. */
-    enum supervisor_end end = supervisor.parts->stops ? SUPERVISOR_STOPPED
-                              : again                 ? SUPERVISOR_AGAIN
-                                                      : explain_failure(supervisor.parts);
+    enum supervisor_end end = supervisor.processes->stops ? SUPERVISOR_STOPPED
+                              : again                     ? SUPERVISOR_AGAIN
+                                                          : explain_failure(supervisor.processes);
     services_free(&supervisor.services);
-    parts_free(supervisor.parts);
+    processes_free(supervisor.processes);
     return end;
 }

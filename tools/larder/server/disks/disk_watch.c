@@ -93,14 +93,14 @@ static bool has_failed(const struct machine *machine, const struct disk *home, i
 
 /* A probe writes, so a disk that seems to work is spared. */
 static bool is_suspect(const struct machine *machine, const struct disk *disk,
-                       bool has_failing_part)
+                       bool has_failing_process)
 {
     return disk == directories_home(machine) && machine->members->disk_count > 1 &&
-           role_of(machine->members) != ROLE_SOLE && (has_failing_part || !is_in_place(disk));
+           role_of(machine->members) != ROLE_SOLE && (has_failing_process || !is_in_place(disk));
 }
 
 bool disk_watch_check(struct disk_watch *watch, const struct machine *machine,
-                      bool has_failing_part)
+                      bool has_failing_process)
 {
     for (size_t i = 0; i < machine->members->disk_count; i++) {
         const struct disk *disk = &machine->members->disks[i];
@@ -115,7 +115,7 @@ bool disk_watch_check(struct disk_watch *watch, const struct machine *machine,
         if (disk->missing && !watch->due_ms[i])
             watch->due_ms[i] = schedule_probes(disk, i);
         if (!probe->pid && (disk->missing ? loop_now_ms() >= watch->due_ms[i]
-                                          : is_suspect(machine, disk, has_failing_part)))
+                                          : is_suspect(machine, disk, has_failing_process)))
             probe_start(probe, disk->path);
     }
     return false;

@@ -19,9 +19,9 @@ struct disk_watch {
 };
 
 /* Returns true, after saying why, if the machine must start again. Call it every second or so.
- * `has_failing_part` says that a program with files in the home directory has exited. */
+ * `has_failing_process` says that a program with files in the home directory has exited. */
 bool disk_watch_check(struct disk_watch *watch, const struct machine *machine,
-                      bool has_failing_part) MUST_CHECK;
+                      bool has_failing_process) MUST_CHECK;
 void disk_watch_free(struct disk_watch *watch);
 
 #endif

@@ -116,7 +116,7 @@ static bool registration_propose(const struct machine *machine, bool has_master,
 static bool change_roster(struct failover *failover, bool is_accepted)
 {
     struct machine *machine = failover->services->machine;
-    const struct part *master = &failover->services->parts->list[PART_MASTER];
+    const struct process *master = &failover->services->processes->list[PROCESS_MASTER];
     const struct roster *roster = machine->members->roster;
     /* The last machine of a cluster still has to end it. */
     bool has_plans = roster->count > 1 || roster->mode != ROSTER_SINGLE;
@@ -177,7 +177,7 @@ bool failover_check(struct failover *failover, const struct observation *seen)
 {
     struct machine *machine = failover->services->machine;
     const struct membership *members = machine->members;
-    const struct part *master = &failover->services->parts->list[PART_MASTER];
+    const struct process *master = &failover->services->processes->list[PROCESS_MASTER];
     bool is_current = roster_client_refresh(machine);
     returning_give_way(&failover->returning);
     bool asks_own_master = master->wanted && !master->restarting;

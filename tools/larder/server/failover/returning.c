@@ -46,8 +46,8 @@ enum { SCAN_TIMEOUT_MS = 10 * 1000, SCAN_PAUSE_FACTOR = 10 };
  * progress. */
 static bool kill_master(struct services *services)
 {
-    child_signal(&services->parts->list[PART_MASTER].child, SIGKILL);
-    return parts_stop_one(services->parts, PART_MASTER);
+    child_signal(&services->processes->list[PROCESS_MASTER].child, SIGKILL);
+    return processes_stop_one(services->processes, PROCESS_MASTER);
 }
 
 /* Sets the disk's volume aside, and creates an empty one. Otherwise the next master to start would
@@ -57,13 +57,13 @@ static void replace_volume(struct returning *returning, struct disk *disk, bool 
 {
     struct services *services = returning->services;
     struct machine *machine = services->machine;
-    size_t position = PART_VOLUMES + (size_t)(disk - machine->members->disks);
+    size_t position = PROCESS_VOLUMES + (size_t)(disk - machine->members->disks);
     const char *cause =
         is_superseded ? "was replaced while its disk was missing" : "was used apart from the store";
     char name[64];
-    returning->is_replaced[position - PART_VOLUMES] = true;
+    returning->is_replaced[position - PROCESS_VOLUMES] = true;
     (void)snprintf(name, sizeof name, "volume.old-%" PRIu64, loop_wall_ms() / 1000);
-    if (parts_stop_one(services->parts, position) &&
+    if (processes_stop_one(services->processes, position) &&
         !renameat(disk->fd, "volume", disk->fd, name)) {
         disk->replaces = true;
         (void)mkdirat(disk->fd, "volume", 0750);
@@ -149,7 +149,7 @@ static struct roster *read_announced(const struct membership *members)
 static bool check_sole_index(struct services *services, const struct roster *announced)
 {
     struct machine *machine = services->machine;
-    if (services->parts->list[PART_MASTER].wanted) {
+    if (services->processes->list[PROCESS_MASTER].wanted) {
         bool responded;
         struct roster *stored = roster_client_fetch(machine, machine->own, &responded);
         bool is_current = !roster_is_newer(announced, stored);

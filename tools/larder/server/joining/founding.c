@@ -24,7 +24,7 @@
 #include "tools/larder/server/joining/empty_reply.h"
 #include "tools/larder/server/network/listed_name.h"
 #include "tools/larder/server/network/master_client.h"
-#include "tools/larder/server/processes/parts.h"
+#include "tools/larder/server/processes/processes.h"
 #include "tools/larder/server/security/certificates.h"
 #include "tools/larder/server/security/security.h"
 #include "tools/larder/terminal/output.h"
@@ -402,11 +402,11 @@ static bool ask_peers(struct search *search)
 static enum founding_end await_peers(struct search *search)
 {
     const struct machine *machine = search->machine;
-    struct parts *parts = parts_new();
+    struct processes *processes = processes_new();
     struct empty_reply *reply =
-        parts ? empty_reply_start(machine->members->settings[SETTING_LISTEN], machine->port,
-                                  uses_tls(machine), search->proof)
-              : NULL;
+        processes ? empty_reply_start(machine->members->settings[SETTING_LISTEN], machine->port,
+                                      uses_tls(machine), search->proof)
+                  : NULL;
     enum founding_end end = reply ? FOUNDING_DECIDED : FOUNDING_FAILED;
     uint64_t began_ms = loop_now_ms();
     bool has_said = false;
@@ -418,14 +418,14 @@ static enum founding_end await_peers(struct search *search)
             (void)!output_flush();
             notify_manager("READY=1");
         }
-        if (!parts_wait(parts, ASK_EVERY_MS))
+        if (!processes_wait(processes, ASK_EVERY_MS))
             end = FOUNDING_STOPPED;
         else if (directories_have_changed(machine))
             end = FOUNDING_MOUNTED;
     }
     empty_reply_stop(reply);
-    if (parts)
-        parts_free(parts);
+    if (processes)
+        processes_free(processes);
     return end;
 }
 

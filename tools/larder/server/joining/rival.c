@@ -62,7 +62,7 @@ bool rival_is_running(struct machine *machine)
 
 /* Tells the service manager that the machine has started, even while it waits. Otherwise a rolling
  * restart would never proceed to the next machine. */
-bool rival_await_end(struct machine *machine, struct parts *parts)
+bool rival_await_end(struct machine *machine, struct processes *processes)
 {
     const char *reported = NULL;
     for (const char *rival; (rival = find_rival(machine, true)); reported = rival) {
@@ -74,7 +74,7 @@ bool rival_await_end(struct machine *machine, struct parts *parts)
                          rival, directories_home(machine)->path);
         if (!reported)
             notify_manager("READY=1");
-        if (!parts_wait(parts, ASK_EVERY_MS))
+        if (!processes_wait(processes, ASK_EVERY_MS))
             return false;
     }
     machine->has_met_other_store = false;

@@ -25,14 +25,14 @@ enum {
     ETCD_REPLACE_EVERY_MS = 10 * 60 * 1000
 };
 
-static struct part *part_at(const struct services *services, size_t position)
+static struct process *process_at(const struct services *services, size_t position)
 {
-    return &services->parts->list[position];
+    return &services->processes->list[position];
 }
 
 static void set_needs(const struct services *services, size_t position, const char *name)
 {
-    (void)snprintf(part_at(services, position)->needs, FILE_PATH_SIZE, "%s/%s",
+    (void)snprintf(process_at(services, position)->needs, FILE_PATH_SIZE, "%s/%s",
                    directories_home(services->machine)->path, name);
 }
 
@@ -41,15 +41,16 @@ static void set_needs(const struct services *services, size_t position, const ch
 bool services_start_volume(struct services *services, const struct disk *disk)
 {
     const struct machine *machine = services->machine;
-    struct part *part = part_at(services, PART_VOLUMES + (size_t)(disk - machine->members->disks));
+    struct process *process =
+        process_at(services, PROCESS_VOLUMES + (size_t)(disk - machine->members->disks));
     buf_clear(&services->volume_masters);
     buf_addc(&services->volume_masters, ',');
     programs_list_volume_masters(machine, &services->volume_masters);
     buf_addc(&services->volume_masters, ',');
-    programs_volume(machine, disk, &part->child);
-    if (!part->wanted)
-        return parts_start(part);
-    parts_restart(part);
+    programs_volume(machine, disk, &process->child);
+    if (!process->wanted)
+        return processes_start(process);
+    processes_restart(process);
     return true;
 }
 
@@ -73,9 +74,9 @@ static void keep_volumes(struct services *services)
  * can accept a new one. */
 static bool should_replace_etcd(struct services *services)
 {
-    const struct part *part = part_at(services, PART_ETCD);
+    const struct process *process = process_at(services, PROCESS_ETCD);
     uint64_t now_ms = loop_now_ms();
-    if (part->child.pid || !part->wanted || part->delay_ms < ETCD_BROKEN_DELAY_MS ||
+    if (process->child.pid || !process->wanted || process->delay_ms < ETCD_BROKEN_DELAY_MS ||
         services->machine->members->roster->mode != ROSTER_CLUSTER ||
         (services->etcd_replaced_ms &&
          now_ms - services->etcd_replaced_ms < ETCD_REPLACE_EVERY_MS) ||
@@ -91,7 +92,7 @@ static bool discard_etcd(struct services *services)
 {
     struct machine *machine = services->machine;
     struct seat *seat = &machine->members->seat;
-    if (!parts_stop_one(services->parts, PART_ETCD))
+    if (!processes_stop_one(services->processes, PROCESS_ETCD))
         return false;
     seat->address[0] = 0;
     directories_save(machine);
@@ -119,7 +120,7 @@ static void keep_etcd(struct services *services)
 {
     struct machine *machine = services->machine;
     struct membership *members = machine->members;
-    struct part *part = part_at(services, PART_ETCD);
+    struct process *process = process_at(services, PROCESS_ETCD);
     bool has_seat = roster_has_seat(members->roster, members->machine);
     if (!has_seat && members->seat.log && discard_etcd(services))
         members->seat = (struct seat){0};
@@ -134,11 +135,11 @@ static void keep_etcd(struct services *services)
         ((!etcd_seat_is_valid(machine) || should_replace_etcd(services)) && !renew_seat(services)))
         return;
     members->seat.has_begun |= files_exist(directories_home(machine), ETCD_EVIDENCE);
-    etcd_program_command(machine, &part->child);
-    set_needs(services, PART_ETCD, members->seat.has_begun ? ETCD_EVIDENCE : RECORD_FILE);
-    part->is_optional = true;
-    if (!part->wanted)
-        (void)!parts_start(part);
+    etcd_program_command(machine, &process->child);
+    set_needs(services, PROCESS_ETCD, members->seat.has_begun ? ETCD_EVIDENCE : RECORD_FILE);
+    process->is_optional = true;
+    if (!process->wanted)
+        (void)!processes_start(process);
 }
 
 /* --- The master and the console --- */
@@ -152,9 +153,10 @@ static bool prepare_member(struct services *services)
     directories_keep_index_here(machine);
     const struct disk *home = directories_home(machine);
     if (!index_state_is_in_log(members) &&
-        !(parts_stop_one(services->parts, PART_MASTER) && files_set_aside(home, "index")))
+        !(processes_stop_one(services->processes, PROCESS_MASTER) &&
+          files_set_aside(home, "index")))
         return false;
-    if (!part_at(services, PART_MASTER)->wanted && !files_exist(home, INDEX_EVIDENCE)) {
+    if (!process_at(services, PROCESS_MASTER)->wanted && !files_exist(home, INDEX_EVIDENCE)) {
         index_state_begin_copy(members);
         if (!directories_save(machine)) {
             index_state_cancel_copy(members);
@@ -162,7 +164,7 @@ static bool prepare_member(struct services *services)
         }
     }
     /* The master creates a missing index, but must not do so at the mount point of a lost disk. */
-    set_needs(services, PART_MASTER, RECORD_FILE);
+    set_needs(services, PROCESS_MASTER, RECORD_FILE);
     return etcd_program_certify(machine);
 }
 
@@ -183,52 +185,52 @@ static bool keep_master(struct services *services)
 {
     const struct machine *machine = services->machine;
     const struct roster *roster = machine->members->roster;
-    struct part *part = part_at(services, PART_MASTER);
+    struct process *process = process_at(services, PROCESS_MASTER);
     bool is_sole = role_of(machine->members) == ROLE_SOLE;
-    if (is_sole && part->wanted && files_exist(directories_home(machine), INDEX_EVIDENCE))
-        set_needs(services, PART_MASTER, INDEX_EVIDENCE);
+    if (is_sole && process->wanted && files_exist(directories_home(machine), INDEX_EVIDENCE))
+        set_needs(services, PROCESS_MASTER, INDEX_EVIDENCE);
     if (!is_sole && !prepare_member(services))
         return false;
-    if (part->wanted && roster && roster->mode == ROSTER_DISSOLVING)
+    if (process->wanted && roster && roster->mode == ROSTER_DISSOLVING)
         return false;
-    programs_master(machine, &part->child);
-    bool has_changed = !buf_equal(&part->child.arguments, &services->master_options);
+    programs_master(machine, &process->child);
+    bool has_changed = !buf_equal(&process->child.arguments, &services->master_options);
     uint64_t log = role_cluster_log(machine->members);
     /* An index must never be opened in a role that the next start would not know about. */
     directories_save(services->machine);
     if (log != machine->saved_log ||
-        (has_changed && part->wanted && !is_restart_due(services, log)))
+        (has_changed && process->wanted && !is_restart_due(services, log)))
         return false;
     services->master_log = log;
     services->restart_ms = 0;
     buf_clear(&services->master_options);
-    buf_add(&services->master_options, part->child.arguments.data, part->child.arguments.len);
+    buf_add(&services->master_options, process->child.arguments.data, process->child.arguments.len);
     if (is_sole)
-        programs_add_new_disks(machine, &part->child);
-    if (!part->wanted)
-        return parts_start(part);
+        programs_add_new_disks(machine, &process->child);
+    if (!process->wanted)
+        return processes_start(process);
     if (has_changed)
-        parts_restart(part);
+        processes_restart(process);
     return has_changed;
 }
 
 /* A restart ends all sign-ins, so only a change of --name causes one. */
 static void keep_console(struct services *services)
 {
-    struct part *part = part_at(services, PART_CONSOLE);
+    struct process *process = process_at(services, PROCESS_CONSOLE);
     const char *names = setting_shared_value(services->machine, SHARED_NAME);
     if (!names)
         names = "";
     if (!services->machine->options->console_port ||
-        (part->wanted && strcmp(names, buf_text(&services->console_names)) == 0))
+        (process->wanted && strcmp(names, buf_text(&services->console_names)) == 0))
         return;
     buf_clear(&services->console_names);
     buf_adds(&services->console_names, names);
-    programs_console(services->machine, &part->child);
-    if (part->wanted)
-        parts_restart(part);
+    programs_console(services->machine, &process->child);
+    if (process->wanted)
+        processes_restart(process);
     else
-        (void)!parts_start(part);
+        (void)!processes_start(process);
 }
 
 bool services_apply(struct services *services)
@@ -237,8 +239,8 @@ bool services_apply(struct services *services)
     bool has_master = role_of(machine->members) != ROLE_VOLUMES;
     role_choose_master(machine, false);
     if (!has_master) {
-        (void)!parts_stop_one(services->parts, PART_CONSOLE);
-        (void)!parts_stop_one(services->parts, PART_MASTER);
+        (void)!processes_stop_one(services->processes, PROCESS_CONSOLE);
+        (void)!processes_stop_one(services->processes, PROCESS_MASTER);
     }
     if (!role_missing_home(machine->members))
         keep_etcd(services);
@@ -254,8 +256,8 @@ bool services_apply(struct services *services)
  * normally. After a crash, it must therefore replay the log once more. */
 void services_go_alone(struct services *services)
 {
-    if (parts_stop_one(services->parts, PART_MASTER) &&
-        child_exited_with(&part_at(services, PART_MASTER)->child, EXIT_OK) &&
+    if (processes_stop_one(services->processes, PROCESS_MASTER) &&
+        child_exited_with(&process_at(services, PROCESS_MASTER)->child, EXIT_OK) &&
         roster_client_make_sole(services->machine, false))
         directories_save(services->machine);
 }

@@ -11,12 +11,12 @@
 
 #include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
-#include "tools/larder/server/processes/parts.h"
+#include "tools/larder/server/processes/processes.h"
 
-/* Set `machine` and `parts`, and zero the rest. */
+/* Set `machine` and `processes`, and zero the rest. */
 struct services {
     struct machine *machine;
-    struct parts *parts;
+    struct processes *processes;
     struct buf master_options; /* The master's command line, without what may vary. */
     struct buf volume_masters; /* The masters that the running volume servers know. */
     struct buf console_names;  /* The --name of the running console. */

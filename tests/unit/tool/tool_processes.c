@@ -1,0 +1,34 @@
+/* The supervisor keeps track of every process that it has started. */
+#include "tools/larder/server/processes/processes.h"
+
+#include <signal.h>
+
+#include "tests/unit/suite.h"
+
+START_TEST(a_start_after_the_signal_to_stop_leaves_no_process_behind)
+{
+    struct processes *processes = processes_new();
+    ck_assert_ptr_nonnull(processes);
+    struct process *process = &processes->list[PROCESS_VOLUMES];
+    child_set_path(&process->child, "sleep", "sleep");
+    child_add(&process->child, "60");
+    ck_assert(processes_start(process));
+    pid_t first = process->child.pid;
+
+    ck_assert_int_eq(raise(SIGTERM), 0);
+    ck_assert(!processes_wait(processes, 0));
+    ck_assert(!process->wanted);
+    ck_assert(processes_start(process));
+    processes_stop(processes);
+    ck_assert_int_eq(kill(first, 0), -1);
+    processes_free(processes);
+}
+END_TEST
+
+int main(void)
+{
+    const TTest *const tests[] = {a_start_after_the_signal_to_stop_leaves_no_process_behind, NULL};
+    Suite *suite = suite_create("tool/processes");
+    (void)suite_case(suite, "processes", tests);
+    return suite_run(suite);
+}
