@@ -16,6 +16,7 @@
 
 #define PLAIN              "{'number':1}"
 #define LOCKING            "{'number':2,'object-lock':'x'}"
+#define LOST_TAGS          "Larder-Tags: &\n"
 #define HOLD               "Larder-Legal-Hold: ON\n"
 #define DISK(volume, json) HEALTH(volume, "'subvolumes':{'sv01':{" json "}}")
 #define SV01_GIVEN_UP                                                                              \
@@ -149,7 +150,7 @@ static const struct row {
      .keys = {{"5v", .files = "5 version a b"},
               {B_SETTINGS, .files = "7 a", .json = PLAIN},
               {B_SETTINGS, .files = "8 a", .json = LOCKING}},
-     .meta = "I1 5 10 5 \n" HOLD, .status = 1, .says = "it has a legal hold now"},
+     .meta = "I1 5 10 5 \n" LOST_TAGS HOLD, .status = 1, .says = "it has a legal hold now"},
     {"a disputed lock becomes a hold",
      .keys = {{"5v", .files = "5 A version a compliance, 5 A version b expired"},
               {B_SETTINGS, .files = "8 a", .json = LOCKING}},
@@ -163,11 +164,11 @@ static const struct row {
      .keys = {{"5v", .files = "5 version a b"},
               {"/a/k", .files = "5 version a"},
               {"/admin/s3/c/a", .files = "7 a", .json = PLAIN}},
-     .meta = "*" HOLD, .status = 1, .entries = {{"!i/a/k", "I1 5 10 5 \n"}}},
+     .meta = "*" HOLD, .status = 1, .entries = {{"!i/a/k", "I1 5 10 5 \n" LOST_TAGS}}},
     {"a sidecar has the lock", .keys = {{"5v", .files = "5 version a b"}, {"5s", .files = "7 A a"}},
-     .meta = "I1 5 10 5 \n", .status = 1},
-    {"a null version has no lock", .keys = {{.files = "5 a b"}}, .meta = "I1 5 10 1000 \n",
-     .status = 1, .says = "no replica has intact attributes"},
+     .meta = "I1 5 10 5 \n" LOST_TAGS, .status = 1},
+    {"a null version has no lock", .keys = {{.files = "5 a b"}},
+     .meta = "I1 5 10 1000 \n" LOST_TAGS, .status = 1, .says = "no replica has intact attributes"},
     {"minikeyvalue's files never had headers", .keys = {{.files = "0 a b"}},
      .meta = "I1 0 10 1000 \n"},
     {"corrupt headers are not minikeyvalue's", .keys = {{.files = "0 A a b bad_headers"}},
