@@ -5,7 +5,8 @@
 
 # A test's name begins with the part that it tests: common_key.c, master_put.c, volume_store.c, tool_….c
 # The slowest ones come first, so that none of them runs alone at the end.
-SLOW_UNIT := $(wildcard tests/flow/volume_put_faults.c tests/unit/common/http/common_http_client.c tests/flow/volume_[!p]*.c)
+SLOW_UNIT := $(wildcard tests/flow/volume/volume_put_faults.c tests/unit/common/http/common_http_client.c \
+	tests/flow/volume/volume_[!p]*.c)
 UNIT_SOURCES := $(SLOW_UNIT) $(filter-out $(SLOW_UNIT),$(filter %.c,$(call sources,tests/unit tests/flow)))
 UNIT := $(patsubst tests/%.c,$(OUT)/tests/%,$(UNIT_SOURCES))
 

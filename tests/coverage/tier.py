@@ -1,7 +1,7 @@
 """Lists the first tier's tests and runs them singly.
 
-A C test has the name of its source file, such as flow/master_put. A test with real processes has the name of
-its suite and its line in quick.txt, such as cluster/test_ls. The model is left out.
+A C test has the name of its source file, such as flow/master/master_put. A test with real processes has the
+name of its suite and its line in quick.txt, such as cluster/test_ls. The model is left out.
 """
 import os
 import pathlib

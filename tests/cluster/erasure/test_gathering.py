@@ -480,7 +480,7 @@ class BusyServer(OneFragment):
 
 
 class TroubledSource(GatherTest):
-    """tests/flow/volume_gather.c counts the requests to a slow source, on a fake clock."""
+    """tests/flow/volume/volume_gather.c counts the requests to a slow source, on a fake clock."""
 
     def serve(self, handler):
         source = http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler)

@@ -1,7 +1,7 @@
 /* Tests writes whose MD5 is computed by a hasher and sent to the volumes in a trailer. */
 #include "common/protocol/headers.h"
 #include "common/protocol/trailer.h"
-#include "tests/flow/fake_pool.h"
+#include "tests/flow/fakes/fake_pool.h"
 #include "tests/unit/master/replicate_fixture.h"
 
 enum { LENGTH = BIG - 1000 }; /* The last slice and the last block are short. */

@@ -5,10 +5,10 @@
 
 #include "common/base/hashes/md5.h"
 #include "master/copies/replicate.h"
-#include "tests/flow/fake_client.h"
-#include "tests/flow/fake_loop.h"
-#include "tests/flow/fake_master.h"
-#include "tests/flow/fake_volumes.h"
+#include "tests/flow/fakes/fake_client.h"
+#include "tests/flow/fakes/fake_loop.h"
+#include "tests/flow/fakes/fake_master.h"
+#include "tests/flow/fakes/fake_volumes.h"
 
 enum { WINDOW = 512 * 1024, BIG = 3 * 1024 * 1024, AT_ONCE = 64 * 1024 };
 

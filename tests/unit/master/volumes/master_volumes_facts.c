@@ -1,8 +1,8 @@
 /* What is lasting of volumes: its text in the index; names, addresses and identities. */
 #include "common/base/buf.h"
 #include "master/volumes/volumes.h"
-#include "tests/flow/fake_base.h"
-#include "tests/flow/fake_loop.h"
+#include "tests/flow/fakes/fake_base.h"
+#include "tests/flow/fakes/fake_loop.h"
 
 #define ID_A "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
 #define ID_B "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"

@@ -1,0 +1,54 @@
+/* Questions about the copies of several keys at once: the test answers them one by one. */
+#ifndef LARDER_TESTS_FLOW_FAKE_HEADS_H
+#define LARDER_TESTS_FLOW_FAKE_HEADS_H
+
+#include "master/copies/fanout.h"
+#include "tests/flow/fakes/fake_base.h"
+
+#define MD5 "0123456789abcdef0123456789abcdef" /* of all values */
+
+enum { QUESTIONS_MAX = 16 };
+
+struct question {
+    size_t items;
+    void (*answered)(void *arg, const struct fanout_response *answers, size_t count);
+    void *arg;
+};
+
+static struct {
+    struct question list[QUESTIONS_MAX];
+    unsigned count, asked;
+} asks;
+
+enum status fanout_start(struct worker *worker UNUSED, const char *request UNUSED,
+                         const char *method, const struct key *key UNUSED,
+                         const struct fanout_item *items, size_t count, unsigned timeout_ms UNUSED,
+                         void (*done)(void *arg, const struct fanout_response *answers,
+                                      size_t count),
+                         void *arg)
+{
+    ck_assert_str_eq(method, "HEAD");
+    ck_assert_uint_lt(asks.count, QUESTIONS_MAX);
+    if (memory_is_short())
+        return ST_NO_MEMORY;
+    if (asks.asked++ == 0) /* the first says where */
+        for (size_t i = 0; i < count; i++)
+            note("%s", items[i].location);
+    asks.list[asks.count++] = (struct question){count, done, arg};
+    return ST_OK;
+}
+
+/* The first copy is like this, the others are well. */
+static inline void copies_are(struct fanout_response first)
+{
+    struct fanout_response answers[3] = {
+        first, {.http = 200, .md5 = MD5}, {.http = 200, .md5 = MD5}};
+    ck_assert_uint_gt(asks.count, 0);
+    struct question question = asks.list[--asks.count];
+    question.answered(question.arg, answers, question.items);
+}
+
+static const struct fanout_response well = {.http = 200, .md5 = MD5};
+static const struct fanout_response missing = {.http = 404};
+
+#endif

@@ -1,0 +1,64 @@
+/* The lock of one key: held once, released once, by whoever has it. */
+#ifndef LARDER_TESTS_FLOW_FAKE_KEYLOCK_H
+#define LARDER_TESTS_FLOW_FAKE_KEYLOCK_H
+
+#include "common/format/objects/key.h"
+#include "master/index/keylock.h"
+#include "tests/flow/fakes/fake_base.h"
+
+static struct {
+    bool taken;      /* by another */
+    bool held;       /* by the flow */
+    bool quiet;      /* by the janitor */
+    bool is_deleted; /* by the last commit of a DELETE */
+    /* Background work may lock one version key in addition. */
+    bool version_taken, version_held;
+} fake_lock;
+
+bool keylock_try(struct keylock *locks UNUSED, const struct key *key UNUSED)
+{
+    if (fake_lock.taken || fake_lock.quiet || fake_lock.is_deleted)
+        return false;
+    ck_assert(!fake_lock.held);
+    fake_lock.held = true;
+    note("lock");
+    return true;
+}
+
+bool keylock_try_background(struct keylock *locks, const struct key *key)
+{
+    if (!fake_lock.held || !key_is_internal(key->bytes, key->len))
+        return keylock_try(locks, key);
+    ck_assert(!fake_lock.version_held);
+    fake_lock.version_held = !fake_lock.version_taken;
+    return fake_lock.version_held;
+}
+
+bool keylock_held_by_client(struct keylock *locks UNUSED, const struct key *key UNUSED)
+{
+    return fake_lock.taken;
+}
+
+void keylock_mark_deleted(struct keylock *locks UNUSED, const struct key *key UNUSED)
+{
+    ck_assert(fake_lock.held);
+    fake_lock.is_deleted = true;
+}
+
+bool keylock_is_deleted(struct keylock *locks UNUSED, const struct key *key UNUSED)
+{
+    return fake_lock.is_deleted;
+}
+
+void keylock_release(struct keylock *locks UNUSED, const struct key *key)
+{
+    if (fake_lock.version_held && key_is_internal(key->bytes, key->len)) {
+        fake_lock.version_held = false;
+        return;
+    }
+    ck_assert_msg(fake_lock.held, "a lock is released that is not held");
+    fake_lock.held = fake_lock.is_deleted = false;
+    note("unlock");
+}
+
+#endif

@@ -1,0 +1,69 @@
+/* A master without threads, sockets and disks: what flows need of struct worker. */
+#ifndef LARDER_TESTS_FLOW_FAKE_MASTER_H
+#define LARDER_TESTS_FLOW_FAKE_MASTER_H
+
+#include "common/format/objects/key.h"
+#include "master/cluster/crowding.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/index/index.h"
+#include "master/repair/late_md5.h"
+#include "tests/flow/fakes/fake_base.h"
+
+static struct config fake_config;
+static struct master fake_master;
+static struct worker fake_worker;
+static struct key fake_key;
+
+/* What is played changes nothing on a disk that has an owner. */
+bool index_epoch(struct index *index UNUSED, struct epoch *turn UNUSED)
+{
+    return false;
+}
+
+/* Every volume is on another machine. */
+enum crowding_verdict crowding_judge(const struct master *master UNUSED,
+                                     struct crowded_upload *upload UNUSED,
+                                     const char *const *locations UNUSED, size_t count UNUSED)
+{
+    return CROWDING_PUBLISH;
+}
+
+void crowding_release(void)
+{
+    ck_abort();
+}
+
+/* No MD5 is pending in these tests. */
+bool late_md5_schedule(struct late_md5 *late UNUSED, const struct key *key UNUSED,
+                       bool urgent UNUSED)
+{
+    return false;
+}
+
+bool late_md5_demand(struct master *master UNUSED, const struct key *key UNUSED)
+{
+    return false;
+}
+
+void late_md5_wait_eager(struct worker *worker UNUSED, const struct key *key UNUSED,
+                         void (*done)(void *arg, enum status st), void *arg)
+{
+    done(arg, ST_OK);
+}
+
+/* Three copies, two of which suffice; three seconds of grace. */
+static inline void master_is_new(void)
+{
+    be_quiet();
+    memory_arm(0);
+    trace[0] = 0;
+    fake_config = (struct config){
+        .replicas = 3, .min_replicas = 2, .subvolumes = 1, .md5sum = true, .grace_ms = 3000};
+    fake_master.config = &fake_config;
+    fake_worker.master = &fake_master;
+    fake_worker.random = 1;
+    ck_assert_int_eq(key_from_bytes(&fake_key, "/k", 2), ST_OK);
+}
+
+#endif

@@ -1,0 +1,20 @@
+/* A fake of index_prefetch.h, for an index whose reads are never slow. */
+#ifndef LARDER_TESTS_FLOW_FAKE_PREFETCH_H
+#define LARDER_TESTS_FLOW_FAKE_PREFETCH_H
+
+#include "master/index/index_prefetch.h"
+#include "tests/flow/fakes/fake_base.h"
+
+bool index_should_prefetch(struct index *index UNUSED, const struct index_lookup *lookup UNUSED)
+{
+    return false;
+}
+
+bool index_prefetch(struct index *index UNUSED, const struct index_lookup *lookup UNUSED,
+                    struct loop *on UNUSED, void (*done)(void *arg) UNUSED, void *arg UNUSED)
+{
+    ck_abort_msg("a fast index needs no prefetch");
+    return false;
+}
+
+#endif

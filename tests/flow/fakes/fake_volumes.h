@@ -1,0 +1,272 @@
+/* Volumes "v1:1" … "v6:1", placed in this order for every key, in the states that the test wants.
+ */
+#ifndef LARDER_TESTS_FLOW_FAKE_VOLUMES_H
+#define LARDER_TESTS_FLOW_FAKE_VOLUMES_H
+
+#include "common/base/buf.h"
+#include "master/volumes/placement/code_fit.h"
+#include "master/volumes/placement/redundancy.h"
+#include "master/volumes/volumes.h"
+#include "tests/flow/fakes/fake_base.h"
+
+enum { FAKE_VOLUMES = 6 };
+
+struct fake_volume {
+    enum volume_state state;
+    enum volume_kind kind;
+    unsigned features;
+    bool lost, settled;
+    bool discounted; /* its copies do not count */
+    bool removed;
+    bool hesitates;
+    bool replaced;     /* its disk was, and the index has not been swept since */
+    bool moved;        /* reached at another address */
+    unsigned failures; /* that it was blamed for */
+    uint64_t space;    /* The largest object that fits, or 0 for any. */
+    size_t zone;       /* Only volumes_rank() reports it. */
+};
+
+static struct fake_volume fake_volumes[FAKE_VOLUMES];
+static size_t fake_volume_count = FAKE_VOLUMES;
+static bool fake_settling; /* disks are being claimed */
+static struct wake_hours fake_wake_hours;
+
+/* The first `count` are there; all are up, settled, and larder's. */
+static inline void volumes_are(size_t count)
+{
+    fake_volume_count = count;
+    fake_settling = false;
+    fake_wake_hours = (struct wake_hours){0};
+    for (size_t i = 0; i < FAKE_VOLUMES; i++)
+        fake_volumes[i] =
+            (struct fake_volume){.kind = VOLUME_LARDER, .state = VOLUME_UP, .settled = true};
+}
+
+/* The volume of a place, "v3:1". */
+static inline struct fake_volume *volume_at(const char *location)
+{
+    ck_assert_msg(location[0] == 'v' && location[1] >= '1' && location[1] <= '0' + FAKE_VOLUMES,
+                  "no place: %s", location);
+    return &fake_volumes[location[1] - '1'];
+}
+
+enum status volumes_rank(struct volumes *volumes UNUSED, const struct key *key UNUSED,
+                         struct ranked **list, size_t *count)
+{
+    *count = fake_volume_count;
+    *list = calloc(fake_volume_count + 1, sizeof **list);
+    if (!*list)
+        return ST_NO_MEMORY;
+    for (size_t i = 0; i < fake_volume_count; i++) {
+        (void)snprintf((*list)[i].location, sizeof(*list)[i].location, "v%zu:1", i + 1);
+        (*list)[i].state = fake_volumes[i].state;
+        (*list)[i].kind = fake_volumes[i].kind;
+        (*list)[i].keeps = !fake_volumes[i].discounted;
+        (*list)[i].zone = fake_volumes[i].zone;
+    }
+    return ST_OK;
+}
+
+enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_t wanted,
+                           struct ranked **list, size_t *count)
+{
+    size_t all;
+    *count = 0;
+    enum status st = volumes_rank(volumes, key, list, &all);
+    for (size_t i = 0; !st && i < all && *count < wanted; i++)
+        if ((*list)[i].keeps)
+            (*list)[(*count)++] = (*list)[i];
+    return st;
+}
+
+enum volume_state volumes_state(struct volumes *volumes UNUSED, const char *location)
+{
+    return volume_at(location)->state;
+}
+
+bool volumes_support(struct volumes *volumes UNUSED, const char *location, enum feature feature)
+{
+    return volume_at(location)->features & feature;
+}
+
+enum volume_kind volumes_kind(struct volumes *volumes UNUSED, const char *location)
+{
+    return volume_at(location)->kind;
+}
+
+/* "v1:1/sv00" is reached at "a1:1/sv00" where its volume has moved. */
+void volumes_add_address(struct volumes *volumes UNUSED, const char *location, struct buf *out)
+{
+    buf_addf(out, "%c%s", volume_at(location)->moved ? 'a' : 'v', location + 1);
+}
+
+const char *volumes_reach(struct volumes *volumes, const char *location, struct buf *out,
+                          char header[VOLUMES_HEADER], size_t *batch_base)
+{
+    *batch_base = 0;
+    volumes_add_address(volumes, location, out);
+    (void)snprintf(header, VOLUMES_HEADER, "Larder-Identity: id-of-%.4s", location);
+    return header;
+}
+
+bool volumes_keeps(struct volumes *volumes UNUSED, const char *location)
+{
+    return !volume_at(location)->discounted;
+}
+
+/* All volumes are in one zone. */
+enum spreading volumes_spreading(struct volumes *volumes UNUSED, const struct key *key UNUSED,
+                                 const char *const *locations UNUSED, size_t count UNUSED,
+                                 size_t wanted UNUSED)
+{
+    return SPREADING_DONE;
+}
+
+bool volumes_lack_zones(struct volumes *volumes UNUSED, const char *const *locations UNUSED,
+                        size_t count UNUSED, size_t wanted UNUSED)
+{
+    return false;
+}
+
+/* Every volume has a disk of its own. */
+struct redundancy redundancy_of_locations(struct volumes *volumes UNUSED,
+                                          const char *const *locations UNUSED, size_t count UNUSED,
+                                          uint64_t chosen)
+{
+    unsigned replicas = (unsigned)__builtin_popcountll(chosen);
+    return (struct redundancy){.volumes = replicas, .disks = replicas, .zones = replicas > 0};
+}
+
+void redundancy_find_domains(struct volumes *volumes UNUSED, const char *const *locations,
+                             size_t count, uint64_t chosen, struct domains *domains)
+{
+    for (size_t i = 0; i < count; i++) {
+        uint64_t zone = chosen >> i & 1, own = zone << (volume_at(locations[i]) - fake_volumes);
+        domains[i] = (struct domains){{own, own, zone, zone}};
+    }
+}
+
+struct zone_sizes code_fit_zones(struct volumes *volumes UNUSED, enum fragment_volumes which UNUSED)
+{
+    struct zone_sizes sizes = {0};
+    zone_sizes_add(&sizes, (unsigned)fake_volume_count);
+    return sizes;
+}
+
+struct redundancy redundancy_min(struct redundancy a, struct redundancy b)
+{
+    return a.volumes < b.volumes ? a : b;
+}
+
+uint64_t redundancy_stamp(struct volumes *volumes UNUSED)
+{
+    return 0;
+}
+
+uint64_t volumes_reach_stamp(struct volumes *volumes UNUSED)
+{
+    uint64_t stamp = 1;
+    for (size_t i = 0; i < FAKE_VOLUMES; i++)
+        stamp = 2 * stamp + volume_readable(fake_volumes[i].state);
+    return stamp;
+}
+
+bool volumes_is_removed(struct volumes *volumes UNUSED, const char *location)
+{
+    return volume_at(location)->removed;
+}
+
+bool volumes_in_doubt(struct volumes *volumes UNUSED, const char *location,
+                      uint64_t suspect_ms UNUSED)
+{
+    return volume_at(location)->replaced;
+}
+
+bool volumes_await_sweep(struct volumes *volumes UNUSED)
+{
+    bool awaits = false;
+    for (size_t i = 0; i < FAKE_VOLUMES; i++)
+        awaits = awaits || fake_volumes[i].replaced;
+    return awaits;
+}
+
+void volumes_swept(struct volumes *volumes UNUSED, uint64_t loss_count UNUSED)
+{
+    for (size_t i = 0; i < FAKE_VOLUMES; i++)
+        fake_volumes[i].replaced = false;
+}
+
+bool volumes_stalled(struct volumes *volumes UNUSED, const char *location UNUSED)
+{
+    return false;
+}
+
+struct wake_hours volumes_wake_hours(struct volumes *volumes UNUSED)
+{
+    return fake_wake_hours;
+}
+
+unsigned volumes_spin_up_ms(struct volumes *volumes UNUSED, const char *location UNUSED)
+{
+    return wake_hours_spin_up_ms(fake_wake_hours);
+}
+
+void volumes_failed(struct volumes *volumes UNUSED, const char *location)
+{
+    volume_at(location)->failures++;
+}
+
+bool volumes_lack_space(struct volumes *volumes UNUSED, const char *location, uint64_t size)
+{
+    return volume_at(location)->space && size > volume_at(location)->space;
+}
+
+void volumes_await_space(struct volumes *volumes UNUSED, const char *location UNUSED,
+                         uint64_t size UNUSED)
+{
+    ck_abort();
+}
+
+bool volumes_unresponsive(struct volumes *volumes UNUSED, const char *location)
+{
+    return volume_at(location)->lost;
+}
+
+bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t most,
+                    const char *const *locations, size_t count, struct buf *text,
+                    struct replica_status *copies, uint64_t *stamp)
+{
+    struct ranked *ranked;
+    size_t wanted = 0;
+    for (size_t i = 0; i < count; i++) {
+        buf_adds(text, i ? "," : "");
+        copies[i] = (struct replica_status){.offset = text->len,
+                                            .state = volume_at(locations[i])->state,
+                                            .lagging = volume_at(locations[i])->hesitates};
+        volumes_add_address(volumes, locations[i], text);
+        copies[i].len = text->len - copies[i].offset;
+    }
+    *stamp = 1;
+    bool same = volumes_wanted(volumes, key, most, &ranked, &wanted) == ST_OK && wanted == count;
+    for (size_t i = 0; i < count && same; i++)
+        same = strcmp(ranked[i].location, locations[i]) == 0;
+    free(ranked);
+    return same;
+}
+
+bool volumes_lagging(struct volumes *volumes UNUSED, const char *location)
+{
+    return volume_at(location)->hesitates;
+}
+
+bool volumes_settling(struct volumes *volumes UNUSED, unsigned enough UNUSED)
+{
+    return fake_settling;
+}
+
+bool volumes_settled(struct volumes *volumes UNUSED, const char *location)
+{
+    return volume_at(location)->settled;
+}
+
+#endif

@@ -1,0 +1,575 @@
+/*
+ * The master "a:1" of a cluster, with all its threads, on a fake index, etcd and clock. The other
+ * masters exist only as keys in etcd. A test calls prepare(), changes what it needs, and calls
+ * start(). The index and the log then end at HEAD, and --session-ttl is 3 seconds.
+ */
+#ifndef LARDER_TESTS_FLOW_CLUSTER_FIXTURE_H
+#define LARDER_TESTS_FLOW_CLUSTER_FIXTURE_H
+
+#include <errno.h>
+#include <inttypes.h>
+#include <unistd.h>
+
+#include "common/base/json.h"
+#include "common/checkpoint/checkpoint_load.h"
+#include "common/http/client/http_fetch.h"
+#include "master/cluster/crowding.h"
+#include "master/cluster/member.h"
+#include "master/cluster/self_check.h"
+#include "master/index/clock.h"
+#include "master/index/lineage.h"
+#include "master/index/trust.h"
+#include "master/volumes/volumes.h"
+#include "master/webhooks/webhooks.h"
+#include "tests/flow/fakes/fake_client.h"
+#include "tests/flow/fakes/fake_etcd.h"
+#include "tests/flow/fakes/fake_thread.h"
+#include "tests/unit/fake.h"
+
+enum { HEAD = 100, OTHER_LEASE = 7, MEMBERS = 3 };
+
+static char *urls[MEMBERS] = {"http://a:2", "http://b:2", "http://c:2"};
+static struct config options;
+static struct master self;
+static struct worker only_worker = {.master = &self};
+static struct cluster *node;
+
+/* --- The index and the volumes --- */
+
+static struct index {
+    const char *id;
+    uint64_t sequence, recorded, term, born_ms;
+    uint64_t unsynced; /* This many changes never reach the disk. */
+    struct entry_mark mark;
+    bool is_blank, has_left_log, lacks_epoch, is_full, lacks_quorum;
+    size_t queued, volumes_down;
+    int sync_error;
+    unsigned sync_ms, claims, volumes_set;
+} db;
+
+uint64_t index_sequence(struct index *index)
+{
+    return index->sequence;
+}
+
+uint64_t index_recorded(const struct index *index)
+{
+    return index->recorded;
+}
+
+uint64_t index_term(struct index *index)
+{
+    return index->term;
+}
+
+uint64_t index_created_ms(const struct index *index)
+{
+    return index->born_ms;
+}
+
+size_t index_queued(struct index *index)
+{
+    return index->queued;
+}
+
+bool index_is_blank(struct index *index)
+{
+    return index->is_blank;
+}
+
+bool index_follows_log(struct index *index)
+{
+    return !index->has_left_log;
+}
+
+bool index_epoch(struct index *index, struct epoch *epoch UNUSED)
+{
+    return !index->lacks_epoch;
+}
+
+bool index_has_spare(const struct index *index, uint64_t bytes UNUSED)
+{
+    return !index->is_full;
+}
+
+const char *index_path(const struct index *index UNUSED)
+{
+    return "/dev/shm";
+}
+
+void index_counters(struct index *index UNUSED, uint64_t *changes, uint64_t *writes)
+{
+    *changes = *writes = 0;
+}
+
+void index_id(struct index *index, char id[IDENTITY_SIZE + 1])
+{
+    (void)snprintf(id, IDENTITY_SIZE + 1, "%s", index->id);
+}
+
+void index_begin_term(struct index *index, uint64_t term)
+{
+    index->term = term;
+}
+
+void index_end_term(struct index *index, uint64_t term)
+{
+    if (index->term == term)
+        index->term = 0;
+}
+
+enum status index_note_log(struct index *index)
+{
+    index->has_left_log = false;
+    return ST_OK;
+}
+
+enum status index_adopt(struct index *index, const char *id, uint64_t born_ms)
+{
+    ck_assert_str_eq(id, "ours");
+    index->id = "ours";
+    index->born_ms = born_ms;
+    return ST_OK;
+}
+
+enum status index_flush(struct index *index, uint64_t *synced)
+{
+    *synced = index->sequence - index->unsynced;
+    return ST_OK;
+}
+
+enum status index_apply(struct index *index, const struct entry *entry)
+{
+    if (entry->first != index->sequence + 1)
+        return ST_CONFLICT;
+    index->sequence = entry_last(entry);
+    cluster_log(node)->applied(node, index->sequence);
+    return ST_OK;
+}
+
+enum status index_replace(struct index *index, enum status (*swap)(void *arg, const char *path),
+                          void *arg)
+{
+    return swap(arg, index_path(index));
+}
+
+enum status index_scan_volumes(struct index *index UNUSED,
+                               bool (*fn)(void *arg, const char *name, const char *value),
+                               void *arg)
+{
+    return fn(arg, "v:1", "{}") ? ST_OK : ST_IO;
+}
+
+bool lineage_last_entry(struct index *index, struct entry_mark *mark)
+{
+    *mark = index->mark;
+    return mark->first;
+}
+
+struct entry_mark lineage_mark(const struct entry *entry)
+{
+    return (struct entry_mark){entry->first, entry->term};
+}
+
+enum trust_state trust_voted(const struct master *master UNUSED)
+{
+    return db.lacks_quorum ? TRUST_NO_QUORUM : 0;
+}
+
+void volumes_will_be_claimed(struct volumes *volumes UNUSED)
+{
+    db.claims++;
+}
+
+size_t volumes_members(struct volumes *volumes UNUSED)
+{
+    return 3;
+}
+
+size_t volumes_responding(struct volumes *volumes UNUSED)
+{
+    return 3 - db.volumes_down;
+}
+
+void volumes_read(struct volume_facts *facts, const char *text UNUSED)
+{
+    memset(facts, 0, sizeof *facts);
+}
+
+enum status volumes_set(struct volumes *volumes UNUSED, const char *name UNUSED,
+                        const struct volume_facts *facts)
+{
+    db.volumes_set += facts->forgets_id;
+    return ST_OK;
+}
+
+void config_settings(const struct config *config, char *text, size_t size)
+{
+    (void)snprintf(text, size, "--min-replicas=%u", config->min_replicas);
+}
+
+void webhooks_list_names(struct webhooks *webhooks UNUSED, const char *separator UNUSED,
+                         struct buf *out UNUSED)
+{
+}
+
+/* The two clocks differ, as they do after the machine was suspended. */
+uint64_t clock_boot_ms(void)
+{
+    return fake_now + 50000;
+}
+
+FAKE(int, fdatasync, int fd UNUSED)
+{
+    elapse(db.sync_ms);
+    errno = db.sync_error;
+    return db.sync_error ? -1 : 0;
+}
+
+FAKE(int, nanosleep, const struct timespec *time, struct timespec *left UNUSED)
+{
+    elapse((uint64_t)time->tv_nsec / 1000000);
+    return 0;
+}
+
+/* --- The other masters --- */
+
+static struct http_fetcher {
+    const char *head; /* The header with which the leader responds, or NULL if it is frozen. */
+    uint64_t checkpoint;
+    char sources[80];
+    bool is_congested;
+} others;
+
+struct http_fetcher *http_fetcher_new(void)
+{
+    return &others;
+}
+
+void http_fetcher_free(struct http_fetcher *fetcher UNUSED)
+{
+}
+
+void http_fetcher_interrupt(struct http_fetcher *fetcher UNUSED)
+{
+}
+
+void http_fetcher_resume(struct http_fetcher *fetcher UNUSED)
+{
+}
+
+enum status http_fetch(struct http_fetcher *fetcher, const struct http_call_spec *spec)
+{
+    return fetcher->head && strstr(spec->url, "//b:1/") ? ST_OK : ST_UNAVAILABLE;
+}
+
+int http_fetch_status(const struct http_fetcher *fetcher UNUSED)
+{
+    return 200;
+}
+
+const char *http_fetch_header(const struct http_fetcher *fetcher, const char *name UNUSED)
+{
+    return fetcher->head;
+}
+
+bool http_host_is_congested(const char *host UNUSED)
+{
+    return others.is_congested;
+}
+
+enum status checkpoint_load_fetch(const char *const *masters, const char *dir UNUSED,
+                                  bool (*stopped)(void *arg) UNUSED, void *arg UNUSED,
+                                  struct checkpoint_header *head, struct buf *why UNUSED)
+{
+    for (size_t len = 0; *masters; masters++)
+        len += (size_t)snprintf(others.sources + len, sizeof others.sources - len, "%s ", *masters);
+    head->sequence = others.checkpoint;
+    return others.checkpoint ? ST_OK : ST_UNAVAILABLE;
+}
+
+enum status checkpoint_load_swap(const char *dir UNUSED, struct buf *why UNUSED)
+{
+    db.sequence = others.checkpoint;
+    db.is_blank = false;
+    return ST_OK;
+}
+
+void crowding_note_warning(void)
+{
+}
+
+bool crowding_is_warned(void)
+{
+    return false;
+}
+
+uint64_t crowding_failing_ms(void)
+{
+    return 0;
+}
+
+/* Only checks with TLS watch a socket. */
+struct loop_watch *loop_watch_new(struct loop *loop UNUSED, int fd UNUSED, bool readable UNUSED,
+                                  bool writable UNUSED,
+                                  void (*fn)(void *arg, bool readable, bool writable) UNUSED,
+                                  void *arg UNUSED)
+{
+    return NULL;
+}
+
+void loop_watch_free(struct loop_watch *watch UNUSED)
+{
+}
+
+/* --- What fake_etcd.h lacks: leases, deletions and maintenance --- */
+
+static struct {
+    int64_t lease, grants, ttl_s; /* `lease` is this master's, or 0 if that is gone. */
+    unsigned delay_ms;            /* How long the responses to the election thread take. */
+    uint64_t trimmed;             /* The log was deleted up to this change. */
+    int64_t compacted;
+    size_t leader;
+    bool has_alarm, is_emptied, is_pinned, lacks_quorum[MEMBERS];
+} server;
+
+static void remove_key(struct fake_key *key)
+{
+    free(key->value);
+    free(key->before);
+    *key = fake_etcd.keys[--fake_etcd.count];
+    fake_etcd.revision++;
+}
+
+static void end_lease(int64_t lease)
+{
+    for (size_t i = fake_etcd.count; lease && i--;)
+        if (fake_etcd.keys[i].lease == lease)
+            remove_key(&fake_etcd.keys[i]);
+    if (server.lease == lease)
+        server.lease = 0;
+}
+
+static void delay_response(const struct etcd *etcd)
+{
+    if (server.delay_ms && (etcd == node->etcds[ELECTION] || etcd == node->etcd))
+        elapse(server.delay_ms);
+}
+
+struct etcd *etcd_new(char *const *endpoints, size_t count UNUSED,
+                      const struct http_tls_files *tls UNUSED,
+                      const _Atomic uint64_t *unanswered_ms UNUSED)
+{
+    struct etcd *etcd = calloc(1, sizeof *etcd);
+    ck_assert(etcd);
+    etcd->selected = (size_t)(endpoints - urls);
+    return etcd;
+}
+
+void etcd_free(struct etcd *etcd)
+{
+    if (etcd)
+        etcd_response_free(&etcd->answer);
+    free(etcd);
+}
+
+void etcd_interrupt(struct etcd *etcd UNUSED)
+{
+}
+
+void etcd_resume(struct etcd *etcd UNUSED)
+{
+}
+
+void etcd_note_managed(void)
+{
+}
+
+void etcd_note_emptied(bool emptied)
+{
+    server.is_emptied = emptied;
+}
+
+void etcd_pin_cluster(const struct etcd *etcd UNUSED)
+{
+    server.is_pinned = true;
+}
+
+bool etcd_problem(char text[ETCD_PROBLEM_MAX])
+{
+    text[0] = 0;
+    return fake_etcd.reads;
+}
+
+bool etcd_is_full(void)
+{
+    return fake_etcd.writes == FAULT_FULL;
+}
+
+size_t etcd_selected(const struct etcd *etcd)
+{
+    return etcd->selected;
+}
+
+void etcd_select(struct etcd *etcd, size_t i)
+{
+    etcd->selected = i;
+}
+
+enum status etcd_command(struct etcd *etcd, enum etcd_command command, int64_t number,
+                         unsigned ms UNUSED)
+{
+    etcd_response_free(&etcd->answer);
+    if (fake_etcd.writes == FAULT_AWAY || (command == ETCD_GRANT && etcd_is_full()))
+        return ST_UNAVAILABLE;
+    if (command == ETCD_GRANT) {
+        server.lease = OTHER_LEASE + ++server.grants;
+        server.ttl_s = number;
+    } else if (command == ETCD_REVOKE) {
+        end_lease(number);
+    } else if (command == ETCD_COMPACT) {
+        server.compacted = number;
+    } else if (number != server.lease) {
+        return ST_NOT_FOUND;
+    }
+    etcd->answer = (struct etcd_response){
+        .revision = fake_etcd.revision, .lease = server.lease, .ttl = server.ttl_s};
+    delay_response(etcd);
+    return ST_OK;
+}
+
+enum status etcd_delete(struct etcd *etcd UNUSED, const char *key, const char *end,
+                        unsigned ms UNUSED)
+{
+    if (end) {
+        ck_assert_str_eq(key, "/log/");
+        server.trimmed = strtoull(end + strlen(key), NULL, 10) - 1;
+    } else if (fake_key_find(key)) {
+        remove_key(fake_key_find(key));
+    }
+    return ST_OK;
+}
+
+/* One response serves for the status, the list of alarms and a read. Member `i` has the ID i + 1.
+ */
+struct json *etcd_call(struct etcd *etcd, const char *path, const char *request UNUSED,
+                       unsigned ms UNUSED)
+{
+    SCOPED_BUF text = BUF_INIT;
+    if (server.lacks_quorum[etcd->selected] && !strcmp(path, "kv/range"))
+        return NULL;
+    buf_addf(&text,
+             "{\"header\":{\"member_id\":\"%zu\",\"raft_term\":\"2\"},\"raftTerm\":\"2\","
+             "\"leader\":\"%zu\",\"errors\":[\"%s\"],"
+             "\"alarms\":[{\"alarm\":\"CORRUPT\"},{\"alarm\":\"NOSPACE\"}]}",
+             etcd->selected + 1, server.leader + 1, server.has_alarm ? "alarm:NOSPACE" : "");
+    return json_parse(text.data, text.len, NULL);
+}
+
+bool etcd_succeeds(struct etcd *etcd, const char *path, const char *request, unsigned ms UNUSED)
+{
+    note("%s@%zu%s", strchr(path, '/') + 1, etcd->selected,
+         strstr(request, "targetID") ? request : "");
+    return true;
+}
+
+/* --- Setting the scene --- */
+
+static void put(const char *key, const char *value, int64_t lease)
+{
+    fake_put(key, value, strlen(value), lease);
+}
+
+static const char *value_of(const char *key)
+{
+    const struct fake_key *found = fake_key_find(key);
+    return found ? found->value : "";
+}
+
+/* Lets another leader append the changes from `first` to `last`, in term 1. */
+static void put_entry(uint64_t first, uint64_t last)
+{
+    char text[OPLOG_KEY_MAX];
+    SCOPED_BUF bytes = BUF_INIT;
+    struct entry entry = {
+        .first = first, .count = (uint32_t)(last - first + 1), .term = 1, .ops = ""};
+    ck_assert(!entry_encode(&bytes, &entry));
+    oplog_entry_key(&node->keys, first, text);
+    fake_put(text, bytes.data, bytes.len, 0);
+    (void)snprintf(text, sizeof text, "%" PRIu64, last);
+    put("/head", text, 0);
+}
+
+static void stop(void)
+{
+    self_check_stop(self.self_check);
+    cluster_free(node);
+    node = NULL;
+    fake_posts.wait = false;
+    deliver_posts();
+    self_check_free(self.self_check);
+    self.self_check = NULL;
+    fake_etcd_clear();
+}
+
+static void prepare(void)
+{
+    stop();
+    fake_now = 3600000;
+    trace[0] = 0;
+    memset(&others, 0, sizeof others);
+    memset(&server, 0, sizeof server);
+    db = (struct index){.id = "ours", .sequence = HEAD, .recorded = HEAD};
+    options = (struct config){.cluster = {.items = urls, .count = MEMBERS},
+                              .cluster_prefix = "",
+                              .advertise = "a:1",
+                              .session_ttl_ms = 3000,
+                              .log_retain_bytes = 3100,
+                              .min_replicas = 2};
+    self = (struct master){
+        .config = &options, .index = &db, .workers = &only_worker, .worker_count = 1};
+    fake_etcd.responding = delay_response;
+    put("/store", "{\"id\":\"ours\"}", 0);
+    put("/head", "100", 0);
+    ck_assert(!cluster_new(&node, &options, &self));
+    options.cluster.count = 1; /* That saves threads. A test may raise it again. */
+    self.cluster = node;
+}
+
+/* The threads first run in the next elapse(). */
+static void start(void)
+{
+    self.self_check = self_check_start(&self);
+    ck_assert(self.self_check && !cluster_start(node, 1));
+}
+
+/* A thread that is held gets no turns, as if it were stuck in a request. */
+static void hold(enum cluster_thread thread, bool is_held)
+{
+    struct fake_thread *fake = fake_thread_of(&node->threads[thread]);
+    ck_assert(fake);
+    fake->is_held = is_held;
+}
+
+static void poll_now(void)
+{
+    thread_wake(&node->threads[ELECTION]);
+    elapse(0);
+}
+
+static void start_as_leader(void)
+{
+    start();
+    elapse(300);
+    ck_assert(cluster_may_write(node));
+}
+
+static void start_as_follower(void)
+{
+    put("/writer", "b:1", OTHER_LEASE);
+    start();
+    elapse(300);
+    ck_assert(!cluster_may_write(node));
+}
+
+#endif

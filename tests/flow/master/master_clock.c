@@ -1,0 +1,332 @@
+/* The trusted time (index/clock.h): how it follows the system clock and the volume servers, and how
+ * it is saved. */
+#include <stdint.h>
+#include <time.h>
+
+static uint64_t wall_ms;
+#define WALL_MS wall_ms
+
+#include "common/http/client/http_client.h"
+#include "master/buckets/encrypted_accounts.h"
+#include "master/index/clock.h"
+#include "master/index/index_cursor.h"
+#include "master/repair/clock_job.h"
+#include "master/shards/map/shards.h"
+#include "master/timed_job.h"
+#include "master/volumes/checks/check_state.h"
+#include "tests/flow/fakes/fake_loop.h"
+#include "tests/flow/fakes/fake_master.h"
+#include "tests/flow/fakes/fake_pool.h"
+#include "tests/unit/fake.h"
+#include "tests/unit/rows.h"
+
+#define ORIGIN                                                                                     \
+    INT64_C(1798761600000) /* 2027-01-01. The times in the tables are relative to it.              \
+                            */
+#define HOUR INT64_C(3600000)
+#define DAY  (24 * HOUR)
+
+static struct store {
+    char saved[48];
+    const char *keys[3];
+    bool has_shards, is_full;
+    enum status read_error;
+    uint64_t sequence;
+} store;
+
+/* --- Other modules --- */
+
+int __real_clock_gettime(clockid_t id, struct timespec *now);
+
+FAKE(int, clock_gettime, clockid_t id, struct timespec *now)
+{
+    if (id != CLOCK_BOOTTIME)
+        return __real_clock_gettime(id, now);
+    *now = (struct timespec){(time_t)(fake_now / 1000), (long)(fake_now % 1000) * 1000000};
+    return 0;
+}
+
+void index_cursor_begin(struct index_cursor *cursor, struct index *index UNUSED, const char *prefix,
+                        size_t prefix_len UNUSED, const struct buf *start UNUSED)
+{
+    *cursor = (struct index_cursor){.value = !strcmp(prefix, INDEX_CLOCK) ? store.saved : NULL};
+}
+
+bool index_cursor_next(struct index_cursor *cursor)
+{
+    if (cursor->value)
+        return *cursor->value;
+    cursor->key = store.keys[cursor->at++];
+    cursor->key_len = cursor->key ? strlen(cursor->key) : 0;
+    return cursor->key != NULL;
+}
+
+enum status index_cursor_end(struct index_cursor *cursor UNUSED)
+{
+    return store.read_error;
+}
+
+enum status index_save_local(struct index *index UNUSED, const char *prefix,
+                             const char *name UNUSED, const char *value, bool sync)
+{
+    ck_assert_str_eq(prefix, INDEX_CLOCK);
+    (void)snprintf(store.saved, sizeof store.saved, "%s", value);
+    note(sync ? "synced" : "saved");
+    return ST_OK;
+}
+
+bool index_has_spare(const struct index *index UNUSED, uint64_t bytes UNUSED)
+{
+    return !store.is_full;
+}
+
+uint64_t index_sequence(struct index *index UNUSED)
+{
+    return store.sequence;
+}
+
+bool shards_active(struct shards *shards UNUSED)
+{
+    return store.has_shards;
+}
+
+const char *volumes_name(struct volumes *volumes UNUSED, size_t i)
+{
+    return i == 4 ? "removed" : "present";
+}
+
+bool volumes_is_removed(struct volumes *volumes UNUSED, const char *location)
+{
+    return !strcmp(location, "removed");
+}
+
+struct http_call {
+    char date[40];
+};
+
+const char *http_call_header(const struct http_call *call, const char *name)
+{
+    return !strcmp(name, "Date") ? call->date : NULL;
+}
+
+/* --- Tests --- */
+
+static void set_system_clock(int64_t ms)
+{
+    wall_ms += (uint64_t)(ORIGIN + ms) - loop_wall_ms();
+}
+
+static int64_t earliest(void)
+{
+    return (int64_t)clock_earliest_ms(&fake_master) - ORIGIN;
+}
+
+static int64_t latest(void)
+{
+    return (int64_t)clock_latest_ms(&fake_master) - ORIGIN;
+}
+
+static void start_master(int64_t system_ms)
+{
+    memset(&fake_master.clock, 0, sizeof fake_master.clock);
+    set_system_clock(system_ms);
+    ck_assert_int_eq(clock_load(&fake_master), ST_OK);
+}
+
+static void setup(void)
+{
+    master_is_new();
+    store = (struct store){.keys = {"/k"}};
+    fake_master.cluster = NULL;
+    start_master(0);
+}
+
+/* The master stops at the time 0, while its system clock shows `stop`. It starts when that clock
+ * shows `start`. The clock then jumps by `jump`, and one tick follows. */
+START_TEST(a_wrong_clock_never_hastens_expiry)
+{
+    static const struct row {
+        const char *name;
+        int64_t stop, start, jump, volumes;
+        int64_t earliest, latest;
+        enum clock_state state;
+        bool refuses_retention;
+    } rows[] = {
+        {"a correct clock", .state = CLOCK_AGREES},
+        {"a tiny step ahead", .jump = 3, .earliest = 3, .latest = 3},
+        {"a tiny step back", .jump = -3, .earliest = -3, .latest = -3},
+        {"an hour ahead is followed by 1%", .jump = HOUR, .earliest = 5, .latest = HOUR},
+        {"an hour back is followed by 1%", .jump = -HOUR, .earliest = -HOUR, .latest = -5},
+        {"a jump ahead", .jump = HOUR + 1, .latest = HOUR + 1, .state = CLOCK_AHEAD},
+        {"a jump back", .jump = -HOUR - 1, .earliest = -HOUR - 1, .state = CLOCK_BEHIND},
+        {"a jump to 1970", .jump = 1 - ORIGIN, .earliest = 1 - ORIGIN, .state = CLOCK_BEHIND},
+        {"a month of downtime", .start = 31 * DAY - 1, .earliest = 31 * DAY - 1,
+         .latest = 31 * DAY - 1},
+        {"longer downtime", .start = 31 * DAY + 1, .latest = 31 * DAY + 1, .state = CLOCK_AHEAD},
+        {"downtime counts once", .start = DAY, .jump = DAY, .earliest = DAY, .latest = 2 * DAY,
+         .state = CLOCK_AHEAD},
+        {"a jump is no downtime after a restart", .stop = 10 * DAY, .start = 10 * DAY,
+         .latest = 10 * DAY, .state = CLOCK_AHEAD},
+        {"half of the jump remains", .stop = 10 * DAY, .start = 5 * DAY, .latest = 5 * DAY,
+         .state = CLOCK_AHEAD},
+        {"the jump was corrected", .stop = 10 * DAY, .start = 4 * DAY, .earliest = 4 * DAY,
+         .latest = 4 * DAY},
+        {"a jump of 40 days, half corrected", .stop = 40 * DAY, .start = 25 * DAY,
+         .latest = 25 * DAY, .state = CLOCK_AHEAD},
+        {"a large jump allows no more downtime", .stop = 100 * DAY, .start = 40 * DAY,
+         .latest = 40 * DAY, .state = CLOCK_AHEAD},
+        {"an hour ahead before the stop", .stop = HOUR, .start = DAY, .earliest = DAY,
+         .latest = DAY},
+        {"behind before the stop", .stop = -DAY, .start = DAY, .earliest = DAY, .latest = DAY},
+        {"behind since the start", .start = -DAY, .earliest = -DAY, .latest = 2000,
+         .state = CLOCK_BEHIND, .refuses_retention = true},
+        {"slightly behind since the start", .start = -9000, .earliest = -9000, .latest = 1990},
+        {"set after the start", .start = -DAY, .jump = 2 * DAY, .earliest = DAY, .latest = DAY},
+        {"the volumes are ahead", .volumes = DAY},
+        {"the volumes are an hour behind", .volumes = -HOUR},
+        {"the volumes are further behind", .volumes = -HOUR - 1, .earliest = -HOUR - 1,
+         .state = CLOCK_AHEAD_OF_VOLUMES},
+        {"the volumes limit the trusted time", .jump = DAY, .volumes = -DAY, .earliest = -DAY,
+         .latest = DAY, .state = CLOCK_AHEAD},
+    };
+    FOR_EACH (row, rows) {
+        setup();
+        set_system_clock(row->stop);
+        ck_assert_int_eq(clock_save(&fake_master, true), ST_OK);
+        ck_trace("synced ");
+        start_master(row->start);
+        set_system_clock(row->start + row->jump);
+        clock_tick(&fake_master);
+        clock_set_volumes(&fake_master, row->volumes ? (uint64_t)(ORIGIN + row->volumes) : 0);
+        time_passes(1234);
+        ck_assert_msg(earliest() - 1234 == row->earliest && latest() - 1234 == row->latest,
+                      "%s: %" PRId64 " to %" PRId64, row->name, earliest() - 1234, latest() - 1234);
+        ck_assert_msg(clock_state(&fake_master) == row->state, "%s", row->name);
+        ck_assert_msg(clock_retention_start_ms(&fake_master) ==
+                          (row->refuses_retention ? 0 : clock_latest_ms(&fake_master)),
+                      "%s", row->name);
+    }
+}
+END_TEST
+
+START_TEST(only_a_clock_that_is_set_can_be_confirmed)
+{
+    const int64_t year_2000 = 946684800000 - ORIGIN;
+    start_master(year_2000 - 1);
+    ck_assert(!clock_confirm(&fake_master) && clock_state(&fake_master) == CLOCK_UNSET);
+    ck_assert_uint_eq(clock_retention_start_ms(&fake_master), 0);
+    ck_assert_int_eq(earliest(), year_2000 - 1);
+    set_system_clock(year_2000);
+    ck_assert_int_eq(clock_state(&fake_master), CLOCK_AGREES);
+    clock_tick(&fake_master);
+    set_system_clock(0);
+    ck_assert_int_eq(earliest(), year_2000);
+    ck_assert(clock_confirm(&fake_master));
+    ck_assert_int_eq(earliest(), 0);
+}
+END_TEST
+
+START_TEST(the_median_of_the_volumes_counts)
+{
+    static const struct row {
+        const char *name;
+        int hours[5]; /* 0 is a volume that does not respond. The last volume has been removed. */
+        int median;
+    } rows[] = {
+        {"one volume", {7}, 7},
+        {"a minority is wrong", {20, 1, 8}, 8},
+        {"a tie", {9, 3, 9, 3}, 3},
+        {"a removed volume", {5, 0, 0, 0, 1}, 5},
+        {"without a response, the previous row stays", {0}, 5},
+    };
+    struct check checks[5] = {0}, *list[5];
+    struct health_check health = {.worker = &fake_worker, .checks = list, .count = 5};
+    start_master(DAY);
+    FOR_EACH (row, rows) {
+        for (size_t i = 0; i < health.count; i++) {
+            struct http_call call;
+            (void)snprintf(call.date, sizeof call.date, "Fri, 01 Jan 2027 %02d:00:00 GMT",
+                           row->hours[i]);
+            list[i] = &checks[i];
+            checks[i].health = &health;
+            checks[i].volume = i;
+            check_note_date(&checks[i], &call, row->hours[i] ? ST_OK : ST_UNAVAILABLE);
+        }
+        check_report_dates(&health);
+        ck_assert_msg(earliest() == row->median * HOUR, "%s", row->name);
+    }
+}
+END_TEST
+
+static void job_runs(uint64_t ms)
+{
+    time_passes(ms);
+    if (fake_pool.job)
+        pool_runs();
+}
+
+START_TEST(only_an_empty_store_follows_a_jump)
+{
+    static const struct row {
+        const char *name;
+        struct store store;
+        bool has_cluster, follows;
+    } rows[] = {
+        {"no key", .follows = true},
+        {"only accounts", {.keys = {KEY_SETTINGS ACCOUNTS_BUCKET}}, .follows = true},
+        {"accounts and a key", .store.keys = {KEY_SETTINGS ACCOUNTS_BUCKET, "/k"}},
+        {"one key", .store.keys = {"/a"}},
+        {"an unreadable index", .store.read_error = ST_IO},
+        {"a shard", .store.has_shards = true},
+        {"a member of a cluster", .has_cluster = true},
+    };
+    FOR_EACH (row, rows)
+        for (int64_t jump = -DAY; jump <= DAY; jump += 2 * DAY) {
+            setup();
+            store = row->store;
+            fake_master.cluster = row->has_cluster ? (struct cluster *)&store : NULL;
+            struct clock_job *job = clock_job_new(&fake_worker);
+            set_system_clock(jump);
+            job_runs(0);
+            ck_assert_msg((earliest() == latest()) == row->follows, "%s", row->name);
+            timed_job_free(job);
+        }
+}
+END_TEST
+
+START_TEST(the_time_is_saved_after_a_change_and_hourly)
+{
+    struct clock_job *job = clock_job_new(&fake_worker);
+    job_runs(0);
+    ck_trace("saved ");
+    wall_ms += 1000;
+    job_runs(HOUR - 10000);
+    ck_assert_int_eq(earliest(), latest());
+    ck_trace("");
+    job_runs(20000);
+    ck_trace("saved ");
+    set_system_clock(DAY);
+    job_runs(10000);
+    ck_trace("saved ");
+    store.sequence++;
+    store.is_full = true;
+    job_runs(10000);
+    ck_trace("");
+    store.is_full = false;
+    job_runs(10000);
+    job_runs(10000);
+    ck_trace("saved ");
+    timed_job_free(job);
+}
+END_TEST
+
+int main(void)
+{
+    const struct played tests[] = {{a_wrong_clock_never_hastens_expiry, 1},
+                                   {only_a_clock_that_is_set_can_be_confirmed, 1},
+                                   {the_median_of_the_volumes_counts, 1},
+                                   {only_an_empty_store_follows_a_jump, 1},
+                                   {the_time_is_saved_after_a_change_and_hourly, 1},
+                                   {NULL, 0}};
+    return play_all("master_clock", tests, setup, NULL);
+}

@@ -1,0 +1,259 @@
+/* Copying from a volume to others, over fakes: sources that fail, lie, or stand still. */
+#include "tests/flow/master/copy_fixture.h"
+
+START_TEST(copies_to_all_targets)
+{
+    struct http_call *call = start_copy();
+    ck_assert(call_brings(call, "val"));
+    ck_assert_uint_gt(call->resumed, 0);
+    ck_trace("upload:2 ");
+    ck_assert_str_eq(uploads.rep->expected, FAKE_MD5); /* what differs never becomes a copy */
+    ck_assert(uploads.rep->spec.volumes_verify && !uploads.rep->spec.digest);
+    ck_assert_ptr_nonnull(strstr(call->fields, "Larder-Check: none\n"));
+    ck_assert_str_eq(uploads.rep->path, "/54/a9/L2s=");
+    ck_assert_str_eq(uploads.rep->type, "image/png");
+    ck_assert_int_eq(uploads.rep->spec.length, 5);
+    ck_assert(call_brings(call, "ue"));
+    call_ends(call, ST_OK, 200);
+    ck_trace("upload-end ");
+    ck_assert_mem_eq(uploads.rep->got, "value", 5);
+    upload_ends(ST_OK, "SS");
+    ck_assert_int_eq(ended, ST_OK);
+    ck_assert(stored[0] && stored[1]);
+    ck_assert_uint_eq(copied, 5);
+}
+END_TEST
+
+/* A volume that cannot compare digests must not get the last byte of what is wrong. */
+START_TEST(another_kind_of_volume_has_it_checked_here)
+{
+    fake_volumes[4].kind = VOLUME_PLAIN;
+    struct http_call *call = start_copy();
+    ck_assert(call_brings(call, "value"));
+    ck_assert(!uploads.rep->spec.volumes_verify && uploads.rep->spec.digest);
+    call_ends(call, ST_OK, 200);
+    upload_ends(ST_OK, "SS");
+    ck_assert_int_eq(ended, ST_OK);
+}
+END_TEST
+
+START_TEST(without_an_md5_the_source_verifies)
+{
+    record_md5 = "";
+    struct http_call *call = start_copy();
+    ck_assert_ptr_null(strstr(call->fields, "Larder-Check"));
+    ck_assert(call_brings(call, "value"));
+    call_ends(call, ST_OK, 200);
+    upload_ends(ST_OK, "SS");
+    ck_assert_int_eq(ended, ST_OK);
+}
+END_TEST
+
+START_TEST(a_long_voltimeout_gives_the_source_more_time)
+{
+    fake_config.voltimeout_ms = _i ? 60000 : 1000;
+    struct http_call *call = start_copy();
+    ck_assert_uint_eq(call->spec.stall_ms, _i ? 60000 : 3000);
+    ck_assert(call_brings(call, "value"));
+    call_ends(call, ST_OK, 200);
+    upload_ends(ST_OK, "SS");
+}
+END_TEST
+
+START_TEST(one_target_is_enough)
+{
+    struct http_call *call = start_copy();
+    ck_assert(call_brings(call, "value"));
+    call_ends(call, ST_OK, 200);
+    upload_ends(ST_OK, "FS");
+    ck_assert_int_eq(ended, ST_OK);
+    ck_assert(!stored[0] && stored[1]);
+}
+END_TEST
+
+START_TEST(targets_that_fail_end_it)
+{
+    struct http_call *call = start_copy();
+    ck_assert(call_brings(call, "val"));
+    upload_ends(ST_UNAVAILABLE, "FF");
+    ck_assert_int_eq(ended, ST_UNAVAILABLE);
+    ck_trace("upload:2 cancel:v1:1 ");
+}
+END_TEST
+
+/* --- a slow target: the source waits --- */
+
+START_TEST(a_full_window_pauses_the_source)
+{
+    struct http_call *call = start_copy();
+    ck_assert(call_brings(call, ""));
+    uploads.room = 2;
+    ck_assert(call_brings(call, "value"));
+    ck_assert_uint_eq(call->resumed, 0);
+    upload_has_room(1);
+    ck_assert_uint_eq(call->resumed, 0); /* some is left over still */
+    time_passes(60000);                  /* the source is not to blame */
+    ck_assert_uint_eq(ends, 0);
+    upload_has_room(10);
+    ck_assert_uint_gt(call->resumed, 0);
+    ck_assert_mem_eq(uploads.rep->got, "value", 5);
+    call_ends(call, ST_OK, 200);
+    ck_trace("upload:2 upload-end ");
+    upload_ends(ST_OK, "SS");
+}
+END_TEST
+
+START_TEST(the_source_ends_while_the_window_is_full)
+{
+    struct http_call *call = start_copy();
+    ck_assert(call_brings(call, ""));
+    uploads.room = 2;
+    ck_assert(call_brings(call, "value"));
+    call_ends(call, ST_OK, 200);
+    ck_trace("upload:2 "); /* not over: some is left */
+    upload_has_room(10);
+    ck_trace("upload-end ");
+    upload_ends(ST_OK, "SS");
+    ck_assert_uint_eq(copied, 5);
+}
+END_TEST
+
+/* --- sources that fail: the next one is tried, from the beginning --- */
+
+START_TEST(the_source_cannot_be_reached)
+{
+    static const enum status why[] = {ST_UNAVAILABLE, ST_PEER_TIMEOUT, ST_PEER};
+    call_ends(start_copy(), why[_i], 0);
+    ck_trace("GET:v2:1 ");
+    ck_assert_uint_eq(fake_volumes[0].failures, _i < 2);
+    second_source_is_good();
+}
+END_TEST
+
+START_TEST(the_source_breaks_off)
+{
+    struct http_call *call = start_copy();
+    ck_assert(call_brings(call, "val"));
+    call_ends(call, ST_PEER, 200);
+    ck_trace("upload:2 GET:v2:1 ");
+    second_source_is_good();
+}
+END_TEST
+
+START_TEST(the_source_has_no_copy)
+{
+    struct http_call *call = start_copy();
+    call->status = 404;
+    if (_i) { /* with a text that says so: no part of the value */
+        ck_assert(!call_brings(call, "not here"));
+        call_ends(call, ST_CLOSED, 404);
+    } else {
+        call_ends(call, ST_OK, 404);
+    }
+    ck_trace("GET:v2:1 ");
+    second_source_is_good();
+}
+END_TEST
+
+START_TEST(the_source_is_damaged)
+{
+    struct http_call *call = start_copy();
+    ck_assert(call_brings(call, "vague"));
+    call_ends(call, ST_OK, 200);
+    upload_ends(ST_DIGEST, "FF");
+    ck_trace("upload:2 upload-end GET:v2:1 ");
+    second_source_is_good();
+}
+END_TEST
+
+START_TEST(no_source_is_good)
+{
+    static const enum status results[] = {ST_UNAVAILABLE, ST_NOT_FOUND, ST_NOT_FOUND, ST_CORRUPT};
+    (void)start_copy();
+    for (int i = 0; i < 2; i++) {
+        struct http_call *call = call_to(sources[i]);
+        call->status = _i == 3 ? 200 : 404;
+        if (_i >= 2)
+            (void)call_brings(call, "text");
+        call_ends(call, _i == 0 ? ST_UNAVAILABLE : _i == 2 ? ST_CLOSED : ST_OK, call->status);
+        if (_i == 3)
+            upload_ends(ST_DIGEST, "FF");
+    }
+    ck_assert_int_eq(ended, results[_i]); /* never what would be a client's fault */
+    ck_assert_uint_eq(copied, 0);
+}
+END_TEST
+
+START_TEST(calls_cannot_be_started)
+{
+    calls.fail_at = 1;
+    ck_assert_int_eq(copy_from(2), ST_NO_MEMORY);
+    ends = 1; /* nothing was called */
+}
+END_TEST
+
+START_TEST(the_upload_cannot_be_started)
+{
+    struct http_call *call = start_copy();
+    uploads.cannot_start = true;
+    ck_assert(!call_brings(call, "value"));
+    call_ends(call, ST_CLOSED, 200);
+    uploads.cannot_start = false;
+    ck_trace("GET:v2:1 ");
+    second_source_is_good();
+}
+END_TEST
+
+static void play_without_memory(unsigned k)
+{
+    setup();
+    memory_arm(k);
+    enum status st = copy_from(2);
+    loop_turns();
+    for (int i = 0; i < 2; i++) {
+        struct http_call *call = call_to(sources[i]);
+        if (!call)
+            continue;
+        call->status = 200;
+        bool good = call_brings(call, "");
+        uploads.room = 2;
+        good = good && call_brings(call, "value");
+        call_ends(call, good ? ST_OK : ST_CLOSED, 200);
+        if (good)
+            upload_has_room(10);
+        if (good)
+            upload_ends(ST_OK, "SS");
+    }
+    memory.left = 0;
+    ck_assert_uint_eq(ends, st == ST_OK);
+    ck_assert(st != ST_OK || ended != ST_OK || copied == 5);
+    ends = 1;
+}
+
+START_TEST(memory_may_run_out_anywhere)
+{
+    memory_sweep(play_without_memory);
+}
+END_TEST
+
+int main(void)
+{
+    const struct played tests[] = {{copies_to_all_targets, 1},
+                                   {another_kind_of_volume_has_it_checked_here, 1},
+                                   {without_an_md5_the_source_verifies, 1},
+                                   {a_long_voltimeout_gives_the_source_more_time, 2},
+                                   {one_target_is_enough, 1},
+                                   {targets_that_fail_end_it, 1},
+                                   {a_full_window_pauses_the_source, 1},
+                                   {the_source_ends_while_the_window_is_full, 1},
+                                   {the_source_cannot_be_reached, 3},
+                                   {the_source_breaks_off, 1},
+                                   {the_source_has_no_copy, 2},
+                                   {the_source_is_damaged, 1},
+                                   {no_source_is_good, 4},
+                                   {calls_cannot_be_started, 1},
+                                   {the_upload_cannot_be_started, 1},
+                                   {memory_may_run_out_anywhere, 1},
+                                   {NULL, 0}};
+    return play_all("master_copy", tests, setup, teardown);
+}

@@ -1,0 +1,581 @@
+/* Which deletions the lifecycle job and the job for abandoned uploads ask for, given a bucket's
+ * listing. master_lifecycle.c runs such deletions. */
+#define WALL_MS 1900000000000 /* The system clock is years ahead of the trusted time. */
+
+#include "common/format/objects/properties.h"
+#include "common/format/xml.h"
+#include "master/access_log/access_log.h"
+#include "master/buckets/table.h"
+#include "master/index/clock.h"
+#include "master/index/trust.h"
+#include "master/objects/delete_batch.h"
+#include "master/objects/versions/history.h"
+#include "master/s3/lifecycle/lifecycle_job.h"
+#include "master/s3/lifecycle/lifecycle_page.h"
+#include "master/s3/multipart/expiry.h"
+#include "master/s3/names.h"
+#include "master/s3/removal.h"
+#include "master/shards/map/shards.h"
+#include "tests/flow/fakes/fake_loop.h"
+#include "tests/flow/fakes/fake_master.h"
+
+#define NOW_MS UINT64_C(1798761600000) /* midnight */
+#define DAY_MS UINT64_C(86400000)
+
+enum { ITEMS_MAX = 6, PROPERTIES_STAMP = 77, SINCE_1970 = NOW_MS / DAY_MS };
+
+/* An entry of the bucket "b". The versions of a key are listed newest first. */
+struct item {
+    const char *name;
+    unsigned age; /* in days */
+    enum { OBJECT, MARKER, UPLOAD, PART } kind;
+    uint64_t size;
+    bool tagged;
+    bool first_generation; /* It has generation 0, as in a bucket without versioning. */
+    bool replaced;         /* A client overwrites it after the listing. */
+    enum status lookup_error, refusal;
+};
+
+enum obstacle {
+    NONE,
+    FOLLOWER,
+    RESTORED,
+    UNKNOWN_SETTINGS,
+    UNACCEPTED_SHARD,
+    OTHER_SHARD,
+    NEW_RULES
+};
+
+/* The fakes respond as the current row says. */
+static const struct row {
+    const char *name;
+    struct lifecycle_rule rule;
+    struct item items[ITEMS_MAX];
+    const char *deleted; /* For each deletion, its role and the position of its item. */
+    bool by_tag, lists_only_names;
+    enum obstacle obstacle;
+    enum obstacle later; /* This arises with the first deletion or check of an upload. */
+    unsigned failed, locked, protected_objects;
+} * row;
+
+static enum obstacle obstacle;
+static size_t page_size;
+static struct bucket_settings settings;
+static struct lifecycle_counts counts;
+static struct key keys[ITEMS_MAX];
+static unsigned removed, logged;
+
+static uint64_t time_of(size_t i)
+{
+    return NOW_MS - row->items[i].age * DAY_MS;
+}
+
+static uint64_t generation_of(size_t i)
+{
+    return row->items[i].first_generation ? 0 : ITEMS_MAX - i;
+}
+
+static struct version_id version_of(size_t i)
+{
+    return (struct version_id){row->items[i].kind == MARKER ? VERSION_MARKER : VERSION_OBJECT,
+                               ITEMS_MAX - i};
+}
+
+/* Returns ITEMS_MAX if there is no such item. */
+static size_t find_item(const char *key, struct version_id id)
+{
+    size_t i = 0;
+    while (i < ITEMS_MAX &&
+           (strcmp(keys[i].bytes, key) != 0 || (id.kind && !version_id_equal(id, version_of(i)))))
+        i++;
+    return i;
+}
+
+/* --- The master's state --- */
+
+uint64_t clock_earliest_ms(const struct master *master UNUSED)
+{
+    return NOW_MS;
+}
+
+uint64_t clock_latest_ms(const struct master *master UNUSED)
+{
+    return loop_wall_ms();
+}
+
+static bool may_write(struct cluster *cluster UNUSED)
+{
+    return obstacle != FOLLOWER;
+}
+
+bool bucket_settings_trusted(const struct master *master UNUSED)
+{
+    return obstacle != RESTORED;
+}
+
+bool trust_may_maintain(const struct master *master UNUSED)
+{
+    return obstacle != RESTORED;
+}
+
+bool shards_active(struct shards *shards UNUSED)
+{
+    return obstacle == UNACCEPTED_SHARD || obstacle == OTHER_SHARD;
+}
+
+bool trust_is_accepted(const struct master *master UNUSED)
+{
+    return obstacle == OTHER_SHARD;
+}
+
+bool shards_has_history(struct shards *shards UNUSED, const struct key *key UNUSED)
+{
+    return obstacle != OTHER_SHARD;
+}
+
+bool shards_is_here(struct shards *shards UNUSED, const struct key *key UNUSED)
+{
+    return obstacle != OTHER_SHARD;
+}
+
+const struct bucket_settings *bucket_settings_of(const struct master *master UNUSED,
+                                                 const char *path, size_t len)
+{
+    ck_assert(len == 3 && !memcmp(path, "/b/", len));
+    settings.unknown = obstacle == UNKNOWN_SETTINGS;
+    settings.number = obstacle == NEW_RULES ? 2 : 1;
+    return &settings;
+}
+
+/* --- Listings and lookups --- */
+
+static struct catalog_entry entry_for(size_t i, bool names_only)
+{
+    const struct item *item = &row->items[i];
+    bool has_meta = !names_only || item->kind == MARKER;
+    return (struct catalog_entry){.kind = has_meta ? CATALOG_OBJECT : CATALOG_NAME,
+                                  .key = keys[i].bytes,
+                                  .len = keys[i].len,
+                                  .size = has_meta ? item->size : 0,
+                                  .time_ms = has_meta ? time_of(i) : 0,
+                                  .latest = !i || strcmp(keys[i - 1].bytes, keys[i].bytes) != 0,
+                                  .marker = item->kind == MARKER,
+                                  .version = version_of(i),
+                                  .generation = generation_of(i)};
+}
+
+/* A position in a listing is a key, followed by a space and the number of its item. */
+void catalog_start(struct catalog *page, struct worker *worker UNUSED,
+                   void (*done)(void *arg, enum status st), void *arg)
+{
+    static struct catalog_entry entries[ITEMS_MAX];
+    page->entries = entries;
+    page->count = 0;
+    buf_clear(&page->next);
+    for (size_t i = 0; i < ITEMS_MAX && !page->next.len; i++) {
+        SCOPED_BUF position = BUF_INIT;
+        buf_addf(&position, "%s %zu", keys[i].bytes, i);
+        if (strncmp(keys[i].bytes, page->prefix.data, page->prefix.len) != 0 ||
+            strcmp(position.data, buf_text(&page->start)) < 0 ||
+            (row->items[i].kind >= UPLOAD && !page->internal))
+            continue;
+        if (page->count < page_size)
+            entries[page->count++] = entry_for(i, page->names_only);
+        else
+            buf_adds(&page->next, position.data);
+    }
+    done(arg, row->lists_only_names && !page->names_only ? ST_UNAVAILABLE : ST_OK);
+}
+
+void catalog_free(struct catalog *page)
+{
+    buf_free(&page->prefix);
+    buf_free(&page->start);
+    buf_free(&page->next);
+}
+
+void window_start(struct window *window)
+{
+    const struct lifecycle_page *page = window->arg;
+    for (size_t i = 0; i < window->count; i++) {
+        window->pending = 1;
+        bool started = window->start(window->arg, i);
+        deliver_posts();
+        ck_assert(!started || !window->pending);
+    }
+    ck_assert(page->catalog.local);
+    counts = page->counts;
+    window->done(window->arg, ST_OK);
+}
+
+void window_finish(struct window *window)
+{
+    window->pending--;
+}
+
+void stored_find_eager(struct worker *worker UNUSED, struct stored *object,
+                       void (*found)(void *arg, enum status st), void *arg)
+{
+    size_t i = find_item(object->key.bytes, object->version);
+    const struct item *item = &row->items[i];
+    object->rec.generation = generation_of(i) + item->replaced;
+    object->meta = (struct meta){.stored_size = item->size,
+                                 .time_ms = time_of(i),
+                                 .headers = item->tagged ? PROPERTY_TAGS ": temp=yes\n" : ""};
+    found(arg, item->lookup_error);
+}
+
+void stored_check_eager(struct worker *worker UNUSED, const struct key *key,
+                        void (*found)(void *arg, enum status st), void *arg)
+{
+    size_t i = find_item(key->bytes, (struct version_id){0});
+    obstacle = row->later ? row->later : obstacle;
+    found(arg, i < ITEMS_MAX ? row->items[i].lookup_error : ST_NOT_FOUND);
+}
+
+void stored_free(struct stored *object UNUSED)
+{
+}
+
+enum status history_properties_stamp(struct index *index UNUSED, const struct key *key UNUSED,
+                                     uint64_t generation, uint64_t *stamp)
+{
+    *stamp = PROPERTIES_STAMP + generation;
+    return ST_OK;
+}
+
+/* --- Deletions --- */
+
+const struct edit_flow delete_flow;
+
+void delete_batch_start_eager(struct delete_batch *batch)
+{
+    for (struct batch_item *item = batch->items; item < batch->items + batch->count; item++)
+        batch->each(batch->arg, item, batch->submit(batch->arg, &item->op), NULL);
+    batch->done(batch->arg);
+}
+
+/* The real edit relies on `seen` to notice what clients have changed since the listing. */
+static const char *check_role(const struct edit_operation *op, size_t i)
+{
+    const struct version_seen *seen = op->seen;
+    if (!seen)
+        return "upload";
+    ck_assert_uint_eq(seen->generation, generation_of(i));
+    ck_assert(seen->generation || seen->time_ms == time_of(i));
+    ck_assert_uint_eq(seen->properties_stamp,
+                      row->by_tag ? PROPERTIES_STAMP + seen->generation : 0);
+    ck_assert_uint_eq(seen->newer_count, seen->noncurrent ? row->rule.noncurrent_kept : 0);
+    for (size_t n = 0; n < seen->newer_count; n++)
+        ck_assert(seen->newer[n].kind == VERSION_OBJECT &&
+                  seen->newer[n].generation > seen->generation);
+    ck_assert_int_eq(op->version.kind != VERSION_NONE, seen->noncurrent + seen->alone);
+    return seen->noncurrent ? "noncurrent" : seen->alone ? "marker" : "current";
+}
+
+enum status edit_submit_eager(struct worker *worker UNUSED, const struct key *key,
+                              const struct edit_flow *flow, const struct edit_operation *op)
+{
+    size_t i = find_item(key->bytes, op->version);
+    ck_assert(flow == &delete_flow && op->exclusive && op->is_expiry && !op->bypass_governance);
+    const char *role = check_role(op, i);
+    if (op->seen && op->seen->alone && page_size == 1 && !strcmp(keys[i + 1].bytes, key->bytes))
+        return ST_CONDITION;
+    if (row->items[i].refusal)
+        return row->items[i].refusal;
+    note("%s:%zu", role, i);
+    removed++;
+    if (row->items[i].kind == UPLOAD)
+        keys[i].bytes[1] = 0;
+    obstacle = row->later ? row->later : obstacle;
+    return ST_OK;
+}
+
+void access_log_add(const struct access_entry *entry UNUSED)
+{
+    logged++;
+}
+
+void removal_add(struct removal *removal UNUSED, const char *key, const char *match UNUSED)
+{
+    size_t i = find_item(key, (struct version_id){0});
+    note("%s:%zu", row->items[i].kind == PART ? "part" : "upload", i);
+}
+
+void removal_start(struct removal *removal)
+{
+    removal->done(removal->arg, ST_OK);
+}
+
+/* --- Running the jobs --- */
+
+static void name_item(size_t i)
+{
+    const struct item *item = &row->items[i];
+    SCOPED_BUF name = BUF_INIT;
+    buf_adds(&name, item->kind == PART ? NAMES_PARTS : item->kind == UPLOAD ? NAMES_UPLOADS : "");
+    buf_addf(&name, "/b/%s", item->name);
+    if (item->kind >= UPLOAD)
+        buf_addf(&name, "\1%012" PRIx64 "%020d", time_of(i), 0);
+    if (item->kind == PART)
+        buf_addf(&name, "/%05zu", i + 1);
+    ck_assert_int_eq(key_from_bytes(&keys[i], name.data, name.len), ST_OK);
+}
+
+static struct lifecycle *new_rules(void)
+{
+    const char *tag = "<Tag><Key>temp</Key><Value>yes</Value></Tag>";
+    struct lifecycle *rules = calloc(1, sizeof *rules + sizeof *rules->rules);
+    struct lifecycle_rule *rule = &rules->rules[rules->count++];
+    ck_assert(!row->by_tag || !xml_parse(&rules->document, tag, strlen(tag)));
+    *rule = row->rule;
+    rule->enabled = true;
+    rule->tags = rules->document;
+    rule->prefix = rule->prefix ? rule->prefix : "";
+    rule->prefix_len = strlen(rule->prefix);
+    rule->size_max = rule->size_max ? rule->size_max : UINT64_MAX;
+    rule->date_ms = rule->date_ms ? rule->date_ms : LIFECYCLE_NEVER;
+    return rules;
+}
+
+static void check_outcome(void)
+{
+    ck_assert_msg(!strcmp(trace, row->deleted), "%s, in pages of %zu: %s", row->name, page_size,
+                  trace);
+    ck_assert_msg(counts.failed == row->failed && counts.locked == row->locked &&
+                      counts.protected_objects == row->protected_objects && logged == removed,
+                  "%s", row->name);
+    trace[0] = 0;
+}
+
+/* The first scan for abandoned uploads has ended before the lifecycle job starts. */
+static void run_jobs(size_t entries_per_page)
+{
+    static struct buckets table;
+    struct lifecycle *rules = new_rules();
+    page_size = entries_per_page;
+    obstacle = row->obstacle;
+    counts = (struct lifecycle_counts){0};
+    memset(keys, 0, sizeof keys);
+    for (size_t i = 0; i < ITEMS_MAX && row->items[i].name; i++)
+        name_item(i);
+    settings = (struct bucket_settings){.bucket = "b", .parsed[SETTING_LIFECYCLE] = rules};
+    table.list = calloc(1, sizeof(struct bucket_list) + sizeof(void *));
+    table.list->entries[table.list->count++] = &settings;
+    fake_master.buckets = &table;
+    fake_master.expiry = expiry_new(&fake_worker);
+    time_passes(1000);
+    struct lifecycle_job *job = lifecycle_job_new(&fake_worker);
+    time_passes(5000);
+    check_outcome();
+    lifecycle_job_free(job);
+    expiry_free(fake_master.expiry);
+    free(table.list);
+    xml_free(rules->document);
+    free(rules);
+}
+
+static void setup(void)
+{
+    master_is_new();
+    fake_posts.wait = true;
+    fake_config.s3 = ":9000";
+    fake_config.lifecycle_day_ms = DAY_MS;
+    fake_config.abandon_after_ms = 7 * DAY_MS;
+    fake_master.cluster = (struct cluster *)&obstacle;
+    fake_master.may_write = may_write;
+}
+
+/* --- Tests --- */
+
+START_TEST(versions_expire_by_the_rule)
+{
+    static const struct row rows[] = {
+        {"days",
+         {.days = 2},
+         {{"a", .age = 2}, {"b", .age = 3}, {"b", .age = 9}},
+         .deleted = "current:1 "},
+        {"no versioning",
+         {.days = 2},
+         {{"a", 3, .first_generation = true}},
+         .deleted = "current:0 "},
+        {"the date has come", {.date_ms = NOW_MS}, {{"a", .age = 0}}, .deleted = "current:0 "},
+        {"the date is ahead", {.date_ms = NOW_MS + 1}, {{"a", .age = 9}}, .deleted = ""},
+        {"stored under an unset clock", {.days = 1}, {{"a", .age = SINCE_1970 - 1}}, .deleted = ""},
+        {"prefix",
+         {.days = 1, .prefix = "ab"},
+         {{"a", .age = 9}, {"ab", .age = 9}, {"abc", .age = 9}, {"b", .age = 9}},
+         .deleted = "current:1 current:2 "},
+        {"size",
+         {.days = 1, .size_max = 5},
+         {{"a", 9, .size = 6}, {"b", 9, .size = 5}},
+         .deleted = "current:1 "},
+        {"tag",
+         {.days = 1},
+         {{"a", .age = 9}, {"b", 9, .tagged = true}},
+         "current:1 ",
+         .by_tag = true},
+        {"each version has its own tags",
+         {.noncurrent_days = 1},
+         {{"a", 9, .tagged = true},
+          {"a", 9, .tagged = true},
+          {"a", .age = 9},
+          {"a", 9, MARKER, .tagged = true},
+          {"a", 9, .tagged = true}},
+         "noncurrent:1 noncurrent:4 ",
+         .by_tag = true},
+        {"unreadable tags",
+         {.days = 1},
+         {{"a", 9, .tagged = true, .lookup_error = ST_IO}},
+         "",
+         .by_tag = true,
+         .failed = 1},
+        {"overwritten before the lookup",
+         {.days = 1},
+         {{"a", 9, .tagged = true, .replaced = true}},
+         "",
+         .by_tag = true},
+        {"a listing without metadata",
+         {.days = 2, .size_max = 5},
+         {{"a", 9, .lookup_error = ST_IO}, {"b", 9, .size = 6}, {"c", .age = 1}, {"d", .age = 9}},
+         "current:3 ",
+         .lists_only_names = true,
+         .failed = 1},
+
+        {"a version ages from its successor",
+         {.noncurrent_days = 2},
+         {{"a", .age = 2}, {"a", .age = 3}, {"a", .age = 9}},
+         .deleted = "noncurrent:2 "},
+        {"a marker is a successor",
+         {.noncurrent_days = 2},
+         {{"a", 3, .kind = MARKER}, {"a", .age = 9}, {"b", 2, .kind = MARKER}, {"b", .age = 9}},
+         .deleted = "noncurrent:1 "},
+        {"the successor's age is unknown",
+         {.noncurrent_days = 2},
+         {{"a", 9, .lookup_error = ST_IO}, {"a", .age = 9}, {"a", .age = 9}},
+         "noncurrent:2 ",
+         .lists_only_names = true,
+         .failed = 1},
+        {"markers do not count as kept",
+         {.noncurrent_kept = 2},
+         {{"a", .age = 0},
+          {"a", .age = 0},
+          {"a", .kind = MARKER},
+          {"a", .age = 0},
+          {"a", .age = 0},
+          {"a", .kind = MARKER}},
+         .deleted = "noncurrent:4 noncurrent:5 "},
+        {"unreadable versions do not count as kept",
+         {.noncurrent_kept = 1},
+         {{"a", .age = 0}, {"a", .lookup_error = ST_IO}, {"a", .age = 0}, {"a", .age = 0}},
+         "noncurrent:3 ",
+         .lists_only_names = true,
+         .failed = 1},
+        {"each key keeps its own",
+         {.noncurrent_kept = 1},
+         {{"a", .age = 0}, {"a", .age = 0}, {"ab", .age = 0}, {"ab", .age = 0}, {"ab", .age = 0}},
+         .deleted = "noncurrent:4 "},
+        {"only a lone marker goes",
+         {.removes_markers = true},
+         {{"a", .kind = MARKER}, {"a", .age = 9}, {"b", .kind = MARKER}, {"c", .age = 9}},
+         .deleted = "marker:2 "},
+
+        {"locked",
+         {.noncurrent_days = 1},
+         {{"a", .age = 9}, {"a", 9, .refusal = ST_OBJECT_LOCKED}, {"a", .age = 9}},
+         "noncurrent:2 ",
+         .locked = 1},
+        {"other refusals",
+         {.days = 1},
+         {{"a", 9, .refusal = ST_PROTECTED},
+          {"b", 9, .refusal = ST_IO},
+          {"c", 9, .refusal = ST_CONDITION},
+          {"d", 9, .refusal = ST_NOT_FOUND},
+          {"e", 9, .refusal = ST_CONFLICT},
+          {"f", 9, .refusal = ST_WRONG_SHARD}},
+         "",
+         .failed = 1,
+         .protected_objects = 1},
+    };
+    for (row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
+        run_jobs(ITEMS_MAX);
+        run_jobs(2);
+        run_jobs(1);
+    }
+}
+END_TEST
+
+START_TEST(uploads_end_by_the_rule_or_after_a_week)
+{
+    static const struct row rows[] = {
+        {"a rule",
+         {.upload_days = 2, .prefix = "a"},
+         {{"ab", 3, .kind = PART},
+          {"a", 2, .kind = UPLOAD},
+          {"ab", 3, .kind = UPLOAD},
+          {"b", 3, .kind = UPLOAD},
+          {"a", .age = 9}},
+         .deleted = "upload:2 part:0 "},
+        {"the ID is no part of the name",
+         {.upload_days = 1, .prefix = "a\1"},
+         {{"a", 3, .kind = UPLOAD}},
+         .deleted = ""},
+        {"a rule for objects", {.days = 1}, {{"a", 3, .kind = UPLOAD}}, .deleted = ""},
+        {"abandoned",
+         .items = {{"a", 7, .kind = PART},
+                   {"b", 8, .kind = PART},
+                   {"b", 8, .kind = PART},
+                   {"a", 7, .kind = UPLOAD},
+                   {"b", 8, .kind = UPLOAD}},
+         "part:1 part:2 upload:4 "},
+        {"ended",
+         .items =
+             {{"a", .kind = PART}, {"b", .kind = PART}, {"c", .kind = PART}, {"b", .kind = UPLOAD}},
+         "part:0 part:2 "},
+        {"the marker cannot be checked",
+         .items = {{"a", .kind = PART},
+                   {"a", .kind = UPLOAD, .lookup_error = ST_SHARD_UNAVAILABLE}},
+         ""},
+        {"a failover during the check", .items = {{"a", .kind = PART}}, "", .later = FOLLOWER},
+    };
+    for (row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
+        run_jobs(ITEMS_MAX);
+        run_jobs(1);
+    }
+}
+END_TEST
+
+#define OVERDUE                                                                                    \
+    {.noncurrent_days = 1},                                                                        \
+    {                                                                                              \
+        {"a", 9, .kind = UPLOAD}, {"a", .age = 9}, {"a", .age = 9},                                \
+        {                                                                                          \
+            "a", .age = 9                                                                          \
+        }                                                                                          \
+    }
+
+START_TEST(a_master_that_may_be_outdated_deletes_nothing)
+{
+    static const struct row rows[] = {
+        {"the leader", OVERDUE, "upload:0 noncurrent:2 noncurrent:3 ", .obstacle = NONE},
+        {"a follower", OVERDUE, "", .obstacle = FOLLOWER},
+        {"a restored index", OVERDUE, "", .obstacle = RESTORED},
+        {"a shard that no volume has accepted", OVERDUE, "", .obstacle = UNACCEPTED_SHARD},
+        {"the key is moving", OVERDUE, "", .obstacle = OTHER_SHARD},
+        {"unknown settings", OVERDUE, "upload:0 ", .obstacle = UNKNOWN_SETTINGS},
+        {"a failover during the batch", OVERDUE, "upload:0 noncurrent:2 ", .later = FOLLOWER},
+        {"new rules during the batch", OVERDUE, "upload:0 noncurrent:2 ", .later = NEW_RULES},
+    };
+    for (row = rows; row < rows + sizeof rows / sizeof *rows; row++)
+        run_jobs(ITEMS_MAX);
+}
+END_TEST
+
+int main(void)
+{
+    const struct played tests[] = {{versions_expire_by_the_rule, 1},
+                                   {uploads_end_by_the_rule_or_after_a_week, 1},
+                                   {a_master_that_may_be_outdated_deletes_nothing, 1},
+                                   {NULL, 0}};
+    return play_all("master_expiry", tests, setup, NULL);
+}

@@ -1,0 +1,221 @@
+/* Clients change a key between the lifecycle job's decision to delete a version and its edit. */
+#define WALL_MS 1700000000000
+
+#include "common/format/objects/properties.h"
+#include "common/format/xml.h"
+#include "master/objects/stored.h"
+#include "master/s3/lifecycle/lifecycle_page.h"
+#include "master/s3/multipart/expiry.h"
+#include "tests/flow/master/versions_fixture.h"
+
+enum { VERSIONS_MAX = 5, RULES_MAX = 2 };
+
+static struct job {
+    struct lifecycle_page page;
+    struct catalog_entry entries[VERSIONS_MAX]; /* the key's versions, newest first */
+    size_t count;
+    struct lifecycle *rules;
+    /* This continues the job after its listing or lookup. It is NULL if the job awaits neither. */
+    void (*resume)(void *arg, enum status st);
+    void *arg;
+    bool done;
+} job;
+
+/* --- Other modules --- */
+
+bool bucket_settings_trusted(const struct master *master UNUSED)
+{
+    return true;
+}
+
+void expiry_upload_ended(struct expiry *expiry UNUSED, const struct key *upload UNUSED)
+{
+}
+
+/* The page has only one key. */
+void window_start(struct window *window)
+{
+    ck_assert(window->start(window->arg, 0));
+}
+
+void window_finish(struct window *window)
+{
+    window->done(window->arg, ST_OK);
+}
+
+void catalog_start(struct catalog *page, struct worker *worker UNUSED,
+                   void (*done)(void *arg, enum status st), void *arg)
+{
+    page->entries = job.entries;
+    page->count = job.count;
+    job.resume = done;
+    job.arg = arg;
+}
+
+/* Only the oldest version has the tag. */
+void stored_find_eager(struct worker *worker UNUSED, struct stored *object,
+                       void (*found)(void *arg, enum status st), void *arg)
+{
+    const struct catalog_entry *entry = job.entries;
+    while (!version_id_equal(entry->version, object->version))
+        entry++;
+    bool oldest = entry == &job.entries[job.count - 1];
+    object->rec.generation = entry->generation;
+    object->meta = (struct meta){.time_ms = entry->time_ms,
+                                 .headers = oldest ? PROPERTY_TAGS ": temp=yes\n" : ""};
+    job.resume = found;
+    job.arg = arg;
+}
+
+void stored_free(struct stored *object UNUSED)
+{
+}
+
+/* --- The job --- */
+
+/* Adds a version that the job will find in its listing. */
+static void add_version(enum versioning versioning)
+{
+    struct record rec;
+    world.settings.versioning = versioning;
+    ck_assert_int_eq(run(&put_flow, (struct edit_operation){0}), ST_OK);
+    ck_assert_int_eq(index_get(NULL, &fake_key, &rec), ST_OK);
+    job.entries[0].latest = false;
+    memmove(job.entries + 1, job.entries, job.count++ * sizeof *job.entries);
+    job.entries[0] = (struct catalog_entry){.key = fake_key.bytes,
+                                            .len = fake_key.len,
+                                            .time_ms = loop_wall_ms(),
+                                            .latest = true,
+                                            .version = version_id_of(rec.generation, rec.naming),
+                                            .generation = rec.generation};
+    record_free(&rec);
+}
+
+static void page_done(void *arg UNUSED)
+{
+    job.done = true;
+}
+
+/* Adds a rule that selects everything and has no action yet. */
+static struct lifecycle_rule *add_rule(void)
+{
+    if (!job.rules)
+        job.rules = calloc(1, sizeof *job.rules + RULES_MAX * sizeof *job.rules->rules);
+    ck_assert_ptr_nonnull(job.rules);
+    struct lifecycle_rule *rule = &job.rules->rules[job.rules->count++];
+    *rule = (struct lifecycle_rule){
+        .enabled = true, .prefix = "", .size_max = UINT64_MAX, .date_ms = LIFECYCLE_NEVER};
+    return rule;
+}
+
+/* Lets some days pass, and starts the listing. */
+static void start_job(void)
+{
+    world.settings.parsed[SETTING_LIFECYCLE] = job.rules;
+    fake_config.lifecycle_day_ms = 10;
+    time_passes(100);
+    job.page = (struct lifecycle_page){
+        .worker = &fake_worker, .catalog.versions = true, .name_offset = 1, .done = page_done};
+    lifecycle_page_start(&job.page);
+}
+
+/* Gives the job the result of its listing or lookup, and runs it until it needs another. */
+static void continue_job(void)
+{
+    void (*resume)(void *arg, enum status st) = job.resume;
+    job.resume = NULL;
+    resume(job.arg, ST_OK);
+    for (deliver_posts(); !job.done && !job.resume; deliver_posts())
+        advance_edit();
+}
+
+/* Returns the number of versions that the job has removed. */
+static uint64_t finish_job(void)
+{
+    const struct lifecycle_counts *counts = &job.page.counts;
+    while (!job.done)
+        continue_job();
+    ck_assert_uint_eq(counts->failed, 0);
+    uint64_t removed = counts->removed[LIFECYCLE_CURRENT] + counts->removed[LIFECYCLE_NONCURRENT];
+    xml_free(job.rules->document);
+    free(job.rules);
+    job = (struct job){0};
+    return removed;
+}
+
+/* --- Tests --- */
+
+/* Stores the oldest version's sidecar, as a change of its tags does. */
+static void change_tags(uint64_t sidecar_generation)
+{
+    struct key key;
+    struct record rec = {.state = KEY_LIVE, .generation = sidecar_generation};
+    ck_assert(!version_sidecar_key(&key, &fake_key, job.entries[job.count - 1].generation));
+    ck_assert_int_eq(record_add_file(&rec, replica_at("v1:1")), ST_OK);
+    store_record(&key, &rec);
+}
+
+START_TEST(a_version_stays_if_its_tags_have_changed)
+{
+    const char *tag = "<Tag><Key>temp</Key><Value>yes</Value></Tag>";
+    bool changes = _i & 1, had_sidecar = _i & 2;
+    int versions = _i / 4; /* 0 is a bucket without versioning. */
+    add_version(versions ? VERSIONING_ENABLED : VERSIONING_NEVER);
+    if (versions == 2)
+        add_version(VERSIONING_ENABLED);
+    if (had_sidecar)
+        change_tags(0);
+    struct lifecycle_rule *rule = add_rule();
+    ck_assert_int_eq(xml_parse(&job.rules->document, tag, strlen(tag)), ST_OK);
+    rule->tags = job.rules->document;
+    rule->days = rule->noncurrent_days = 1;
+    start_job();
+    for (int i = 0; i < (versions == 2 ? 2 : 1); i++)
+        continue_job();
+    ck_assert(job.resume && !job.done);
+    if (changes)
+        change_tags(had_sidecar);
+    ck_assert_uint_eq(finish_job(), !changes);
+}
+END_TEST
+
+START_TEST(a_version_stays_if_it_has_become_one_to_keep)
+{
+    for (int i = 0; i < 4; i++)
+        add_version(i == 2 ? VERSIONING_SUSPENDED : VERSIONING_ENABLED);
+    add_rule()->noncurrent_kept = 2;
+    start_job();
+    /* A client deletes one of the three newer versions, or replaces the null version. */
+    if (_i < 3) {
+        const struct edit_operation op = {.version = job.entries[_i].version};
+        ck_assert_int_eq(run(&delete_flow, op), ST_OK);
+    } else if (_i == 3) {
+        world.settings.versioning = VERSIONING_SUSPENDED;
+        ck_assert_int_eq(run(&delete_flow, (struct edit_operation){0}), ST_OK);
+    }
+    ck_assert_uint_eq(finish_job(), _i == 4);
+}
+END_TEST
+
+START_TEST(the_job_continues_after_its_own_deletions)
+{
+    for (int i = 0; i < VERSIONS_MAX; i++)
+        add_version(VERSIONING_ENABLED);
+    job.entries[1].size = 100;
+    add_rule()->noncurrent_kept = 2;
+    struct lifecycle_rule *large = add_rule();
+    large->size_min = 10;
+    large->noncurrent_days = 1;
+    start_job();
+    ck_assert_uint_eq(finish_job(), 2);
+}
+END_TEST
+
+int main(void)
+{
+    const struct played tests[] = {{a_version_stays_if_its_tags_have_changed, 12},
+                                   {a_version_stays_if_it_has_become_one_to_keep, 5},
+                                   {the_job_continues_after_its_own_deletions, 1},
+                                   {NULL, 0}};
+    return play_all("master_lifecycle", tests, setup, teardown);
+}

@@ -1,0 +1,150 @@
+/* The order in which the lifecycle job visits the buckets "a", "b" and "c". */
+#include "master/buckets/table.h"
+#include "master/s3/lifecycle/lifecycle_job.h"
+#include "master/s3/lifecycle/lifecycle_page.h"
+#include "tests/flow/fakes/fake_loop.h"
+#include "tests/flow/fakes/fake_master.h"
+
+enum { BUCKETS = 3, TICK_MS = 500, HOUR_MS = 3600 * 1000 };
+
+static struct bucket_settings settings[BUCKETS];
+static unsigned pages[BUCKETS]; /* The number of pages that each bucket has. */
+static struct buckets table;
+static struct lifecycle *rules;
+static struct lifecycle_job *job;
+static struct lifecycle_page *started;
+static bool is_follower;
+
+bool lifecycle_page_may_work(const struct lifecycle_page *page UNUSED)
+{
+    return !is_follower;
+}
+
+const struct lifecycle *lifecycle_page_rules(const struct lifecycle_page *page)
+{
+    return settings[page->bucket[0] - 'a'].parsed[SETTING_LIFECYCLE];
+}
+
+const char *lifecycle_common_prefix(const struct lifecycle *lifecycle UNUSED, bool uploads,
+                                    size_t *len)
+{
+    *len = 0;
+    return uploads ? NULL : "";
+}
+
+void catalog_free(struct catalog *page)
+{
+    buf_free(&page->prefix);
+    buf_free(&page->start);
+    buf_free(&page->next);
+}
+
+/* A page's start is its number. It must get the history with which the previous page ended. */
+void lifecycle_page_start(struct lifecycle_page *page)
+{
+    unsigned long number = strtoul(buf_text(&page->catalog.start), NULL, 10);
+    note("%s%lu", page->bucket, number);
+    ck_assert_uint_eq(page->before.key.len, number);
+    page->after.key.len = number + 1;
+    buf_clear(&page->catalog.next);
+    if (number + 1 < pages[page->bucket[0] - 'a'])
+        buf_addf(&page->catalog.next, "%lu", number + 1);
+    started = page;
+}
+
+static void pages_pass(unsigned count)
+{
+    while (count--) {
+        time_passes(TICK_MS);
+        struct lifecycle_page *page = started;
+        started = NULL;
+        if (page)
+            page->done(page->arg);
+    }
+}
+
+static void set_rules(size_t bucket, struct lifecycle *to)
+{
+    settings[bucket].parsed[SETTING_LIFECYCLE] = to;
+    settings[bucket].number++;
+    table.changes++;
+}
+
+static void setup(void)
+{
+    master_is_new();
+    fake_config.lifecycle_day_ms = 24 * HOUR_MS;
+    fake_master.buckets = &table;
+    rules = calloc(1, sizeof *rules);
+    table.list = calloc(1, sizeof(struct bucket_list) + BUCKETS * sizeof(void *));
+    for (size_t i = 0; i < BUCKETS; i++) {
+        settings[i] = (struct bucket_settings){.bucket = {(char)('a' + i)}};
+        table.list->entries[table.list->count++] = &settings[i];
+        pages[i] = i ? 2 : 5;
+    }
+    job = lifecycle_job_new(&fake_worker);
+    set_rules(0, rules);
+    pages_pass(2);
+    ck_trace("a0 a1 ");
+}
+
+static void teardown(void)
+{
+    lifecycle_job_free(job);
+    free(table.list);
+    free(rules);
+}
+
+START_TEST(buckets_take_turns)
+{
+    set_rules(1, rules);
+    set_rules(2, rules);
+    pages_pass(20);
+    ck_trace("b0 c0 a2 b1 c1 a3 a4 ");
+    set_rules(2, rules);
+    pages_pass(20);
+    ck_trace("c0 c1 ");
+    time_passes(HOUR_MS);
+    pages_pass(20);
+    ck_trace("a0 b0 c0 a1 b1 c1 a2 a3 a4 ");
+}
+END_TEST
+
+START_TEST(new_rules_apply_to_the_pages_that_are_done)
+{
+    set_rules(0, rules);
+    pages_pass(20);
+    ck_trace("a2 a3 a4 a0 a1 a2 a3 a4 ");
+}
+END_TEST
+
+START_TEST(a_visit_ends_with_its_rules)
+{
+    set_rules(0, NULL);
+    pages_pass(20);
+    ck_trace("");
+}
+END_TEST
+
+START_TEST(a_new_term_starts_over)
+{
+    is_follower = true;
+    pages_pass(2);
+    ck_trace("");
+    is_follower = false;
+    pages_pass(20);
+    ck_trace("a0 a1 a2 a3 a4 ");
+    time_passes(HOUR_MS - 30 * TICK_MS);
+    ck_trace("");
+}
+END_TEST
+
+int main(void)
+{
+    const struct played tests[] = {{buckets_take_turns, 1},
+                                   {new_rules_apply_to_the_pages_that_are_done, 1},
+                                   {a_visit_ends_with_its_rules, 1},
+                                   {a_new_term_starts_over, 1},
+                                   {NULL, 0}};
+    return play_all("master_lifecycle_job", tests, setup, teardown);
+}

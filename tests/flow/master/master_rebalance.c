@@ -1,0 +1,627 @@
+/*
+ * REBALANCE and the spreading of copies, over fakes: the intent is durable before anything is
+ * copied, the new places before anything is deleted.
+ */
+#include "common/base/hashes/md5.h"
+#include "master/api/api.h"
+#include "master/copies/copy.h"
+#include "master/copies/fragment_calls.h"
+#include "master/copies/place_copies.h"
+#include "master/copies/place_fragments.h"
+#include "master/objects/edit.h"
+#include "master/repair/erasure/conversion_need.h"
+#include "master/repair/erasure/convert_key.h"
+#include "tests/flow/fakes/fake_fanout.h"
+#include "tests/flow/fakes/fake_health.h"
+#include "tests/flow/fakes/fake_history.h"
+#include "tests/flow/fakes/fake_http.h"
+#include "tests/flow/fakes/fake_index.h"
+#include "tests/flow/fakes/fake_keylock.h"
+#include "tests/flow/fakes/fake_loop.h"
+#include "tests/flow/fakes/fake_master.h"
+#include "tests/flow/fakes/fake_route.h"
+#include "tests/flow/fakes/fake_volumes.h"
+
+#define MD5   "00000000000000000000000000000001"
+#define OTHER "00000000000000000000000000000002"
+
+/* --- This store has no code, and the replicas are always the best form. --- */
+
+bool conversion_wants(const struct master *master UNUSED, const struct key *key UNUSED,
+                      const struct record *rec UNUSED)
+{
+    return false;
+}
+
+bool convert_key_start(struct worker *worker UNUSED, const char *request UNUSED,
+                       const struct key *key UNUSED, convert_key_done *done UNUSED,
+                       void *arg UNUSED)
+{
+    ck_abort_msg("an object is converted without need");
+}
+
+enum status place_fragments_start(struct worker *worker UNUSED, const char *request UNUSED,
+                                  const struct key *key UNUSED, struct record *rec UNUSED,
+                                  place_copies_done *done UNUSED, void (*use_replicas)(void *arg),
+                                  void *arg)
+{
+    use_replicas(arg);
+    return ST_OK;
+}
+
+enum status fragment_call_start(const struct fragment_call_spec *spec UNUSED,
+                                struct fragment_call **call UNUSED)
+{
+    ck_abort_msg("no object is large enough to be salvaged");
+}
+
+bool place_fragments_would_help(struct worker *worker UNUSED, const struct key *key UNUSED,
+                                const struct record *rec UNUSED)
+{
+    ck_abort_msg("no record has fragments");
+}
+
+/* --- copying, as far as the flow sees it --- */
+
+static struct {
+    bool cannot_start, pending;
+    size_t targets;
+    void (*done)(void *arg, enum status st, const bool *stored, uint64_t bytes);
+    void *arg;
+} copying;
+
+enum status copy_start(const struct copy_spec *spec)
+{
+    char text[512] = "";
+    size_t len = 0;
+    if (copying.cannot_start || memory_is_short())
+        return ST_NO_MEMORY;
+    for (size_t i = 0; i < spec->source_count; i++)
+        len += (size_t)snprintf(text + len, sizeof text - len, "%.2s", spec->sources[i]);
+    len += (size_t)snprintf(text + len, sizeof text - len, "->");
+    for (size_t i = 0; i < spec->target_count; i++)
+        len += (size_t)snprintf(text + len, sizeof text - len, "%.2s", spec->targets[i]);
+    note("copy:%s", text);
+    ck_assert_str_eq(spec->md5, strstr(fake_index.value, MD5) ? MD5 : "");
+    copying.pending = true;
+    copying.targets = spec->target_count;
+    copying.done = spec->done;
+    copying.arg = spec->arg;
+    return ST_OK;
+}
+
+/* A letter a target: Stored or Failed. */
+static void copying_ends(enum status st, const char *results)
+{
+    bool stored[ASKED_MAX];
+    ck_assert(copying.pending);
+    ck_assert_uint_eq(strlen(results), copying.targets);
+    for (size_t i = 0; i < copying.targets; i++)
+        stored[i] = results[i] == 'S';
+    copying.pending = false;
+    copying.done(copying.arg, st, stored, 100);
+}
+
+static void setup(void)
+{
+    master_is_new();
+    volumes_are(6);
+    memset(&questions, 0, sizeof questions);
+    memset(&copying, 0, sizeof copying);
+    memset(&fake_lock, 0, sizeof fake_lock);
+    fake_now = 1000;
+}
+
+static void teardown(void)
+{
+    ck_assert(!questions.pending && !copying.pending);
+    ck_assert_ptr_null(fake_index.pending);
+    ck_assert(!fake_lock.held);
+    client_free();
+}
+
+static void start(const char *value, const char *work)
+{
+    index_holds(value, work);
+    edit_request_start(&fake_worker, client_asks(), &fake_key, &rebalance_flow);
+}
+
+/* Behind the volumes' answers: the intent becomes durable (of the trace up to there `as` is
+ * expected; NULL: it is not looked at), then the copies end as copying_ends() has it, then their
+ * places become durable. */
+static void copies_are_made(const char *as, const char *results)
+{
+    index_commits();
+    if (as)
+        ck_trace(as);
+    copying_ends(ST_OK, results);
+    index_commits();
+}
+
+/* --- what becomes of the copies --- */
+
+START_TEST(copies_go_where_placement_wants_them)
+{
+    const char *old = "HASH" MD5 "v4:1,v2:1,v5:1";
+    start(old, "");
+    ck_trace("lock ask:HEAD(v2:1@0mkv,v4:1@0mkv,v5:1@0mkv) ");
+    volumes_answer("200 200=" MD5 " 200=" MD5);
+    ck_trace("commit ");
+    index_commits();
+    ck_index(old, "W1;garbage 0 mkv v1:1;garbage 0 mkv v3:1;"); /* before anything is written */
+    ck_trace("copy:v2v4v5->v1v3 ");
+    copying_ends(ST_OK, "SS");
+    ck_trace("commit ");
+    index_commits();
+    ck_index("HASH" MD5 "v1:1,v2:1,v3:1",
+             "W1;due 1700003000;garbage 0 mkv v4:1;garbage 0 mkv v5:1;");
+    ck_trace("unlock reply:204 ");
+    ck_assert(answer_has("Larder-Moved: 200"));
+    ck_assert(answer_has("Larder-Moved-Replicas: 2"));
+}
+END_TEST
+
+START_TEST(what_stands_right_stays)
+{
+    start("HASH" MD5 "v1:1,v2:1,v3:1", "");
+    volumes_all_answer("200");
+    index_commits();
+    ck_trace("lock ask:HEAD(v1:1@0mkv,v2:1@0mkv,v3:1@0mkv) commit unlock reply:204 ");
+    ck_index("HASH" MD5 "v1:1,v2:1,v3:1", "");
+    ck_assert(answer_has("Larder-Moved: 0"));
+    ck_assert(answer_has("Larder-Moved-Replicas: 0"));
+}
+END_TEST
+
+START_TEST(only_the_order_is_mended)
+{
+    start("L1 live 5 larder " MD5 " v3:1,v1:1,v2:1", "W1;garbage 4 larder v1:1;");
+    volumes_all_answer("200");
+    index_commits();
+    ck_index("L1 live 5 larder " MD5 " v1:1,v2:1,v3:1", "W1;garbage 4 larder v1:1;");
+}
+END_TEST
+
+START_TEST(some_targets_fail)
+{
+    start("HASH" MD5 "v4:1,v2:1,v5:1", "");
+    volumes_all_answer("200");
+    copies_are_made(NULL, "FS");
+    /* Nothing is given up while a place is not filled; what the failed one may have is garbage. */
+    ck_index("HASH" MD5 "v2:1,v3:1,v4:1,v5:1", "W1;garbage 0 mkv v1:1;");
+    ck_assert_int_eq(client.status, 204);
+}
+END_TEST
+
+START_TEST(lost_and_damaged_copies_are_made_anew)
+{
+    start("HASH" MD5 "v1:1,v2:1,v3:1", "");
+    volumes_answer("404 200=" OTHER " 200");
+    ck_assert_str_eq(fake_index.work, "");
+    index_commits();
+    ck_index("HASH" MD5 "v1:1,v2:1,v3:1", "W1;missing 3;"); /* until they have been copied */
+    ck_assert(strstr(trace, "copy:v3->v1v2 ") != NULL);
+    copying_ends(ST_OK, "SS");
+    index_commits();
+    ck_index("HASH" MD5 "v1:1,v2:1,v3:1", "");
+}
+END_TEST
+
+START_TEST(a_volume_that_is_away_is_believed)
+{
+    fake_volumes[1].state = VOLUME_DOWN;
+    start("HASH" MD5 "v1:1,v2:1", "W1;few 2;since 1700000000;");
+    ck_trace("lock ask:HEAD(v1:1@0mkv) ");
+    volumes_answer("200");
+    copies_are_made("commit copy:v1->v3 ", "S");
+    ck_index("HASH" MD5 "v1:1,v2:1,v3:1", "");
+}
+END_TEST
+
+/* Neither silence nor an error is proof that a copy is gone. */
+START_TEST(a_volume_that_fails_is_believed)
+{
+    start("HASH" MD5 "v1:1,v2:1,v3:1", "");
+    volumes_answer("200 - 500");
+    index_commits();
+    ck_trace("lock ask:HEAD(v1:1@0mkv,v2:1@0mkv,v3:1@0mkv) commit unlock reply:204 ");
+    ck_index("HASH" MD5 "v1:1,v2:1,v3:1", "");
+}
+END_TEST
+
+START_TEST(too_few_volumes_for_all_copies)
+{
+    volumes_are(2);
+    start("HASH" MD5 "v1:1", "W1;few 2;since 1700000000;");
+    volumes_answer("200");
+    copies_are_made(NULL, "S");
+    ck_index("HASH" MD5 "v1:1,v2:1", "W1;few 2;since 1700000000;");
+}
+END_TEST
+
+/* Two copies are gone; one place could be filled again. What was tried at the other may still come
+ * there (its volume fetches it by itself), so it is not forgotten. */
+START_TEST(a_location_without_its_copy_is_not_forgotten)
+{
+    start("HASH" MD5 "v1:1,v2:1,v3:1", "");
+    volumes_answer("404 404 200");
+    copies_are_made(NULL, "FS");
+    ck_index("HASH" MD5 "v2:1,v3:1",
+             "W1;few 2;since 1700000000;due 1700003000;garbage 0 mkv v1:1;");
+}
+END_TEST
+
+/* All wanted places are in the record, and only a copy elsewhere has answered. That is one copy too
+ * many as soon as the others have, so the key is looked at again. */
+START_TEST(the_only_copy_that_was_seen_stays)
+{
+    start("HASH" MD5 "v1:1,v2:1,v3:1,v4:1", "");
+    volumes_answer("500 500 500 200");
+    index_commits();
+    ck_index("HASH" MD5 "v1:1,v2:1,v3:1,v4:1", "W1;suspect;since 1700000000;");
+}
+END_TEST
+
+START_TEST(unlinked_stays_unlinked)
+{
+    start("DELETEDHASH" MD5 "v1:1,v2:1,v4:1", "");
+    volumes_all_answer("200");
+    index_commits();
+    copying_ends(ST_OK, "S");
+    ck_assert(strstr(trace, "copy:v1v2v4->v3 ask:UNLINK(v3:1@0mkv) ") != NULL);
+    volumes_answer("-"); /* the index is what counts */
+    index_commits();
+    ck_index("DELETEDHASH" MD5 "v1:1,v2:1,v3:1", "W1;due 1700003000;garbage 0 mkv v4:1;");
+}
+END_TEST
+
+/* --- copies that do not count, as those of a volume that is drained --- */
+
+static void drain(size_t i)
+{
+    fake_volumes[i].discounted = true;
+    fake_volumes[i].state = VOLUME_READ_ONLY;
+}
+
+START_TEST(a_drained_volume_is_not_asked)
+{
+    drain(0);
+    start("HASH" MD5 "v1:1,v2:1,v3:1", "W1;few 3;since 1700000000;");
+    ck_trace("lock ask:HEAD(v2:1@0mkv,v3:1@0mkv) ");
+    volumes_all_answer("200");
+    /* It is the last source: where the others turn out to be damaged. */
+    copies_are_made("commit copy:v2v3v1->v4 ", "S");
+    ck_index("HASH" MD5 "v2:1,v3:1,v4:1", "W1;due 1700003000;garbage 0 mkv v1:1;");
+}
+END_TEST
+
+/* The job has put the volume last, and only another round can restore the order. */
+START_TEST(a_volume_that_counts_again_meanwhile_leaves_work)
+{
+    volumes_are(3);
+    volume_at("v1:1")->state = VOLUME_FOREIGN;
+    volume_at("v1:1")->discounted = true;
+    start("HASH" MD5 "v1:1,v2:1,v3:1", "W1;few 3;since 1700000000;");
+    volume_at("v1:1")->state = VOLUME_UP;
+    volume_at("v1:1")->discounted = false;
+    volumes_all_answer("200");
+    index_commits();
+    ck_index("HASH" MD5 "v2:1,v3:1,v1:1", "W1;few 3;since 1700000000;");
+}
+END_TEST
+
+START_TEST(a_drained_volume_has_the_only_copy)
+{
+    static const char *const answers[] = {"404", "-", ("200=" OTHER)};
+    static const char *const again[] = {"404 200=" MD5, "- 200=" MD5, "200=" OTHER " 200=" MD5};
+    drain(0);
+    start("HASH" MD5 "v1:1,v2:1", "W1;few 1;since 1700000000;");
+    ck_trace("lock ask:HEAD(v2:1@0mkv) ");
+    volumes_answer(answers[_i]);
+    ck_trace("ask:HEAD(v2:1@0mkv,v1:1@0mkv) ");
+    volumes_answer(again[_i]);
+    /* A volume that does not answer is believed, and is no source. */
+    copies_are_made(_i == 1 ? "commit copy:v1->v3v4 " : "commit copy:v1->v2v3v4 ",
+                    _i == 1 ? "SF" : "FSS");
+    /* While a place is not filled nothing is given up. */
+    ck_index(_i == 1 ? "HASH" MD5 "v2:1,v3:1,v1:1" : "HASH" MD5 "v3:1,v4:1,v1:1",
+             _i == 1 ? "W1;few 3;since 1700000000;garbage 0 mkv v4:1;"
+                     : "W1;few 3;since 1700000000;due 1700003000;garbage 0 mkv v2:1;");
+}
+END_TEST
+
+START_TEST(a_key_with_only_drained_copies)
+{
+    drain(0);
+    drain(1);
+    start("HASH" MD5 "v1:1,v2:1", "W1;few 1;since 1700000000;");
+    ck_trace("lock ask:HEAD(v1:1@0mkv,v2:1@0mkv) ");
+    volumes_answer("404 404");
+    ck_assert(strstr(trace, "unlock reply:503 ") != NULL); /* nobody is asked twice */
+}
+END_TEST
+
+/* Each copy of a suspect is looked at, and what a copy says against the index is not sent on. */
+START_TEST(a_suspect_on_a_drained_volume)
+{
+    drain(0);
+    start("HASH" MD5 "v1:1,v2:1", "W1;few 2;suspect;since 1700000000;");
+    ck_trace("lock ask:HEAD(v2:1@0mkv,v1:1@0mkv) ");
+    volumes_answer("200=" MD5 " 200=" OTHER);
+    copies_are_made("commit copy:v2->v3v4 ", "SS");
+    ck_index("HASH" MD5 "v2:1,v3:1,v4:1", "W1;due 1700003000;garbage 0 mkv v1:1;");
+}
+END_TEST
+
+/* --- refusals and failures --- */
+
+START_TEST(refuses_what_is_not_there)
+{
+    static const char *const values[] = {"", "", "", "L1 garbled"};
+    static const char *const works[] = {"", "W1;garbage 0 larder v1:1;", "W1;tombstone 1;", ""};
+    start(values[_i], works[_i]);
+    ck_trace(_i < 3 ? "lock unlock reply:404 " : "lock unlock reply:500 ");
+    ck_index(values[_i], works[_i]);
+}
+END_TEST
+
+START_TEST(no_copy_can_be_found)
+{
+    start("HASH" MD5 "v1:1,v2:1,v3:1", "");
+    volumes_answer(_i ? "404 404 404" : "- - -");
+    ck_assert(strstr(trace, " unlock reply:503 ") != NULL); /* the key is known: not a 404 */
+    ck_index("HASH" MD5 "v1:1,v2:1,v3:1", "");
+}
+END_TEST
+
+START_TEST(a_step_fails)
+{
+    /* The mark of an unlinked key is a question of its own. */
+    const char *old = _i == 4 ? "DELETEDHASH" MD5 "v1:1,v2:1,v4:1" : "HASH" MD5 "v1:1,v2:1,v4:1";
+    const char *intent = "W1;garbage 0 mkv v3:1;";
+    questions.fail_at = _i == 0 ? 1 : _i == 4 ? 2 : 0;
+    fake_index.fail_at = 0;
+    copying.cannot_start = _i == 2;
+    start(old, "");
+    fake_index.fail_at = _i == 1 ? 1 : _i == 5 ? 2 : 0;
+    fake_index.fail_with = ST_NO_SPACE;
+    if (questions.pending)
+        volumes_all_answer("200");
+    if (fake_index.pending)
+        index_commits();
+    if (copying.pending)
+        copying_ends(_i == 3 ? ST_UNAVAILABLE : ST_OK, _i == 3 ? "F" : "S");
+    if (questions.pending)
+        volumes_answer("");
+    if (fake_index.pending)
+        index_commits();
+    static const int statuses[] = {500, 507, 500, 503, 500, 507};
+    ck_assert_int_eq(client.status, statuses[_i]);
+    ck_assert_uint_eq(count_words(trace, "unlock"), 1);
+    ck_index(old, _i < 2 ? "" : intent); /* the value stands where it stood */
+}
+END_TEST
+
+/* The destination notices the corruption, because the source volume has not checked the file. */
+START_TEST(a_corrupt_source_is_unavailable)
+{
+    start("HASH" MD5 "v1:1,v2:1,v4:1", "");
+    volumes_all_answer("200");
+    index_commits();
+    copying_ends(ST_CORRUPT, "F");
+    ck_assert_int_eq(client.status, 503);
+}
+END_TEST
+
+/* --- place_copies_would_help --- */
+
+static bool would_help(const char *value)
+{
+    struct record rec;
+    record_init(&rec);
+    ck_assert_int_eq(record_decode(&rec, value, strlen(value), NULL, 0), ST_OK);
+    bool helps = place_copies_would_help(&fake_worker, &fake_key, &rec);
+    record_free(&rec);
+    return helps;
+}
+
+START_TEST(knows_when_it_would_help)
+{
+    volumes_are(3);
+    ck_assert(would_help("v1:1,v2:1"));
+    fake_volumes[2].state = VOLUME_FULL;
+    ck_assert(!would_help("v1:1,v2:1"));
+    ck_assert(would_help("v1:1,v2:1,v3:1")); /* enough: they need not be called too few */
+    fake_volumes[2].discounted = true;
+    ck_assert(!would_help("v1:1,v2:1,v3:1"));
+}
+END_TEST
+
+static void play_without_memory(unsigned k)
+{
+    setup();
+    memory_arm(k);
+    start("HASH" MD5 "v4:1,v2:1,v5:1", "");
+    while (client.req) {
+        if (questions.pending)
+            volumes_all_answer("200");
+        else if (fake_index.pending)
+            index_commits();
+        else
+            copying_ends(ST_OK, "SS");
+    }
+    memory.left = 0;
+    ck_assert_uint_eq(client.answers, 1);
+    ck_assert_uint_eq(count_words(trace, "lock"), count_words(trace, "unlock"));
+    bool moved = strcmp(fake_index.value, "HASH" MD5 "v1:1,v2:1,v3:1") == 0;
+    ck_assert(moved || strcmp(fake_index.value, "HASH" MD5 "v4:1,v2:1,v5:1") == 0);
+    ck_assert_int_eq(client.status, moved ? 204 : 500);
+}
+
+START_TEST(memory_may_run_out_anywhere)
+{
+    memory_sweep(play_without_memory);
+}
+END_TEST
+
+/* The record that a failed spread leaves to its caller, who may save it: no copy that it counts on
+ * is garbage, and none that may be there is forgotten. */
+static unsigned spreads;
+static enum status place_copies_status;
+
+static void has_spread(void *arg UNUSED, enum status st, size_t replicas UNUSED,
+                       uint64_t bytes UNUSED)
+{
+    spreads++;
+    place_copies_status = st;
+}
+
+static void play_spread_without_memory(unsigned k)
+{
+    struct record rec;
+    setup();
+    index_holds("HASH" MD5 "v4:1,v2:1,v5:1", "");
+    ck_assert_int_eq(read_index(&rec, true), ST_OK);
+    spreads = 0;
+    memory_arm(k);
+    enum status st = place_copies_start(&fake_worker, "test", &fake_key, &rec, has_spread, NULL);
+    while (questions.pending || fake_index.pending || copying.pending) {
+        if (questions.pending)
+            volumes_all_answer("200");
+        else if (fake_index.pending)
+            index_commits();
+        else
+            copying_ends(ST_OK, "SS");
+    }
+    memory.left = 0;
+    ck_assert_uint_eq(spreads, st == ST_OK);
+    for (size_t i = 0; i < rec.garbage.count; i++)
+        ck_assert(!record_has_file(&rec, replica_at(rec.garbage.list[i].location)));
+    ck_assert_uint_eq(rec.location_count, 3);
+    ck_assert(st || place_copies_status || record_has_file(&rec, replica_at("v1:1")));
+    if (copying.targets && place_copies_status)
+        ck_assert_uint_eq(rec.garbage.count, 2); /* what was copied already */
+    record_free(&rec);
+}
+
+START_TEST(a_failed_spread_leaves_a_good_record)
+{
+    memory_sweep(play_spread_without_memory);
+}
+END_TEST
+
+#define LIVE(files) "L1 live 7 larder " MD5 " " files
+#define THREE       "v1:1,v2:1,v3:1"
+#define MIXED       "L2 live 7 larder " MD5 " replica@v1:1,replica@v2:1,replica@v3:1,1of2+1@v4:1"
+
+static const struct move {
+    const char *name, *before, *work;
+    const char *responses, *copy, *results; /* For the HEADs, and for the copy if there is one. */
+    const char *again;                      /* The responses to a second round of HEADs. */
+    const char *after;                      /* The record, unless it stays as it is. */
+    size_t volumes;                         /* The number of volumes, unless it is 6. */
+    uint64_t size;                          /* The size in the index, if it has one. */
+    enum volume_state first;                /* The state of the first volume, unless it is up. */
+    bool flagged;
+} moves[] = {
+    {"all are confirmed", LIVE(THREE ",v4:1"), "", "200 200 200 200", .after = LIVE(THREE)},
+    {"one times out", LIVE(THREE ",v4:1"), "", "200 - 200 200", .flagged = true},
+    {"one is down", LIVE(THREE ",v4:1"), "", "200 200 200", .first = VOLUME_DOWN, .flagged = true},
+    {"a corrupt one is not confirmed", LIVE(THREE ",v4:1"), "W1;suspect;corrupt 1;",
+     "200 404 200 200", "v3v4->v1v2", "FS", .flagged = true},
+    {"a corrupt one is replaced", LIVE(THREE ",v4:1"), "W1;suspect;corrupt 1;", "200 200 200 200",
+     "v2v3v4->v1", "S", .after = LIVE(THREE)},
+    {"it is not replaced without an MD5", "L1 live 7 larder - " THREE, "W1;suspect;corrupt 1;",
+     "200 200 200", .flagged = true},
+    {"the only source is not overwritten", LIVE("v1:1"), "W1;suspect;corrupt 1;", "200", "v1->v2v3",
+     "SS", .after = LIVE(THREE), .flagged = true},
+    {"a quarantined one stays listed", LIVE(THREE), "", "404q 404 200", "v3->v1v2", "FS",
+     .flagged = true},
+    {"a drain has too few volumes", LIVE("v2:1,v3:1,v1:1"), "", "200 200", .volumes = 3,
+     .first = VOLUME_DRAINING, .flagged = true},
+    {"a copy confirms its only source", LIVE(THREE), "", "200", "v2->v4", "S",
+     .after = LIVE("v2:1,v3:1,v4:1"), .size = 1, .first = VOLUME_DRAINING},
+    {"a failed copy confirms nothing", LIVE("v2:1,v3:1,v4:1,v1:1"), "", "200 404", "v2->v4", "F",
+     "- 200 200", .size = 1, .first = VOLUME_DRAINING, .flagged = true},
+    {"no copy confirms nothing", LIVE("v2:1,v3:1,v4:1,v1:1"), "", "200 200", .again = "- 200 200",
+     .size = 1, .first = VOLUME_DRAINING, .flagged = true},
+    {"a copy without an MD5 confirms nothing", "L1 live 7 larder - " THREE, "", "200 200",
+     "v2v3v1->v4", "S", .after = "L1 live 7 larder - v2:1,v3:1,v4:1", .size = 1,
+     .first = VOLUME_DRAINING},
+    {"a suspect's source is checked", LIVE(THREE), "W1;suspect;", "200 200 200", "v2v3v1->v4", "S",
+     .after = LIVE("v2:1,v3:1,v4:1"), .size = 1, .first = VOLUME_DRAINING},
+    {"replicas replace a fragment", MIXED, "", "200 200 200", .after = LIVE(THREE),
+     .first = VOLUME_FULL},
+    {"an unclaimed replica does not", MIXED, "", "200 200 200", .first = VOLUME_READ_ONLY,
+     .flagged = true},
+};
+
+static void play_move(const struct move *row)
+{
+    static struct meta meta = {.headers = ""};
+    SCOPED_RECORD rec = {0};
+    SCOPED_BUF text = BUF_INIT;
+    volumes_are(row->volumes ? row->volumes : FAKE_VOLUMES);
+    fake_volumes[0].state = row->first ? row->first : VOLUME_UP;
+    fake_volumes[0].discounted = row->first == VOLUME_DRAINING;
+    index_holds(row->before, row->work);
+    meta.stored_size = row->size;
+    fake_index.meta = row->size ? &meta : NULL;
+    spreads = 0;
+    ck_assert(!read_index(&rec, true));
+    ck_assert(!place_copies_start(&fake_worker, "test", &fake_key, &rec, has_spread, NULL));
+    volumes_answer(row->responses);
+    if (fake_index.pending)
+        index_commits();
+    if (row->copy) {
+        ck_assert_msg(strstr(trace, row->copy), "%s: %s", row->name, trace);
+        copying_ends(strchr(row->results, 'S') ? ST_OK : ST_UNAVAILABLE, row->results);
+    }
+    if (row->again)
+        volumes_answer(row->again);
+    ck_assert_msg(spreads == 1 && !place_copies_status, "%s: %s", row->name, trace);
+    ck_assert(record_encode(&rec, &fake_key, &text));
+    ck_assert_msg(!strcmp(text.data, row->after ? row->after : row->before), "%s: %s", row->name,
+                  text.data);
+    ck_assert_msg((rec.suspect || rec.under_replicated) == row->flagged, "%s: the flags are wrong",
+                  row->name);
+}
+
+START_TEST(a_file_is_dropped_only_for_confirmed_replicas)
+{
+    for (size_t i = 0; i < sizeof moves / sizeof *moves; i++) {
+        setup();
+        play_move(&moves[i]);
+    }
+}
+END_TEST
+
+int main(void)
+{
+    const struct played tests[] = {{copies_go_where_placement_wants_them, 1},
+                                   {what_stands_right_stays, 1},
+                                   {only_the_order_is_mended, 1},
+                                   {some_targets_fail, 1},
+                                   {a_location_without_its_copy_is_not_forgotten, 1},
+                                   {the_only_copy_that_was_seen_stays, 1},
+                                   {lost_and_damaged_copies_are_made_anew, 1},
+                                   {a_volume_that_is_away_is_believed, 1},
+                                   {a_volume_that_fails_is_believed, 1},
+                                   {too_few_volumes_for_all_copies, 1},
+                                   {unlinked_stays_unlinked, 1},
+                                   {refuses_what_is_not_there, 4},
+                                   {a_drained_volume_is_not_asked, 1},
+                                   {a_volume_that_counts_again_meanwhile_leaves_work, 1},
+                                   {a_drained_volume_has_the_only_copy, 3},
+                                   {a_key_with_only_drained_copies, 1},
+                                   {a_suspect_on_a_drained_volume, 1},
+                                   {no_copy_can_be_found, 2},
+                                   {a_step_fails, 6},
+                                   {a_corrupt_source_is_unavailable, 1},
+                                   {knows_when_it_would_help, 1},
+                                   {memory_may_run_out_anywhere, 1},
+                                   {a_failed_spread_leaves_a_good_record, 1},
+                                   {a_file_is_dropped_only_for_confirmed_replicas, 1},
+                                   {NULL, 0}};
+    return play_all("master_rebalance", tests, setup, teardown);
+}

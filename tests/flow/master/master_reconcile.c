@@ -1,0 +1,226 @@
+/* Who may bring a restored index and the volumes together, over fakes: one at a time. */
+#include "common/format/entry.h"
+#include "common/format/objects/stored_headers.h"
+#include "master/admin/admin.h"
+#include "master/repair/janitor.h"
+#include "master/shards/restored.h"
+#include "master/shards/shard_requests.h"
+#include "master/volumes/disks.h"
+#include "master/volumes/registry.h"
+#include "master/volumes/volumes.h"
+#include "tests/flow/fakes/fake_http.h"
+#include "tests/flow/fakes/fake_index.h"
+#include "tests/flow/fakes/fake_loop.h"
+#include "tests/flow/fakes/fake_master.h"
+
+enum { MINUTE = 60000 };
+
+void index_change_owning(struct index_change *change UNUSED)
+{
+    ck_assert_msg(!fake_index.restored, "only the end of a repair protects the older files");
+}
+
+void index_change_restored(struct index_change *change UNUSED, bool restored)
+{
+    fake_index.restored = restored;
+}
+
+void index_change_reconciling(struct index_change *change UNUSED)
+{
+    fake_index.restored = true;
+}
+
+void index_change_known_epoch(struct index *index UNUSED, struct index_change *change UNUSED,
+                              const struct epoch *epoch UNUSED)
+{
+}
+
+void volumes_each_owner(struct volumes *volumes UNUSED,
+                        void (*fn)(void *arg, const char *volume, const struct epoch *owner,
+                                   bool heard) UNUSED,
+                        void *arg UNUSED)
+{
+}
+
+void volumes_will_be_claimed(struct volumes *volumes UNUSED)
+{
+}
+
+/* No disk is given up. */
+void disks_read(struct volume_facts *facts UNUSED, const struct json *json UNUSED)
+{
+}
+
+bool volumes_find(struct volumes *volumes UNUSED, const char *text UNUSED,
+                  char name[VOLUME_NAME_MAX + 1] UNUSED)
+{
+    return false;
+}
+
+bool volumes_facts(struct volumes *volumes UNUSED, const char *name UNUSED,
+                   struct volume_facts *facts UNUSED)
+{
+    return false;
+}
+
+void registry_submit(struct registry *registry UNUSED, struct registry_change *change UNUSED)
+{
+    ck_abort_msg("no volume changes");
+}
+
+void registry_change_free(struct registry_change *change UNUSED)
+{
+}
+
+/* The store has no shards. */
+bool shards_is_placed(struct shards *shards UNUSED, const struct key *key UNUSED)
+{
+    return true;
+}
+
+void shards_seek(struct worker *worker UNUSED, void (*done)(void *arg, enum status st), void *arg)
+{
+    done(arg, ST_INTERNAL);
+}
+
+void shards_purge(struct worker *worker UNUSED, void (*done)(void *arg, enum status st), void *arg)
+{
+    done(arg, ST_INTERNAL);
+}
+
+void volumes_count_states(struct volumes *volumes UNUSED, size_t *writable, size_t *checked,
+                          size_t *full)
+{
+    *writable = *checked = *full = 0;
+}
+
+static size_t unchecked_volumes;
+
+size_t volumes_members(struct volumes *volumes UNUSED)
+{
+    return unchecked_volumes;
+}
+
+void janitor_request_sweep(struct janitor *janitor UNUSED)
+{
+    note("sweep");
+}
+
+/* The status of the answer. */
+static int says(const char *name, const char *what)
+{
+    client.repair = name;
+    client.query = what;
+    reconcile_start(&fake_worker, client_asks());
+    if (fake_index.pending)
+        index_commits();
+    ck_assert_uint_eq(client.answers, 1);
+    return client.status;
+}
+
+/* Nobody is at it. */
+static void setup(void)
+{
+    master_is_new();
+    index_holds("", "");
+    fake_index.restored = true;
+    client.path = "/admin/reconcile";
+    time_passes(MINUTE);
+    ck_assert_int_eq(says(NULL, "renew"), 204);
+}
+
+START_TEST(one_at_a_time)
+{
+    ck_assert_int_eq(says("a", "begin"), 204);
+    ck_assert_int_eq(says("b", "begin"), 409);
+    ck_assert_int_eq(says(NULL, "renew"), 409);
+    ck_assert_int_eq(says("b", "leave"), 204); /* who has not got it */
+    ck_assert_int_eq(says("b", "renew"), 409);
+    ck_assert_int_eq(says("a", "leave"), 204);
+    ck_assert_int_eq(says("b", "renew"), 204);
+    trace[0] = 0;
+    ck_assert_int_eq(says("b", "end"), 204);
+    ck_trace("commit sweep reply:204 ");
+    ck_assert_int_eq(says("b", "renew"), 409); /* it is restored no more */
+    ck_assert_int_eq(says("a", "begin"), 204);
+}
+END_TEST
+
+START_TEST(one_that_says_nothing_is_forgotten)
+{
+    ck_assert_int_eq(says("a", "renew"), 204);
+    time_passes(MINUTE - 1);
+    ck_assert_int_eq(says("a", "renew"), 204);
+    time_passes(MINUTE - 1);
+    ck_assert_int_eq(says("b", "renew"), 409);
+    time_passes(1);
+    ck_assert_int_eq(says("b", "renew"), 204);
+    ck_assert_int_eq(says("a", "renew"), 409);
+}
+END_TEST
+
+/* Whoever has no name is kept out by one who has, and keeps nobody out. */
+START_TEST(without_a_name)
+{
+    char name[66];
+    memset(name, 'x', sizeof name - 1);
+    name[sizeof name - 1] = '\0';
+    ck_assert_int_eq(says(NULL, "renew"), 204);
+    ck_assert_int_eq(says(name, "renew"), 409); /* too long for one */
+    ck_assert_int_eq(says(name + 1, "renew"), 204);
+    ck_assert_int_eq(says("", "renew"), 409);
+}
+END_TEST
+
+/* The index must record who owns each disk, or the master could not claim it afterwards. */
+START_TEST(begin_waits_for_unchecked_volumes)
+{
+    unchecked_volumes = 1;
+    client.repair = "a";
+    client.query = "begin";
+    reconcile_start(&fake_worker, client_asks());
+    time_passes(1000);
+    ck_assert(!fake_index.pending);
+    unchecked_volumes = 0;
+    time_passes(1000);
+    index_commits();
+    ck_assert_int_eq(client.status, 204);
+}
+END_TEST
+
+START_TEST(long_labels_fit_into_a_log_entry)
+{
+    SCOPED_BUF headers = BUF_INIT, body = BUF_INIT;
+    buf_addf(&headers, STORED_ENCRYPTED ": 1\n" INDEXED_LABEL ": %0130000d\nExpires: 0\n", 1);
+    const struct meta meta = {.headers = headers.data};
+    fake_index.meta = &meta;
+    fake_index.meta_is_of_version = true;
+    for (int i = 0; i < 20; i++)
+        buf_addf(&body,
+                 "%s{\"key\":\"/b/%d\",\"value\":\"L1 live 9 larder - v1:1\",\"known\":true}",
+                 i ? "," : "{\"records\":[", i);
+    buf_adds(&body, "]}");
+    client.query = "";
+    client.length = (int64_t)body.len;
+    reconcile_start(&fake_worker, client_asks());
+    (void)client_sends(body.data, body.len);
+    client_ends(ST_OK);
+    const struct buf *ops = &fake_index.pending->ops;
+    const char *last = STORED_ENCRYPTED ": 1\nExpires: 0\n";
+    ck_assert(ops->len > headers.len && ops->len <= ENTRY_OPS_MAX);
+    ck_assert_str_eq(ops->data + ops->len - strlen(last), last);
+    index_commits();
+    ck_assert_int_eq(client.status, 204);
+}
+END_TEST
+
+int main(void)
+{
+    const struct played tests[] = {{one_at_a_time, 1},
+                                   {one_that_says_nothing_is_forgotten, 1},
+                                   {without_a_name, 1},
+                                   {begin_waits_for_unchecked_volumes, 1},
+                                   {long_labels_fit_into_a_log_entry, 1},
+                                   {NULL, 0}};
+    return play_all("master_reconcile", tests, setup, client_free);
+}

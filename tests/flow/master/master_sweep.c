@@ -1,0 +1,434 @@
+/* The index is looked through for keys with too few copies that count, over fakes. */
+#include "common/base/buf.h"
+#include "common/protocol/store_status.h"
+#include "master/repair/flag.h"
+#include "master/repair/janitor.h"
+#include "master/repair/sweep.h"
+#include "tests/flow/fakes/fake_cursor.h"
+#include "tests/flow/fakes/fake_loop.h"
+#include "tests/flow/fakes/fake_master.h"
+#include "tests/flow/fakes/fake_pool.h"
+#include "tests/flow/fakes/fake_volumes.h"
+
+enum { AT_ONCE = 128, PAGE = 256 };
+
+static uint64_t loss_count;
+static size_t keeping;
+
+uint64_t volumes_loss_count(struct volumes *volumes UNUSED)
+{
+    return loss_count;
+}
+
+size_t volumes_keeping(struct volumes *volumes UNUSED)
+{
+    return keeping;
+}
+
+/* --- changes, which are made at once but where the test has them wait --- */
+
+static struct {
+    bool wait;
+    struct index_change *pending;
+    enum status fails;
+} commits;
+
+void index_change_begin(struct index_change *change, struct loop *loop UNUSED,
+                        void (*committed)(void *arg, enum status st), void *arg)
+{
+    change->committed = committed;
+    change->arg = arg;
+}
+
+void index_change_free(struct index_change *change)
+{
+    ck_assert_ptr_ne(change, commits.pending);
+}
+
+void index_commit(struct index *index UNUSED, struct index_change *change)
+{
+    ck_assert_ptr_null(commits.pending);
+    ck_assert_uint_eq(change->ops.len, 0);
+    if (commits.wait)
+        commits.pending = change;
+    else
+        change->committed(change->arg, commits.fails);
+}
+
+static inline void it_is_committed(void)
+{
+    struct index_change *change = commits.pending;
+    ck_assert_ptr_nonnull(change);
+    commits.pending = NULL;
+    change->committed(change->arg, commits.fails);
+}
+
+enum status index_get_all(struct index *index UNUSED, const struct key *key,
+                          struct record *rec UNUSED)
+{
+    note("get%s", key->bytes);
+    return ST_CORRUPT;
+}
+
+void janitor_wake(struct janitor *janitor UNUSED)
+{
+}
+
+/* --- flags, as far as the sweep sees them --- */
+
+static struct {
+    unsigned started, under_way, most;
+    unsigned fail_at; /* cannot be started; 0: none */
+    char last[16];
+    void (*flagged)(void *arg, enum status st);
+    void *args[AT_ONCE]; /* of those under way */
+} flags;
+
+bool flag_start(struct worker *worker UNUSED, const struct key *key, enum flag_reason reason,
+                void (*flagged)(void *arg, enum status st), void *arg)
+{
+    ck_assert_int_eq(reason, FLAG_UNDER_REPLICATED);
+    if (++flags.started == flags.fail_at)
+        return false;
+    ck_assert_int_gt(strcmp(key->bytes, flags.last), 0); /* each once, in order */
+    memcpy(flags.last, key->bytes, key->len + 1);
+    ck_assert_uint_lt(flags.under_way, AT_ONCE);
+    flags.args[flags.under_way++] = arg;
+    flags.most = flags.under_way > flags.most ? flags.under_way : flags.most;
+    flags.flagged = flagged;
+    return true;
+}
+
+static void one_is_flagged(enum status st)
+{
+    ck_assert_uint_gt(flags.under_way, 0);
+    flags.flagged(flags.args[--flags.under_way], st);
+}
+
+/* --- sweeps --- */
+
+#define VALUE "v1:1,v2:1,v3:1"
+#define FEW   "v1:1,v2:1"
+
+static struct sweep *sweep;
+static struct worker loops[3];
+
+static void setup(void)
+{
+    master_is_new();
+    fake_master.workers = loops;
+    fake_master.worker_count = sizeof loops / sizeof *loops;
+    memset(&commits, 0, sizeof commits);
+    fake_posts.wait = false;
+    volumes_are(6);
+    keys_are(0, VALUE);
+    memset(&flags, 0, sizeof flags);
+    memset(&fake_pool, 0, sizeof fake_pool);
+    loss_count = 1;
+    keeping = 6;
+    sweep = sweep_new(&fake_worker);
+    ck_assert_ptr_nonnull(sweep);
+}
+
+static void teardown(void)
+{
+    ck_assert(sweep_idle(sweep));
+    ck_assert_ptr_null(fake_pool.job);
+    sweep_free(sweep);
+    sweep = NULL;
+    ck_assert_ptr_null(fake_timers);
+    ck_assert_uint_eq(fake_cursor.open, 0);
+}
+
+static struct status_sweep report(void)
+{
+    struct status_sweep is;
+    sweep_fill_status(sweep, &is);
+    return is;
+}
+
+static bool runs(void)
+{
+    return report().running;
+}
+
+/* A volume is lost, and its copies count no more. */
+static void volume_is_lost(void)
+{
+    fake_volumes[0].discounted = true;
+    loss_count++;
+    keeping--;
+}
+
+/* Everything that is under way comes to its end. */
+static void runs_to_the_end(void)
+{
+    while (fake_pool.job || flags.under_way)
+        if (fake_pool.job)
+            pool_runs();
+        else
+            one_is_flagged(ST_OK);
+    ck_assert(sweep_idle(sweep));
+}
+
+/* Begins another only where the last did not come to its end, and not at once. */
+static bool begins_again(void)
+{
+    memset(flags.last, 0, sizeof flags.last);
+    time_passes(1000);
+    sweep_tick(sweep);
+    return fake_pool.job != NULL;
+}
+
+START_TEST(no_reason)
+{
+    keys_are(3, FEW);
+    sweep_tick(sweep);
+    ck_assert(!fake_pool.job && !runs());
+}
+END_TEST
+
+START_TEST(a_volume_is_lost)
+{
+    keys_are(3 * PAGE + 1, VALUE);
+    volume_is_lost();
+    sweep_tick(sweep);
+    ck_assert(runs());
+    sweep_tick(sweep); /* runs already */
+    runs_to_the_end();
+    ck_assert_uint_eq(flags.started, 3 * PAGE + 1);
+    ck_assert_uint_eq(flags.most, AT_ONCE);
+    ck_assert(!report().running && report().keys == 769 && report().flagged == 769 &&
+              report().finished == 1700000000);
+    ck_assert(!begins_again());
+}
+END_TEST
+
+START_TEST(demanded)
+{
+    keys_are(40007, VALUE);
+    fake_cursor.every = 1000;
+    fake_cursor.other = FEW;
+    sweep_request(sweep);
+    ck_assert(runs()); /* from then on, for who waits for its end */
+    sweep_tick(sweep);
+    pool_runs();
+    ck_assert_uint_lt(fake_cursor.read, 40007); /* the pool has other work, too */
+    runs_to_the_end();
+    ck_assert(report().keys == 40007 && report().flagged == 41);
+    ck_assert(!begins_again());
+}
+END_TEST
+
+/* With two volumes left nothing can have three copies. */
+START_TEST(fewer_volumes_than_copies)
+{
+    keys_are(9, FEW);
+    keeping = 2;
+    sweep_request(sweep);
+    sweep_tick(sweep);
+    runs_to_the_end();
+    ck_assert_uint_eq(flags.started, 0);
+}
+END_TEST
+
+START_TEST(another_volume_is_lost_meanwhile)
+{
+    keys_are(5, VALUE);
+    volume_is_lost();
+    sweep_tick(sweep);
+    pool_runs();
+    loss_count++;
+    runs_to_the_end();
+    ck_assert(begins_again());
+    runs_to_the_end();
+    ck_assert_uint_eq(flags.started, 10);
+    ck_assert(!begins_again());
+}
+END_TEST
+
+/* A record that nobody understands hides none behind it. */
+START_TEST(a_record_is_damaged)
+{
+    keys_are(3, VALUE);
+    fake_cursor.every = 2;
+    fake_cursor.other = "L1 ?";
+    volume_is_lost();
+    sweep_tick(sweep);
+    runs_to_the_end();
+    ck_assert_uint_eq(flags.started, 1);
+    ck_trace("get/k000000 get/k000002 ");
+    ck_assert(!begins_again());
+}
+END_TEST
+
+/* A key that was not looked at, or not flagged, would wait for the next volume to be lost: all is
+ * done again, after a pause that grows. Who has demanded it waits on. */
+START_TEST(what_fails_is_repeated)
+{
+    static const uint64_t pauses[] = {1000, 2000, 4000, 8000, 16000, 32000, 60000, 60000};
+    keys_are(PAGE + 1, VALUE);
+    volume_is_lost();
+    sweep_request(sweep);
+    for (int i = 0; i < 8; i++) {
+        memset(flags.last, 0, sizeof flags.last);
+        flags.fail_at = _i == 0 ? flags.started + 3 : 0;
+        fake_cursor.fails = _i == 1 ? ST_IO : ST_OK;
+        fake_cursor.fails_at = PAGE;
+        commits.fails = _i == 2 ? ST_NO_SPACE : ST_OK;
+        sweep_tick(sweep);
+        if (_i == 3) {
+            pool_runs();
+            one_is_flagged(ST_NO_SPACE);
+        }
+        if (_i == 4)
+            sweep_invalidate(sweep); /* another master has written */
+        runs_to_the_end();
+        ck_assert(runs());
+        time_passes(pauses[i] - 1);
+        sweep_tick(sweep);
+        ck_assert_ptr_null(fake_pool.job);
+        time_passes(1);
+    }
+    flags.fail_at = 0;
+    fake_cursor.fails = commits.fails = ST_OK;
+    ck_assert(begins_again());
+    flags.started = 0;
+    runs_to_the_end();
+    ck_assert_uint_eq(flags.started, PAGE + 1);
+    ck_assert(!runs() && !begins_again());
+}
+END_TEST
+
+/* It goes on without them, and comes back to them until they are flagged. */
+START_TEST(keys_that_are_locked_for_long)
+{
+    keys_are(3, VALUE);
+    volume_is_lost();
+    sweep_tick(sweep);
+    pool_runs();
+    one_is_flagged(ST_BUSY);
+    one_is_flagged(ST_BUSY);
+    one_is_flagged(ST_OK);
+    ck_assert(!runs());
+    for (int i = 0; i < 3; i++) { /* one is locked still at the second try */
+        ck_assert(!begins_again());
+        ck_assert_uint_eq(flags.under_way, 1);
+        ck_assert(!sweep_idle(sweep));
+        one_is_flagged(i == 0 ? ST_BUSY : ST_OK);
+    }
+    ck_assert(!begins_again());
+    ck_assert_uint_eq(flags.started, 6);
+}
+END_TEST
+
+/* There are too many of them for the list, or the second try fails: all is looked at again. */
+START_TEST(too_many_keys_are_locked)
+{
+    keys_are(_i ? 1 : PAGE + 1, VALUE);
+    volume_is_lost();
+    sweep_tick(sweep);
+    while (fake_pool.job || flags.under_way)
+        if (flags.under_way)
+            one_is_flagged(ST_BUSY);
+        else
+            pool_runs();
+    flags.fail_at = _i ? 2 : 0;
+    if (_i)
+        ck_assert(!begins_again()); /* tries the one on the list */
+    flags.fail_at = 0;
+    ck_assert(begins_again());
+    runs_to_the_end();
+    ck_assert(!begins_again());
+}
+END_TEST
+
+/* A write that chose its copies before the volume was lost is in the index, or on its way there
+ * from one of the loops: read before it has come, the index would not show that it needs a flag. */
+START_TEST(writes_are_not_overtaken)
+{
+    commits.wait = fake_posts.wait = true;
+    volume_is_lost();
+    sweep_tick(sweep);
+    for (unsigned i = 0; i < 3; i++) {
+        struct loop_message *message = fake_posts.first;
+        ck_assert(!sweep_idle(sweep) && runs());
+        ck_assert_ptr_null(commits.pending); /* not before each loop was visited */
+        ck_assert_ptr_nonnull(message);
+        fake_posts.first = NULL;
+        message->fn(message->arg);
+    }
+    ck_assert(!fake_posts.first && !fake_cursor.begun);
+    if (_i) { /* it ends before it could begin */
+        sweep_stop(sweep);
+        ck_assert(!sweep_idle(sweep));
+    }
+    keys_are(1, VALUE); /* the write of before becomes visible, and then the empty change */
+    it_is_committed();
+    runs_to_the_end();
+    ck_assert_uint_eq(flags.started, _i == 0);
+    commits.wait = fake_posts.wait = false;
+    ck_assert(!begins_again());
+}
+END_TEST
+
+START_TEST(stopped)
+{
+    keys_are((size_t)2 * PAGE, VALUE);
+    volume_is_lost();
+    sweep_tick(sweep);
+    if (_i)
+        pool_runs();
+    sweep_stop(sweep);
+    ck_assert(!sweep_idle(sweep));
+    runs_to_the_end();
+    ck_assert_uint_eq(flags.started, _i ? AT_ONCE : 0);
+    ck_assert(!begins_again());
+}
+END_TEST
+
+static void play_without_memory(unsigned k)
+{
+    setup();
+    sweep_free(sweep);
+    keys_are(PAGE + 2, VALUE);
+    memory_arm(k);
+    sweep = sweep_new(&fake_worker);
+    if (!sweep)
+        return;
+    volume_is_lost();
+    sweep_tick(sweep);
+    runs_to_the_end();
+    while (begins_again())
+        runs_to_the_end();
+    memory.left = 0;
+    /* All were flagged, the last time at least. */
+    ck_assert(report().keys == 258 && report().flagged == 258);
+    teardown();
+}
+
+START_TEST(memory_may_run_out_anywhere)
+{
+    sweep_free(sweep);
+    memory_sweep(play_without_memory);
+    setup();
+}
+END_TEST
+
+int main(void)
+{
+    const struct played tests[] = {{no_reason, 1},
+                                   {a_volume_is_lost, 1},
+                                   {demanded, 1},
+                                   {fewer_volumes_than_copies, 1},
+                                   {another_volume_is_lost_meanwhile, 1},
+                                   {a_record_is_damaged, 1},
+                                   {what_fails_is_repeated, 5},
+                                   {keys_that_are_locked_for_long, 1},
+                                   {too_many_keys_are_locked, 2},
+                                   {writes_are_not_overtaken, 2},
+                                   {stopped, 2},
+                                   {memory_may_run_out_anywhere, 1},
+                                   {NULL, 0}};
+    return play_all("master_sweep", tests, setup, teardown);
+}

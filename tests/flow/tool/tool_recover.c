@@ -1,0 +1,238 @@
+/* Which files `larder recover` copies from an old disk, and when it allows that disk to be erased.
+ * The rows supply the results of the checks, which tool_verify_rules.c tests. */
+#include <sys/file.h>
+#include <sys/xattr.h>
+
+#include "tests/flow/tool/rebuild_fixture.h"
+#include "tests/flow/tool/recovery_fixture.h"
+#include "tests/unit/fake.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/commands/maintenance/repair.h"
+#include "tools/larder/commands/maintenance/verify.h"
+#include "tools/larder/recovery/examine.h"
+
+#define HALF              ":fb0e22c79ac75679e9881e6ba183b354" /* The MD5 of five times 'x'. */
+#define WRONG             ":" EPOCH
+#define MD5_A             ":336311a016184326ddbdd61edd4eeb52"
+#define A_IS(state, disk) "{'name':'a:1','state':'" state "','subvolumes':{'':{" disk "}}}"
+#define A_IS_UP           A_IS("up", "'state':'up'")
+#define B_HAS(disk)       VOLUMES(A_IS_UP ",{'name':'b:1','state':'up','subvolumes':{'':{" disk "}}}")
+
+static const struct row {
+    const char *name, *options;
+    const char *record,
+        *later_record;    /* The unreadable object's record, before and after an announcement. */
+    const char *files;    /* The directory "a" is this machine's volume, and "c" is the old disk. */
+    const char *manifest; /* The attribute of the old disk's fragment 2. */
+    const char *old_owner;
+    struct response responses[RESPONSES_MAX];
+    struct verify_result last_check;
+    int refusal; /* The master's response to an announcement. */
+    bool search_fails, last_check_fails;
+    /* The result. */
+    const char *changes, *says;
+    int status, size; /* `size` is that of the object's file in "a" afterwards, or 0. */
+} rows[] = {
+    {"an intact replica is copied", .record = "live 5 A d", .files = "5 c",
+     .changes = "findings?key=/b/k&arrival=a%3A1&generation=5&files=1&md5=3363*&size=10&time=1000;",
+     .size = 10, .says = "You may erase"},
+    {"an unlinked object stays unlinked", .record = "unlinked 5 A d", .files = "5 c", .size = 10},
+    {"the index has no MD5", .record = "live 5 d", .files = "5 c", .size = 10},
+    {"a corrupt replica is skipped", .record = "live 5 A d", .files = "5 c size=9", .changes = "",
+     .says = "the file is corrupt"},
+    {"the object was overwritten after the search", .record = "live 6 A d", .files = "6 c",
+     .changes = ""},
+    {"a dry run copies nothing", .record = "live 5 A d", .files = "5 c", .options = "--dry-run",
+     .changes = "", .says = "would copy 1 file*Nothing was changed"},
+    {"a listed corrupt file is replaced", .record = "live 5 A a", .files = "5 c, 5 a size=9",
+     .size = 10},
+    {"an unlisted file is not replaced", .record = "live 5 A d", .files = "5 c, 5 a size=9",
+     .size = 9, .says = "no disk of this machine"},
+    {"without an MD5 no file is replaced", .record = "live 5 a", .files = "5 c, 5 a size=9",
+     .size = 9},
+    {"an earlier run has copied the file", .record = "live 5 A d", .files = "5 a c", .size = 10,
+     .says = "copied 1 file"},
+    {"the object is deleted meanwhile", .record = "live 5 A d", .files = "5 c",
+     .later_record = "deleted 5"},
+    {"the object is overwritten meanwhile", .record = "live 5 A d", .files = "5 c",
+     .later_record = "live 6 A d"},
+    {"the object gets other content meanwhile", .record = "live 5 A d", .files = "5 c",
+     .later_record = "live 5 B d"},
+    {"the master does not confirm the file", .record = "live 5 A d", .files = "5 c", .refusal = 412,
+     .says = "does not confirm"},
+    {"the master is too old", .record = "live 5 A d", .files = "5 c", .refusal = 400, .status = 2,
+     .says = "upgrade it*Keep"},
+    {"a draining volume gets no files", .record = "live 5 A d", .files = "5 c",
+     .responses = {{VOLUMES(A_IS("draining", "'state':'up'"))}}},
+    {"an unused disk gets no files", .record = "live 5 A d", .files = "5 c",
+     .responses = {{VOLUMES(A_IS("up", "'state':'up','unused':true"))}}},
+    {"an intact fragment is copied", .record = "live 5 A d", .files = "5 c2",
+     .manifest = "2+1:10" MD5_A WRONG HALF WRONG, .changes = "*&files=4&md5=3363*&size=10&*",
+     .size = 5},
+    {"a corrupt fragment is skipped", .record = "live 5 A d", .files = "5 c2",
+     .manifest = "2+1:10" MD5_A HALF WRONG HALF, .says = "the fragment is corrupt"},
+    {"another object's fragment is skipped", .record = "live 5 B d", .files = "5 c2",
+     .manifest = "2+1:10" MD5_A HALF HALF HALF, .says = "an earlier object"},
+    {"a manifest has another code", .record = "live 5 A d", .files = "5 c2",
+     .manifest = "2+2:10" MD5_A HALF HALF HALF HALF, .says = "has no manifest"},
+
+    {"the disk is from this store", .old_owner = STORE " " EPOCH " 7 c:1 -",
+     .says = "You may erase"},
+    {"the disk is from another store", .old_owner = OTHER_STORE " " EPOCH " 7 c:1 -", .status = 2,
+     .says = "belongs to another store"},
+    {"the search fails", .search_fails = true, .status = 2, .says = "Keep*not complete"},
+    {"the search of a dry run fails", .search_fails = true, .options = "--dry-run", .status = 2,
+     .says = "Keep*not complete"},
+    {"the last check fails", .last_check_fails = true, .status = 2, .says = "Keep*not complete"},
+    {"an object stays unreadable", .last_check = {.unreadable = 1}, .status = 1,
+     .says = "Keep*cannot read 1 object"},
+    {"the store has a problem", .last_check = {.problems = 1, .extra = 1}, .status = 1,
+     .says = "Keep*has the problems"},
+    {"only the old disk has an object", .last_check = {.problems = 1, .unknown = 1}, .status = 1,
+     .says = "Keep*'unknown'"},
+    {"a volume is down", .responses = {{VOLUMES(A_IS_UP ",{'name':'b:1','state':'down'}")}},
+     .status = 1, .says = "Keep*b:1 is unavailable"},
+    {"a disk is missing",
+     .responses = {{B_HAS("'state':'up'")},
+                   {HEALTH("b:1", "'subvolumes':{'':{'state':'missing'}}")}},
+     .status = 1, .says = "Keep*b:1 is unavailable"},
+    {"a disk was given up",
+     .responses = {{B_HAS("'state':'up','given_up':true")},
+                   {HEALTH("b:1", "'subvolumes':{'':{'id':'" OTHER_STORE "'}}")}},
+     .says = "You may erase"},
+    {"a disk with this identity is in use",
+     .responses = {{B_HAS("'state':'up'")},
+                   {HEALTH("b:1", "'subvolumes':{'':{'id':'" OTHER_STORE "'}}")}},
+     .status = 1, .says = "Keep*has the identity"},
+    {"nginx may be using the disk", .responses = {{B_HAS("")}, {WEBDAV("b:1")}}, .status = 1,
+     .says = "Keep*WebDAV"},
+};
+
+static const struct row *row;
+static char base[100];
+
+FAKE(struct verify_result, verify_unreadable, const struct verify_plan *plan, verify_visit *visit,
+     void *arg)
+{
+    const struct key key = key_of(NULL);
+    struct findings findings = {.generation = 5};
+    SCOPED_CLIENT *client = client_new(plan->master);
+    label_set_add_code(&findings.lacking, (struct code){2, 1});
+    if (row->record)
+        visit(arg, client, &key, &findings);
+    return (struct verify_result){.is_complete = !row->search_fails,
+                                  .unreadable = row->record != NULL};
+}
+
+FAKE(struct verify_result, verify_old_disks, const struct verify_plan *plan UNUSED,
+     char *const *dirs UNUSED, int count UNUSED, const struct old_disk_hooks *hooks UNUSED)
+{
+    struct verify_result result = row->last_check;
+    result.is_complete = !row->last_check_fails;
+    return result;
+}
+
+FAKE(enum wait_result, repair_and_wait, struct client *client UNUSED)
+{
+    return WAIT_DONE;
+}
+
+FAKE(enum wait_result, wait_for_round, struct client *client UNUSED)
+{
+    return WAIT_DONE;
+}
+
+static void receive_announcement(const char *method, const char *url)
+{
+    if (strcmp(method, "POST") != 0)
+        return;
+    if (row->refusal)
+        (void)fake_method(method, url, row->refusal, NULL);
+    serve_records((struct stored_key[KEYS_MAX]){{.record = row->later_record}}, "/", "");
+    accept_change(method, url);
+}
+
+static int create_in_base(const char *name, const char *text)
+{
+    SCOPED_BUF path = BUF_INIT;
+    buf_addf(&path, "%s/%s", base, name);
+    return create_file(path.data, text, strlen(text));
+}
+
+/* Returns the path of the object's replica, or of fragment 2 if the row has a manifest. */
+static struct buf path_on(char disk)
+{
+    const struct key key = key_of(NULL);
+    struct buf path = BUF_INIT;
+    SCOPED_BUF name = BUF_INIT;
+    OK(name_path(&name, &key, 5, NAMING_LARDER, slot_file(row->manifest ? 2 : 0).label));
+    buf_addf(&path, "%s/%c%s", base, disk, buf_text(&name));
+    return path;
+}
+
+/* Returns the descriptor that holds the volume server's lock. */
+static int prepare_disks(void)
+{
+    SCOPED_BUF health = BUF_INIT, source = path_on('c');
+    write_files(base, row->files);
+    if (row->manifest)
+        ck_assert(!setxattr(source.data, "user.larder.manifest", row->manifest,
+                            strlen(row->manifest), 0));
+    (void)close(create_in_base("a/.larder/id", EPOCH));
+    (void)close(create_in_base("c/.larder/id", OTHER_STORE));
+    (void)close(create_in_base("c/.larder/owner", row->old_owner ? row->old_owner : ""));
+    buf_addf(&health,
+             "{'server':'larder-volume','dir':'%s/a','subvolumes':{'':{'id':'" EPOCH
+             "'," OWNER("7 a:1 m:1") "}}}",
+             base);
+    (void)respond("a:1", "/admin/health", buf_text(&health));
+    int lock = create_in_base("a/.larder/lock", "");
+    ck_assert(!flock(lock, LOCK_EX));
+    return lock;
+}
+
+static void check_copy(void)
+{
+    SCOPED_BUF path = path_on('a');
+    struct stat copy = {0};
+    bool exists = !stat(path.data, &copy);
+    ck_assert_msg(copy.st_size == row->size, "%s: the file has %d bytes", row->name,
+                  (int)copy.st_size);
+    if (!exists)
+        return;
+    bool is_unlinked = getxattr(path.data, "user.larder.unlinked", NULL, 0) > 0;
+    bool is_sealed = getxattr(path.data, "user.larder.manifest", NULL, 0) > 0;
+    ck_assert_msg(copy.st_mtime == OLD_MS / 1000 && is_unlinked == has(row->record, "unlinked") &&
+                      is_sealed == (row->manifest != NULL),
+                  "%s: wrong time or attributes", row->name);
+}
+
+START_TEST(old_disks_give_their_copies_and_verdicts)
+{
+    static const struct response only_a[RESPONSES_MAX] = {{VOLUMES(A_IS_UP)}};
+    for (row = rows; row < rows + COUNT(rows); row++) {
+        SCOPED_BUF arguments = BUF_INIT;
+        (void)snprintf(base, sizeof base, "%s/%td", dir, row - rows);
+        begin_store((struct stored_key[KEYS_MAX]){{.record = row->record}},
+                    row->responses->url ? row->responses : only_a);
+        fake_before = receive_announcement;
+        int lock = prepare_disks();
+        buf_addf(&arguments, "-m m:1 %s %s/c", row->options ? row->options : "", base);
+        run_row(row->name, recover_run, buf_text(&arguments), row->status, row->says);
+        if (row->changes)
+            match_changes(row->name, row->changes);
+        check_copy();
+        (void)close(lock);
+    }
+    end_store();
+    ck_assert_uint_eq(wrong_rows, 0);
+}
+END_TEST
+
+int main(void)
+{
+    const TTest *const tests[] = {old_disks_give_their_copies_and_verdicts, NULL};
+    Suite *suite = suite_create("tool/recover");
+    tcase_add_checked_fixture(suite_case(suite, "recover", tests), setup, teardown);
+    return suite_run(suite);
+}

@@ -1,0 +1,230 @@
+/*
+ * Rounds of the scrub, seen from outside: each value is read once, wherever it stands, also where
+ * the volume was restarted meanwhile; and no faster than was asked for.
+ */
+#include "tests/flow/volume/volume_fixture.h"
+
+enum { DEADLINE_MS = 20000 };
+
+static void write_file(const char *path, const char *text)
+{
+    char full[400];
+    int len = snprintf(full, sizeof full, "%s/%s", volume_dir, path);
+    ck_assert_int_lt(len, (int)sizeof full);
+    for (char *slash = full + strlen(volume_dir) + 1; (slash = strchr(slash, '/')); slash++) {
+        *slash = 0;
+        (void)mkdir(full, 0755);
+        *slash = '/';
+    }
+    FILE *file = fopen(full, "w");
+    ck_assert_ptr_nonnull(file);
+    (void)fputs(text, file);
+    (void)fclose(file);
+}
+
+/* A number of the scrub's report. */
+static uint64_t told(const char *name)
+{
+    char field[32];
+    size_t len;
+    ck_assert_int_eq(ask_plain("GET", "/admin/scrub"), 200);
+    (void)snprintf(field, sizeof field, "\"%s\":", name);
+    const char *body = http_fetch_body(fetcher, &len);
+    const char *at = strstr(body, field);
+    ck_assert_ptr_nonnull(at);
+    return strtoull(at + strlen(field), NULL, 10);
+}
+
+static void wait_for_the_end(void)
+{
+    uint64_t until = loop_now_ms() + DEADLINE_MS;
+    while (told("finished") == 0 || body_has("\"running\":true")) {
+        ck_assert_msg(loop_now_ms() < until, "the round does not end");
+        (void)usleep(2000);
+    }
+}
+
+static void scrub(const char *path)
+{
+    ck_assert_int_eq(ask("POST", path, "", 0, NULL), 200);
+    ck_assert(body_has("\"running\":true") || body_has("\"finished\":1"));
+}
+
+static void begin(void)
+{
+    volume_make_dir();
+    faults_reset();
+}
+
+static void end(void)
+{
+    volume_stop();
+    volume_remove_dir();
+}
+
+/* Directories of any depth, and many names in one; not links, not what is ours, and what stands in
+ * DIR itself apart from its disks. */
+START_TEST(test_each_value_is_read_once)
+{
+    enum { MANY = 3000 };
+    char path[400], link[400];
+    begin();
+    write_file("sv00/aa/bb/1", "x");
+    write_file("sv00/aa/bb/c/d/e/f/2", "x");
+    write_file("sv00/top", "x");
+    write_file("sv00/.larder/own", "x");
+    write_file("sv01/aa/bb/3", "x");
+    write_file("other/4", "x");
+    for (unsigned i = 0; i < MANY; i++) {
+        (void)snprintf(path, sizeof path, "sv00/many/%u", i * 7919 % MANY);
+        write_file(path, "");
+    }
+    (void)snprintf(path, sizeof path, "%s/sv00/aa", volume_dir);
+    (void)snprintf(link, sizeof link, "%s/sv00/link", volume_dir);
+    ck_assert_int_eq(symlink(path, link), 0);
+    volume_start(&disk_real);
+    scrub("/admin/scrub");
+    wait_for_the_end();
+    ck_assert_uint_eq(told("values"), MANY + 5);
+    ck_assert_uint_eq(told("bytes"), 5);
+    end();
+}
+END_TEST
+
+/* How a position that is found on the disk is gone on with: what comes after it, in the order of
+ * paths, whether it is still there or not. */
+static const struct {
+    const char *after;
+    unsigned values;
+} places[] = {{"", 5},          {"b/w", 3},
+              {"b/x/1", 2},     {"b/x", 1}, /* was a file then, and is a directory now */
+              {"b/wx/gone", 3}, {"a/z/nothing/here", 4},
+              {"top", 0}};
+
+START_TEST(test_goes_on_after_a_place)
+{
+    char text[256];
+    begin();
+    write_file("sv00/b/x/2", "x");
+    write_file("sv00/b/x/1", "x");
+    write_file("sv00/a/y/3", "x");
+    write_file("sv00/top", "x");
+    write_file("sv00/b/w", "x");
+    (void)snprintf(text, sizeof text,
+                   "scrub 1\nrunning 1\nforced 1\nrate 18446744073709551615\nstarted 1000\n"
+                   "finished 0\nvalues 100\nbytes 100\ndamaged 0\ntotal 0\nafter %s\n",
+                   places[_i].after);
+    write_file("sv00/.larder/scrub", text);
+    volume_start(&disk_real);
+    wait_for_the_end();
+    ck_assert_uint_eq(told("values"), 100 + places[_i].values);
+    ck_assert_uint_eq(told("started"), 1000);
+    end();
+}
+END_TEST
+
+/* Finding a value costs 16 KiB, so these are 80 KiB: a second's worth is free, the rest is not. */
+START_TEST(test_restart_in_the_middle_of_a_slow_round)
+{
+    enum { VALUES = 5 };
+    char path[64];
+    begin();
+    for (unsigned i = 0; i < VALUES; i++) {
+        (void)snprintf(path, sizeof path, "sv00/aa/bb/%u", i);
+        write_file(path, "x");
+    }
+    volume_start(&disk_real);
+    scrub("/admin/scrub?rate=16384");
+    uint64_t until = loop_now_ms() + DEADLINE_MS;
+    while (told("values") < 2)
+        ck_assert(loop_now_ms() < until);
+    uint64_t started = told("started");
+    ck_assert(body_has("\"running\":true"));
+    volume_stop();
+    uint64_t stopped = loop_now_ms();
+    volume_start(&disk_real);
+    while (told("values") == 0)
+        ck_assert(loop_now_ms() < until);
+    ck_assert_uint_eq(told("started"), started);
+    wait_for_the_end();
+    ck_assert_uint_eq(told("values"), VALUES);
+    ck_assert_uint_eq(told("started"), started);
+    ck_assert_uint_ge(loop_now_ms() - stopped, 900);
+    end();
+}
+END_TEST
+
+/* One that was asked for goes on at another rate at once, however long it was to rest. */
+START_TEST(test_faster)
+{
+    begin();
+    write_file("sv00/aa/bb/1", "x");
+    write_file("sv00/aa/bb/2", "x");
+    volume_start(&disk_real);
+    scrub("/admin/scrub?rate=100");
+    scrub("/admin/scrub");
+    wait_for_the_end();
+    ck_assert_uint_eq(told("values"), 2);
+    end();
+}
+END_TEST
+
+static atomic_bool hangs, is_stuck;
+
+static ssize_t hanging_read(int fd, void *to, size_t len, uint64_t offset)
+{
+    struct stat is;
+    while (!fstat(fd, &is) && is.st_size == 4 && atomic_load(&hangs)) {
+        atomic_store(&is_stuck, true);
+        (void)usleep(1000);
+    }
+    return disk_real.read(fd, to, len, offset);
+}
+
+/* The other disk is the one of /dev/shm. */
+START_TEST(test_a_disk_that_hangs_stops_nobody)
+{
+    char other[] = "/dev/shm/larder-volume-XXXXXX", link[400];
+    struct disk disk = disk_real;
+    struct stat here, there;
+    begin();
+    disk.read = hanging_read;
+    ck_assert_ptr_nonnull(mkdtemp(other));
+    (void)snprintf(link, sizeof link, "%s/sv01", volume_dir);
+    ck_assert_int_eq(symlink(other, link), 0);
+    write_file("sv00/aa/bb/1", "hang");
+    write_file("sv01/aa/bb/2", "x");
+    write_file("sv01/aa/bb/3", "x");
+    bool two = !stat(volume_dir, &here) && !stat(other, &there) && here.st_dev != there.st_dev;
+    atomic_store(&hangs, true);
+    volume_start(&disk);
+    scrub("/admin/scrub");
+    if (two) {
+        uint64_t until = loop_now_ms() + DEADLINE_MS;
+        wait_until_set(&is_stuck);
+        while (told("values") < 2)
+            ck_assert_msg(loop_now_ms() < until, "the other disk is not read");
+        ck_assert(body_has("\"running\":true"));
+    }
+    atomic_store(&hangs, false);
+    wait_for_the_end();
+    ck_assert_uint_eq(told("values"), 3);
+    volume_stop();
+    (void)nftw(other, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+    volume_remove_dir();
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("volume scrub rounds");
+    TCase *tcase = tcase_create("rounds");
+    tcase_set_timeout(tcase, 60);
+    tcase_add_test(tcase, test_each_value_is_read_once);
+    tcase_add_loop_test(tcase, test_goes_on_after_a_place, 0, sizeof places / sizeof places[0]);
+    tcase_add_test(tcase, test_restart_in_the_middle_of_a_slow_round);
+    tcase_add_test(tcase, test_faster);
+    tcase_add_test(tcase, test_a_disk_that_hangs_stops_nobody);
+    suite_add_tcase(suite, tcase);
+    return suite_run(suite);
+}
