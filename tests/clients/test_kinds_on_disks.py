@@ -2,7 +2,7 @@
 import pathlib
 import shutil
 
-from harness import HERE
+from harness import HERE, SUPPORT
 from jobs import JobsTest
 from machines import on
 
@@ -13,7 +13,9 @@ class DiskJobs(JobsTest):
     def test_add_replace_and_remove(self):
         """The first disk has the index, which a removal moves, and a replacement rebuilds."""
         # A machine's own /root may hide the repository.
-        support = shutil.copytree(HERE, self.home / "support", ignore=shutil.ignore_patterns("test_*"))
+        support = shutil.copytree(SUPPORT, self.home / "support")
+        for module in pathlib.Path(HERE).glob("*.py"):
+            shutil.copy(module, support)
         shutil.copy(pathlib.Path(__file__).with_name("kinds_on_machine.py"), support)
 
         self.check(self.alone("store1", 3, "replicas=2", "erasure=2+1"), on("store1", f"""

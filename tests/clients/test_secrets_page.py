@@ -86,8 +86,9 @@ class ThreeMachines(SecretsTest):
         The disks write synchronously, so that even a temporary file leaves its content in the image.
         """
         modules = self.clone / "tests"  # A machine's own /root may hide the repository.
-        for path in [*pathlib.Path(ROOT).glob("tests/cluster/*.py"), f"{ROOT}/tests/clients/secret_peers.py"]:
-            shutil.copy(path, modules)
+        for pattern in "cluster/*.py", "cluster/support/*.py", "clients/secret_peers.py":
+            for path in pathlib.Path(ROOT, "tests").glob(pattern):
+                shutil.copy(path, modules)
         return "".join([
             *(self.installed(host, 2) for host in [*HOSTS, "store5"]),
             on("store5", f"python3 {modules}/secret_peers.py &>$TOP/peers.out &\n"

@@ -30,6 +30,7 @@ from layout import file_path, key_of_path, md5, mkv_path, placement, to_bytes  #
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
+SUPPORT = os.path.join(HERE, "support")
 BIN = os.path.abspath(os.environ.get("LARDER_BIN") or os.path.join(ROOT, "bin"))
 SANITIZED = "/san-" in BIN
 SMALL = bool(os.environ.get("CLUSTER_SMALL")) or SANITIZED

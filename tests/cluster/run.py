@@ -8,9 +8,10 @@ Usage: run.py [OPTION]... [test_NAME[.CLASS[.METHOD]] | FOLDER | alone | togethe
 import os
 import sys
 
-import children
-import outcomes
-import selection
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "support"))
+import children  # noqa: E402
+import outcomes  # noqa: E402
+import selection  # noqa: E402
 
 ALONE = {"test_05_latency", "test_09_memory", "test_12_standstill"}
 ON_DISK = ALONE | {"test_12_reads"}  # what is in memory never leaves the page cache

@@ -8,8 +8,8 @@ import sys
 import unittest
 
 # The harness of the cluster tests is used here, too.
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))),
-                                "cluster"))
+_cluster = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "cluster")
+sys.path[:0] = _cluster, os.path.join(_cluster, "support")
 _undo = []  # (callable, arguments), the last first
 os.environ["PATH"] += ":/usr/sbin:/sbin"
 

@@ -1,4 +1,4 @@
-"""The drill of cluster/offsite_drill.py, in which each machine is a container that boots systemd."""
+"""The drill of cluster/support/offsite_drill.py, in which each machine is a container with systemd."""
 import itertools
 import os
 import pathlib

@@ -7,6 +7,7 @@ from pathlib import Path
 from servers import Failure, run
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "cluster"))
+sys.path.append(str(Path(__file__).resolve().parents[2] / "cluster/support"))
 from namespaces import NetworkTest  # noqa: E402
 
 

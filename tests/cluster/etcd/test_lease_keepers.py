@@ -5,7 +5,7 @@ import subprocess
 import time
 from http.server import BaseHTTPRequestHandler
 
-from harness import HERE, SLOW, fetch, poll
+from harness import SLOW, SUPPORT, fetch, poll
 from lossy_relay import Loopback
 from masters import MastersTest
 
@@ -40,7 +40,7 @@ class LeaseKeepersTest(MastersTest):
         c = self.new_masters(masters=1, volumes=1, master_options=["--session-ttl", "10m"])
         master, library = c.writer(), c.path("round_trips.so")
         master.stop()
-        subprocess.run(["cc", "-shared", "-fPIC", "-o", library, HERE + "/long_round_trips.c"], check=True)
+        subprocess.run(["cc", "-shared", "-fPIC", "-o", library, SUPPORT + "/long_round_trips.c"], check=True)
         asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
         master.environment = {**os.environ, "LD_PRELOAD": library, "ASAN_OPTIONS": asan}
         endpoints = [SlowEndpoint(self, c.etcds[0].url) for _ in range(2)]

@@ -12,7 +12,7 @@ from unittest import mock
 
 import http11
 from certificates import Authority, openssl
-from harness import HERE, ROOT, SLOW, ClusterTest, Raw, file_path
+from harness import ROOT, SLOW, SUPPORT, ClusterTest, Raw, file_path
 
 CA = Authority()
 TLS = CA.options()
@@ -23,7 +23,7 @@ class TlsDetailsTest(ClusterTest):
         c = self.new_cluster(volumes=1, volume_options=TLS, start=False)
         library, volume, value = c.path("short.so"), c.volumes[0], os.urandom(40000)
         subprocess.run(["cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", library,
-                        HERE + "/short_tls_reads.c"], check=True)
+                        SUPPORT + "/short_tls_reads.c"], check=True)
         asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
         with mock.patch.dict(os.environ, LD_PRELOAD=library, ASAN_OPTIONS=asan):
             volume.start()

@@ -3,7 +3,7 @@ import os
 import shutil
 import subprocess
 
-from harness import HERE
+from harness import SUPPORT
 from supervised import ServerTest, objects
 
 
@@ -12,7 +12,7 @@ class OnNfs(ServerTest):
         machine, second = self.local_machine(), self.local_machine()
         library, backup, index = machine.root / "nfs.so", machine.root / "backup", machine / "a/index"
         subprocess.run(["cc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", library,
-                        HERE + "/nfs_locks.c"], check=True)
+                        SUPPORT + "/nfs_locks.c"], check=True)
         asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
         machine.prefix = second.prefix = ["env", f"LD_PRELOAD={library}", "ASAN_OPTIONS=" + asan]
         machine.start("a")

@@ -12,7 +12,7 @@ import prerequisites  # noqa: F401  It adds the methods of TestCase that Python 
 import timing
 from inventory import files_in, is_among
 
-FAILED = pathlib.Path(__file__).resolve().parents[2] / "build/failed"
+FAILED = pathlib.Path(__file__).resolve().parents[3] / "build/failed"
 # The marks of timing.py, and the support modules that use short leases or the manual's commands.
 REAL_TIMEOUTS = re.compile(
     r"@real_timeouts|@no_stalls|\nfrom (etcd_quota|several|sharded|versioned|machines) import")

@@ -4,7 +4,7 @@ import struct
 import subprocess
 import time
 
-from harness import HERE
+from harness import SUPPORT
 
 DAY = 24 * 3600
 YEAR = 365 * DAY
@@ -16,7 +16,7 @@ class Clock:
     def __init__(self, path):
         self.path = path
         subprocess.run(["cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", path + ".so",
-                        HERE + "/shifted_clock.c"], check=True)
+                        SUPPORT + "/shifted_clock.c"], check=True)
         open(path, "wb").close()
         self.shift(0)
 

@@ -2,13 +2,13 @@
 import os
 import subprocess
 
-from harness import HERE, ROOT
+from harness import ROOT, SUPPORT
 
 
 def deny_attributes(volume):
     """Takes effect when the server next starts."""
     library = volume.dir + ".so"
-    subprocess.run(["cc", "-shared", "-fPIC", "-I", ROOT, "-o", library, HERE + "/no_attributes.c"],
+    subprocess.run(["cc", "-shared", "-fPIC", "-I", ROOT, "-o", library, SUPPORT + "/no_attributes.c"],
                    check=True)
     volume.environment = {**os.environ, "LD_PRELOAD": library, "ASAN_OPTIONS":
                           os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}

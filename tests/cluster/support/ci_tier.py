@@ -72,7 +72,7 @@ def problems(top=costs.TESTS, budget=BUDGET):
     for name in sorted({*files(top), *guards(top)} - known.keys() - NEVER - unknown):
         suite, _, test = name.partition("/")
         yield (f"{top}/costs.txt has no cost for {name}. To add it, run "
-               f"'python3 tests/{suite}/run.py {test} | python3 tests/cluster/costs.py'.")
+               f"'python3 tests/{suite}/run.py {test} | python3 tests/cluster/support/costs.py'.")
     needed = sum(price(known[name]) for name in guards(top) if name in known)
     if needed > budget:
         yield (f"The tests in {top}/guards.txt cost {needed:.0f} seconds, but CI has {budget}. Make a test "

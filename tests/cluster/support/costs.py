@@ -1,6 +1,6 @@
 """Reads and updates tests/costs.txt, which says what each file of tests with real processes costs.
 
-Usage: RUNNER | python3 tests/cluster/costs.py
+Usage: RUNNER | python3 tests/cluster/support/costs.py
 This saves the times that a runner prints for the tests that pass, and passes its output on. Run the tests
 as root, because a file seems cheaper if some of its tests are skipped.
 """
@@ -9,10 +9,10 @@ import pathlib
 import re
 import sys
 
-TESTS = pathlib.Path(__file__).resolve().parents[1]
+TESTS = pathlib.Path(__file__).resolve().parents[2]
 HEADING = """\
 # The seconds of CPU time that each test takes without sanitizers, and the seconds from its start to its end.
-# tests/cluster/costs.py writes this file. Only the ratios matter, and they need not be exact.
+# tests/cluster/support/costs.py writes this file. Only the ratios matter, and they may be rough.
 """
 Cost = collections.namedtuple("Cost", "cpu elapsed")
 
@@ -58,6 +58,6 @@ if __name__ == "__main__":
     print(text, end="")
     if not save(text):
         sys.exit("costs.py: no cost was saved, because the input is not a runner's output with a test that "
-                 "passed. Try 'make cluster TESTS=NAME | python3 tests/cluster/costs.py'.")
+                 "passed. Pipe the output of 'make cluster TESTS=NAME' into it.")
     if failed := re.findall(r"(?m)^FAIL (\S+):", text):
         sys.exit(f"costs.py: no cost was saved for these tests, because they failed: {', '.join(failed)}")

@@ -3,7 +3,7 @@ import os
 import struct
 import subprocess
 
-from harness import HERE
+from harness import SUPPORT
 
 FOREVER_MS = 600_000
 
@@ -14,7 +14,7 @@ class SlowIndex:
     def __init__(self, path):
         self.path, self.releases = path, 0
         subprocess.run(["cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", path + ".so",
-                        HERE + "/slow_tables.c"], check=True)
+                        SUPPORT + "/slow_tables.c"], check=True)
         with open(path, "wb") as file:
             file.write(bytes(24))
 
