@@ -28,6 +28,7 @@ static bool may(const struct access *sender, enum action action, const char *pre
     access.action = action;
     access.key = prefix;
     access.len = strlen(prefix);
+
     if (account_has_policies(access.account) &&
         (*prefix != '/' || !strchr(prefix + 1, '/') || !access_policies_allow(&access)))
         return false;
@@ -42,6 +43,7 @@ static struct prefix_permissions permissions_for(struct wire_memory *memory,
     SCOPED_BUF encoded = BUF_INIT;
     key_encode(&encoded, prefix, strlen(prefix));
     memory->failed |= !buf_ok(&encoded);
+
     return (struct prefix_permissions){.prefix = wire_copy(memory, buf_text(&encoded)),
                                        .list = may(sender, ACTION_ListBucket, prefix),
                                        .download = may(sender, ACTION_GetObject, prefix),
@@ -59,6 +61,7 @@ static void add_folders(struct buf *out, const struct access *sender)
         for (size_t i = 0; account_policy(at, i); i++)
             policy_add_folders(account_policy(at, i), account_principal(at), account_claims(at),
                                &folders);
+
     for (const char *at = NULL; (at = strings_next(&folders, at));) {
         if (!may(sender, ACTION_ListBucket, at) && !may(sender, ACTION_GetObject, at) &&
             !may(sender, ACTION_PutObject, at))
@@ -76,8 +79,8 @@ static bool names_prefix(const struct account *account, const char *prefix)
     return at != NULL;
 }
 
-/* Adds each prefix on the line of `owner` to the strings in `out`. `owner` is either the sender
- * itself or the anonymous account. */
+/* Adds each prefix for which `owner` has permissions to the strings in `out`. `owner` is either the
+ * sender itself or the anonymous account. */
 static void add_prefixes(struct buf *out, const struct access *sender, const struct account *owner)
 {
     const struct account *account = sender->account;
@@ -95,9 +98,9 @@ static bool names_other_than_loopback(struct address *address, const char *text)
            !address_is_loopback(address->host) && !address_is_wildcard(address->host);
 }
 
-/* The name that the client has used is known to work, so it is preferred to the advertised one.
- * Neither applies if the endpoint listens on an address of its own. The result may point into
- * `address`. */
+/* Chooses the host for the S3 endpoint's URL. The name that the client has used is known to work,
+ * so it is preferred to the advertised one. Neither applies if the endpoint listens on an address
+ * of its own. The result may point into `address`. */
 static const char *choose_host(const struct config *config, const struct http_request *req,
                                struct address *address)
 {
@@ -106,6 +109,7 @@ static const char *choose_host(const struct config *config, const struct http_re
     char own[ADDRESS_URL_SIZE];
     if (!everywhere && (address_is_loopback(listen) || strcmp(listen, config->listen) != 0))
         return listen;
+
     config_address(config, config->s3_port, own, sizeof own);
     if (names_other_than_loopback(address, http_request_header(req, "Host")) ||
         names_other_than_loopback(address, own))
@@ -140,14 +144,17 @@ static void describe(const struct master *master, struct http_request *req,
     struct account *anonymous;
     bool named = account && !account_is_anonymous(account);
     bool has_policies = account_has_policies(account);
+
     struct http_head head = *http_request_head(req);
     head.query_len = 0; /* A condition must not take this request's "prefix" for a listing's. */
     const struct access sender = {
         .account = account, .head = &head, .native = true, .peer = client_address(req)};
+
     if (has_policies)
         add_folders(&prefixes, &sender);
     else if (account)
         add_prefixes(&prefixes, &sender, account);
+
     if (named && !has_policies && credentials_find(master->credentials, NULL, &anonymous)) {
         add_prefixes(&prefixes, &sender, anonymous);
         account_release(anonymous);
@@ -163,13 +170,16 @@ static void describe(const struct master *master, struct http_request *req,
                                     .s3 = s3_public_url(url, master->config, req),
                                     .has_name = named,
                                     .name = named ? account_name(account) : ""};
+
     report.may = permissions_for(&report.memory, &sender, prefix);
+
     size_t count = 0;
     for (const char *at = NULL; (at = strings_next(&prefixes, at));)
         count++;
     report.prefixes = wire_allocate(&report.memory, count, sizeof *report.prefixes);
     for (const char *at = NULL; report.prefixes && (at = strings_next(&prefixes, at));)
         report.prefixes[report.prefix_count++] = permissions_for(&report.memory, &sender, at);
+
     account_report_write(&out, &report);
     out.failed |= report.memory.failed || !buf_ok(&prefixes);
     wire_memory_free(&report.memory);
@@ -181,7 +191,8 @@ struct inquiry {
     struct http_request *req;
 };
 
-/* Takes over `inquiry`. `retry` is for accounts_catch_up(), and may be NULL. */
+/* Checks the request's signature, and responds with the account's description. Takes over
+ * `inquiry`. `retry` is for accounts_catch_up(), and may be NULL. */
 static void respond(struct inquiry *inquiry, void (*retry)(void *inquiry))
 {
     struct worker *worker = inquiry->worker;
@@ -192,12 +203,15 @@ static void respond(struct inquiry *inquiry, void (*retry)(void *inquiry))
     struct signer signer = {0};
     char prefix[KEY_CAPACITY + 1];
     long len = key_query(head->query, head->query_len, "prefix", prefix, sizeof prefix);
+
     enum status st = secret_has_signed(head)
                          ? ST_OK
                          : signature_check(worker->master->credentials, head, &context, &signer);
+
     if (retry && accounts_catch_up(worker, st, retry, inquiry))
         return;
     free(inquiry);
+
     if (st)
         http_reply_status(req, st, NULL);
     else if (len < -1)
@@ -219,6 +233,7 @@ void account_start(struct worker *worker, struct http_request *req)
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
+
     *inquiry = (struct inquiry){worker, req};
     respond(inquiry, respond_finally);
 }

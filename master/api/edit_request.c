@@ -63,6 +63,7 @@ static void edited(void *arg, enum status st, const char *why, const char *md5 U
     if (request->rebalance.may_retry)
         http_reply_header(request->req, "Retry-After", "1");
     edit_request_add_version(request->req, request->version);
+
     edit_request_reply(request->worker, request->req, &request->key, st, why, 204);
     free(request);
 }
@@ -76,17 +77,20 @@ void edit_request_start(struct worker *worker, struct http_request *req, const s
         return;
     }
     *request = (struct edit_request){.worker = worker, .req = req, .key = *key};
+
     struct edit_operation op = edit_operation_of(req, edited, request);
     op.exclusive = true;
     op.must_exist = true; /* A missing key gets 404, as it does without versioning. */
     op.rebalance = &request->rebalance;
     op.result = &request->version;
+
     /* Without versioning, versionId=null merely names the current object. */
     if (!input_version(req, "versionId", &op.version) ||
         (flow != &delete_flow && flow != &unlink_flow) ||
         (op.version.kind == VERSION_NULL && flow == &unlink_flow &&
          bucket_settings_of(worker->master, key->bytes, key->len)->versioning == VERSIONING_NEVER))
         op.version = (struct version_id){VERSION_NONE, 0};
+
     if (edit_submit_eager(worker, key, flow, &op))
         edited(request, ST_NO_MEMORY, NULL, NULL);
 }

@@ -36,8 +36,9 @@
 
 /* --- Forwarding a change to a key, because clients may not reach the leader with --relay --- */
 
-/* Without a ticket, the leader would see an anonymous request. Without the client's address, it
- * would apply policies to that of this master. */
+/* Returns whether this master can tell the leader who the client is. Without a ticket, the leader
+ * would see an anonymous request. Without the client's address, it would apply policies to the
+ * address of this master. */
 static bool can_speak_for_client(const struct config *config, const struct http_request *req)
 {
     return (secret_is_set() || !config->credentials) && client_address(req);
@@ -82,19 +83,21 @@ static bool stays_behind(const char *name)
                                         "Upgrade",
                                         "Vary",
                                         "X-Forwarded-For"};
+
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (!strcasecmp(name, names[i]))
             return true;
     return false;
 }
 
-/* The leader needs the client's address for its access log, and for the policy of a copy's
- * source. */
+/* Adds the client's address to the headers in `lines`. The leader needs it for its access log, and
+ * for the policy of a copy's source. */
 static void name_client(const struct http_request *req, const struct buf *url, struct buf *lines)
 {
     const char *client = client_address(req), *query = strchr(buf_text(url), '?');
     if (!client || !query)
         return;
+
     struct http_head head = *http_request_head(req);
     head.query = query + 1;
     head.query_len = strlen(head.query);
@@ -105,6 +108,7 @@ static void describe_forward(const struct forward *forward, struct buf *url, str
 {
     const struct http_head *head = http_request_head(forward->req);
     route_url(forward->worker, forward->req, forward->address, url);
+
     for (size_t i = 0; i < head->header_count; i++)
         if (!stays_behind(head->headers[i].name))
             buf_addf(lines, "%s: %s\r\n", head->headers[i].name, head->headers[i].value);
@@ -123,6 +127,7 @@ static void leader_responded(struct forward *forward, struct http_call *call)
     request_log_note_forwarded(forward->req, forward->address);
     http_call_each_header(call, copy_header, forward->req);
     http_reply(forward->req, http_call_status(call), forward->response.data, forward->response.len);
+
     forward_clear(forward);
     free(forward);
 }
@@ -149,6 +154,7 @@ static void forward_to_leader(struct worker *worker, struct http_request *req, c
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
+
     *forward =
         (struct forward){.endpoint = &endpoint, .arg = forward, .worker = worker, .req = req};
     (void)snprintf(forward->address, sizeof forward->address, "%s", leader);
@@ -193,6 +199,7 @@ static bool redirect(struct worker *worker, struct http_request *req)
     char leader[CLUSTER_ADDRESS_MAX];
     if (was_forwarded(req) || !cluster_leader(worker->master->cluster, leader))
         return false;
+
     if (!is_read(req) && should_forward(worker->master->config, req))
         forward_to_leader(worker, req, leader);
     else
@@ -258,6 +265,7 @@ static void read_now(const struct gate *gate)
         gate->done(gate->arg, true);
         return;
     }
+
     if (is_read(gate->req))
         add_sequence(master, gate->req, index_sequence(master->index));
     gate->serve(gate->worker, gate->req, gate->route);
@@ -282,6 +290,7 @@ static struct gate *new_waiting(const struct gate *gate, void (*done)(void *arg,
         refuse(gate, ST_NO_MEMORY, NULL);
         return NULL;
     }
+
     *copy = *gate;
     copy->wait = (struct read_index_wait){
         .loop = gate->worker->loop, .done = done, .arg = copy, .slot = gate->slot};
@@ -296,6 +305,7 @@ static void wait_for(const struct gate *read, uint64_t min_sequence, bool stale)
     struct gate *gate = new_waiting(read, gate_passed);
     if (!gate)
         return;
+
     if (stale)
         read_index_reach(cluster, &gate->wait, min_sequence);
     else
@@ -330,6 +340,7 @@ static void pass_read(const struct gate *gate)
     bool stale = (master->config->stale_reads || http_request_has(req, "stale")) && is_read(req) &&
                  !http_request_has(req, "rows");
     uint64_t min_sequence = 0;
+
     if (requested && !read_sequence(master, requested, &min_sequence))
         refuse(gate, ST_BAD_REQUEST, HEADER_SEQUENCE " must be a number");
     else if (why_void)
@@ -363,6 +374,7 @@ static bool send_slots(struct cluster *cluster, struct http_request *req)
     if (key_query(head->query, head->query_len, HEAD_PARAMETER, list, sizeof list) <= 0 ||
         !read_index_describe_slots(cluster, list, &text))
         return false;
+
     http_reply_header(req, HEADER_LOG_HEAD, buf_text(&text));
     http_reply(req, 200, NULL, 0);
     return true;
@@ -378,8 +390,10 @@ static void pass_local(struct gate *gate)
         gate->serve(gate->worker, gate->req, gate->route);
         return;
     }
+
     if (send_slots(cluster, gate->req))
         return;
+
     gate->serve = send_head;
     if (read_index_is_current(cluster, READ_SLOT_STORE))
         read_now(gate);
@@ -409,8 +423,9 @@ static void pass_write(const struct gate *gate)
     }
 }
 
-/* A leader without an epoch has not confirmed that it still leads. A write that changes nothing,
- * such as the DELETE of a missing key, could then get its result from an outdated index. */
+/* Continues a write that was held. A leader without an epoch has not confirmed that it still leads,
+ * so it passes the write through the gate as a read. Otherwise a write that changes nothing, such
+ * as the DELETE of a missing key, could get its result from an outdated index. */
 static void write_released(void *arg, enum status st)
 {
     struct gate *gate = arg;

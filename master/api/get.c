@@ -79,6 +79,7 @@ static const struct replica_status *choose_replica(struct worker *worker, const 
                 volume_readable(replica->state) && !is_avoided(found, replica))
                 usable[count++] = replica;
         }
+
         if (count)
             return usable[worker_random(worker, count)];
     }
@@ -101,10 +102,12 @@ static uint64_t find_gatherers(struct volumes *volumes, const struct found *foun
     const struct record *rec = found->coded;
     if (!rec)
         return 0;
+
     uint64_t failed = avoided_files(found);
     uint64_t gatherers = gatherers_find(volumes, rec, failed);
     if (gatherers)
         return gatherers;
+
     gatherers = gatherers_find(volumes, rec, 0);
     return gatherers & failed ? gatherers & failed : gatherers;
 }
@@ -134,11 +137,13 @@ static void reply_missing(struct worker *worker, struct http_request *req, const
     const char *fallback = worker->master->config->fallback_url;
     if (route_if_gone(worker, req, key))
         return;
+
     enum status st = trust_miss(worker->master);
     if (!*fallback || st != ST_NOT_FOUND) {
         get_refuse(worker, req, st);
         return;
     }
+
     SCOPED_BUF url = BUF_INIT;
     buf_adds(&url, fallback);
     key_encode(&url, key->bytes, key->len);
@@ -154,11 +159,13 @@ static enum status write_location(struct buf *text, const struct found *found,
     buf_clear(text);
     buf_adds(text, url_scheme());
     buf_add(text, found->locations->data + replica->offset, replica->len);
+
     const struct record_view *view = &found->view;
     enum status st =
         view->has_dirs
             ? name_path_in(text, view->dirs, key, view->generation, view->naming, REPLICA_LABEL)
             : name_path(text, key, view->generation, view->naming, REPLICA_LABEL);
+
     if (found->avoid[0])
         url_put_text(text, "avoid", found->avoid);
     if (!view->generation && view->md5[0] && replica->is_larder)
@@ -177,11 +184,13 @@ static enum status write_gatherer(struct buf *text, struct worker *worker, struc
     if (conditions_status(&range, "", 0, size, &offset, &length) != 206)
         length = size;
     size_t i = gatherers_choose(worker, rec, gatherers, offset, length);
+
     buf_clear(text);
     buf_adds(text, url_scheme());
     buf_add(text, found->locations->data + found->copies[i].offset, found->copies[i].len);
     enum status st = gatherers_add_path(text, worker->master->volumes, key, rec,
                                         record_manifest(rec, rec->labels[i].code));
+
     if (found->avoid[0])
         url_put_text(text, "avoid", found->avoid);
     return st;
@@ -202,6 +211,7 @@ static void reply_found(struct worker *worker, struct http_request *req, const s
 {
     const struct replica_status *replica = choose_replica(worker, found);
     uint64_t gatherers = replica ? 0 : find_gatherers(worker->master->volumes, found);
+
     char id[VERSION_ID_TEXT];
     if (found->view.md5[0])
         http_reply_header(req, "Content-Md5", found->view.md5);
@@ -211,19 +221,23 @@ static void reply_found(struct worker *worker, struct http_request *req, const s
             version_id_text(version_id_of(found->view.generation, NAMING_VERSION), id));
     http_reply_header(req, "Key-Volumes", buf_text(found->locations));
     http_reply_header(req, "Key-Balance", found->balanced ? "balanced" : "unbalanced");
+
     if (!replica && !gatherers) {
         http_reply_status(req, ST_UNAVAILABLE, why_unavailable(found));
         return;
     }
+
     /* Reusing this buffer overwrites the strings of found->view.locations, which are no longer
      * needed. */
     struct buf *url = &worker->scratch[0];
     enum status st = replica ? write_location(url, found, replica, key)
                              : write_gatherer(url, worker, req, key, found, gatherers);
+
     if ((!replica || replica->is_larder) && http_request_has(req, REDIRECT_PARAMETER))
         url_put_flag(url, REDIRECT_PARAMETER);
     if (!st && worker->master->config->secret)
         secret_add_ticket(url, TICKET_FOR_VOLUME, http_request_head(req));
+
     redirect(req, st, url);
 }
 
@@ -239,10 +253,12 @@ static void locate_replicas(struct worker *worker, struct http_request *req, con
     char md5[MD5_HEX + 1];
     if (!query_len || key_query(query, query_len, "avoid", found->avoid, AVOID_MAX) < 0)
         found->avoid[0] = 0;
+
     /* The client has looked for an earlier object, so its failure says nothing about this one. */
     if (found->avoid[0] && key_query(query, query_len, "md5", md5, sizeof md5) == MD5_HEX &&
         strcmp(md5, found->view.md5) != 0)
         found->avoid[0] = 0;
+
     buf_clear(locations);
     uint64_t stamp = found->ticket.stamp;
     found->balanced = volumes_lookup(worker->master->volumes, key, worker->master->config->replicas,
@@ -251,6 +267,7 @@ static void locate_replicas(struct worker *worker, struct http_request *req, con
     if (found->coded)
         found->balanced = fragments_are_placed(worker->master->volumes, key, found->coded);
     found->locations = locations;
+
     if (!found->view.has_dirs) /* The record cache keeps the result for later requests. */
         found->view.has_dirs = name_dirs(key, found->view.dirs) == ST_OK;
     if (!found->ticket.found || found->ticket.stamp != stamp)
@@ -289,9 +306,11 @@ static uint64_t doubtful_replicas(struct master *master, const struct key *key,
         bits |= (uint64_t)found->copies[i].unswept << i;
     if (!index_may_be_suspect(master->index, key))
         return bits;
+
     struct record rec;
     if (index_get_all(master->index, key, &rec))
         bits = UINT64_MAX;
+
     /* The record may have changed since it was first read, so replicas are matched by name. */
     for (size_t i = 0; i < found->view.location_count; i++) {
         const char *location = found->view.locations[i];
@@ -319,6 +338,7 @@ static enum status read_coded(struct index *index, const struct key *key, struct
                                  .naming = rec->naming,
                                  .location_count = rec->location_count};
     memcpy(view->md5, rec->md5, sizeof view->md5);
+
     for (size_t i = 0; i < rec->location_count; i++) {
         view->locations[i] = rec->locations[i];
         view->labels[i] = rec->labels[i];
@@ -335,17 +355,21 @@ static void serve_live(struct worker *worker, struct http_request *req, const st
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
+
     /* A volume server could not serve the object, and has redirected the client back here. */
     if (avoided_files(found))
         (void)flag_start(worker, key, FLAG_SUSPECT, NULL, NULL);
+
     bool changed = checked && !has_same_replicas(checked, &found->view);
     bool must_confirm = changed && trust_must_confirm(worker->master);
     uint64_t doubtful = checked && !changed ? 0 : doubtful_replicas(worker->master, key, found);
     found->allowed = (changed ? UINT64_MAX : replicas) & ~doubtful;
+
     if (doubtful && !choose_replica(worker, found)) {
         found->allowed = doubtful;
         must_confirm = choose_replica(worker, found) != NULL;
     }
+
     if (must_confirm)
         confirm_first(worker, req, key);
     else
@@ -362,10 +386,12 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
     struct record rec;
     struct index *index = worker->master->index;
     enum status st = index_get_view(index, key, &worker->scratch[0], &found.view, &found.ticket);
+
     bool is_coded = !st && form_has_fragments(found.view.labels, found.view.location_count);
     found.coded = NULL;
     if (is_coded)
         st = read_coded(index, key, &rec, &found);
+
     if (st == ST_NOT_FOUND || (!st && found.view.state != KEY_LIVE))
         reply_missing(worker, req, key);
     else if (st)
@@ -374,6 +400,7 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
         await_md5(worker, req, key);
     else
         serve_live(worker, req, key, &found, checked, replicas);
+
     if (is_coded)
         record_free(&rec);
 }
@@ -408,6 +435,7 @@ static void confirmed(void *arg, enum status st, uint64_t replicas)
         get_refuse(get->worker, get->req, st);
     else
         serve(get->worker, get->req, &get->key, &get->rec, replicas, false);
+
     record_free(&get->rec);
     free(get);
 }
@@ -420,12 +448,14 @@ static void confirm_first(struct worker *worker, struct http_request *req, const
             "the object kept changing while its replicas were being checked. Try again");
         return;
     }
+
     struct pending_get *get = malloc(sizeof *get);
     if (!get) {
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
     *get = (struct pending_get){.worker = worker, .req = req, .key = *key};
+
     enum status st = index_get(worker->master->index, key, &get->rec);
     if (!st || st == ST_NOT_FOUND)
         st = confirm_start(worker, key, confirmed, get);
@@ -452,6 +482,7 @@ static void await_md5(struct worker *worker, struct http_request *req, const str
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
+
     *get = (struct pending_get){.worker = worker, .req = req, .key = *key};
     late_md5_wait_eager(worker, key, md5_awaited, get);
 }
@@ -480,6 +511,7 @@ void get_start(struct worker *worker, struct http_request *req, const struct key
         look_up(worker, req, key);
         return;
     }
+
     *get = (struct pending_get){.worker = worker, .req = req, .key = *key};
     if (!index_prefetch(index, &lookup, worker->loop, prefetched, get))
         prefetched(get);

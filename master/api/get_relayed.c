@@ -48,6 +48,7 @@ static enum status refuse_encrypted(void *arg, const struct stored *object,
     struct http_request *req = ((struct relayed_get *)arg)->req;
     if (!meta_is_encrypted(&object->meta))
         return ST_OK;
+
     http_reply_headerf(req, HEADER_ENCRYPTED_SIZE, "%" PRIu64, object->meta.stored_size);
     return http_request_method(req) == HTTP_HEAD ? ST_OK : ST_NEEDS_KEY;
 }
@@ -64,6 +65,7 @@ static void add_headers(void *arg, const struct stored *object, char *lines, int
         edit_request_add_version(req, (struct version_result){.id = stored_version(object)});
     if (status == 200 && object->rec.md5[0])
         http_reply_header(req, "Content-MD5", object->rec.md5);
+
     for (const char *name, *text; stored_headers_next(&lines, &name, &text);)
         if ((stored_headers_accepts(name) && !properties_name(name) &&
              strcmp(name, STORED_ENCRYPTED) != 0) ||
@@ -77,6 +79,7 @@ static void finished(void *arg, enum status st, const struct stored *object)
     if (st == ST_NOT_FOUND && object->is_marker)
         edit_request_add_version(
             get->req, (struct version_result){.id = stored_version(object), .is_marker = true});
+
     if (st == ST_NOT_FOUND && !object->version.kind && get->worker->master->config->fallback_url[0])
         route_by_key(get->worker, get->req, &get->key, get_start);
     else if (st == ST_UNAVAILABLE)
@@ -94,11 +97,13 @@ void get_relayed(struct worker *worker, struct http_request *req, const struct k
                                                    .done = finished,
                                                    .asks_for_password = true,
                                                    .needs_md5 = true};
+
     struct relayed_get *get = malloc(sizeof *get);
     if (!get) {
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
+
     *get = (struct relayed_get){worker, req, *key};
     relay_start_eager(worker, req, key, version_of(req), &endpoint, get);
 }

@@ -56,6 +56,7 @@ static void shards_responded(void *req, const struct shard_responses *responses)
                           *responses->why ? responses->why : "the shards are changing; try again");
         return;
     }
+
     struct buf items = BUF_INIT;
     for (size_t i = 0; i < responses->map->count; i++) {
         const struct json *item = json_item(json_member(responses->list[i].json, "lineage"), 0);
@@ -87,6 +88,7 @@ static void read_index(void *arg)
     reading->st = lineage_read(reading->master->index, &reading->lineage);
     if (reading->st || !*reading->epoch)
         return;
+
     enum status st = index_epoch_last(reading->master->index, reading->epoch, &reading->reached);
     reading->had_epoch = !st;
     reading->st = st == ST_NOT_FOUND ? ST_OK : st;
@@ -100,6 +102,7 @@ static void index_was_read(void *arg)
     } else {
         struct buf item = BUF_INIT;
         unsigned shard = shards_self(reading->master->shards);
+
         json_begin(&item);
         json_put_uint(&item, "shard", shard ? shard : 1);
         json_put_text(&item, "store", reading->lineage.store);
@@ -112,6 +115,7 @@ static void index_was_read(void *arg)
         if (reading->had_epoch)
             json_put_uint(&item, "reached", reading->reached);
         json_close_object(&item);
+
         respond(reading->req, &item);
     }
     free(reading);
@@ -149,6 +153,7 @@ void lineage_route_start(struct worker *worker, struct http_request *req)
     char epoch[IDENTITY_SIZE + 1] = "", why[TRUST_WHY], path[128];
     size_t len;
     const char *query = http_request_query(req, &len);
+
     if (key_query(query, len, "epoch", epoch, sizeof epoch) < -1 ||
         epoch[strspn(epoch, "0123456789abcdef")]) {
         http_reply_status(req, ST_BAD_REQUEST, "epoch= must be the ID of an epoch");

@@ -68,6 +68,7 @@ static enum status parse(struct list *list)
         st = input_text(list->req, "start", &list->start);
     if (!st && !input_number(list->req, "limit", &list->limit))
         st = ST_BAD_REQUEST;
+
     list->wanted = http_request_has(list->req, "unlinked") ? KEY_UNLINKED : KEY_LIVE;
     list->pager.local = http_request_has(list->req, "own");
     list->pager.merge.expected = list->limit ? list->limit : MERGED_PIECE;
@@ -82,6 +83,7 @@ void list_start(struct worker *worker, struct http_request *req)
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
+
     list->req = req;
     list->pager = (struct pager){.merge = {.worker = worker,
                                            .start = &list->start,
@@ -90,6 +92,7 @@ void list_start(struct worker *worker, struct http_request *req)
                                            .arg = list},
                                  .read = list_read,
                                  .prepare_merge = prepare_merge};
+
     enum status st = parse(list);
     if (st)
         list_send(list, st,
@@ -109,6 +112,7 @@ static bool add_key(struct list *list, const char *key, size_t len, bool piece_i
         buf_add(&list->next, key, len);
         return false;
     }
+
     /* The writer cannot place this comma, because a later piece begins in an empty buffer. */
     if (list->count++ && !list->rows)
         buf_addc(&list->keys, ',');
@@ -149,6 +153,7 @@ static void prepare_merge(void *arg, struct buf *path)
     buf_adds(path, skip ? "/%61" : "");
     key_encode(path, buf_text(&list->prefix) + skip, list->prefix.len - skip);
     buf_adds(path, list->wanted == KEY_LIVE ? "?list" : "?unlinked");
+
     buf_clear(&list->keys);
     buf_clear(&list->next);
     list->count = list->sent;
@@ -200,6 +205,7 @@ static void list_send(void *arg, enum status st, const char *why)
     } else {
         http_text_reply(list->req, 200, HTTP_TEXT_JSON, &text);
     }
+
     if (!streams)
         list_free(list);
 }
@@ -212,12 +218,14 @@ static void list_piece_sent(void *arg, bool alive)
         list_free(list);
         return;
     }
+
     struct buf start = list->next;
     list->next = list->start;
     list->start = start;
     buf_clear(&list->next);
     buf_clear(&list->keys);
     list->sent = list->count;
+
     if (!pager_merge(&list->pager))
         pool_continue(list->pager.merge.worker->master->pool, pager_job(&list->pager));
 }

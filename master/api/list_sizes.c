@@ -43,6 +43,7 @@ static void add_object(struct buf *out, const struct catalog_entry *entry, bool 
         json_put_bool(out, "latest", entry->latest);
         json_put_bool(out, "marker", entry->marker);
     }
+
     json_put_uint(out, "size", entry->size);
     if (entry->encrypted_size)
         json_put_uint(out, "encrypted_size", entry->encrypted_size);
@@ -88,6 +89,7 @@ static void send_page(void *arg, enum status st)
         json_close_object(&text);
         http_text_reply(list->req, 200, HTTP_TEXT_JSON, &text);
     }
+
     catalog_free(&list->page);
     free(list);
 }
@@ -143,6 +145,7 @@ static enum status parse_shard_query(const struct http_request *req, struct cata
     enum status st = input_text(req, "prefix", &page->prefix);
     if (!input_number(req, "tail", &tail) || tail > KEY_CAPACITY || *buf_text(&page->prefix) != '/')
         return st ? st : ST_BAD_REQUEST;
+
     page->tail = page->versions ? 0 : (size_t)tail;
     page->names_only = http_request_has(req, "names");
     page->checksums = http_request_has(req, "checksums");
@@ -158,12 +161,14 @@ static void start(struct worker *worker, struct http_request *req, bool rows, bo
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
+
     list->worker = worker;
     list->req = req;
     list->rows = rows;
     list->page.versions = versions;
     list->page.needs_md5 = !rows && !http_request_has(req, "nowait");
     list->page.local = rows || http_request_has(req, "own");
+
     enum status st =
         rows ? parse_shard_query(req, &list->page) : input_prefix(req, &list->page.prefix);
     if (!input_number(req, "limit", &limit))
@@ -173,6 +178,7 @@ static void start(struct worker *worker, struct http_request *req, bool rows, bo
     if (!st)
         st = input_text(req, "delimiter", &list->page.delimiter);
     list->page.limit = (size_t)(limit && limit < max ? limit : max);
+
     if (st)
         send_page(list, st);
     else if (versions && !rows && http_request_has(req, "acls"))

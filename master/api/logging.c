@@ -25,6 +25,7 @@ static bool is_between_servers(const struct http_request *req)
     for (size_t i = 0; i < sizeof paths / sizeof *paths; i++)
         if (text_begins_with(head->path, head->path_len, paths[i]))
             return true;
+
     if (text_begins_with(head->path, head->path_len, ROUTE_SHARDS))
         return !head->query_len;
     if (text_begins_with(head->path, head->path_len, ROUTE_ADD_VOLUME))
@@ -32,7 +33,8 @@ static bool is_between_servers(const struct http_request *req)
     return request_log_is_read(head);
 }
 
-/* Maintenance may take one request for every key, which would displace the clients' changes. */
+/* Returns whether the request belongs to maintenance, which may send a request for every key. Such
+ * requests would displace the clients' changes from the log. */
 static bool is_maintenance(const struct http_head *head)
 {
     return head->method == HTTP_REBALANCE ||
@@ -49,6 +51,7 @@ static const char *name_key_operation(const struct http_request *req)
         return "UnlinkObject";
     if (head->method == HTTP_DELETE)
         return request_log_name_deletion(head);
+
     if (head->method != HTTP_GET && head->method != HTTP_HEAD)
         return NULL;
     if (http_request_has(req, "list") || http_request_has(req, "unlinked"))
@@ -64,31 +67,37 @@ static void log_request(const struct master *master, struct http_request *req)
     struct access_entry entry = request_log_begin(req);
     const struct http_head *head = http_request_head(req);
     char key[KEY_CAPACITY], operation[REQUEST_LOG_OPERATION], version[VERSION_ID_TEXT];
+
     bool is_admin = key_is_admin(head->path, head->path_len);
     /* The reason for an invalid admin request may quote its body, which can contain a secret. */
     bool has_reason = is_admin ? request_log_is_denial(trace) : request_log_is_refusal(trace);
     if (is_admin && !trace->user[0] && !has_reason && is_between_servers(req))
         return;
+
     if (trace->user[0] || trace->by_secret)
         entry.access_key = trace->by_secret ? REQUEST_LOG_BY_SECRET : trace->user;
     entry.may_write = trace->may_write || trace->by_secret;
     entry.detail = trace->detail;
     request_log_set_client(&entry, req, client_address(req));
+
     entry.operation = is_admin ? NULL : name_key_operation(req);
     if (!entry.operation) {
         (void)snprintf(operation, sizeof operation, "%.32s%s%.*s", head->method_name,
                        is_admin ? " " : "", is_admin ? (int)head->path_len : 0, head->path);
         entry.operation = operation;
     }
+
     if (!is_admin) {
         long len = key_decode(key, sizeof key, head->path, head->path_len);
         entry.key = key;
         entry.key_len = len < 0 ? 0 : (size_t)len;
         entry.version = request_log_version(req, HEADER_VERSION, version);
     }
+
     if (!request_log_is_read(head) && !is_maintenance(head))
         entry.stream = request_log_stream(
             master, &entry, head->method == HTTP_DELETE || head->method == HTTP_UNLINK);
+
     if (has_reason) {
         char claim[CLAIM_SIZE];
         claim_read(head, claim);
@@ -110,7 +119,8 @@ static bool is_auxiliary(const struct master *master, const struct http_request 
             (http_request_has(req, "rows") || http_request_has(req, "avoid")));
 }
 
-/* A listing, a watch, a preflight and a redirect to --fallback succeed for any name. */
+/* Returns whether the response shows that the request's bucket exists. A listing, a watch, a
+ * preflight and a redirect to --fallback do not, because they succeed for any name. */
 static bool proves_bucket(const struct master *master, const struct http_request *req,
                           const struct http_head *head, int status)
 {
@@ -131,12 +141,14 @@ static void count_request(const struct master *master, const struct http_request
         len = key_decode(decoded, sizeof decoded, key, head->path_len);
         key = decoded;
     }
+
     const char *slash = len > 1 ? memchr(key + 1, '/', (size_t)len - 1) : NULL;
     struct traffic_request request = {.bucket = key + 1,
                                       .bucket_len = slash ? (size_t)(slash - key - 1) : 0,
                                       .proves_bucket =
                                           proves_bucket(master, req, head, trace->status),
                                       .figures[TRAFFIC_RECEIVED] = trace->received};
+
     if (trace->user[0] || trace->by_secret)
         request.access_key = trace->by_secret ? REQUEST_LOG_BY_SECRET : trace->user;
     request_log_count(trace, head, &request);
