@@ -29,8 +29,8 @@ static bool may(const struct access *sender, enum action action, const char *pre
     access.key = prefix;
     access.len = strlen(prefix);
 
-    if (account_has_policies(access.account) &&
-        (*prefix != '/' || !strchr(prefix + 1, '/') || !access_policies_allow(&access)))
+    bool is_in_bucket = *prefix == '/' && strchr(prefix + 1, '/');
+    if (account_has_policies(access.account) && (!is_in_bucket || !access_policies_allow(&access)))
         return false;
     return account_may_by_policy(access.account, actions[action].right, prefix, access.len);
 }

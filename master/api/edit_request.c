@@ -84,11 +84,13 @@ void edit_request_start(struct worker *worker, struct http_request *req, const s
     op.rebalance = &request->rebalance;
     op.result = &request->version;
 
+    bool is_valid = input_version(req, "versionId", &op.version);
+    bool accepts_version = flow == &delete_flow || flow == &unlink_flow;
     /* Without versioning, versionId=null merely names the current object. */
-    if (!input_version(req, "versionId", &op.version) ||
-        (flow != &delete_flow && flow != &unlink_flow) ||
-        (op.version.kind == VERSION_NULL && flow == &unlink_flow &&
-         bucket_settings_of(worker->master, key->bytes, key->len)->versioning == VERSIONING_NEVER))
+    bool unlinks_current =
+        is_valid && op.version.kind == VERSION_NULL && flow == &unlink_flow &&
+        bucket_settings_of(worker->master, key->bytes, key->len)->versioning == VERSIONING_NEVER;
+    if (!is_valid || !accepts_version || unlinks_current)
         op.version = (struct version_id){VERSION_NONE, 0};
 
     if (edit_submit_eager(worker, key, flow, &op))

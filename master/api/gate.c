@@ -320,10 +320,13 @@ static bool redirect_report(struct worker *worker, struct http_request *req)
 {
     const struct http_head *head = http_request_head(req);
     struct key key;
-    return http_request_has(req, "avoid") && !input_is_listing(head) &&
-           !cluster_may_write(worker->master->cluster) &&
-           !key_from_path(&key, head->path, head->path_len) && !key_is_admin(key.bytes, key.len) &&
-           redirect(worker, req);
+    if (!http_request_has(req, "avoid") || input_is_listing(head) ||
+        cluster_may_write(worker->master->cluster))
+        return false;
+    if (key_from_path(&key, head->path, head->path_len) || key_is_admin(key.bytes, key.len))
+        return false;
+
+    return redirect(worker, req);
 }
 
 /* Refuses, redirects, serves or queues a read, or a write that waits to be authorized. */
@@ -341,13 +344,21 @@ static void pass_read(const struct gate *gate)
                  !http_request_has(req, "rows");
     uint64_t min_sequence = 0;
 
-    if (requested && !read_sequence(master, requested, &min_sequence))
+    if (requested && !read_sequence(master, requested, &min_sequence)) {
         refuse(gate, ST_BAD_REQUEST, HEADER_SEQUENCE " must be a number");
-    else if (why_void)
-        refuse(gate, ST_LAGGING, why_void);
-    else if (!gate->done && redirect_report(gate->worker, req))
         return;
-    else if (!stale && cluster_is_attaching(master->cluster))
+    }
+    if (why_void) {
+        refuse(gate, ST_LAGGING, why_void);
+        return;
+    }
+
+    if (!gate->done) {
+        if (redirect_report(gate->worker, req))
+            return;
+    }
+
+    if (!stale && cluster_is_attaching(master->cluster))
         refuse_lagging(gate, ST_LAGGING,
                        "this master has not compared its index with the log in etcd yet");
     else if (min_sequence <= index_sequence(master->index) &&
@@ -417,7 +428,12 @@ static void pass_write(const struct gate *gate)
         gate->serve(gate->worker, gate->req, gate->route);
     } else if (gate->done && cluster_leader(master->cluster, leader)) {
         pass_read(gate);
-    } else if (gate->done || !redirect(gate->worker, gate->req)) {
+    } else {
+        if (!gate->done) {
+            if (redirect(gate->worker, gate->req))
+                return;
+        }
+
         enum status st = cluster_refusal(master->cluster);
         refuse(gate, st, health_explain(master, st, text));
     }
@@ -442,10 +458,13 @@ static void write_released(void *arg, enum status st)
 static void hold_write(const struct gate *write)
 {
     struct cluster *cluster = write->worker->master->cluster;
-    struct gate *gate;
-    if (handover_may_skip(cluster))
+    if (handover_may_skip(cluster)) {
         pass_write(write);
-    else if ((gate = new_waiting(write, write_released)))
+        return;
+    }
+
+    struct gate *gate = new_waiting(write, write_released);
+    if (gate)
         handover_await(cluster, &gate->wait);
 }
 

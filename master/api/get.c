@@ -74,9 +74,10 @@ static const struct replica_status *choose_replica(struct worker *worker, const 
         size_t count = 0;
         for (size_t i = 0; i < found->view.location_count; i++) {
             const struct replica_status *replica = &found->copies[i];
-            if ((replica->state == VOLUME_SLOW || replica->lagging) == late &&
-                (found->allowed >> i & 1) && !label_is_fragment(found->view.labels[i]) &&
-                volume_readable(replica->state) && !is_avoided(found, replica))
+            bool may_be_stalled = replica->state == VOLUME_SLOW || replica->lagging;
+            if (may_be_stalled == late && (found->allowed >> i & 1) &&
+                !label_is_fragment(found->view.labels[i]) && volume_readable(replica->state) &&
+                !is_avoided(found, replica))
                 usable[count++] = replica;
         }
 
@@ -170,7 +171,9 @@ static enum status write_location(struct buf *text, const struct found *found,
         url_put_text(text, "avoid", found->avoid);
     if (!view->generation && view->md5[0] && replica->is_larder)
         url_put_bytes(text, "md5", view->md5, MD5_HEX);
-    return st || buf_ok(text) ? st : ST_NO_MEMORY;
+    if (st)
+        return st;
+    return buf_ok(text) ? ST_OK : ST_NO_MEMORY;
 }
 
 /* Replaces the contents of `text` with the URL at which one of `gatherers` serves the request. */
@@ -314,9 +317,9 @@ static uint64_t doubtful_replicas(struct master *master, const struct key *key,
     /* The record may have changed since it was first read, so replicas are matched by name. */
     for (size_t i = 0; i < found->view.location_count; i++) {
         const char *location = found->view.locations[i];
-        if ((record_bad_bits(&rec) & record_file_bit(&rec, replica_at(location))) ||
-            (rec.suspect &&
-             volumes_in_doubt(master->volumes, location, record_suspect_since(&rec))))
+        bool is_bad = record_bad_bits(&rec) & record_file_bit(&rec, replica_at(location));
+        if (is_bad || (rec.suspect &&
+                       volumes_in_doubt(master->volumes, location, record_suspect_since(&rec))))
             bits |= (uint64_t)1 << i;
     }
     record_free(&rec);
@@ -428,8 +431,9 @@ static bool has_changed(const struct pending_get *get)
 static void confirmed(void *arg, enum status st, uint64_t replicas)
 {
     struct pending_get *get = arg;
-    if (!trust_must_confirm(get->worker->master) &&
-        (st == ST_LAGGING || (st == ST_UNAVAILABLE && has_changed(get))))
+    bool looks_up_again = !trust_must_confirm(get->worker->master) &&
+                          (st == ST_LAGGING || (st == ST_UNAVAILABLE && has_changed(get)));
+    if (looks_up_again)
         serve(get->worker, get->req, &get->key, NULL, UINT64_MAX, false);
     else if (st)
         get_refuse(get->worker, get->req, st);
@@ -506,7 +510,9 @@ void get_start(struct worker *worker, struct http_request *req, const struct key
 {
     struct index *index = worker->master->index;
     const struct index_lookup lookup = {.key = key, .kind = INDEX_LOOKUP_REDIRECT};
-    struct pending_get *get = index_should_prefetch(index, &lookup) ? malloc(sizeof *get) : NULL;
+    struct pending_get *get = NULL;
+    if (index_should_prefetch(index, &lookup))
+        get = malloc(sizeof *get);
     if (!get) {
         look_up(worker, req, key);
         return;

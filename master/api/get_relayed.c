@@ -36,9 +36,10 @@ struct relayed_get {
  * CORS permission from the volume server. So is a read by version. */
 bool relay_is_wanted(const struct config *config, const struct http_request *req)
 {
-    return (config->relay && !http_request_has(req, "redirect") &&
-            !http_request_has(req, "avoid")) ||
-           http_request_has(req, "relay") || version_of(req).kind || cors_origin(config, req);
+    bool by_default =
+        config->relay && !http_request_has(req, "redirect") && !http_request_has(req, "avoid");
+    return by_default || http_request_has(req, "relay") || version_of(req).kind ||
+           cors_origin(config, req);
 }
 
 /* A HEAD may describe an encrypted object, but a GET cannot read it. */
@@ -66,11 +67,12 @@ static void add_headers(void *arg, const struct stored *object, char *lines, int
     if (status == 200 && object->rec.md5[0])
         http_reply_header(req, "Content-MD5", object->rec.md5);
 
-    for (const char *name, *text; stored_headers_next(&lines, &name, &text);)
-        if ((stored_headers_accepts(name) && !properties_name(name) &&
-             strcmp(name, STORED_ENCRYPTED) != 0) ||
-            !strcmp(name, "Content-Type"))
+    for (const char *name, *text; stored_headers_next(&lines, &name, &text);) {
+        bool is_public = stored_headers_accepts(name) && !properties_name(name) &&
+                         strcmp(name, STORED_ENCRYPTED) != 0;
+        if (is_public || !strcmp(name, "Content-Type"))
             http_reply_header(req, name, text);
+    }
 }
 
 static void finished(void *arg, enum status st, const struct stored *object)

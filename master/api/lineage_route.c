@@ -124,16 +124,19 @@ static void index_was_read(void *arg)
 static void start_reading(struct worker *worker, struct http_request *req, const char *epoch)
 {
     struct reading *reading = malloc(sizeof *reading);
-    if (reading) {
-        *reading = (struct reading){
-            .master = worker->master,
-            .req = req,
-            .job = {
-                .run = read_index, .done = index_was_read, .arg = reading, .loop = worker->loop}};
-        memcpy(reading->epoch, epoch, sizeof reading->epoch);
+    if (!reading) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
     }
-    if (!reading || !pool_submit(worker->master->pool, &reading->job)) {
-        http_reply_status(req, reading ? ST_BUSY : ST_NO_MEMORY, NULL);
+
+    *reading = (struct reading){
+        .master = worker->master,
+        .req = req,
+        .job = {.run = read_index, .done = index_was_read, .arg = reading, .loop = worker->loop}};
+    memcpy(reading->epoch, epoch, sizeof reading->epoch);
+
+    if (!pool_submit(worker->master->pool, &reading->job)) {
+        http_reply_status(req, ST_BUSY, NULL);
         free(reading);
     }
 }

@@ -108,14 +108,18 @@ void list_start(struct worker *worker, struct http_request *req)
  * piece, and returns false. */
 static bool add_key(struct list *list, const char *key, size_t len, bool piece_is_full)
 {
-    if (list->limit ? list->count == list->limit || list->keys.len >= PAGE : piece_is_full) {
+    bool is_full =
+        list->limit ? list->count == list->limit || list->keys.len >= PAGE : piece_is_full;
+    if (is_full) {
         buf_add(&list->next, key, len);
         return false;
     }
 
     /* The writer cannot place this comma, because a later piece begins in an empty buffer. */
-    if (list->count++ && !list->rows)
+    if (list->count && !list->rows)
         buf_addc(&list->keys, ',');
+    list->count++;
+
     if (list->rows)
         entry_add_op(&list->keys, "", key, len, "", 0);
     else
@@ -126,8 +130,9 @@ static bool add_key(struct list *list, const char *key, size_t len, bool piece_i
 static bool add_local_key(void *arg, const char *key, size_t len, enum key_state state)
 {
     struct list *list = arg;
-    return state != list->wanted || key_is_internal(key, len) ||
-           add_key(list, key, len, list->keys.len >= PIECE);
+    if (state != list->wanted || key_is_internal(key, len))
+        return true;
+    return add_key(list, key, len, list->keys.len >= PIECE);
 }
 
 static bool add_merged_key(void *arg, const struct entry_op *row)

@@ -113,10 +113,12 @@ static void log_request(const struct master *master, struct http_request *req)
 static bool is_auxiliary(const struct master *master, const struct http_request *req,
                          const struct http_head *head, const struct http_trace *trace)
 {
-    return (head->method == HTTP_POST && trace->status == 405) ||
-           (head->query_len && (trace->by_secret || !master->credentials) && trace->status < 400 &&
-            request_log_is_read(head) &&
-            (http_request_has(req, "rows") || http_request_has(req, "avoid")));
+    if (head->method == HTTP_POST && trace->status == 405)
+        return true;
+
+    bool is_trusted = trace->by_secret || !master->credentials;
+    return head->query_len && is_trusted && trace->status < 400 && request_log_is_read(head) &&
+           (http_request_has(req, "rows") || http_request_has(req, "avoid"));
 }
 
 /* Returns whether the response shows that the request's bucket exists. A listing, a watch, a
