@@ -80,13 +80,14 @@ static void refuse(const struct permit *permit, enum status st, const char *why)
     } else if (st == ST_DENIED && permit->explained) {
         http_reply_header(req, HEADER_ERROR, refusal_code(REFUSAL_DENIED_BY_BUCKET));
     }
+
     http_reply_status(req, st, why);
 }
 
 /* --- Whether a PUT would create a bucket --- */
 
-/* Finds out whether a native PUT would create a bucket, which a policy may not allow. s3/names.h
- * describes the bucket marker. */
+/* A native PUT can create a bucket, which a policy may not allow. The functions in this section
+ * find out whether the bucket exists. s3/names.h describes the bucket marker. */
 
 #define BUCKET_MISSING                                                                             \
     "the bucket does not exist, and the policies of this access key do not allow creating it"
@@ -130,11 +131,13 @@ static void bucket_check_eager(struct worker *worker, const char *bucket, size_t
         done(arg, ST_DENIED, BUCKET_MISSING);
         return;
     }
+
     struct bucket_check *check = malloc(sizeof *check);
     if (!check) {
         done(arg, ST_NO_MEMORY, NULL);
         return;
     }
+
     *check =
         (struct bucket_check){.worker = worker, .page.names_only = true, .done = done, .arg = arg};
     buf_add(&check->page.prefix, bucket, len);
@@ -172,6 +175,7 @@ static enum action action_of(const struct permit *permit)
     const struct http_request *req = permit->req;
     if (permit->permission == PERMIT_READ)
         return lists_versions(req) ? ACTION_ListBucketVersions : ACTION_ListBucket;
+
     enum action action;
     if (permit->permission == PERMIT_DOWNLOAD || permit->at_source)
         action = ACTION_GetObject;
@@ -216,6 +220,8 @@ static void decided(void *arg, enum status st, const char *why)
 {
     struct permit *permit = arg;
     struct key source, copy;
+
+    /* A copy needs a second decision, about its source. */
     if (!st && !permit->at_source && is_copy(permit, &source)) {
         permit->at_source = true;
         struct access access = describe(permit, source.bytes, source.len);
@@ -224,6 +230,7 @@ static void decided(void *arg, enum status st, const char *why)
         authorize_eager(permit->worker, &access, named_version(permit->req), decided, permit);
         return;
     }
+
     permit->explained = why != NULL;
     if (st)
         refuse(permit, st, st == ST_DENIED && !why ? missing_permission(permit) : why);
@@ -243,6 +250,7 @@ static size_t bucket_that_must_exist(const struct permit *permit)
     const char *slash = permit->len ? memchr(permit->path + 1, '/', permit->len - 1) : NULL;
     if (!slash)
         return 0;
+
     struct access creation = describe(permit, permit->path, (size_t)(slash + 1 - permit->path));
     creation.action = ACTION_CreateBucket;
     return access_policies_allow(&creation) ? 0 : creation.len;
@@ -266,6 +274,7 @@ static bool confirm(struct permit *permit, bool passed)
 {
     if (passed && accounts_confirm(permit->worker->master, permit->account))
         return true;
+
     account_release(permit->account);
     permit->account = NULL;
     if (passed)
@@ -283,7 +292,8 @@ static void index_current(void *arg, bool passed)
     authorize_eager(permit->worker, &access, named_version(permit->req), key_decided, permit);
 }
 
-/* Takes over the account. The usual request on a single master needs no memory. */
+/* Authorizes a request for a key or a prefix, and takes over the account. The usual request on a
+ * single master is served without allocating memory. */
 static void authorize_key(const struct permit *start)
 {
     const struct master *master = start->worker->master;
@@ -322,10 +332,12 @@ static bool check_later(const struct permit *start, enum status st)
     struct permit *permit = st && start->may_wait ? malloc(sizeof *permit) : NULL;
     if (!permit)
         return false;
+
     *permit = *start;
     permit->may_wait = false;
     if (accounts_catch_up(start->worker, st, check_again, permit))
         return true;
+
     free(permit);
     return false;
 }
@@ -361,14 +373,17 @@ static bool authenticate(struct permit *permit)
     explanation[0] = 0;
     key_era_note(permit->worker, permit->req);
     enum status st = signature_check(permit->worker->master->credentials, head, &context, &signer);
+
     if (st != ST_UNSIGNED && check_later(permit, st))
         return false;
+
     long len = input_is_listing(head)
                    ? input_listed_prefix(head, permit->path, sizeof permit->path)
                    : key_decode(permit->path, sizeof permit->path, head->path, head->path_len);
     permit->account = st == ST_UNSIGNED ? account_nobody() : signer.account;
     permit->len = len < 0 ? 0 : (size_t)len;
     note_sender(permit->req, permit->account);
+
     if (st && st != ST_UNSIGNED)
         refuse(permit, st, explanation[0] ? explanation : NULL);
     else if (signer.in_url)
@@ -382,6 +397,7 @@ static bool authenticate(struct permit *permit)
         refuse(permit, st ? ST_DENIED : ST_BAD_REQUEST, INVALID_KEY);
     else
         return true;
+
     account_release(permit->account);
     return false;
 }
@@ -397,6 +413,7 @@ static struct account *find_signing_holder(const struct permit *permit, const ch
         account_is_console_session(signer.account) &&
         !strncmp(account_display_name(signer.account), name, HTTP_USER_SIZE - 1))
         return signer.account;
+
     account_release(signer.account);
     return account_nobody();
 }
@@ -410,6 +427,7 @@ static bool find_ticket_holder(struct permit *permit, const struct stored *origi
     if (!stored_headers_find(original->meta.headers, PROPERTY_TAGS, &len) ||
         !secret_ticket_holder(http_request_head(permit->req), name, sizeof name))
         return false;
+
     if (!credentials_find(permit->worker->master->credentials, name[0] ? name : NULL,
                           &permit->account))
         permit->account = find_signing_holder(permit, name);
@@ -426,9 +444,11 @@ bool permit_check_copy(struct worker *worker, struct http_request *req, const st
         return true;
     if (!by_secret && !authenticate(&permit))
         return false;
+
     struct access access = describe(&permit, original->key.bytes, original->key.len);
     access.object = original->meta.headers;
     access.copy = copy;
+
     enum access_decision decision = access_decide(worker->master, &access);
     if (decision != ACCESS_ALLOWED)
         refuse(&permit, ST_DENIED, access_why(worker->master, &access, decision));
@@ -485,7 +505,8 @@ static void admin_current(void *arg, bool passed)
     permit_free(permit);
 }
 
-/* It may take over the account, and then sets it to NULL. */
+/* Passes an authorized admin request to the gate. If the account must be confirmed first, this
+ * function takes over the account, and sets start->account to NULL. */
 static void pass_admin(struct permit *start)
 {
     struct permit *permit;
@@ -504,6 +525,7 @@ static void check_account(struct permit *permit)
 {
     if (!authenticate(permit))
         return;
+
     if (permit->permission != PERMIT_ADMIN && permit->permission != PERMIT_VOLUME &&
         permit->permission != PERMIT_METRICS && !key_is_admin(permit->path, permit->len)) {
         authorize_key(permit);
@@ -550,6 +572,7 @@ void permit_start_eager(struct worker *worker, struct http_request *req, enum pe
             http_reply_status(req, ST_SIGNATURE, why);
             return;
         }
+
         note_ticket_holder(req);
         if (key_era_has_ended(worker, req))
             http_reply_status(req, ST_LAGGING, KEY_ERA_ENDED);

@@ -57,6 +57,7 @@ static enum status read_sha256(struct put_request *put)
         return ST_OK;
     if (!crypto_unhex(hex, put->expected_sha256) || !http_request_has_body(put->req))
         return ST_PAYLOAD_HASH;
+
     put->sha256 = crypto_hash_new(CRYPTO_SHA256);
     return put->sha256 ? ST_OK : ST_NO_MEMORY;
 }
@@ -82,6 +83,7 @@ enum status put_read_headers(struct buf *lines, const struct http_head *head)
         }
         st = buf_ok(&value) ? stored_headers_add(lines, name, value.data) : ST_NO_MEMORY;
     }
+
     return st || buf_ok(lines) ? st : ST_NO_MEMORY;
 }
 
@@ -94,9 +96,11 @@ static enum status read_headers(struct put_request *put)
         return ST_LENGTH_REQUIRED;
     if (md5 && md5_parse(md5, put->op.md5))
         return ST_BAD_REQUEST;
+
     enum status st = read_sha256(put);
     if (!st)
         st = put_read_headers(&put->headers, http_request_head(put->req));
+
     put->op.source = put->body.length ? &put->body : NULL;
     put->op.type = http_request_header(put->req, "Content-Type");
     put->op.headers = put->headers.data;
@@ -120,10 +124,12 @@ static size_t body_data(void *arg, const char *data, size_t len)
     put->in_sink = true;
     size_t taken = put->sink->data(put->sink_arg, data, len);
     put->in_sink = false;
+
     if (!put->req) { /* The sink has ended the PUT. */
         put_request_free(put);
         return taken;
     }
+
     put->has_data = put->has_data || taken;
     if (put->sha256)
         crypto_hash_add(put->sha256, data, taken);
@@ -175,6 +181,7 @@ static void put_done(void *arg, enum status st, const char *why, const char *md5
         http_reply_header(put->req, "Content-Md5", md5);
     edit_request_add_version(put->req, put->version);
     edit_request_reply(put->worker, put->req, &put->key, st, put->why ? put->why : why, 201);
+
     put->req = NULL;
     if (!put->in_sink)
         put_request_free(put);
@@ -187,6 +194,7 @@ void put_request_start(struct worker *worker, struct http_request *req, const st
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
+
     int64_t length = http_request_has_body(req) ? http_request_body_length(req) : 0;
     *put = (struct put_request){
         .body = {length, body_read, body_resume}, .worker = worker, .req = req, .key = *key};
@@ -194,6 +202,7 @@ void put_request_start(struct worker *worker, struct http_request *req, const st
     op.put = &put->op;
     op.result = &put->version;
     op.exclusive = true;
+
     /* If there is no body, supported.c has already checked the digests. */
     const char *why = NULL;
     enum status st = length ? digests_new(&put->digests, http_request_head(req), &why) : ST_OK;

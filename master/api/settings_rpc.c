@@ -20,6 +20,7 @@ static void changed(void *req, enum status st, const struct setting_error *error
         http_reply(req, 204, NULL, 0);
         return;
     }
+
     const char *why = error->why[0] ? error->why : status_text(st);
     json_begin(&text);
     json_put_text(&text, "code", error->code);
@@ -40,6 +41,7 @@ static void read_member(void *arg, const char *name, const struct json *value)
     for (enum setting i = 0; i < SETTING_COUNT; i++)
         if (!strcmp(name, setting_name(i)) && (members->change.text[i] = json_text(value)))
             return;
+
     if (!strcmp(name, SETTINGS_CONDITIONAL))
         members->change.is_conditional = true;
     else
@@ -53,15 +55,18 @@ static void change_read(struct worker *worker, struct http_request *req, enum st
     size_t skip = strlen(ROUTE_SETTINGS);
     char bucket[KEY_BUCKET_MAX + 1] = "";
     long len = key_decode(bucket, KEY_BUCKET_MAX, head->path + skip, head->path_len - skip);
+
     SCOPED_JSON *json = st ? NULL : json_parse(buf_text(text), text->len, NULL);
     struct members members = {.change.clear = http_request_has(req, "clear")};
     uint64_t hops = 0;
     json_each(json, read_member, &members);
+
     if (!st && (!json || members.unknown || len <= 0 || strcspn(bucket, "/") != (size_t)len ||
                 !input_number(req, "hops", &hops)))
         st = ST_BAD_REQUEST;
     members.change.hops = (unsigned)hops;
     members.change.if_number = json_unsigned(json, "number");
+
     if (!st)
         st = settings_change(worker, http_request_id(req), bucket, &members.change, changed, req);
     if (st)

@@ -53,6 +53,7 @@ static void rpc_end(void *arg, enum status st, const char *text, const char *md5
     bool may_have_moved = st == ST_WRONG_SHARD || st == ST_SHARD_UNAVAILABLE;
     if (!may_have_moved || !route_if_gone(rpc->worker, rpc->req, &rpc->object.key))
         reply(rpc->req, st, text);
+
     stored_free(&rpc->object);
     buf_free(&rpc->text);
     free(rpc);
@@ -77,6 +78,7 @@ static void found(void *arg, enum status st)
     if (!st && http_request_header(rpc->req, HEADER_NEEDS_MD5) &&
         stored_awaits_md5(rpc->worker->master, &rpc->object))
         st = ST_BUSY;
+
     if (!st || (st == ST_NOT_FOUND && rpc->object.is_marker))
         st = stored_encode(&rpc->object, &rpc->text);
     rpc_end(rpc, st, st ? NULL : rpc->text.data, NULL);
@@ -101,6 +103,7 @@ static void read_fresh(struct rpc *rpc)
                                          .done = find,
                                          .arg = rpc,
                                          .slot = read_slot_of_object(key->bytes, key->len)};
+
     if (!cluster)
         find(rpc, ST_OK);
     else if (cluster_why_no_index(cluster) || cluster_is_attaching(cluster))
@@ -121,6 +124,7 @@ static void edited(void *arg, enum status st, const char *why, const char *md5 U
                               stpcpy(end, rpc->result.is_marker ? SHARD_RPC_MARKER : ""));
         why = text;
     }
+
     rpc_end(arg, st, why, NULL);
 }
 
@@ -131,6 +135,7 @@ static void submit_edit(struct rpc *rpc)
     op.version = rpc->object.version;
     op.bypass_governance = http_head_header(head, HEADER_BYPASS_GOVERNANCE) != NULL;
     op.result = &rpc->result;
+
     for (size_t i = 0; i < head->header_count; i++)
         if (strcmp(head->headers[i].name, PROPERTY_TAGS) != 0)
             stored_headers_collect(&rpc->text, head->headers[i].name, head->headers[i].value);
@@ -138,6 +143,7 @@ static void submit_edit(struct rpc *rpc)
     rpc->put.type = http_head_header(head, "Content-Type");
     rpc->put.headers = rpc->text.data;
     op.put = head->method == HTTP_PUT ? &rpc->put : NULL;
+
     if (!buf_ok(&rpc->text) ||
         edit_submit(rpc->worker, &rpc->object.key, op.put ? &put_flow : &delete_flow, &op))
         rpc_end(rpc, ST_NO_MEMORY, NULL, NULL);
@@ -151,9 +157,11 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
         reply(req, ST_NO_MEMORY, NULL);
         return;
     }
+
     *rpc = (struct rpc){.worker = worker, .req = req, .object.key = *key};
     const char *version = http_request_header(req, HEADER_VERSION);
     rpc->object.find_marker = http_request_header(req, HEADER_FIND_MARKER) != NULL;
+
     /* An edit of a history key would bypass the rules for versions, including object locks. */
     struct version_parts parts;
     bool edits_history = (method == HTTP_PUT || method == HTTP_DELETE) &&

@@ -41,6 +41,7 @@ bool supported_parameters(struct http_request *req, const char *allowed)
     for (size_t at = 0; allowed && query_next(head->query, head->query_len, &at, &parameter);) {
         if (allow_parameter(allowed, &parameter))
             continue;
+
         (void)snprintf(why, sizeof why,
                        "this request does not support the query parameter '%.*s', or not with this "
                        "value, so nothing was changed. Check its spelling, or leave it out",
@@ -72,6 +73,7 @@ static bool check_version(struct http_request *req)
         return refuse(
             req, ST_BAD_REQUEST,
             "versionId is not a version ID. GET /KEY?list&versions shows the key's versions");
+
     if (!id.generation || (method == HTTP_PUT && http_request_has(req, "from")) ||
         (method == HTTP_DELETE && !http_request_has(req, "unlink")) ||
         ((method == HTTP_GET || method == HTTP_HEAD) && !http_request_has(req, "record")))
@@ -100,6 +102,7 @@ static bool check_headers(struct http_request *req)
         (void)snprintf(why, sizeof why, ALLOW_AMBIGUOUS, ALLOW_NAME_SHOWN, ambiguous);
         return refuse(req, ST_BAD_REQUEST, why);
     }
+
     if (http_request_header(req, "Content-Range") || http_request_header(req, "Range"))
         return refuse(req, ST_BAD_REQUEST, /* RFC 9110, section 14.5 */
                       "partial writes (Content-Range or Range) are not supported. Send the entire "
@@ -108,10 +111,12 @@ static bool check_headers(struct http_request *req)
         return refuse(req, ST_NOT_IMPLEMENTED,
                       "aws-chunked bodies are not supported on this port. Send the object "
                       "unencoded (S3 clients: set x-amz-content-sha256: UNSIGNED-PAYLOAD)");
+
     for (size_t i = 0; i < head->header_count; i++) {
         const struct http_header *header = &head->headers[i];
         if (!allow_is_amz(header->name, strlen(header->name)) || allow_header("", header))
             continue;
+
         (void)snprintf(why, sizeof why,
                        "the header '%.*s' is not supported on this port, so nothing was changed. "
                        "Leave it out, or send S3 requests to the S3 port (--s3)",
@@ -130,6 +135,7 @@ static bool check_put(struct http_request *req)
         return refuse(req, ST_METADATA_TOO_LARGE,
                       "the Content-Type is longer than 255 bytes, so it cannot be stored. Send a "
                       "shorter one");
+
     /* If there is a body, put_request.c checks the digests. */
     enum status st = http_head_has_body(head) ? ST_OK : digests_check_empty(head, &why);
     return !st || refuse(req, st, why);
@@ -144,6 +150,7 @@ bool supported_on_key(struct http_request *req, const char *allowed)
         return refuse(req, ST_BAD_REQUEST,
                       "a PUT with ?from= copies another key, so it cannot have a body. Send "
                       "only one of the two");
+
     if ((method == HTTP_PUT || method == HTTP_DELETE || method == HTTP_UNLINK) &&
         !check_headers(req))
         return false;

@@ -101,6 +101,7 @@ static enum status parse(struct watch *watch, struct watch_id *since)
         return ST_BAD_REQUEST;
     if (since->last)
         watch->watcher.seen = since->positions[0].seen;
+
     enum status st = watch->kind == WATCH_FEED ? input_text(watch->req, "prefix", &watch->prefix)
                                                : input_prefix(watch->req, &watch->prefix);
     watch->watcher.prefix = buf_text(&watch->prefix);
@@ -120,7 +121,8 @@ static void add_range(const struct watch *watch, struct buf *out)
     json_close_object(out);
 }
 
-/* Refreshes the era first, because a follower may have had no request since the rotation. */
+/* Returns whether the key era of the watch's request has ended. It refreshes the era first, because
+ * a follower may have had no request since the rotation. */
 static bool is_revoked(const struct worker *worker, struct http_request *req)
 {
     accounts_refresh(worker->master);
@@ -165,6 +167,7 @@ static bool admit(struct master *master, enum watch_kind kind)
 {
     if (kind != WATCH_FEED)
         return changes_admit(master->changes, master->config->max_watchers);
+
     if (atomic_fetch_add(&master->feeds, 1) < master->config->max_connections / 2)
         return true;
     atomic_fetch_sub(&master->feeds, 1);
@@ -181,17 +184,20 @@ static void start(struct worker *worker, struct http_request *req, enum watch_ki
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
+
     changes_range(worker->master->changes, &oldest, &newest);
     watch->worker = worker;
     watch->req = req;
     watch->kind = kind;
     watch->watcher = (struct changes_watcher){
         .seen = newest, .wake = watch_woken, .arg = watch, .loop = worker->loop};
+
     enum status st = parse(watch, &since);
     bool merged = needs_merge(watch);
     /* A store without shards accepts only a position in the changes of shard 1. */
     if (!st && !merged && since.last && (since.last > 1 || !since.count))
         st = ST_BAD_REQUEST;
+
     if (st) {
         const char *expected =
             merged ? "since= must be the ID of an event" : "since= must be a number";
@@ -211,6 +217,7 @@ static void start(struct worker *worker, struct http_request *req, enum watch_ki
         http_reply_header(req, "Cache-Control", "no-store");
         http_reply_headerf(req, HEADER_SEQUENCE, "%" PRIu64, watch->watcher.seen);
         http_reply_start(req, 200);
+
         add_comment(watch, "watching");
         watch->last = http_request_method(req) == HTTP_HEAD;
         send_text(watch);
@@ -256,6 +263,7 @@ static bool hold(struct watch *watch, const struct changes_item *item)
         item->sequence == watch->held.sequence ||
         key_from_bytes(&watch->held.key, item->key, item->key_len))
         return false;
+
     watch->held.sequence = item->sequence;
     watch->held.waiting = true;
     watch->held.since_ms = watch->held.heartbeat_ms = loop_now_ms();
@@ -270,6 +278,7 @@ static bool keep_holding(struct watch *watch)
                           late_md5_demand(watch->worker->master, &watch->held.key);
     if (!watch->held.waiting)
         return false;
+
     if (now - watch->held.heartbeat_ms >= WATCH_HEARTBEAT_MS) {
         watch->held.heartbeat_ms = now;
         add_comment(watch, "heartbeat");
@@ -286,6 +295,7 @@ static bool add_item(void *arg, const struct changes_item *item)
     struct watch *watch = arg;
     if (hold(watch, item))
         return false;
+
     if (item->event == CHANGES_MARK) {
         if (watch->kind == WATCH_FEED)
             add_row(watch, item->key, item->key_len, "");
@@ -300,6 +310,7 @@ static bool add_item(void *arg, const struct changes_item *item)
         json_close_object(&watch->text);
         buf_adds(&watch->text, "\n\n");
     }
+
     return watch->text.len < WATCH_PIECE;
 }
 
@@ -320,6 +331,7 @@ static void watch_pump(struct watch *watch)
     buf_clear(&watch->text);
     if (keep_holding(watch))
         return;
+
     uint64_t seen = watch->watcher.seen;
     bool feeds = watch->kind == WATCH_FEED;
     /* Check this before reading. A shard that has left adds no more events to the ring, so the read
@@ -330,6 +342,7 @@ static void watch_pump(struct watch *watch)
         watch->watcher.seen = watch->held.sequence - 1;
         more = true;
     }
+
     /*
      * If a shard has just joined the store, this watch must become a merged watch. This check must
      * follow the read, because an earlier check would miss a shard that joins in between.
@@ -390,6 +403,7 @@ static void watch_tick(void *arg)
     }
     if (!changes_cancel(watch->worker->master->changes, &watch->watcher))
         return; /* A call to watch_woken() is already queued. */
+
     buf_clear(&watch->text);
     /* The heartbeat carries the current ID. That keeps a client's position up to date even if few
      * events match its prefix. */

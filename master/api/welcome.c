@@ -40,9 +40,11 @@ bool welcome_respond(struct http_request *req)
     if (head->path_len != 1 || head->path[0] != '/' || head->query_len ||
         (head->method != HTTP_GET && head->method != HTTP_HEAD))
         return false;
+
     const char *accept = http_request_header(req, "Accept");
     if (!accept || !strcasestr(accept, "text/html"))
         return false;
+
     http_reply_header(req, "Content-Type", "text/html; charset=utf-8");
     http_reply_header(req, "Vary", "Accept");
     http_reply(req, 200, page, sizeof page - 1);

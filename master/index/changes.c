@@ -59,11 +59,13 @@ struct changes *changes_new(size_t max_bytes)
     struct changes *changes = calloc(1, sizeof *changes);
     if (!changes)
         return NULL;
+
     changes->limit = max_bytes > BYTES_MIN ? max_bytes : BYTES_MIN;
     changes->capacity = changes->limit / sizeof(struct event) + 1;
     changes->ring = calloc(changes->capacity, sizeof(void *));
     changes->staged_end = &changes->staged;
     (void)pthread_mutex_init(&changes->lock, NULL);
+
     if (changes->ring)
         return changes;
     changes_free(changes);
@@ -103,6 +105,7 @@ static void drop_staged(struct changes *changes)
         changes->staged = event->next;
         free(event);
     }
+
     changes->staged_end = &changes->staged;
     changes->staged_count = 0;
     changes->staged_lost = false;
@@ -112,6 +115,7 @@ void changes_free(struct changes *changes)
 {
     if (!changes)
         return;
+
     drop_all(changes, 0);
     drop_staged(changes);
     (void)pthread_mutex_destroy(&changes->lock);
@@ -137,12 +141,14 @@ static bool decode(struct event *event, const char *value, size_t len)
     int end = -1;
     if (len >= sizeof text)
         return false;
+
     *(char *)mempcpy(text, value, len) = '\0';
     int parts = sscanf(text, "%9[a-z]%n %" SCNu64 "%n %32[0-9a-f]%n", word, &end, &event->item.size,
                        &end, event->md5, &end);
     if (parts < 1 || (size_t)end != len || (parts == 3 && strlen(event->md5) != MD5_HEX))
         return false;
     event->item.has_size = parts > 1;
+
     unsigned which = CHANGES_PUT;
     while (which < CHANGES_RESET && strcmp(word, texts[which]) != 0)
         which++;
@@ -165,6 +171,7 @@ static void add_md5(struct changes *changes, const char *key, size_t key_len, co
     for (struct event *event = changes->staged; event; event = event->next)
         if (is_about(event, key, key_len))
             latest = event;
+
     (void)pthread_mutex_lock(&changes->lock);
     for (size_t i = changes->count; i && !latest; i--)
         if (is_about(event_at(changes, i - 1), key, key_len))
@@ -183,14 +190,17 @@ void changes_stage(struct changes *changes, const char *key, size_t key_len, con
         free(event);
         return;
     }
+
     if (event->item.event == CHANGES_MD5) {
         add_md5(changes, key, key_len, event->md5);
         free(event);
         return;
     }
+
     event->item.key = memcpy(event->key, key, key_len);
     event->item.key_len = key_len;
     event->item.md5 = event->md5;
+
     *changes->staged_end = event;
     changes->staged_end = &event->next;
     changes->staged_count++;
@@ -232,24 +242,30 @@ void changes_publish(struct changes *changes, uint64_t sequence)
         changes_reset(changes, sequence);
         return;
     }
+
     (void)pthread_mutex_lock(&changes->lock);
     uint64_t number = sequence - changes->staged_count;
     for (struct event *event = changes->staged; event; event = event->next) {
         event->item.sequence = ++number;
+
         if (event->item.event != CHANGES_PUT)
             changes->last_removal = number;
+
         while (changes->count && changes->used_bytes + size_of(event) > changes->limit)
             drop_first(changes);
         changes->ring[(changes->first + changes->count++) % changes->capacity] = event;
         changes->used_bytes += size_of(event);
+
         changes->objects += event->item.has_size;
         changes->bytes += event->item.size; /* The size is 0 if the event has none. */
         wake(changes, &event->item);
     }
+
     changes->newest = sequence;
     for (struct changes_watcher *at = changes->waiting; at; at = at->next)
         at->seen = sequence; /* Otherwise an idle watcher would appear to fall behind. */
     (void)pthread_mutex_unlock(&changes->lock);
+
     changes->staged = NULL; /* The ring owns the events now. */
     drop_staged(changes);
 }
@@ -310,10 +326,12 @@ enum status changes_read(struct changes *changes, struct changes_watcher *watche
             watcher->seen = item->sequence;
             full = matches(watcher, item) && !fn(arg, item);
         }
+
         *more = at < changes->count;
         if (!*more)
             watcher->seen = changes->newest;
     }
+
     (void)pthread_mutex_unlock(&changes->lock);
     return gone ? ST_GONE : ST_OK;
 }

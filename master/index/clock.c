@@ -1,4 +1,5 @@
-/* See clock.h. Times are kept as offsets from clock_boot_ms(), in arithmetic modulo 2^64. */
+/* Keeps the master's trusted time, and compares it with the system clock (clock.h). Times are kept
+ * as offsets from clock_boot_ms(), in arithmetic modulo 2^64. */
 #include "master/index/clock.h"
 
 #include <time.h>
@@ -48,6 +49,7 @@ uint64_t clock_earliest_ms(const struct master *master)
     struct clock_reading now = clock_read(master);
     if (planted("trust-clock"))
         return now.system_ms;
+
     bool is_ahead = now.trusted_ms && now.trusted_ms < now.system_ms;
     return limit_by_volumes(master, is_ahead ? now.trusted_ms : now.system_ms);
 }
@@ -83,6 +85,7 @@ bool clock_confirm(struct master *master)
     uint64_t system_ms = loop_wall_ms();
     if (system_ms < CLOCK_UNSET_MS)
         return false;
+
     master->clock.downtime_ms = 0;
     master->clock.trusted = offset_of(system_ms);
     return true;
@@ -96,6 +99,7 @@ void clock_tick(struct master *master)
     uint64_t downtime_ms = master->clock.downtime_ms;
     bool is_downtime = is_ahead ? gap < downtime_ms : downtime_ms && gap <= DRIFT_MS;
     uint64_t step = gap < DRIFT_MS ? gap : DRIFT_MS;
+
     if (!now.trusted_ms || is_downtime)
         (void)!clock_confirm(master);
     else if (gap <= TOLERANCE_MS)
@@ -108,6 +112,7 @@ void clock_start(struct master *master, struct clock_reading saved)
     uint64_t lead = saved.system_ms > saved.trusted_ms ? saved.system_ms - saved.trusted_ms : 0;
     bool was_ahead = lead > TOLERANCE_MS && lead / 2 < DOWNTIME_MAX_MS;
     bool is_behind = loop_wall_ms() < saved.trusted_ms;
+
     master->clock.downtime_ms = was_ahead ? lead / 2 : DOWNTIME_MAX_MS;
     master->clock.trusted = offset_of(saved.trusted_ms + (is_behind ? UNSAVED_MS : 0));
     clock_tick(master);

@@ -103,6 +103,7 @@ void index_change_record(struct index_change *change, const struct key *key,
     take_term(change, rec);
     if (!record_check(rec, key))
         change->refusal = ST_INTERNAL;
+
     bool present = record_encode(rec, key, &value);
     add_op(change, "", key, &value, present);
     bool work = record_encode_work(rec, &value);
@@ -182,6 +183,7 @@ void index_change_epoch(struct index *index, struct index_change *change,
     else
         index_change_owning(change);
     (void)pthread_mutex_unlock(&index->lock);
+
     entry_add_op(&change->ops, INDEX_EPOCH, "", 0, id, IDENTITY_SIZE);
 }
 
@@ -191,6 +193,7 @@ void index_change_known_epoch(struct index *index, struct index_change *change,
     uint64_t last;
     if (index_epoch_last(index, epoch->id, &last) != ST_OK || last < epoch->number)
         add_number(change, INDEX_EPOCHS, epoch->id, epoch->number);
+
     /* A restore took its number from a clock, which may be slow. Other copies of an index must not
      * skip, because their numbers show which of them is newer (master/volumes/owners/stale.c). */
     if (index->restored_made_ms)
@@ -220,6 +223,7 @@ static bool apply_internal(struct index *index, const struct entry_op *op)
                           op->value_len);
         return true;
     }
+
     char *id = is_entry(op, INDEX_EPOCH)   ? index->epoch
                : is_entry(op, INDEX_STORE) ? index->store
                                            : NULL;
@@ -228,12 +232,14 @@ static bool apply_internal(struct index *index, const struct entry_op *op)
         *(char *)mempcpy(id, op->value, IDENTITY_SIZE) = '\0';
         (void)pthread_mutex_unlock(&index->lock);
     }
+
     if (op->value && (is_entry(op, INDEX_BORN) || is_entry(op, INDEX_OWNING))) {
         char time[24];
         (void)snprintf(time, sizeof time, "%.*s", (int)op->value_len, op->value);
         *(is_entry(op, INDEX_BORN) ? &index->born_ms : &index->owning_ms) =
             strtoull(time, NULL, 10);
     }
+
     index->notifications_next |= index_adds_notification(op);
     index->shards_changed |= is_entry(op, SHARD_MAP_ENTRY) || is_entry(op, INDEX_RESTORED);
     if (is_entry(op, INDEX_RESTORED)) {
@@ -265,11 +271,13 @@ void index_fill_batch(struct index *index, const char *ops, size_t len)
         index->version_next |= !is_entry(&op, INDEX_OFFSITE);
         if (!is_key && apply_internal(index, &op))
             continue;
+
         unsigned new_marks = entry_op_marks(&op) & ~index->format_marks;
         if (new_marks) {
             index->format_marks |= new_marks;
             index->id_lacks_suffix = true;
         }
+
         note_bucket(index, &op, is_key ? KEY_SETTINGS : INDEX_BUCKET);
         if (is_key && op.value && index->key_filter)
             key_filter_add(index->key_filter, op.key, op.key_len);
@@ -277,16 +285,19 @@ void index_fill_batch(struct index *index, const char *ops, size_t len)
             !memcmp(op.key, INDEX_WORK KEY_HISTORY, strlen(INDEX_WORK KEY_HISTORY)))
             key_filter_add(index->key_filter, op.key + strlen(INDEX_WORK),
                            op.key_len - strlen(INDEX_WORK));
+
         if (is_key && index->record_cache)
             record_cache_changing(index->record_cache, op.key, op.key_len);
         if (index->record_cache && op.key_len > strlen(INDEX_META) &&
             !memcmp(op.key, INDEX_META "/", strlen(INDEX_META "/")))
             record_cache_changing(index->record_cache, op.key + strlen(INDEX_META),
                                   op.key_len - strlen(INDEX_META));
+
         if (is_key && !op.value)
             index_compactor_note(index->compactor, op.key, op.key_len);
         if (!is_key && op.value)
             index_note_suspect(index, op.key, op.key_len, op.value, op.value_len);
+
         if (op.value)
             ldb_batch_put(index->batch, op.key, op.key_len, op.value, op.value_len);
         else
@@ -316,6 +327,7 @@ static enum status check_reserve(struct index *index)
     uint64_t now = loop_now_ms();
     if (now < index->space_ok_until_ms)
         return ST_OK;
+
     enum status st = check_free(index, index->options.reserve_bytes);
     if (!st)
         index->space_ok_until_ms = now + SPACE_CHECK_MS;
@@ -329,6 +341,7 @@ static void notify_shards(struct index *index)
     SCOPED_BUF map = BUF_INIT;
     if (!index->options.shards)
         return;
+
     enum status st = ldb_get(index->db, SHARD_MAP_ENTRY, strlen(SHARD_MAP_ENTRY), &map);
     index->shards_changed = !index->options.shards(index->options.shards_arg,
                                                    st && st != ST_NOT_FOUND ? NULL : buf_text(&map),
@@ -344,6 +357,7 @@ static void notify_buckets(struct index *index, bool all)
     for (size_t at = 0; options->buckets && !all && at < names->len;
          at += strlen(names->data + at) + 1)
         all = !options->buckets(options->buckets_arg, index->db, names->data + at);
+
     index->buckets_stale =
         options->buckets && all && !options->buckets(options->buckets_arg, index->db, NULL);
     buf_clear(names);
@@ -355,6 +369,7 @@ static enum status reopen(struct index *index)
     enum status st = check_free(index, REOPEN_SPACE);
     if (st)
         return st;
+
     char *error = NULL;
     (void)pthread_rwlock_wrlock(&index->db_lock);
     index_drop_snapshots(index);
@@ -364,6 +379,7 @@ static enum status reopen(struct index *index)
     index->notifications_stamp++;
     ledger_forget(index->options.ledger);
     index_suspect_all(index);
+
     st = ldb_open(&index->db, index->path, &index->db_options, &error);
     /* Reopening may have made the failed write visible. */
     if (index->record_cache)
@@ -373,9 +389,11 @@ static enum status reopen(struct index *index)
     if (st && index->key_filter)
         key_filter_disable(index->key_filter);
     (void)pthread_rwlock_unlock(&index->db_lock);
+
     log_event(st ? LOG_ERROR : LOG_WARN, "index", "event=reopened status=\"%s\" error=\"%s\"",
               status_text(st), error ? error : "");
     free(error);
+
     index->broken = st != ST_OK;
     index->reopened = true;
     if (!st)
@@ -393,6 +411,7 @@ enum status index_write(struct index *index, bool sync)
         log_event(LOG_ERROR, "index", "event=write-failed status=\"%s\" error=\"%s\"",
                   status_text(st), error ? error : "");
     }
+
     ldb_batch_clear(index->batch);
     free(error);
     return st;
@@ -406,39 +425,47 @@ enum status index_write_changes(struct index *index, bool sync, uint64_t sequenc
         index_put_id(index, index->id);
     index_apply_usage(index);
     enum status st = index_write(index, sync);
+
     /* If only the sync failed, the changes are in LevelDB's log, and appear when it is reopened.
      * That must happen while their keys are still locked. Otherwise the next edit of such a key
      * would start from the old record, and undo a change that clients may have read by then. If
      * there is too little space to reopen it, such edits are refused (INDEX_NO_TERM). */
     if (st && sync && index->db && reopen(index))
         index->has_hidden_write = true;
+
     if (st)
         ledger_forget(index->options.ledger);
     if (!st)
         index->id_lacks_suffix = false;
+
     if (index->suspects_next)
         index->suspicions++;
     index->suspects_next = false;
+
     /* Update the cache first, so that a client that is notified of the change cannot read the old
      * record. */
     if (index->record_cache)
         record_cache_changed(index->record_cache);
+
     if (index->notifications_next)
         index->notifications_stamp++;
     index->notifications_next = false;
     if (index->version_next)
         index->version++;
     index->version_next = false;
+
     if (st)
         index->mark_next = index->mark;
     else
         index->mark = index->mark_next;
     if (!index_restored(index))
         index->restored_made_ms = 0;
+
     if (index->db && (index->shards_changed || index->reopened))
         notify_shards(index);
     if (index->db)
         notify_buckets(index, index->reopened);
+
     /* Reopening may have made a failed write visible without any events, so watchers must start
      * over. */
     if (changes && (st || index->reopened))
@@ -478,6 +505,7 @@ static struct index_change *next_group(struct index *index, uint64_t *term, uint
         (void)pthread_cond_wait(&index->queued, &index->lock);
     if (!index->is_urgent)
         await_urgent_change(index);
+
     struct index_change *group = index->first;
     struct index_change **end = &index->first;
     size_t bytes = 0;
@@ -488,6 +516,7 @@ static struct index_change *next_group(struct index *index, uint64_t *term, uint
         (*count)++;
         end = &(*end)->next;
     }
+
     index->waiting -= *count;
     index->first = *end;
     if (!index->first)
@@ -529,6 +558,7 @@ static enum status commit_locally(struct index *index, const struct index_change
 {
     bool lazy = true;
     uint64_t sequence = atomic_fetch_add(&index->sequence, count) + count;
+
     (void)pthread_mutex_lock(&index->write_lock);
     for (; group; group = group->next) {
         index_fill_batch(index, buf_text(&group->ops), group->ops.len);
@@ -536,6 +566,7 @@ static enum status commit_locally(struct index *index, const struct index_change
     }
     enum status st = index_write_changes(index, index->options.sync && !lazy, sequence);
     (void)pthread_mutex_unlock(&index->write_lock);
+
     if (!st && (!lazy || !index->options.sync))
         index->durable = sequence;
     return st;
@@ -554,6 +585,7 @@ static struct index_change *take_refused(struct index *index, struct index_chang
             group = &change->next;
             continue;
         }
+
         *group = change->next;
         change->next = NULL;
         *end = change;
@@ -571,6 +603,7 @@ static enum status skip_numbers(struct index *index, uint64_t term)
         return ST_OK;
     if (index->options.log)
         return index_skip_in_log(index, term, last);
+
     index->sequence = last;
     return ST_OK;
 }
@@ -580,24 +613,29 @@ static void commit_group(struct index *index, struct index_change *group, uint64
 {
     if (planted("ack-before-commit"))
         post_results(&group, ST_OK);
+
     index->writes++;
     uint32_t submitted = count;
     enum status space = check_reserve(index); /* A leader needs it too, to apply what it logs. */
     struct index_change *refused = space ? take_refused(index, &group, &count) : NULL;
+
     enum status st = ST_OK;
     if (count)
         st = term == INDEX_NO_TERM ? ST_NOT_LEADER : skip_numbers(index, term);
+
     uint64_t sequence = index->sequence;
     for (struct index_change *change = group; change; change = change->next)
         index_number_notifications(change, ++sequence);
     if (count && !st)
         st = index->options.log ? index_commit_to_log(index, group, term, count)
                                 : commit_locally(index, group, count);
+
     if (st != ST_NOT_LEADER && st != ST_OUTCOME_UNKNOWN) { /* These are not storage failures. */
         index->health = st ? st : space;
         if (count)
             index->write_failed = st != ST_OK;
     }
+
     /* The changes are counted only now that readers can see them, for index_await_later(). */
     index->changes += submitted;
     post_results(&refused, space);
@@ -628,11 +666,13 @@ static void enqueue(struct index *index, struct index_change *change, bool is_ur
                   result_of(change, change->refusal ? change->refusal : ST_NO_MEMORY));
         return;
     }
+
     bool deferred = change->at_end_of_iteration;
     if (deferred) {
         change->wake = (struct loop_later){.fn = wake_committer, .arg = index};
         loop_later(change->loop, &change->wake);
     }
+
     change->next = NULL;
     (void)pthread_mutex_lock(&index->lock);
     if (!change->term)
@@ -641,6 +681,7 @@ static void enqueue(struct index *index, struct index_change *change, bool is_ur
     index->last = &change->next;
     index->waiting++;
     index->enqueued++;
+
     if (is_urgent)
         index->is_urgent = true;
     else
@@ -711,11 +752,13 @@ enum status index_open_db(struct index *index)
     char *error = NULL;
     if (mkdir(index->path, 0755) == 0) /* LevelDB does not sync the parent directory. */
         (void)!swap_sync_parent(index->path);
+
     enum status st = ldb_open(&index->db, index->path, &index->db_options, &error);
     index_suspect_all(index);
     index->version++;
     index->notifications_stamp++;
     ledger_forget(index->options.ledger);
+
     if (!st)
         st = index_load(index);
     if (st) {
@@ -739,12 +782,14 @@ static void free_index(struct index *index)
     buf_free(&index->ops);
     buf_free(&index->buckets);
     free(index->sizes);
+
     (void)pthread_mutex_destroy(&index->write_lock);
     (void)pthread_rwlock_destroy(&index->db_lock);
     (void)pthread_mutex_destroy(&index->lock);
     (void)pthread_mutex_destroy(&index->snapshots_lock);
     (void)pthread_mutex_destroy(&index->corrupt_lock);
     (void)pthread_cond_destroy(&index->queued);
+
     free(index->path);
     free(index);
 }
@@ -757,6 +802,7 @@ static void init_locks(struct index *index)
     (void)pthread_rwlockattr_setkind_np(&kind, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
     (void)pthread_rwlock_init(&index->db_lock, &kind);
     (void)pthread_rwlockattr_destroy(&kind);
+
     (void)pthread_mutex_init(&index->lock, NULL);
     (void)pthread_mutex_init(&index->write_lock, NULL);
     (void)pthread_mutex_init(&index->snapshots_lock, NULL);
@@ -769,11 +815,13 @@ enum status index_open(struct index **to, const struct index_options *options)
     struct index *index = calloc(1, sizeof *index);
     if (!index)
         return ST_NO_MEMORY;
+
     init_locks(index);
     index->options = *options;
     index->db_options.create = true;
     index->db_options.cache_bytes = options->cache_bytes;
     index->last = &index->first;
+
     index->path = strdup(options->path);
     index->batch = ldb_batch_new();
     index->prefetchers = index_prefetchers_new();
@@ -781,6 +829,7 @@ enum status index_open(struct index **to, const struct index_options *options)
         index->record_cache = record_cache_new(options->record_cache_bytes);
     bool allocated = index->path && index->batch && index->prefetchers &&
                      (index->record_cache || !options->record_cache_bytes);
+
     enum status st = allocated ? index_open_db(index) : ST_NO_MEMORY;
     if (!st) {
         if (options->key_filter_bytes) /* Without it, lookups are only slower. */
@@ -788,10 +837,12 @@ enum status index_open(struct index **to, const struct index_options *options)
         index_recheck_suspects(index);
         if (options->changes)
             changes_reset(options->changes, index->sequence); /* The ring starts empty. */
+
         index->compactor = index_compactor_start(index);
         if (!index->compactor || !thread_start(&index->committer, committer, index))
             st = ST_NO_MEMORY;
     }
+
     if (st) {
         free_index(index);
         return st;
@@ -814,10 +865,12 @@ void index_stop(struct index *index)
 {
     index_warm_stop(index);
     index_compactor_stop(index->compactor);
+
     (void)pthread_mutex_lock(&index->lock);
     index->ending = true;
     (void)pthread_cond_signal(&index->queued);
     (void)pthread_mutex_unlock(&index->lock);
+
     if (index->stopped)
         return;
     (void)pthread_join(index->committer, NULL);
@@ -831,6 +884,7 @@ void index_close(struct index *index)
 {
     if (!index)
         return;
+
     index_stop(index);
     if (!index->options.log)
         index_note_shutdown(index);

@@ -65,6 +65,7 @@ void index_compactor_note(struct index_compactor *compactor, const char *key, si
     struct samples *noted = &compactor->noted;
     if (hash_bytes(0, key, len) % SAMPLE_RATE)
         return;
+
     (void)pthread_mutex_lock(&compactor->thread.lock);
     char *copy = noted->count < SAMPLES_MAX ? strndup(key, len) : NULL;
     if (copy)
@@ -105,6 +106,7 @@ static void keep_deleted(struct index *index, struct samples *samples)
         else
             free(key);
     }
+
     samples->count = kept;
 }
 
@@ -118,6 +120,7 @@ static bool is_mostly_deleted(struct ldb *db, const char *from, const char *to)
     struct ldb_iter *iter = size > live && size <= WINDOW_BYTES_MAX ? ldb_iter_new(db) : NULL;
     if (!iter)
         return false;
+
     for (ldb_iter_seek(iter, from, strlen(from)); live < size && ldb_iter_valid(iter);
          ldb_iter_next(iter)) {
         size_t key_len, value_len;
@@ -127,6 +130,7 @@ static bool is_mostly_deleted(struct ldb *db, const char *from, const char *to)
         (void)ldb_iter_value(iter, &value_len);
         live += key_len + value_len + ENTRY_OVERHEAD;
     }
+
     bool readable = !ldb_iter_status(iter);
     ldb_iter_free(iter);
     return readable && live < size;
@@ -141,6 +145,7 @@ static bool urge_window(struct index *index, const char *prefix, char *const key
     buf_addf(&to, "%s%s", prefix, keys[WINDOW - 1]);
     if (!buf_ok(&from) || !buf_ok(&to) || !index_has_spare(index, SPARE_BYTES))
         return false;
+
     (void)pthread_rwlock_rdlock(&index->db_lock);
     bool needed = index->db && is_mostly_deleted(index->db, buf_text(&from), buf_text(&to));
     for (size_t i = 0; needed && i < WINDOW; i++) {
@@ -184,10 +189,12 @@ static void compact(struct index_compactor *compactor)
     keep_deleted(index, &compactor->taken);
     if (compactor->taken.count < SAMPLES_MIN)
         return;
+
     (void)pthread_rwlock_rdlock(&index->db_lock);
     if (index->db && index_has_spare(index, SPARE_BYTES))
         (void)ldb_flush(index->db);
     (void)pthread_rwlock_unlock(&index->db_lock);
+
     compact_windows(compactor, INDEX_META);
     compact_windows(compactor, INDEX_WORK);
     compact_windows(compactor, "");
@@ -224,6 +231,7 @@ struct index_compactor *index_compactor_start(struct index *index)
     struct index_compactor *compactor = calloc(1, sizeof *compactor);
     if (!compactor)
         return NULL;
+
     compactor->index = index;
     if (thread_spawn(&compactor->thread, run, compactor))
         return compactor;
@@ -240,6 +248,7 @@ void index_compactor_free(struct index_compactor *compactor)
 {
     if (!compactor)
         return;
+
     thread_stop(&compactor->thread);
     thread_release(&compactor->thread);
     free_samples(&compactor->noted);
