@@ -298,17 +298,23 @@ static void authorize_key(const struct permit *start)
 {
     const struct master *master = start->worker->master;
     const struct access access = describe(start, start->path, start->len);
-    struct permit *permit = NULL;
     struct key source;
-    if (!master->cluster && !is_copy(start, &source) && !bucket_that_must_exist(start) &&
-        access_decide(master, &access) == ACCESS_ALLOWED && !access_hides_absence(master, &access))
+    bool is_allowed_now =
+        !master->cluster && !is_copy(start, &source) && !bucket_that_must_exist(start) &&
+        access_decide(master, &access) == ACCESS_ALLOWED && !access_hides_absence(master, &access);
+    if (is_allowed_now) {
         start->next.serve(start->worker, start->req, start->next.route);
-    else if (!(permit = malloc(sizeof *permit)))
-        http_reply_status(start->req, ST_NO_MEMORY, NULL);
-    if (!permit) {
         account_release(start->account);
         return;
     }
+
+    struct permit *permit = malloc(sizeof *permit);
+    if (!permit) {
+        http_reply_status(start->req, ST_NO_MEMORY, NULL);
+        account_release(start->account);
+        return;
+    }
+
     *permit = *start;
     if (master->cluster)
         gate_await_eager(permit->worker, permit->req,
@@ -329,7 +335,10 @@ static void check_again(void *permit)
 /* Returns true if a copy of `start` will be checked once the index has caught up. */
 static bool check_later(const struct permit *start, enum status st)
 {
-    struct permit *permit = st && start->may_wait ? malloc(sizeof *permit) : NULL;
+    if (!st || !start->may_wait)
+        return false;
+
+    struct permit *permit = malloc(sizeof *permit);
     if (!permit)
         return false;
 
@@ -374,8 +383,11 @@ static bool authenticate(struct permit *permit)
     key_era_note(permit->worker, permit->req);
     enum status st = signature_check(permit->worker->master->credentials, head, &context, &signer);
 
-    if (st != ST_UNSIGNED && check_later(permit, st))
-        return false;
+    if (st != ST_UNSIGNED) {
+        bool postponed = check_later(permit, st);
+        if (postponed)
+            return false;
+    }
 
     long len = input_is_listing(head)
                    ? input_listed_prefix(head, permit->path, sizeof permit->path)
@@ -408,9 +420,9 @@ static struct account *find_signing_holder(const struct permit *permit, const ch
 {
     const struct signature_context context = {.now_ms = loop_wall_ms()};
     struct signer signer;
-    if (!signature_check(permit->worker->master->credentials, http_request_head(permit->req),
-                         &context, &signer) &&
-        account_is_console_session(signer.account) &&
+    enum status st = signature_check(permit->worker->master->credentials,
+                                     http_request_head(permit->req), &context, &signer);
+    if (!st && account_is_console_session(signer.account) &&
         !strncmp(account_display_name(signer.account), name, HTTP_USER_SIZE - 1))
         return signer.account;
 
@@ -440,10 +452,15 @@ bool permit_check_copy(struct worker *worker, struct http_request *req, const st
     struct permit permit = {
         .worker = worker, .req = req, .permission = PERMIT_WRITE, .at_source = true};
     bool by_secret = secret_is_set() && secret_is_claimed(http_request_head(req));
-    if (!worker->master->credentials || (by_secret && !find_ticket_holder(&permit, original)))
+    if (!worker->master->credentials)
         return true;
-    if (!by_secret && !authenticate(&permit))
+
+    if (by_secret) {
+        if (!find_ticket_holder(&permit, original))
+            return true;
+    } else if (!authenticate(&permit)) {
         return false;
+    }
 
     struct access access = describe(&permit, original->key.bytes, original->key.len);
     access.object = original->meta.headers;
@@ -509,16 +526,20 @@ static void admin_current(void *arg, bool passed)
  * function takes over the account, and sets start->account to NULL. */
 static void pass_admin(struct permit *start)
 {
-    struct permit *permit;
     if (!needs_confirmation(start)) {
         start->next.to_gate(start->worker, start->req, start->next.route);
-    } else if ((permit = malloc(sizeof *permit))) {
-        *permit = *start;
-        start->account = NULL;
-        gate_await_eager(permit->worker, permit->req, GATE_STORE, admin_current, permit);
-    } else {
-        http_reply_status(start->req, ST_NO_MEMORY, NULL);
+        return;
     }
+
+    struct permit *permit = malloc(sizeof *permit);
+    if (!permit) {
+        http_reply_status(start->req, ST_NO_MEMORY, NULL);
+        return;
+    }
+
+    *permit = *start;
+    start->account = NULL;
+    gate_await_eager(permit->worker, permit->req, GATE_STORE, admin_current, permit);
 }
 
 static void check_account(struct permit *permit)
@@ -564,11 +585,11 @@ void permit_start_eager(struct worker *worker, struct http_request *req, enum pe
                         const struct permit_next *next)
 {
     const struct http_head *head = http_request_head(req);
-    const char *why;
     if (permission == PERMIT_ANYONE || (permission == PERMIT_VOLUME && !secret_is_set())) {
         next->to_gate(worker, req, next->route);
     } else if (secret_is_set() && secret_is_claimed(head)) {
-        if ((why = secret_refusal(head, TICKET_FOR_MASTER))) {
+        const char *why = secret_refusal(head, TICKET_FOR_MASTER);
+        if (why) {
             http_reply_status(req, ST_SIGNATURE, why);
             return;
         }

@@ -77,14 +77,17 @@ enum status put_read_headers(struct buf *lines, const struct http_head *head)
         SCOPED_BUF value = BUF_INIT;
         for (size_t j = 0; j < head->header_count; j++) {
             const struct http_header *header = &head->headers[j];
-            if (!strcasecmp(header->name, name) && *header->value &&
-                (!value.len || (is_list(name) && strcmp(value.data, header->value) != 0)))
+            if (strcasecmp(header->name, name) != 0 || !*header->value)
+                continue;
+            if (!value.len || (is_list(name) && strcmp(value.data, header->value) != 0))
                 buf_addf(&value, "%s%s", value.len ? ", " : "", header->value);
         }
         st = buf_ok(&value) ? stored_headers_add(lines, name, value.data) : ST_NO_MEMORY;
     }
 
-    return st || buf_ok(lines) ? st : ST_NO_MEMORY;
+    if (st)
+        return st;
+    return buf_ok(lines) ? ST_OK : ST_NO_MEMORY;
 }
 
 /* Fills in the operation from the request's headers. */

@@ -38,9 +38,13 @@ struct members {
 static void read_member(void *arg, const char *name, const struct json *value)
 {
     struct members *members = arg;
-    for (enum setting i = 0; i < SETTING_COUNT; i++)
-        if (!strcmp(name, setting_name(i)) && (members->change.text[i] = json_text(value)))
+    for (enum setting i = 0; i < SETTING_COUNT; i++) {
+        if (strcmp(name, setting_name(i)) != 0)
+            continue;
+        members->change.text[i] = json_text(value);
+        if (members->change.text[i])
             return;
+    }
 
     if (!strcmp(name, SETTINGS_CONDITIONAL))
         members->change.is_conditional = true;
@@ -61,8 +65,8 @@ static void change_read(struct worker *worker, struct http_request *req, enum st
     uint64_t hops = 0;
     json_each(json, read_member, &members);
 
-    if (!st && (!json || members.unknown || len <= 0 || strcspn(bucket, "/") != (size_t)len ||
-                !input_number(req, "hops", &hops)))
+    bool names_bucket = len > 0 && strcspn(bucket, "/") == (size_t)len;
+    if (!st && (!json || members.unknown || !names_bucket || !input_number(req, "hops", &hops)))
         st = ST_BAD_REQUEST;
     members.change.hops = (unsigned)hops;
     members.change.if_number = json_unsigned(json, "number");
@@ -83,7 +87,9 @@ void settings_rpc_change(struct worker *worker, struct http_request *req)
 static void copies_read(struct worker *worker, struct http_request *req, enum status st,
                         const struct buf *text, int context UNUSED)
 {
-    if (st || (st = settings_adopt(worker, buf_text(text), http_reply_outcome, req)))
+    if (!st)
+        st = settings_adopt(worker, buf_text(text), http_reply_outcome, req);
+    if (st)
         http_reply_outcome(req, st);
 }
 

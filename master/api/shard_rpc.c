@@ -50,8 +50,10 @@ static void reply(struct http_request *req, enum status st, const char *text)
 static void rpc_end(void *arg, enum status st, const char *text, const char *md5 UNUSED)
 {
     struct rpc *rpc = arg;
-    bool may_have_moved = st == ST_WRONG_SHARD || st == ST_SHARD_UNAVAILABLE;
-    if (!may_have_moved || !route_if_gone(rpc->worker, rpc->req, &rpc->object.key))
+    bool rerouted = false;
+    if (st == ST_WRONG_SHARD || st == ST_SHARD_UNAVAILABLE)
+        rerouted = route_if_gone(rpc->worker, rpc->req, &rpc->object.key);
+    if (!rerouted)
         reply(rpc->req, st, text);
 
     stored_free(&rpc->object);
@@ -120,8 +122,8 @@ static void edited(void *arg, enum status st, const char *why, const char *md5 U
         char *end = text;
         if (rpc->result.was_absent && http_request_header(rpc->req, HEADER_REPORT_ABSENT))
             end = stpcpy(end, SHARD_RPC_ABSENT);
-        (void)version_id_text(rpc->result.id,
-                              stpcpy(end, rpc->result.is_marker ? SHARD_RPC_MARKER : ""));
+        end = stpcpy(end, rpc->result.is_marker ? SHARD_RPC_MARKER : "");
+        (void)version_id_text(rpc->result.id, end);
         why = text;
     }
 
@@ -144,8 +146,10 @@ static void submit_edit(struct rpc *rpc)
     rpc->put.headers = rpc->text.data;
     op.put = head->method == HTTP_PUT ? &rpc->put : NULL;
 
-    if (!buf_ok(&rpc->text) ||
-        edit_submit(rpc->worker, &rpc->object.key, op.put ? &put_flow : &delete_flow, &op))
+    enum status st = ST_NO_MEMORY;
+    if (buf_ok(&rpc->text))
+        st = edit_submit(rpc->worker, &rpc->object.key, op.put ? &put_flow : &delete_flow, &op);
+    if (st)
         rpc_end(rpc, ST_NO_MEMORY, NULL, NULL);
 }
 
@@ -166,17 +170,19 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
     struct version_parts parts;
     bool edits_history = (method == HTTP_PUT || method == HTTP_DELETE) &&
                          version_key_split(key->bytes, key->len, &parts);
-    if (edits_history || (version && !version_id_parse(&rpc->object.version, version)))
+    if (edits_history || (version && !version_id_parse(&rpc->object.version, version))) {
         rpc_end(rpc, ST_BAD_REQUEST, NULL, NULL);
-    else if (method == HTTP_GET)
+    } else if (method == HTTP_GET) {
         read_fresh(rpc);
-    else if (method == HTTP_DELETE || (method == HTTP_PUT && key_is_internal(key->bytes, key->len)))
+    } else if (method == HTTP_DELETE ||
+               (method == HTTP_PUT && key_is_internal(key->bytes, key->len))) {
         submit_edit(rpc);
-    else if (method == HTTP_POST)
-        rpc_end(rpc, flag_start(worker, key, FLAG_SUSPECT, NULL, NULL) ? ST_OK : ST_NO_MEMORY, NULL,
-                NULL);
-    else
+    } else if (method == HTTP_POST) {
+        bool started = flag_start(worker, key, FLAG_SUSPECT, NULL, NULL);
+        rpc_end(rpc, started ? ST_OK : ST_NO_MEMORY, NULL, NULL);
+    } else {
         rpc_end(rpc, ST_BAD_REQUEST, NULL, NULL);
+    }
 }
 
 void shard_rpc_handle(struct worker *worker, struct http_request *req)

@@ -74,9 +74,13 @@ static bool check_version(struct http_request *req)
             req, ST_BAD_REQUEST,
             "versionId is not a version ID. GET /KEY?list&versions shows the key's versions");
 
-    if (!id.generation || (method == HTTP_PUT && http_request_has(req, "from")) ||
-        (method == HTTP_DELETE && !http_request_has(req, "unlink")) ||
-        ((method == HTTP_GET || method == HTTP_HEAD) && !http_request_has(req, "record")))
+    if (!id.generation)
+        return true;
+
+    bool is_copy = method == HTTP_PUT && http_request_has(req, "from");
+    bool is_deletion = method == HTTP_DELETE && !http_request_has(req, "unlink");
+    bool is_read = (method == HTTP_GET || method == HTTP_HEAD) && !http_request_has(req, "record");
+    if (is_copy || is_deletion || is_read)
         return true;
     return refuse(req, ST_BAD_REQUEST,
                   "this request cannot act on a version. versionId applies only to GET, HEAD, "
@@ -138,7 +142,9 @@ static bool check_put(struct http_request *req)
 
     /* If there is a body, put_request.c checks the digests. */
     enum status st = http_head_has_body(head) ? ST_OK : digests_check_empty(head, &why);
-    return !st || refuse(req, st, why);
+    if (st)
+        return refuse(req, st, why);
+    return true;
 }
 
 bool supported_on_key(struct http_request *req, const char *allowed)
@@ -151,8 +157,12 @@ bool supported_on_key(struct http_request *req, const char *allowed)
                       "a PUT with ?from= copies another key, so it cannot have a body. Send "
                       "only one of the two");
 
-    if ((method == HTTP_PUT || method == HTTP_DELETE || method == HTTP_UNLINK) &&
-        !check_headers(req))
+    bool is_write = method == HTTP_PUT || method == HTTP_DELETE || method == HTTP_UNLINK;
+    if (is_write && !check_headers(req))
         return false;
-    return supported_parameters(req, allowed) && (method != HTTP_PUT || check_put(req));
+    if (!supported_parameters(req, allowed))
+        return false;
+    if (method == HTTP_PUT)
+        return check_put(req);
+    return true;
 }

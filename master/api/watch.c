@@ -179,7 +179,9 @@ static void start(struct worker *worker, struct http_request *req, enum watch_ki
     struct watch_id since = {.last = 0};
     uint64_t oldest, newest;
     struct watch *watch = calloc(1, sizeof *watch);
-    if (!watch || !(watch->timer = loop_timer_new(worker->loop, watch_tick, watch))) {
+    if (watch)
+        watch->timer = loop_timer_new(worker->loop, watch_tick, watch);
+    if (!watch || !watch->timer) {
         free(watch);
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
@@ -274,8 +276,10 @@ static bool hold(struct watch *watch, const struct changes_item *item)
 static bool keep_holding(struct watch *watch)
 {
     uint64_t now = loop_now_ms();
-    watch->held.waiting = watch->held.waiting && now - watch->held.since_ms < LATE_MD5_WAIT_MS &&
-                          late_md5_demand(watch->worker->master, &watch->held.key);
+    if (now - watch->held.since_ms >= LATE_MD5_WAIT_MS)
+        watch->held.waiting = false;
+    if (watch->held.waiting)
+        watch->held.waiting = late_md5_demand(watch->worker->master, &watch->held.key);
     if (!watch->held.waiting)
         return false;
 
@@ -373,7 +377,10 @@ static void watch_pump(struct watch *watch)
     } else if (changes_stopped(changes) && !watch->held.waiting) {
         watch_finish(watch, true);
     } else {
-        watch->yields = more || !changes_wait(changes, &watch->watcher);
+        bool waits = false;
+        if (!more)
+            waits = changes_wait(changes, &watch->watcher);
+        watch->yields = !waits;
         loop_timer_set(watch->timer, watch->yields ? 0 : WATCH_HEARTBEAT_MS);
     }
 }

@@ -66,10 +66,11 @@ struct changes *changes_new(size_t max_bytes)
     changes->staged_end = &changes->staged;
     (void)pthread_mutex_init(&changes->lock, NULL);
 
-    if (changes->ring)
-        return changes;
-    changes_free(changes);
-    return NULL;
+    if (!changes->ring) {
+        changes_free(changes);
+        return NULL;
+    }
+    return changes;
 }
 
 static size_t size_of(const struct event *event)
@@ -216,7 +217,10 @@ static bool matches(const struct changes_watcher *watcher, const struct changes_
 
 static void stop_waiting(struct changes *changes, struct changes_watcher *watcher)
 {
-    *(watcher->prev ? &watcher->prev->next : &changes->waiting) = watcher->next;
+    if (watcher->prev)
+        watcher->prev->next = watcher->next;
+    else
+        changes->waiting = watcher->next;
     if (watcher->next)
         watcher->next->prev = watcher->prev;
     watcher->waiting = false;
@@ -253,7 +257,8 @@ void changes_publish(struct changes *changes, uint64_t sequence)
 
         while (changes->count && changes->used_bytes + size_of(event) > changes->limit)
             drop_first(changes);
-        changes->ring[(changes->first + changes->count++) % changes->capacity] = event;
+        changes->ring[(changes->first + changes->count) % changes->capacity] = event;
+        changes->count++;
         changes->used_bytes += size_of(event);
 
         changes->objects += event->item.has_size;
@@ -324,7 +329,8 @@ enum status changes_read(struct changes *changes, struct changes_watcher *watche
         for (bool full = false; at < end && !full; at++) {
             const struct changes_item *item = &event_at(changes, at)->item;
             watcher->seen = item->sequence;
-            full = matches(watcher, item) && !fn(arg, item);
+            if (matches(watcher, item))
+                full = !fn(arg, item);
         }
 
         *more = at < changes->count;

@@ -224,9 +224,11 @@ static bool apply_internal(struct index *index, const struct entry_op *op)
         return true;
     }
 
-    char *id = is_entry(op, INDEX_EPOCH)   ? index->epoch
-               : is_entry(op, INDEX_STORE) ? index->store
-                                           : NULL;
+    char *id = NULL;
+    if (is_entry(op, INDEX_EPOCH))
+        id = index->epoch;
+    else if (is_entry(op, INDEX_STORE))
+        id = index->store;
     if (id && op->value && op->value_len == IDENTITY_SIZE) {
         (void)pthread_mutex_lock(&index->lock);
         *(char *)mempcpy(id, op->value, IDENTITY_SIZE) = '\0';
@@ -236,8 +238,11 @@ static bool apply_internal(struct index *index, const struct entry_op *op)
     if (op->value && (is_entry(op, INDEX_BORN) || is_entry(op, INDEX_OWNING))) {
         char time[24];
         (void)snprintf(time, sizeof time, "%.*s", (int)op->value_len, op->value);
-        *(is_entry(op, INDEX_BORN) ? &index->born_ms : &index->owning_ms) =
-            strtoull(time, NULL, 10);
+        uint64_t time_ms = strtoull(time, NULL, 10);
+        if (is_entry(op, INDEX_BORN))
+            index->born_ms = time_ms;
+        else
+            index->owning_ms = time_ms;
     }
 
     index->notifications_next |= index_adds_notification(op);
@@ -269,8 +274,11 @@ void index_fill_batch(struct index *index, const char *ops, size_t len)
     while (entry_next_op(&ops, end, &op)) {
         bool is_key = op.key_len && *op.key == '/';
         index->version_next |= !is_entry(&op, INDEX_OFFSITE);
-        if (!is_key && apply_internal(index, &op))
-            continue;
+        if (!is_key) {
+            bool is_consumed = apply_internal(index, &op);
+            if (is_consumed)
+                continue;
+        }
 
         unsigned new_marks = entry_op_marks(&op) & ~index->format_marks;
         if (new_marks) {
@@ -343,9 +351,10 @@ static void notify_shards(struct index *index)
         return;
 
     enum status st = ldb_get(index->db, SHARD_MAP_ENTRY, strlen(SHARD_MAP_ENTRY), &map);
-    index->shards_changed = !index->options.shards(index->options.shards_arg,
-                                                   st && st != ST_NOT_FOUND ? NULL : buf_text(&map),
-                                                   index_restored(index));
+    bool is_unreadable = st && st != ST_NOT_FOUND;
+    bool accepted = index->options.shards(
+        index->options.shards_arg, is_unreadable ? NULL : buf_text(&map), index_restored(index));
+    index->shards_changed = !accepted;
 }
 
 /* Calls options.buckets for each bucket that the last write concerned, or once for `all`. */
@@ -358,8 +367,10 @@ static void notify_buckets(struct index *index, bool all)
          at += strlen(names->data + at) + 1)
         all = !options->buckets(options->buckets_arg, index->db, names->data + at);
 
-    index->buckets_stale =
-        options->buckets && all && !options->buckets(options->buckets_arg, index->db, NULL);
+    if (options->buckets && all)
+        index->buckets_stale = !options->buckets(options->buckets_arg, index->db, NULL);
+    else
+        index->buckets_stale = false;
     buf_clear(names);
 }
 
@@ -404,12 +415,18 @@ static enum status reopen(struct index *index)
 enum status index_write(struct index *index, bool sync)
 {
     char *error = NULL;
-    enum status st = index->broken ? reopen(index) : ST_OK;
-    if (!st && (st = ldb_write(index->db, index->batch, sync, &error))) {
-        index->broken = true;
-        index->space_ok_until_ms = 0;
-        log_event(LOG_ERROR, "index", "event=write-failed status=\"%s\" error=\"%s\"",
-                  status_text(st), error ? error : "");
+    enum status st = ST_OK;
+    if (index->broken)
+        st = reopen(index);
+
+    if (!st) {
+        st = ldb_write(index->db, index->batch, sync, &error);
+        if (st) {
+            index->broken = true;
+            index->space_ok_until_ms = 0;
+            log_event(LOG_ERROR, "index", "event=write-failed status=\"%s\" error=\"%s\"",
+                      status_text(st), error ? error : "");
+        }
     }
 
     ldb_batch_clear(index->batch);
@@ -430,8 +447,10 @@ enum status index_write_changes(struct index *index, bool sync, uint64_t sequenc
      * That must happen while their keys are still locked. Otherwise the next edit of such a key
      * would start from the old record, and undo a change that clients may have read by then. If
      * there is too little space to reopen it, such edits are refused (INDEX_NO_TERM). */
-    if (st && sync && index->db && reopen(index))
-        index->has_hidden_write = true;
+    if (st && sync && index->db) {
+        if (reopen(index) != ST_OK)
+            index->has_hidden_write = true;
+    }
 
     if (st)
         ledger_forget(index->options.ledger);
@@ -617,7 +636,9 @@ static void commit_group(struct index *index, struct index_change *group, uint64
     index->writes++;
     uint32_t submitted = count;
     enum status space = check_reserve(index); /* A leader needs it too, to apply what it logs. */
-    struct index_change *refused = space ? take_refused(index, &group, &count) : NULL;
+    struct index_change *refused = NULL;
+    if (space)
+        refused = take_refused(index, &group, &count);
 
     enum status st = ST_OK;
     if (count)
@@ -626,9 +647,12 @@ static void commit_group(struct index *index, struct index_change *group, uint64
     uint64_t sequence = index->sequence;
     for (struct index_change *change = group; change; change = change->next)
         index_number_notifications(change, ++sequence);
-    if (count && !st)
-        st = index->options.log ? index_commit_to_log(index, group, term, count)
-                                : commit_locally(index, group, count);
+    if (count && !st) {
+        if (index->options.log)
+            st = index_commit_to_log(index, group, term, count);
+        else
+            st = commit_locally(index, group, count);
+    }
 
     if (st != ST_NOT_LEADER && st != ST_OUTCOME_UNKNOWN) { /* These are not storage failures. */
         index->health = st ? st : space;

@@ -100,8 +100,8 @@ static void keep_deleted(struct index *index, struct samples *samples)
     for (size_t i = 0; i < samples->count; i++) {
         char *key = samples->keys[i];
         buf_clear(&value);
-        if ((!kept || strcmp(samples->keys[kept - 1], key) != 0) &&
-            index_get_text(index, key, &value) == ST_NOT_FOUND)
+        bool is_duplicate = kept && strcmp(samples->keys[kept - 1], key) == 0;
+        if (!is_duplicate && index_get_text(index, key, &value) == ST_NOT_FOUND)
             samples->keys[kept++] = key;
         else
             free(key);
@@ -117,7 +117,10 @@ static void keep_deleted(struct index *index, struct samples *samples)
 static bool is_mostly_deleted(struct ldb *db, const char *from, const char *to)
 {
     uint64_t size = ldb_size(db, from, to), live = SIZE_ERROR;
-    struct ldb_iter *iter = size > live && size <= WINDOW_BYTES_MAX ? ldb_iter_new(db) : NULL;
+    if (size <= live || size > WINDOW_BYTES_MAX)
+        return false;
+
+    struct ldb_iter *iter = ldb_iter_new(db);
     if (!iter)
         return false;
 
@@ -177,9 +180,12 @@ static void compact_windows(struct index_compactor *compactor, const char *prefi
     for (size_t at = 0; at < last + WINDOW / 2 && !thread_is_stopping(&compactor->thread);
          at += WINDOW / 2) {
         char *const *keys = &samples->keys[at < last ? at : last];
-        for (int i = 0; i < URGES_MAX && urge_window(compactor->index, prefix, keys); i++)
+        for (int i = 0; i < URGES_MAX; i++) {
+            if (!urge_window(compactor->index, prefix, keys))
+                break;
             if (rest(&compactor->thread, URGE_MS))
                 return;
+        }
     }
 }
 
@@ -216,14 +222,20 @@ static void *run(void *arg)
 {
     struct index_compactor *compactor = arg;
     const struct samples *taken = &compactor->taken;
-    while (!(taken->count < SAMPLES_MIN ? thread_pause(&compactor->thread, IDLE_MS)
-                                        : rest(&compactor->thread, QUIET_MS))) {
+    for (;;) {
+        bool stopping;
+        if (taken->count < SAMPLES_MIN)
+            stopping = thread_pause(&compactor->thread, IDLE_MS);
+        else
+            stopping = rest(&compactor->thread, QUIET_MS);
+        if (stopping)
+            return NULL;
+
         bool paused = !take_samples(compactor);
-        if (taken->count >= (paused ? SAMPLES_MIN : SAMPLES_URGENT) &&
-            !has_snapshots(compactor->index))
+        size_t needed = paused ? SAMPLES_MIN : SAMPLES_URGENT;
+        if (taken->count >= needed && !has_snapshots(compactor->index))
             compact(compactor);
     }
-    return NULL;
 }
 
 struct index_compactor *index_compactor_start(struct index *index)
