@@ -55,11 +55,13 @@ static void copy_entries(struct index_cursor *cursor, struct ldb_iter *iter)
         const char *value = ldb_iter_value(iter, &lengths.value);
         if (lengths.key < prefix->len || memcmp(key, prefix->data, prefix->len) != 0)
             break;
+
         char *to = buf_extend(&cursor->page, sizeof lengths + lengths.key + lengths.value + 1);
         if (!to)
             break;
         to = mempcpy(mempcpy(to, &lengths, sizeof lengths), key, lengths.key);
         *(char *)mempcpy(to, value, lengths.value) = 0;
+
         if (n == (cursor->expected ? cursor->expected : cursor->entries) ||
             cursor->page.len >= PAGE_BYTES) {
             cursor->is_last_page = false;
@@ -75,6 +77,7 @@ static void fill_page(struct index_cursor *cursor, struct ldb_iter *iter)
     copy_entries(cursor, iter);
     if (cursor->is_last_page)
         return;
+
     /* The next page starts at the smallest key that is greater than the last one. */
     size_t len;
     const char *key = ldb_iter_key(iter, &len);
@@ -90,6 +93,7 @@ static enum status read_page(struct index_cursor *cursor)
     struct index *index = cursor->index;
     const struct index_snapshot *snapshot = cursor->snapshot;
     enum status st = ST_NO_MEMORY;
+
     (void)pthread_rwlock_rdlock(&index->db_lock);
     bool open = index->db && (!snapshot || snapshot->ldb);
     struct ldb_iter *iter = NULL;
@@ -97,6 +101,7 @@ static enum status read_page(struct index_cursor *cursor)
         iter = snapshot ? ldb_iter_new_at(snapshot->ldb) : ldb_iter_new(index->db);
     else
         st = snapshot ? ST_GONE : ST_IO;
+
     if (iter) {
         fill_page(cursor, iter);
         st = ldb_iter_status(iter);
@@ -111,6 +116,7 @@ static void next_page(struct index_cursor *cursor)
     buf_clear(&cursor->page);
     cursor->at = 0;
     cursor->is_last_page = true;
+
     enum status st = ST_NO_MEMORY;
     if (buf_ok(&cursor->prefix) && buf_ok(&cursor->next))
         st = read_page(cursor);
@@ -119,6 +125,7 @@ static void next_page(struct index_cursor *cursor)
         cursor->page.len = 0;
         cursor->is_last_page = true;
     }
+
     if (cursor->entries < ENTRIES_MAX)
         cursor->entries *= 2;
     if (st && !cursor->st) {
@@ -139,6 +146,7 @@ bool index_cursor_next(struct index_cursor *cursor)
     cursor->key = NULL;
     if (cursor->at == cursor->page.len)
         return false;
+
     struct lengths lengths;
     char *entry = cursor->page.data + cursor->at;
     memcpy(&lengths, entry, sizeof lengths);
@@ -168,6 +176,7 @@ bool index_cursor_seek(struct index_cursor *cursor, const struct buf *key)
             if (skips)
                 cursor->entries = ENTRIES_AFTER_SEEK;
         }
+
         if (!index_cursor_next(cursor))
             return false;
     }
@@ -194,6 +203,7 @@ enum status index_snapshot_scan(struct index_snapshot *snapshot, const struct bu
     cursor.snapshot = snapshot;
     if (after->len)
         buf_addc(&cursor.next, 0); /* This is the smallest key that is greater than `after`. */
+
     for (bool more = true; more && index_cursor_next(&cursor);)
         more = fn(arg, cursor.key, cursor.key_len, cursor.value, cursor.value_len);
     return index_cursor_end(&cursor);
@@ -208,6 +218,7 @@ static enum status read_sequence(struct index_snapshot *snapshot, uint64_t *sequ
     bool found = index_cursor_next(&cursor);
     if (found)
         *sequence = strtoull(cursor.value, NULL, 10);
+
     enum status st = index_cursor_end(&cursor);
     if (st == ST_GONE) /* The database was reopened. */
         return ST_BUSY;
@@ -221,10 +232,12 @@ enum status index_snapshot_take(struct index *index, struct index_snapshot **tak
     if (!snapshot)
         return ST_NO_MEMORY;
     snapshot->index = index;
+
     (void)pthread_rwlock_rdlock(&index->db_lock);
     enum status st = index->db ? ST_NO_MEMORY : ST_IO;
     if (index->db)
         snapshot->ldb = ldb_snapshot_new(index->db);
+
     /* Add the snapshot to the list before releasing db_lock, so that reopening the database finds
      * it. */
     (void)pthread_mutex_lock(&index->snapshots_lock);
@@ -233,6 +246,7 @@ enum status index_snapshot_take(struct index *index, struct index_snapshot **tak
     (void)pthread_mutex_unlock(&index->snapshots_lock);
     bool made = snapshot->ldb != NULL;
     (void)pthread_rwlock_unlock(&index->db_lock);
+
     if (made)
         st = read_sequence(snapshot, sequence);
     if (st) {
@@ -248,6 +262,7 @@ void index_snapshot_free(struct index_snapshot *snapshot)
 {
     if (!snapshot)
         return;
+
     struct index *index = snapshot->index;
     (void)pthread_rwlock_rdlock(&index->db_lock);
     (void)pthread_mutex_lock(&index->snapshots_lock);
@@ -258,6 +273,7 @@ void index_snapshot_free(struct index_snapshot *snapshot)
     (void)pthread_mutex_unlock(&index->snapshots_lock);
     ldb_snapshot_free(snapshot->ldb);
     (void)pthread_rwlock_unlock(&index->db_lock);
+
     free(snapshot);
 }
 

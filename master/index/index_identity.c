@@ -70,6 +70,7 @@ static bool load_text(struct index *index, const char *key, struct buf *text, en
     buf_clear(text);
     if (*st)
         return false;
+
     *st = ldb_get(index->db, key, strlen(key), text);
     if (*st != ST_NOT_FOUND)
         return !*st;
@@ -93,12 +94,14 @@ static enum status begin_epoch(struct index *index, bool closed)
         index->sequence += LOST_MAX;
     index->durable = index->sequence;
     index_put_number(index, INDEX_SEQUENCE, index->sequence);
+
     if (index->epoch[0]) {
         index_put_number(index, epoch_key(key, index->epoch), index->recorded);
     } else { /* This is the first epoch. Older files may belong to another store. */
         index->owning_ms = loop_wall_ms();
         index_put_number(index, INDEX_OWNING, index->owning_ms);
     }
+
     enum status st = durable_new_identity(index->epoch);
     index_put_text(index, INDEX_EPOCH, index->epoch);
     return st;
@@ -117,6 +120,7 @@ static void load_log(struct index *index, struct buf *text, enum status *st)
 {
     if (!load_text(index, INDEX_CLUSTER, text, st))
         return;
+
     if (index->options.log) {
         uint64_t synced = load_number(index, INDEX_SYNCED, text, st);
         if (text->len) {
@@ -125,12 +129,14 @@ static void load_log(struct index *index, struct buf *text, enum status *st)
         }
         return;
     }
+
     log_event(LOG_WARN, "index",
               "event=left-cluster path=\"%s\" advice=\"this index belonged to a master cluster, "
               "and can no longer be used with --cluster\"",
               index->path);
     remove_value(index, INDEX_CLUSTER);
     remove_value(index, INDEX_SYNCED);
+
     if (load_text(index, INDEX_RESTORED, text, st) && !strcmp(buf_text(text), INDEX_REQUESTED)) {
         index_put_text(index, INDEX_RESTORED, INDEX_TAKEOVER);
         index->mark_next = MARK_TAKEOVER;
@@ -162,11 +168,13 @@ static enum status load_identity(struct index *index, struct buf *text)
     enum status st = ST_OK;
     (void)snprintf(index->store, sizeof index->store, "%s",
                    load_text(index, INDEX_STORE, text, &st) ? buf_text(text) : "");
+
     index->born_ms = load_number(index, INDEX_BORN, text, &st);
     if (!st && !text->len) {
         index->born_ms = loop_wall_ms();
         index_put_number(index, INDEX_BORN, index->born_ms);
     }
+
     bool exists = load_text(index, INDEX_ID, text, &st);
     size_t len = strcspn(buf_text(text), " ");
     const char *end = buf_text(text) + len;
@@ -176,6 +184,7 @@ static enum status load_identity(struct index *index, struct buf *text)
     buf_truncate(text, len);
     if (index->format_marks)
         exists = len > 0;
+
     if (exists) {
         if (len != IDENTITY_SIZE)
             return ST_CORRUPT;
@@ -191,16 +200,20 @@ enum status index_load(struct index *index)
 {
     SCOPED_BUF text = BUF_INIT;
     enum status st = load_identity(index, &text);
+
     index->recorded = load_number(index, INDEX_SEQUENCE, &text, &st);
     index->sequence = index->recorded;
     if (!text.len)
         index_put_number(index, INDEX_SEQUENCE, 0);
+
     index->owning_ms = load_number(index, INDEX_OWNING, &text, &st);
     bool has_epoch = load_text(index, INDEX_EPOCH, &text, &st) && text.len == IDENTITY_SIZE;
     (void)snprintf(index->epoch, sizeof index->epoch, "%s", has_epoch ? buf_text(&text) : "");
+
     bool is_marked = load_text(index, INDEX_RESTORED, &text, &st);
     index->mark_next = is_marked ? index_mark_parse(buf_text(&text), text.len) : MARK_NONE;
     index->restored_made_ms = is_marked ? made_ms(&text) : 0;
+
     /* INDEX_CLOSED must be removed in a cluster too. Log entries are applied without a sync, so a
      * power failure could take the index back to exactly the sequence number in INDEX_CLOSED. If a
      * single master then opened the index, it would assume a clean shutdown and not skip ahead. It
@@ -210,8 +223,10 @@ enum status index_load(struct index *index)
         remove_value(index, INDEX_CLOSED);
     if (!st && !index->options.log)
         st = begin_epoch(index, text.len && closed == index->recorded);
+
     load_log(index, &text, &st);
     index->mark = index->mark_next;
+
     if (!st)
         st = ldb_write(index->db, index->batch, true, NULL);
     ldb_batch_clear(index->batch);
@@ -266,6 +281,7 @@ bool index_knows_epoch(struct index *index, const struct epoch *epoch)
     bool current = strcmp(index->epoch, epoch->id) == 0;
     uint64_t last = index->sequence;
     (void)pthread_mutex_unlock(&index->lock);
+
     return (current || index_epoch_last(index, epoch->id, &last) == ST_OK) && last >= epoch->number;
 }
 
@@ -280,6 +296,7 @@ enum status index_listed(struct index *index, const char *volumes, struct buf *o
         st = index_write(index, true);
     }
     (void)pthread_mutex_unlock(&index->write_lock);
+
     return st || buf_ok(out) ? st : ST_NO_MEMORY;
 }
 
@@ -292,9 +309,11 @@ enum status index_save_local(struct index *index, const char *prefix, const char
     char key[sizeof INDEX_DISKS + VOLUME_NAME_MAX];
     SCOPED_BUF stored = BUF_INIT;
     (void)snprintf(key, sizeof key, "%s%s", prefix, name);
+
     (void)pthread_mutex_lock(&index->lock);
     bool ending = index->ending;
     (void)pthread_mutex_unlock(&index->lock);
+
     (void)pthread_mutex_lock(&index->write_lock);
     enum status st = ending || index->broken || !index->db ? ST_UNAVAILABLE : ST_OK;
     (void)load_text(index, key, &stored, &st);

@@ -72,6 +72,7 @@ static void notify_volumes(const struct index *index, const struct entry *entry)
     while (entry_next_op(&at, entry->ops + entry->ops_len, &op)) {
         if (!op.value || op.key_len <= prefix || memcmp(op.key, INDEX_VOLUME, prefix) != 0)
             continue;
+
         char *name = strndup(op.key + prefix, op.key_len - prefix);
         char *value = strndup(op.value, op.value_len);
         if (name && value)
@@ -89,6 +90,7 @@ static enum status apply(struct index *index, const struct entry *entry)
     const struct index_log *log = index->options.log;
     uint64_t last = entry_last(entry);
     enum status st = ST_OK;
+
     (void)pthread_mutex_lock(&index->write_lock);
     bool fresh = last > index->sequence;
     if (fresh && entry->first != index->sequence + 1) {
@@ -101,6 +103,7 @@ static enum status apply(struct index *index, const struct entry *entry)
             index->sequence = last;
     }
     (void)pthread_mutex_unlock(&index->write_lock);
+
     if (!st && fresh)
         log->applied(log->arg, last);
     return st;
@@ -129,16 +132,19 @@ enum status index_commit_to_log(struct index *index, const struct index_change *
 {
     const struct index_log *log = index->options.log;
     struct buf *ops = &index->ops;
+
     /* The group's changes are based on records that were read during `term`. If that term has
      * ended, another master may have changed those records. If the term ends after this check, etcd
      * refuses the append. */
     if (term == 0 || term != index->term)
         return ST_NOT_LEADER;
+
     buf_clear(ops);
     for (; group; group = group->next)
         buf_add(ops, buf_text(&group->ops), group->ops.len);
     if (!buf_ok(ops))
         return ST_NO_MEMORY;
+
     const struct entry entry = {.first = index->sequence + 1,
                                 .count = count,
                                 .term = term,
@@ -147,6 +153,7 @@ enum status index_commit_to_log(struct index *index, const struct index_change *
     enum status st = log->append(log->arg, term, entry.first, count, ops);
     if (!st)
         index->logged = entry_last(&entry);
+
     /* A change that is in the log has succeeded, even if it cannot be applied here. But the leader
      * bases its next changes on the local database, so the term must end if the database may differ
      * from the log. notify_volumes() is not needed, because the code that changes a volume updates
@@ -162,11 +169,13 @@ enum status index_skip_in_log(struct index *index, uint64_t term, uint64_t last)
     uint64_t count = last - index->sequence;
     if (count <= UINT32_MAX)
         return index_commit_to_log(index, &skip, term, (uint32_t)count);
+
     char text[24];
     (void)snprintf(text, sizeof text, "%" PRIu64, last);
     entry_add_op(&skip.ops, INDEX_SEQUENCE, "", 0, text, strlen(text));
     enum status st = buf_ok(&skip.ops) ? index_commit_to_log(index, &skip, term, 1) : ST_NO_MEMORY;
     buf_free(&skip.ops);
+
     /* The log refuses a long skip while a master is too old for it. That must not stop writes, so
      * the next commit tries again. */
     return st == ST_TOO_LARGE ? ST_OK : st;
@@ -201,10 +210,12 @@ enum status index_flush(struct index *index, uint64_t *synced)
     (void)pthread_mutex_unlock(&index->write_lock);
     if (done)
         return ST_OK;
+
     /* write_lock is not held here, so entries can be applied during the flush. */
     (void)pthread_rwlock_rdlock(&index->db_lock);
     enum status st = index->db ? ldb_sync(index->db) : ST_IO;
     (void)pthread_rwlock_unlock(&index->db_lock);
+
     (void)pthread_mutex_lock(&index->write_lock);
     if (index->sequence < sequence) /* The database was replaced. */
         sequence = index->sequence;
@@ -239,19 +250,22 @@ bool index_follows_log(struct index *index)
 enum status index_note_log(struct index *index)
 {
     uint64_t synced;
+
     /* After an unclean shutdown, load_log() set the sequence number back so that the log would be
      * applied again. Undo that here. The caller is creating a new log, which starts from the
      * index's current content and so has nothing to apply. */
     if (index->sequence < index->recorded)
         index->sequence = index->recorded;
+
     /* This also makes the lazy changes of a single master durable. */
     enum status st = index_flush(index, &synced);
+
     (void)pthread_mutex_lock(&index->write_lock);
     /* Write INDEX_SYNCED even if there was nothing to flush, for the reason given in
      * index_adopt(). */
     if (!st) {
-        ldb_batch_delete(index->batch, INDEX_ENTRY,
-                         strlen(INDEX_ENTRY)); /* It is of another log. */
+        /* INDEX_ENTRY identifies an entry of another log. */
+        ldb_batch_delete(index->batch, INDEX_ENTRY, strlen(INDEX_ENTRY));
         st = note_following(index, synced);
     }
     (void)pthread_mutex_unlock(&index->write_lock);
@@ -262,6 +276,7 @@ enum status index_adopt(struct index *index, const char *id, uint64_t born_ms)
 {
     if (strlen(id) != IDENTITY_SIZE)
         return ST_CORRUPT;
+
     (void)pthread_mutex_lock(&index->write_lock);
     index_put_id(index, id);
     index_put_number(index, INDEX_BORN, born_ms);
@@ -270,6 +285,7 @@ enum status index_adopt(struct index *index, const char *id, uint64_t born_ms)
      * the first flush, because a power failure can lose earlier writes and keep later ones (see
      * ldb_sync()). */
     enum status st = note_following(index, index->sequence);
+
     if (!st) {
         (void)pthread_mutex_lock(&index->lock);
         memcpy(index->id, id, IDENTITY_SIZE + 1);
@@ -291,6 +307,7 @@ enum status index_replace(struct index *index, enum status (*swap)(void *arg, co
         key_filter_disable(index->key_filter);
     ldb_close(index->db);
     index->db = NULL;
+
     enum status st = swap(arg, index->path);
     (void)pthread_mutex_lock(&index->lock); /* The sequence number and IDs are about to change. */
     enum status opened = index_open_db(index);
@@ -300,6 +317,7 @@ enum status index_replace(struct index *index, enum status (*swap)(void *arg, co
         index->sequence = index->recorded;
     (void)pthread_mutex_unlock(&index->lock);
     (void)pthread_rwlock_unlock(&index->db_lock);
+
     index->broken = opened != ST_OK;
     if (!st)
         st = opened;
@@ -309,6 +327,7 @@ enum status index_replace(struct index *index, enum status (*swap)(void *arg, co
         st = note_following(index, index->sequence);
     }
     (void)pthread_mutex_unlock(&index->write_lock);
+
     if (!st)
         index->options.log->applied(index->options.log->arg, index->sequence);
     return st;

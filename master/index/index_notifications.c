@@ -23,6 +23,7 @@ bool index_notification_parse(const char *name, size_t len, char target[WEBHOOK_
     if (len <= PREFIX_LEN + 1 + DIGITS || name[len - DIGITS - 1] != '/' ||
         !hex_decode(bytes, name + len - DIGITS, sizeof bytes))
         return false;
+
     *number = big_endian_decode(bytes, sizeof bytes);
     return webhook_name_parse(target, name + PREFIX_LEN, len - PREFIX_LEN - 1 - DIGITS);
 }
@@ -75,6 +76,8 @@ void index_number_notifications(struct index_change *change, uint64_t sequence)
         char digits[DIGITS + 1];
         if (!index_adds_notification(&op))
             continue;
+
+        /* Overwrite the placeholder digits at the end of the entry's name. */
         (void)snprintf(digits, sizeof digits, "%016" PRIx64, number++);
         memcpy(ops + (op.key - ops) + op.key_len - DIGITS, digits, DIGITS);
     }

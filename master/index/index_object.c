@@ -1,6 +1,7 @@
 /*
- * Implements index_get_object(). The record and the metadata are two entries, so a write can come
- * between their reads. The ticket is older than both reads, so the cache then refuses the pair.
+ * Reads an object's record together with its metadata, and uses the record cache for both. They are
+ * two entries, so a write can come between their reads. The ticket is older than both reads, so the
+ * cache then refuses the pair.
  */
 #include "master/index/index_object.h"
 
@@ -38,13 +39,16 @@ enum status index_get_object(struct index *index, const struct key *key, struct 
     struct record_cache_ticket ticket = {.found = false};
     struct record_view view;
     record_init(rec);
+
     bool has_meta = cache && record_cache_find_object(cache, key, &view, text, meta, &ticket);
     if (!ticket.found && index->key_filter &&
         key_filter_lacks(index->key_filter, key->bytes, key->len))
         return ST_NOT_FOUND;
+
     enum status st = ticket.found ? copy_view(rec, &view) : index_get(index, key, rec);
     if (st || has_meta)
         return st;
+
     st = index_get_meta(index, key, rec, text, meta);
     if (!st && cache) {
         if (!ticket.found)

@@ -64,6 +64,7 @@ bool index_should_prefetch(struct index *index, const struct index_lookup *looku
 {
     if (atomic_load_explicit(&index->read_excess_us, memory_order_relaxed) < SLOW_US)
         return false;
+
     const struct key *key = lookup->key;
     if (lookup->version.kind || reads_work(index, lookup))
         return true;
@@ -105,16 +106,19 @@ static void load(void *arg)
     const struct index_lookup *lookup = &prefetch->lookup;
     struct index *index = prefetch->index;
     struct version_id newest;
+
     /* A request that reads the work reads the record with it, and not from the record cache. */
     bool with_work = reads_work(index, lookup);
     bool exists = (!with_work && is_cached(index, lookup->key, false)) ||
                   index_load_entry(index, "", lookup->key);
     if (with_work)
         (void)index_load_entry(index, INDEX_WORK, lookup->key);
+
     if (exists && reads_metadata(index, lookup))
         (void)index_load_entry(index, INDEX_META, lookup->key);
     if (exists && lookup->kind == INDEX_LOOKUP_RECORD)
         cache_record(index, lookup->key);
+
     if (lookup->version.kind)
         load_version(index, lookup->key, lookup->version);
     if ((!exists || with_work) && reads_history(index, lookup) &&
@@ -135,6 +139,7 @@ bool index_prefetch(struct index *index, const struct index_lookup *lookup, stru
     struct prefetch *prefetch = malloc(sizeof *prefetch);
     if (!prefetch)
         return false;
+
     *prefetch =
         (struct prefetch){.job = {.run = load, .done = loaded, .arg = prefetch, .loop = loop},
                           .index = index,
@@ -143,6 +148,7 @@ bool index_prefetch(struct index *index, const struct index_lookup *lookup, stru
                           .done = done,
                           .arg = arg};
     prefetch->lookup.key = &prefetch->key;
+
     if (pool_submit(index->prefetchers, &prefetch->job))
         return true;
     free(prefetch);

@@ -42,6 +42,7 @@ static enum status report_if_corrupt(struct index *index, enum status st, const 
 {
     if (st != ST_CORRUPT || !remember_corrupt(index, hash_bytes(0, key, len)))
         return st;
+
     SCOPED_BUF text = BUF_INIT;
     key_encode(&text, key, len);
     log_event(
@@ -64,7 +65,9 @@ uint64_t index_corrupt_count(struct index *index)
 
 /* --- Reading one key --- */
 
-/* The coarse clock is cheap, and is exact enough on average. */
+/* Reads the entry whose name is `prefix` and `key`, and records how long that took. If `once` is
+ * set, the read does not fill LevelDB's block cache. The coarse clock is cheap, and is exact enough
+ * on average. */
 static enum status read_entry(struct index *index, const char *prefix, const struct key *key,
                               bool once, struct buf *out)
 {
@@ -72,11 +75,13 @@ static enum status read_entry(struct index *index, const char *prefix, const str
     char full[sizeof INDEX_WORK + KEY_CAPACITY];
     size_t prefix_len = strlen(prefix);
     memcpy(mempcpy(full, prefix, prefix_len), key->bytes, key->len);
+
     (void)pthread_rwlock_rdlock(&index->db_lock);
     enum status st = ST_IO;
     if (index->db)
         st = (once ? ldb_get_uncached : ldb_get)(index->db, full, prefix_len + key->len, out);
     (void)pthread_rwlock_unlock(&index->db_lock);
+
     index_note_read(index, loop_coarse_ms() - began);
     return st;
 }
@@ -113,11 +118,13 @@ enum status index_get_all(struct index *index, const struct key *key, struct rec
     SCOPED_BUF value = BUF_INIT;
     SCOPED_BUF work = BUF_INIT;
     record_init(rec);
+
     /* Get the term before reading the record. Otherwise, another master could lead and change the
      * record after the read, and this master could then start a new term. The outdated record would
      * carry that new term, and a change to it would be accepted. The same goes for a hidden write,
      * which could appear just after the read. */
     uint64_t term = index->has_hidden_write ? INDEX_NO_TERM : index_reading_term(index);
+
     enum status value_st = get(index, "", key, false, &value);
     enum status work_st = get(index, INDEX_WORK, key, false, &work);
     enum status st = value_st && value_st != ST_NOT_FOUND ? value_st : work_st;
@@ -126,6 +133,7 @@ enum status index_get_all(struct index *index, const struct key *key, struct rec
                                record_decode(rec, value_st ? NULL : buf_text(&value), value.len,
                                              work_st ? NULL : buf_text(&work), work.len),
                                key->bytes, key->len);
+
     rec->term = term;
     rec->inherited = record_violations(rec, key);
     return st;
@@ -165,6 +173,7 @@ enum status index_get_view(struct index *index, const struct key *key, struct bu
         return ST_OK;
     if (index->key_filter && key_filter_lacks(index->key_filter, key->bytes, key->len))
         return ST_NOT_FOUND;
+
     buf_clear(text);
     enum status st = get(index, "", key, index->record_cache != NULL, text);
     return st ? st
@@ -204,6 +213,7 @@ enum status index_scan(struct index *index, const struct buf *prefix, const stru
     enum status st = ST_OK;
     struct index_cursor cursor;
     begin_keys(&cursor, index, prefix, start);
+
     for (bool more = true; more && index_cursor_next(&cursor);) {
         struct record rec;
         record_init(&rec);
@@ -212,6 +222,7 @@ enum status index_scan(struct index *index, const struct buf *prefix, const stru
         more = !st && fn(arg, cursor.key, cursor.key_len, &rec);
         record_free(&rec);
     }
+
     enum status end = index_cursor_end(&cursor);
     return end ? end : st;
 }
@@ -225,12 +236,14 @@ enum status index_scan_states(
     begin_keys(&cursor, index, prefix, start);
     if (expected)
         index_cursor_expect(&cursor, expected);
+
     for (bool more = true; more && index_cursor_next(&cursor);) {
         struct record_view view;
         st = report_if_corrupt(index, record_view_decode(&view, cursor.value, cursor.value_len),
                                cursor.key, cursor.key_len);
         more = !st && fn(arg, cursor.key, cursor.key_len, view.state);
     }
+
     enum status end = index_cursor_end(&cursor);
     return end ? end : st;
 }
@@ -244,12 +257,14 @@ enum status index_scan_work(struct index *index, const struct buf *start,
     struct index_cursor cursor;
     struct buf from = BUF_INIT;
     enum status st = ST_OK;
+
     buf_adds(&from, INDEX_WORK);
     buf_add(&from, buf_text(start), start->len);
     if (!buf_ok(&from))
         st = ST_NO_MEMORY;
     index_cursor_begin(&cursor, index, INDEX_WORK, skip, &from);
     buf_free(&from);
+
     for (bool more = !st; more && index_cursor_next(&cursor);) {
         struct record rec;
         record_init(&rec);
@@ -261,6 +276,7 @@ enum status index_scan_work(struct index *index, const struct buf *start,
         more = read ? read == ST_CORRUPT : fn(arg, cursor.key + skip, cursor.key_len - skip, &rec);
         record_free(&rec);
     }
+
     enum status end = index_cursor_end(&cursor);
     return end ? end : st;
 }
@@ -273,12 +289,14 @@ enum status index_scan_volumes(struct index *index,
     struct index_cursor cursor;
     enum status st = ST_OK;
     index_cursor_begin(&cursor, index, INDEX_VOLUME, skip, NULL);
+
     for (bool more = true; more && index_cursor_next(&cursor);) {
         char *name = strndup(cursor.key + skip, cursor.key_len - skip);
         st = name ? ST_OK : ST_NO_MEMORY;
         more = name && fn(arg, name, cursor.value);
         free(name);
     }
+
     enum status end = index_cursor_end(&cursor);
     return end ? end : st;
 }
@@ -298,6 +316,7 @@ static enum status digest_snapshot(struct index *index, struct index_snapshot *s
         if (cursor.key_len >= strlen(INDEX_LOCAL) &&
             memcmp(cursor.key, INDEX_LOCAL, strlen(INDEX_LOCAL)) == 0)
             continue;
+
         int len = snprintf(lengths, sizeof lengths, "%zu,%zu:", cursor.key_len, cursor.value_len);
         md5_update(md5, lengths, (size_t)len);
         md5_update(md5, cursor.key, cursor.key_len);
@@ -312,11 +331,13 @@ enum status index_digest(struct index *index, uint64_t *sequence, uint64_t *keys
     unsigned char bytes[MD5_SIZE];
     struct index_snapshot *snapshot = NULL;
     *sequence = *keys = 0;
+
     struct md5 *md5 = md5_new();
     enum status st = md5 ? index_snapshot_take(index, &snapshot, sequence) : ST_NO_MEMORY;
     if (!st)
         st = digest_snapshot(index, snapshot, md5, keys);
     index_snapshot_free(snapshot);
+
     if (!st)
         st = md5_finish(md5, bytes);
     if (!st)

@@ -41,6 +41,7 @@ void index_note_suspect(struct index *index, const char *key, size_t key_len, co
     if (!value_len || key_len <= skip || memcmp(key, INDEX_WORK, skip) != 0 ||
         !shows_suspect(value, value_len))
         return;
+
     uint64_t at = position_of(key + skip, key_len - skip);
     index->suspects[at / 64] |= (uint64_t)1 << at % 64;
     index->suspects_next = true;
@@ -57,6 +58,7 @@ bool index_may_be_suspect(const struct index *index, const struct key *key)
 {
     if (index->suspicions == index->suspicions_cleared)
         return false;
+
     uint64_t at = position_of(key->bytes, key->len);
     return index->suspects[at / 64] >> at % 64 & 1;
 }
@@ -69,6 +71,7 @@ void index_recheck_suspects(struct index *index)
     bool found = false;
     if (before == index->suspicions_cleared)
         return;
+
     index_cursor_begin(&entry, index, INDEX_WORK, skip, NULL);
     while (index_cursor_next(&entry)) {
         if (!shows_suspect(entry.value, entry.value_len))
@@ -79,6 +82,7 @@ void index_recheck_suspects(struct index *index)
     }
     if (index_cursor_end(&entry))
         return;
+
     (void)pthread_mutex_lock(&index->write_lock);
     if (index->suspicions == before) { /* Otherwise the scan may have missed a key. */
         for (size_t i = 0; i < INDEX_SUSPECT_WORDS; i++)

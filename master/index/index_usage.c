@@ -46,16 +46,19 @@ void index_stage_usage(struct index *index, const char *ops, size_t len)
     struct entry_op op;
     if (ledger_is_empty(ledger))
         return;
+
     for (const char *end = ops + len; entry_next_op(&ops, end, &op);) {
         if (op.key_len <= skip || memcmp(op.key, INDEX_META "/", skip + 1) != 0 ||
             !is_followed(ledger, op.key + skip, op.key_len - skip))
             continue;
+
         struct staged_size *list =
             grow_list(index->sizes, index->size_count, &index->size_capacity, sizeof *list);
         if (!list) {
             ledger_forget(ledger);
             return;
         }
+
         index->sizes = list;
         list[index->size_count] = (struct staged_size){
             .entry = op.key,
@@ -89,6 +92,7 @@ static void apply_size(struct index *index, const struct staged_size *staged)
     enum status st = !index->db       ? ST_IO
                      : staged->is_new ? ST_NOT_FOUND
                                       : ldb_get(index->db, staged->entry, staged->len, &old);
+
     if (st && st != ST_NOT_FOUND)
         ledger_forget(index->options.ledger);
     else if (ledger_bucket_of(key, len, bucket))
@@ -127,6 +131,7 @@ static void count_entry(struct count *count, const struct index_cursor *meta,
     if (!ledger_bucket_of(key.data, key.len, bucket) || !index_cursor_seek(records, &key) ||
         key_order(records->key, records->key_len, key.data, key.len) != 0)
         return;
+
     struct usage_bytes bytes = bytes_of(key.data, key.len, meta_size(meta->value, meta->value_len));
     count->found.all += bytes.all;
     count->found.parts += bytes.parts;
@@ -142,8 +147,10 @@ static enum status count_kind(struct count *count, struct index *index, const ch
     index_cursor_begin(&metas, index, prefix, len, NULL);
     index_cursor_begin(&records, index, prefix + skip, len - skip, NULL);
     metas.snapshot = records.snapshot = count->snapshot;
+
     while (!*count->stop && index_cursor_next(&metas))
         count_entry(count, &metas, &records);
+
     enum status st = index_cursor_end(&metas), records_st = index_cursor_end(&records);
     if (!st || st == ST_CORRUPT)
         st = records_st == ST_CORRUPT ? ST_OK : records_st;
@@ -155,13 +162,16 @@ enum status index_count_usage(struct index *index, const char *bucket, const ato
     static const char *const kinds[] = {"", KEY_HISTORY, LEDGER_PARTS};
     struct count count = {.bucket = bucket, .stop = stop};
     uint64_t sequence;
+
     (void)pthread_mutex_lock(&index->write_lock);
     enum status st = index_snapshot_take(index, &count.snapshot, &sequence);
     ledger_begin_count(index->options.ledger, bucket);
     (void)pthread_mutex_unlock(&index->write_lock);
+
     for (size_t i = 0; !st && i < sizeof kinds / sizeof kinds[0]; i++)
         st = count_kind(&count, index, kinds[i]);
     index_snapshot_free(count.snapshot);
+
     ledger_end_count(index->options.ledger, bucket, st ? NULL : &count.found);
     return st;
 }

@@ -32,6 +32,7 @@ static void cache_record(struct index *index, const struct index_cursor *cursor,
     if (key_from_bytes(&name, cursor->key, cursor->key_len) ||
         record_view_decode(&view, cursor->value, cursor->value_len))
         return;
+
     const struct record_cache_ticket ticket = {
         .time = time, .stamp = index->stamp(index->stamp_arg, &name, &view)};
     record_cache_put(index->record_cache, &name, &view, &ticket);
@@ -57,6 +58,7 @@ static void *warm(void *arg)
     unsigned keys = 0;
     uint64_t time = 0;
     uint64_t began = loop_now_ms();
+
     index_cursor_begin(&cursor, index, "/", 1, NULL);
     while (!index->stop_warming &&
            (index->fills_cache || !key_filter_is_disabled(index->key_filter))) {
@@ -66,17 +68,20 @@ static void *warm(void *arg)
             time = record_cache_now(index->record_cache);
         if (!index_cursor_next(&cursor))
             break;
+
         if (index->key_filter)
             key_filter_add(index->key_filter, cursor.key, cursor.key_len);
         if (index->fills_cache)
             cache_record(index, &cursor, time);
         keys++;
     }
+
     /* After a read error, the filter may lack some keys. */
     bool all = !index_cursor_end(&cursor) && !index->stop_warming;
     if (all && index->key_filter && !key_filter_is_disabled(index->key_filter) &&
         add_history_work(index))
         key_filter_complete(index->key_filter);
+
     log_event(LOG_DEBUG, "index", "event=warmed keys=%u all=%d records=%d milliseconds=%llu", keys,
               all, index->fills_cache, (unsigned long long)(loop_now_ms() - began));
     index->is_reading = false;
@@ -98,9 +103,11 @@ void index_warm(struct index *index,
     /* All keys of objects start with '/', and '0' is the next character. */
     uint64_t size = index->db ? ldb_size(index->db, "/", "0") : 0;
     (void)pthread_rwlock_unlock(&index->db_lock);
+
     index->fills_cache = index->record_cache && size <= index->options.record_cache_bytes / GROWTH;
     if (!index->fills_cache && !index->key_filter)
         return;
+
     index->stamp = stamp;
     index->stamp_arg = arg;
     index->is_reading = true;

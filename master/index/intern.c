@@ -36,6 +36,7 @@ void intern_free(struct intern *intern)
 {
     if (!intern)
         return;
+
     for (unsigned i = 1; i <= intern->count; i++)
         free(intern->texts[i]);
     (void)pthread_mutex_destroy(&intern->lock);
@@ -49,6 +50,7 @@ static uint16_t add(struct intern *intern, size_t slot, const char *text)
     char *copy = intern->count < INTERN_MAX ? strdup(text) : NULL;
     if (!copy)
         return 0;
+
     intern->texts[++intern->count] = copy;
     intern->slots[slot] = (uint16_t)intern->count;
     return intern->slots[slot];

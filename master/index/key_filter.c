@@ -57,10 +57,12 @@ struct key_filter *key_filter_new(size_t bytes)
     struct key_filter *key_filter = calloc(1, sizeof *key_filter);
     if (!key_filter)
         return NULL;
+
     uint64_t blocks = bytes / sizeof(struct block);
     key_filter->small.count = blocks / 4 + 1;
     key_filter->large.count = blocks - blocks / 4 + 1;
     key_filter->seed = hash_seed();
+
     key_filter->small.blocks = pages_map(mapped_bytes(key_filter));
     if (!key_filter->small.blocks) {
         free(key_filter);
@@ -117,6 +119,7 @@ static uint64_t part_add(struct part *part, uint64_t hash)
         added += !(atomic_load_explicit(&block->words[i], memory_order_relaxed) & bit);
         (void)atomic_fetch_or_explicit(&block->words[i], bit, memory_order_release);
     }
+
     uint64_t set = atomic_fetch_add_explicit(&part->bits_set, added, memory_order_relaxed) + added;
     return 16 * set / (part->count * WORDS * 64);
 }
@@ -125,6 +128,7 @@ static void add(struct key_filter *key_filter, const char *key, size_t len)
 {
     if (key_filter_is_disabled(key_filter))
         return;
+
     uint64_t hash = hash_bytes(key_filter->seed, key, len);
     if (!key_filter->grown) {
         if (part_add(&key_filter->small, hash) >= SMALL_FULL)
@@ -167,6 +171,7 @@ bool key_filter_lacks(const struct key_filter *key_filter, const char *key, size
 {
     if (atomic_load_explicit(&key_filter->state, memory_order_acquire) != KEY_FILTER_COMPLETE)
         return false;
+
     uint64_t hash = hash_bytes(key_filter->seed, key, len);
     return part_lacks(&key_filter->small, hash) &&
            (!key_filter->grown || part_lacks(&key_filter->large, hash));

@@ -59,11 +59,13 @@ void keylock_free(struct keylock *locks)
 {
     if (!locks)
         return;
+
     for (size_t i = 0; i < BUCKETS; i++)
         for (struct held *held; (held = locks->buckets[i]);) {
             locks->buckets[i] = held->next;
             free(held);
         }
+
     (void)pthread_mutex_destroy(&locks->lock);
     free(locks);
 }
@@ -87,6 +89,7 @@ static bool try_lock(struct keylock *locks, const struct key *key, bool backgrou
         return false;
     *held = (struct held){.background = background, .len = key->len};
     memcpy(held->bytes, key->bytes, key->len);
+
     struct held **link = lock_and_find(locks, key);
     /* closed() returns true for keys that may no longer be locked. It must be called under the
      * table's lock. Another thread may close a set of keys, and then call keylock_each() to see
@@ -100,6 +103,7 @@ static bool try_lock(struct keylock *locks, const struct key *key, bool backgrou
         (*link)->wanted = true;
     }
     (void)pthread_mutex_unlock(&locks->lock);
+
     if (!taken)
         free(held);
     return taken;

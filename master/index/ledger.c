@@ -1,4 +1,5 @@
-/* Implements the ledger as an array that is sorted by the buckets' names. See ledger.h. */
+/* Keeps the usage of each bucket that has a quota (ledger.h), in an array that is sorted by the
+ * buckets' names. */
 #include "master/index/ledger.h"
 
 #include <pthread.h>
@@ -32,6 +33,7 @@ bool ledger_bucket_of(const char *key, size_t len, char bucket[KEY_BUCKET_MAX + 
                (!version_key_split(key, len, &object) || object.id.kind == VERSION_SIDECAR)) {
         return false;
     }
+
     const char *name = object.key + 1;
     const char *slash = object.len > 1 ? memchr(name, '/', object.len - 1) : NULL;
     if (!slash || slash - name > KEY_BUCKET_MAX)
@@ -95,6 +97,7 @@ bool ledger_set_buckets(struct ledger *ledger, const char *const *names, size_t 
     struct usage *list = calloc(count + 1, sizeof *list);
     if (!list)
         return false;
+
     (void)pthread_mutex_lock(&ledger->lock);
     for (size_t i = 0; i < count; i++) {
         const struct usage *old = find(ledger, names[i]);
@@ -103,6 +106,7 @@ bool ledger_set_buckets(struct ledger *ledger, const char *const *names, size_t 
         if (!old)
             ledger->uncounted = true;
     }
+
     free(ledger->list);
     ledger->list = list;
     ledger->count = count;
@@ -225,6 +229,7 @@ void ledger_forget(struct ledger *ledger)
 {
     if (ledger_is_empty(ledger))
         return;
+
     (void)pthread_mutex_lock(&ledger->lock);
     for (size_t i = 0; i < ledger->count; i++)
         ledger->list[i].state = USAGE_UNCOUNTED;

@@ -45,8 +45,10 @@ enum status lineage_read(struct index *index, struct lineage *lineage)
     (void)pthread_mutex_lock(&index->lock);
     lineage->sequence = index->options.log ? index->sequence : index->durable;
     (void)pthread_mutex_unlock(&index->lock);
+
     index_store(index, lineage->store);
     index_id(index, lineage->index);
+
     enum status st = index_get_text(index, INDEX_EPOCH, &epoch);
     if (!st || st == ST_NOT_FOUND)
         st = index_get_text(index, INDEX_RECONCILED, &reconciled);

@@ -168,6 +168,7 @@ static bool advance_gap(const struct record_cache *cache, struct shard *shard, b
     bool present = !(entry->bits & GONE);
     bool moves = present && may_move && entry->bits & USED;
     uint32_t *link = present ? find(cache, shard, entry->hash, entry->bytes, entry->key_len) : NULL;
+
     if (moves) {
         entry->bits &= (uint8_t)~USED;
         *link = (uint32_t)(shard->gap / UNIT) + 1;
@@ -176,6 +177,7 @@ static bool advance_gap(const struct record_cache *cache, struct shard *shard, b
     } else if (present) {
         drop(shard, link);
     }
+
     shard->gap_end += size;
     if (shard->gap_end == shard->end) /* The rest of the shard is free. */
         shard->gap_end = shard->end = cache->shard_bytes;
@@ -194,6 +196,7 @@ static void insert(const struct record_cache *cache, const struct lookup *lookup
         }
         moves += advance_gap(cache, shard, moves < MOVES_MAX);
     }
+
     uint32_t *bucket = &shard->buckets[lookup->hash & (cache->bucket_count - 1)];
     draft->entry.hash = lookup->hash;
     draft->entry.next = *bucket;
@@ -214,6 +217,7 @@ static char *write_meta(const struct record_cache *cache, union draft *draft, ch
     if ((size_t)(at - draft->bytes) + sizeof meta->stored_size + sizeof meta->time_ms + headers >
         max)
         return at;
+
     draft->entry.has_meta = true;
     at = mempcpy(at, &meta->stored_size, sizeof meta->stored_size);
     at = mempcpy(at, &meta->time_ms, sizeof meta->time_ms);
@@ -235,17 +239,20 @@ static bool write_entry(const struct record_cache *cache, union draft *draft, co
         memcpy(entry->dirs, view->dirs, sizeof entry->dirs);
     else if (name_dirs(key, entry->dirs))
         return false;
+
     char *at = mempcpy(entry->bytes, key->bytes, key->len);
     if (view->generation)
         at = mempcpy(at, &view->generation, sizeof view->generation);
     for (const char *hex = view->md5; *hex; hex += 2)
         *at++ = (char)((unsigned)hex_value(hex[0]) << 4 | (unsigned)hex_value(hex[1]));
+
     for (size_t i = 0; i < view->location_count; i++) {
         uint16_t number = intern_number(cache->locations, view->locations[i]);
         if (!number)
             return false;
         at = mempcpy(at, &number, sizeof number);
     }
+
     if (meta)
         at = write_meta(cache, draft, at, meta);
     entry->size = (uint16_t)(((size_t)(at - draft->bytes) + UNIT - 1) / UNIT * UNIT);
@@ -261,6 +268,7 @@ static const char *read_entry(const struct entry *entry, const struct intern *lo
     view->naming = (enum naming)(entry->bits & NAMING);
     view->has_dirs = true;
     memcpy(view->dirs, entry->dirs, sizeof view->dirs);
+
     view->generation = 0;
     view->md5[0] = 0;
     if (entry->bits & HAS_GENERATION) {
@@ -271,6 +279,7 @@ static const char *read_entry(const struct entry *entry, const struct intern *lo
         md5_hex((const unsigned char *)at, view->md5);
         at += MD5_SIZE;
     }
+
     view->location_count = entry->location_count;
     for (size_t i = 0; i < entry->location_count; i++) {
         uint16_t number;
@@ -306,6 +315,7 @@ bool record_cache_find_object(struct record_cache *cache, const struct key *key,
 {
     bool has_meta = false;
     *ticket = (struct record_cache_ticket){.time = record_cache_now(cache)};
+
     struct lookup lookup = lock_and_find(cache, key->bytes, key->len);
     if (*lookup.link) {
         struct entry *entry = entry_of(lookup.shard, *lookup.link);
@@ -345,6 +355,7 @@ void record_cache_put_object(struct record_cache *cache, const struct key *key,
     if (form_has_fragments(view->labels, view->location_count) ||
         !write_entry(cache, &draft, key, view, meta, ticket->stamp))
         return;
+
     struct lookup lookup = lock_and_find(cache, key->bytes, key->len);
     if (!lookup.shard->changing && lookup.shard->changed <= ticket->time) {
         struct entry *old = *lookup.link ? entry_of(lookup.shard, *lookup.link) : NULL;
@@ -446,15 +457,18 @@ struct record_cache *record_cache_new(size_t bytes)
     struct record_cache *cache = calloc(1, sizeof *cache);
     if (!cache)
         return NULL;
+
     bytes = bytes < BYTES_MIN ? BYTES_MIN : bytes < BYTES_MAX ? bytes : BYTES_MAX;
     size_t each = bytes / SHARDS;
     cache->bucket_count = 1;
     while (2 * cache->bucket_count * sizeof(uint32_t) <= each / 8)
         cache->bucket_count *= 2;
     cache->shard_bytes = (each - cache->bucket_count * sizeof(uint32_t)) / UNIT * UNIT;
+
     cache->seed = hash_seed();
     cache->memory = pages_map(memory_size(cache));
     cache->locations = intern_new();
+
     for (size_t i = 0; i < SHARDS; i++) {
         struct shard *shard = &cache->shards[i];
         (void)pthread_mutex_init(&shard->lock, NULL);
@@ -463,6 +477,7 @@ struct record_cache *record_cache_new(size_t bytes)
                          i * cache->bucket_count;
         empty(cache, shard);
     }
+
     if (cache->memory && cache->locations)
         return cache;
     record_cache_free(cache);
@@ -473,6 +488,7 @@ void record_cache_free(struct record_cache *cache)
 {
     if (!cache)
         return;
+
     for (size_t i = 0; i < SHARDS; i++)
         (void)pthread_mutex_destroy(&cache->shards[i].lock);
     pages_unmap(cache->memory, memory_size(cache));

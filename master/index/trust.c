@@ -174,6 +174,7 @@ const char *trust_why(const struct master *master, char text[TRUST_WHY])
     enum trust_state voted = trust_voted(master);
     enum trust_state mark = marked(master);
     enum trust_state state = states[mark].cause && states[voted].allows & READ ? mark : voted;
+
     const char *advice, *cause = trust_explain(master, state, &advice);
     if (!cause)
         return NULL;
