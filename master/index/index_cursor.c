@@ -59,11 +59,12 @@ static void copy_entries(struct index_cursor *cursor, struct ldb_iter *iter)
         char *to = buf_extend(&cursor->page, sizeof lengths + lengths.key + lengths.value + 1);
         if (!to)
             break;
-        to = mempcpy(mempcpy(to, &lengths, sizeof lengths), key, lengths.key);
+        to = mempcpy(to, &lengths, sizeof lengths);
+        to = mempcpy(to, key, lengths.key);
         *(char *)mempcpy(to, value, lengths.value) = 0;
 
-        if (n == (cursor->expected ? cursor->expected : cursor->entries) ||
-            cursor->page.len >= PAGE_BYTES) {
+        uint64_t entries_max = cursor->expected ? cursor->expected : cursor->entries;
+        if (n == entries_max || cursor->page.len >= PAGE_BYTES) {
             cursor->is_last_page = false;
             cursor->expected -= cursor->expected ? n : 0;
             break;
@@ -222,7 +223,9 @@ static enum status read_sequence(struct index_snapshot *snapshot, uint64_t *sequ
     enum status st = index_cursor_end(&cursor);
     if (st == ST_GONE) /* The database was reopened. */
         return ST_BUSY;
-    return st || found ? st : ST_CORRUPT;
+    if (st)
+        return st;
+    return found ? ST_OK : ST_CORRUPT;
 }
 
 enum status index_snapshot_take(struct index *index, struct index_snapshot **taken,

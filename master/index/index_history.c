@@ -31,8 +31,10 @@ enum status index_version_before(struct index *index, const struct key *key, uin
                 (parts.id.kind == VERSION_OBJECT || parts.id.kind == VERSION_MARKER);
     enum status st = index_cursor_end(&cursor);
 
-    if (st || !found)
-        return st ? st : ST_NOT_FOUND;
+    if (st)
+        return st;
+    if (!found)
+        return ST_NOT_FOUND;
     *id = parts.id;
     return ST_OK;
 }

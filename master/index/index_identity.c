@@ -166,8 +166,8 @@ static uint64_t made_ms(const struct buf *text)
 static enum status load_identity(struct index *index, struct buf *text)
 {
     enum status st = ST_OK;
-    (void)snprintf(index->store, sizeof index->store, "%s",
-                   load_text(index, INDEX_STORE, text, &st) ? buf_text(text) : "");
+    bool has_store = load_text(index, INDEX_STORE, text, &st);
+    (void)snprintf(index->store, sizeof index->store, "%s", has_store ? buf_text(text) : "");
 
     index->born_ms = load_number(index, INDEX_BORN, text, &st);
     if (!st && !text->len) {
@@ -282,7 +282,9 @@ bool index_knows_epoch(struct index *index, const struct epoch *epoch)
     uint64_t last = index->sequence;
     (void)pthread_mutex_unlock(&index->lock);
 
-    return (current || index_epoch_last(index, epoch->id, &last) == ST_OK) && last >= epoch->number;
+    if (!current && index_epoch_last(index, epoch->id, &last) != ST_OK)
+        return false;
+    return last >= epoch->number;
 }
 
 enum status index_listed(struct index *index, const char *volumes, struct buf *out)
@@ -297,7 +299,9 @@ enum status index_listed(struct index *index, const char *volumes, struct buf *o
     }
     (void)pthread_mutex_unlock(&index->write_lock);
 
-    return st || buf_ok(out) ? st : ST_NO_MEMORY;
+    if (st)
+        return st;
+    return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
 }
 
 /* After a failed write, this function leaves it to the next commit to reopen the database. It

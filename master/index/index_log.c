@@ -158,7 +158,10 @@ enum status index_commit_to_log(struct index *index, const struct index_change *
      * bases its next changes on the local database, so the term must end if the database may differ
      * from the log. notify_volumes() is not needed, because the code that changes a volume updates
      * the table of volumes itself. */
-    if (st == ST_OUTCOME_UNKNOWN || st == ST_NOT_LEADER || (!st && apply(index, &entry)))
+    bool ends_term = st == ST_OUTCOME_UNKNOWN || st == ST_NOT_LEADER;
+    if (!st)
+        ends_term = apply(index, &entry) != ST_OK;
+    if (ends_term)
         index_end_term(index, term);
     return st;
 }
@@ -173,7 +176,9 @@ enum status index_skip_in_log(struct index *index, uint64_t term, uint64_t last)
     char text[24];
     (void)snprintf(text, sizeof text, "%" PRIu64, last);
     entry_add_op(&skip.ops, INDEX_SEQUENCE, "", 0, text, strlen(text));
-    enum status st = buf_ok(&skip.ops) ? index_commit_to_log(index, &skip, term, 1) : ST_NO_MEMORY;
+    enum status st = ST_NO_MEMORY;
+    if (buf_ok(&skip.ops))
+        st = index_commit_to_log(index, &skip, term, 1);
     buf_free(&skip.ops);
 
     /* The log refuses a long skip while a master is too old for it. That must not stop writes, so

@@ -109,8 +109,9 @@ static void load(void *arg)
 
     /* A request that reads the work reads the record with it, and not from the record cache. */
     bool with_work = reads_work(index, lookup);
-    bool exists = (!with_work && is_cached(index, lookup->key, false)) ||
-                  index_load_entry(index, "", lookup->key);
+    bool exists = !with_work && is_cached(index, lookup->key, false);
+    if (!exists)
+        exists = index_load_entry(index, "", lookup->key);
     if (with_work)
         (void)index_load_entry(index, INDEX_WORK, lookup->key);
 
@@ -121,9 +122,10 @@ static void load(void *arg)
 
     if (lookup->version.kind)
         load_version(index, lookup->key, lookup->version);
-    if ((!exists || with_work) && reads_history(index, lookup) &&
-        !index_version_before(index, lookup->key, UINT64_MAX, &newest))
-        load_version(index, lookup->key, newest);
+    if ((!exists || with_work) && reads_history(index, lookup)) {
+        if (index_version_before(index, lookup->key, UINT64_MAX, &newest) == ST_OK)
+            load_version(index, lookup->key, newest);
+    }
 }
 
 static void loaded(void *arg)

@@ -107,10 +107,11 @@ enum status index_get(struct index *index, const struct key *key, struct record 
     SCOPED_BUF value = BUF_INIT;
     record_init(rec);
     enum status st = get(index, "", key, false, &value);
-    if (!st)
-        st = report_if_corrupt(index, record_decode(rec, buf_text(&value), value.len, NULL, 0),
-                               key->bytes, key->len);
-    return st;
+    if (st)
+        return st;
+
+    st = record_decode(rec, buf_text(&value), value.len, NULL, 0);
+    return report_if_corrupt(index, st, key->bytes, key->len);
 }
 
 enum status index_get_all(struct index *index, const struct key *key, struct record *rec)
@@ -128,11 +129,11 @@ enum status index_get_all(struct index *index, const struct key *key, struct rec
     enum status value_st = get(index, "", key, false, &value);
     enum status work_st = get(index, INDEX_WORK, key, false, &work);
     enum status st = value_st && value_st != ST_NOT_FOUND ? value_st : work_st;
-    if (!st || st == ST_NOT_FOUND)
-        st = report_if_corrupt(index,
-                               record_decode(rec, value_st ? NULL : buf_text(&value), value.len,
-                                             work_st ? NULL : buf_text(&work), work.len),
-                               key->bytes, key->len);
+    if (!st || st == ST_NOT_FOUND) {
+        st = record_decode(rec, value_st ? NULL : buf_text(&value), value.len,
+                           work_st ? NULL : buf_text(&work), work.len);
+        st = report_if_corrupt(index, st, key->bytes, key->len);
+    }
 
     rec->term = term;
     rec->inherited = record_violations(rec, key);
@@ -162,7 +163,9 @@ enum status index_get_meta(struct index *index, const struct key *key, const str
 {
     buf_clear(text);
     enum status st = get(index, INDEX_META, key, false, text);
-    return st || meta_decode(meta, buf_text(text), rec->generation, rec->md5) ? st : ST_NOT_FOUND;
+    if (st)
+        return st;
+    return meta_decode(meta, buf_text(text), rec->generation, rec->md5) ? ST_OK : ST_NOT_FOUND;
 }
 
 enum status index_get_view(struct index *index, const struct key *key, struct buf *text,
@@ -176,9 +179,11 @@ enum status index_get_view(struct index *index, const struct key *key, struct bu
 
     buf_clear(text);
     enum status st = get(index, "", key, index->record_cache != NULL, text);
-    return st ? st
-              : report_if_corrupt(index, record_view_decode(view, text->data, text->len),
-                                  key->bytes, key->len);
+    if (st)
+        return st;
+
+    st = record_view_decode(view, text->data, text->len);
+    return report_if_corrupt(index, st, key->bytes, key->len);
 }
 
 void index_cache_view(struct index *index, const struct key *key, const struct record_view *view,
@@ -217,8 +222,8 @@ enum status index_scan(struct index *index, const struct buf *prefix, const stru
     for (bool more = true; more && index_cursor_next(&cursor);) {
         struct record rec;
         record_init(&rec);
-        st = report_if_corrupt(index, record_decode(&rec, cursor.value, cursor.value_len, NULL, 0),
-                               cursor.key, cursor.key_len);
+        st = record_decode(&rec, cursor.value, cursor.value_len, NULL, 0);
+        st = report_if_corrupt(index, st, cursor.key, cursor.key_len);
         more = !st && fn(arg, cursor.key, cursor.key_len, &rec);
         record_free(&rec);
     }
@@ -239,8 +244,8 @@ enum status index_scan_states(
 
     for (bool more = true; more && index_cursor_next(&cursor);) {
         struct record_view view;
-        st = report_if_corrupt(index, record_view_decode(&view, cursor.value, cursor.value_len),
-                               cursor.key, cursor.key_len);
+        st = record_view_decode(&view, cursor.value, cursor.value_len);
+        st = report_if_corrupt(index, st, cursor.key, cursor.key_len);
         more = !st && fn(arg, cursor.key, cursor.key_len, view.state);
     }
 
@@ -268,12 +273,14 @@ enum status index_scan_work(struct index *index, const struct buf *start,
     for (bool more = !st; more && index_cursor_next(&cursor);) {
         struct record rec;
         record_init(&rec);
-        enum status read =
-            report_if_corrupt(index, record_decode(&rec, NULL, 0, cursor.value, cursor.value_len),
-                              cursor.key + skip, cursor.key_len - skip);
-        if (read)
+        enum status read = record_decode(&rec, NULL, 0, cursor.value, cursor.value_len);
+        read = report_if_corrupt(index, read, cursor.key + skip, cursor.key_len - skip);
+        if (read) {
             st = read;
-        more = read ? read == ST_CORRUPT : fn(arg, cursor.key + skip, cursor.key_len - skip, &rec);
+            more = read == ST_CORRUPT;
+        } else {
+            more = fn(arg, cursor.key + skip, cursor.key_len - skip, &rec);
+        }
         record_free(&rec);
     }
 

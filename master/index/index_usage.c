@@ -89,9 +89,13 @@ static void apply_size(struct index *index, const struct staged_size *staged)
     size_t len = staged->len - strlen(INDEX_META);
     char bucket[KEY_BUCKET_MAX + 1];
     SCOPED_BUF old = BUF_INIT;
-    enum status st = !index->db       ? ST_IO
-                     : staged->is_new ? ST_NOT_FOUND
-                                      : ldb_get(index->db, staged->entry, staged->len, &old);
+    enum status st;
+    if (!index->db)
+        st = ST_IO;
+    else if (staged->is_new)
+        st = ST_NOT_FOUND;
+    else
+        st = ldb_get(index->db, staged->entry, staged->len, &old);
 
     if (st && st != ST_NOT_FOUND)
         ledger_forget(index->options.ledger);
@@ -128,8 +132,11 @@ static void count_entry(struct count *count, const struct index_cursor *meta,
     const struct buf key = {.data = (char *)meta->key + strlen(INDEX_META),
                             .len = meta->key_len - strlen(INDEX_META)};
     char bucket[KEY_BUCKET_MAX + 1];
-    if (!ledger_bucket_of(key.data, key.len, bucket) || !index_cursor_seek(records, &key) ||
-        key_order(records->key, records->key_len, key.data, key.len) != 0)
+    if (!ledger_bucket_of(key.data, key.len, bucket))
+        return;
+
+    bool found = index_cursor_seek(records, &key);
+    if (!found || key_order(records->key, records->key_len, key.data, key.len) != 0)
         return;
 
     struct usage_bytes bytes = bytes_of(key.data, key.len, meta_size(meta->value, meta->value_len));
@@ -151,7 +158,8 @@ static enum status count_kind(struct count *count, struct index *index, const ch
     while (!*count->stop && index_cursor_next(&metas))
         count_entry(count, &metas, &records);
 
-    enum status st = index_cursor_end(&metas), records_st = index_cursor_end(&records);
+    enum status st = index_cursor_end(&metas);
+    enum status records_st = index_cursor_end(&records);
     if (!st || st == ST_CORRUPT)
         st = records_st == ST_CORRUPT ? ST_OK : records_st;
     return *count->stop ? ST_CLOSED : st;

@@ -78,9 +78,10 @@ static void *warm(void *arg)
 
     /* After a read error, the filter may lack some keys. */
     bool all = !index_cursor_end(&cursor) && !index->stop_warming;
-    if (all && index->key_filter && !key_filter_is_disabled(index->key_filter) &&
-        add_history_work(index))
-        key_filter_complete(index->key_filter);
+    if (all && index->key_filter && !key_filter_is_disabled(index->key_filter)) {
+        if (add_history_work(index))
+            key_filter_complete(index->key_filter);
+    }
 
     log_event(LOG_DEBUG, "index", "event=warmed keys=%u all=%d records=%d milliseconds=%llu", keys,
               all, index->fills_cache, (unsigned long long)(loop_now_ms() - began));

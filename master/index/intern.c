@@ -47,7 +47,10 @@ void intern_free(struct intern *intern)
  * The caller must hold the lock. */
 static uint16_t add(struct intern *intern, size_t slot, const char *text)
 {
-    char *copy = intern->count < INTERN_MAX ? strdup(text) : NULL;
+    if (intern->count >= INTERN_MAX)
+        return 0;
+
+    char *copy = strdup(text);
     if (!copy)
         return 0;
 

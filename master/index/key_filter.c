@@ -133,13 +133,19 @@ static void add(struct key_filter *key_filter, const char *key, size_t len)
     if (!key_filter->grown) {
         if (part_add(&key_filter->small, hash) >= SMALL_FULL)
             key_filter->grown = true;
-    } else if (part_lacks(&key_filter->small, hash) &&
-               part_add(&key_filter->large, hash) >= LARGE_FULL &&
-               atomic_exchange(&key_filter->state, KEY_FILTER_DISABLED) != KEY_FILTER_DISABLED) {
+        return;
+    }
+
+    if (!part_lacks(&key_filter->small, hash))
+        return;
+    if (part_add(&key_filter->large, hash) < LARGE_FULL)
+        return;
+
+    enum state previous = atomic_exchange(&key_filter->state, KEY_FILTER_DISABLED);
+    if (previous != KEY_FILTER_DISABLED)
         log_event(LOG_INFO, "index",
                   "event=key-filter-full advice=\"requests for missing keys take a little longer "
                   "without the key filter; a larger --cache makes it hold more keys\"");
-    }
 }
 
 /* A history key is also added without its tail, which records that its object has a history. */

@@ -85,7 +85,7 @@ enum {
 _Static_assert(BYTES_MIN / SHARDS - BYTES_MIN / SHARDS / 8 >= RECORD_MAX &&
                    sizeof(union draft) >= RECORD_MAX,
                "the smallest shard and a draft must have space for any record");
-_Static_assert(RECORD_REPLICAS_MAX < 1 << 7, "entry.place_count has seven bits");
+_Static_assert(RECORD_REPLICAS_MAX < 1 << 7, "entry.location_count has seven bits");
 
 struct shard {
     pthread_mutex_t lock; /* Protects all members except next_changing. */
@@ -323,7 +323,8 @@ bool record_cache_find_object(struct record_cache *cache, const struct key *key,
         ticket->found = true;
         ticket->stamp = entry->stamp;
         const char *at = read_entry(entry, cache->locations, view);
-        has_meta = meta && at && read_meta(at, text, meta);
+        if (meta && at)
+            has_meta = read_meta(at, text, meta);
         lookup.shard->hits++;
     } else {
         lookup.shard->misses++;
@@ -335,7 +336,8 @@ bool record_cache_find_object(struct record_cache *cache, const struct key *key,
 bool record_cache_find(struct record_cache *cache, const struct key *key, struct record_view *view,
                        struct record_cache_ticket *ticket)
 {
-    return record_cache_find_object(cache, key, view, NULL, NULL, ticket) || ticket->found;
+    bool has_meta = record_cache_find_object(cache, key, view, NULL, NULL, ticket);
+    return has_meta || ticket->found;
 }
 
 bool record_cache_has(struct record_cache *cache, const struct key *key, bool with_meta)
@@ -352,8 +354,9 @@ void record_cache_put_object(struct record_cache *cache, const struct key *key,
 {
     union draft draft;
     /* A coded object is large, so reading its record from LevelDB adds little to a download. */
-    if (form_has_fragments(view->labels, view->location_count) ||
-        !write_entry(cache, &draft, key, view, meta, ticket->stamp))
+    if (form_has_fragments(view->labels, view->location_count))
+        return;
+    if (!write_entry(cache, &draft, key, view, meta, ticket->stamp))
         return;
 
     struct lookup lookup = lock_and_find(cache, key->bytes, key->len);
@@ -458,7 +461,10 @@ struct record_cache *record_cache_new(size_t bytes)
     if (!cache)
         return NULL;
 
-    bytes = bytes < BYTES_MIN ? BYTES_MIN : bytes < BYTES_MAX ? bytes : BYTES_MAX;
+    if (bytes < BYTES_MIN)
+        bytes = BYTES_MIN;
+    if (bytes > BYTES_MAX)
+        bytes = BYTES_MAX;
     size_t each = bytes / SHARDS;
     cache->bucket_count = 1;
     while (2 * cache->bucket_count * sizeof(uint32_t) <= each / 8)
@@ -478,10 +484,11 @@ struct record_cache *record_cache_new(size_t bytes)
         empty(cache, shard);
     }
 
-    if (cache->memory && cache->locations)
-        return cache;
-    record_cache_free(cache);
-    return NULL;
+    if (!cache->memory || !cache->locations) {
+        record_cache_free(cache);
+        return NULL;
+    }
+    return cache;
 }
 
 void record_cache_free(struct record_cache *cache)

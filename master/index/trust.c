@@ -205,7 +205,11 @@ bool trust_would_be_outdated(const struct master *master)
 
 bool trust_begin_marking(struct master *master)
 {
-    return trust_would_be_outdated(master) && !atomic_exchange(&master->trust.marking, true);
+    if (!trust_would_be_outdated(master))
+        return false;
+
+    bool was_marking = atomic_exchange(&master->trust.marking, true);
+    return !was_marking;
 }
 
 void trust_end_marking(struct master *master)
