@@ -55,6 +55,7 @@ static bool resize(struct attempts *attempts, size_t capacity, bool only_current
     struct attempt *slots = calloc(capacity, sizeof *slots);
     if (!slots)
         return false;
+
     attempts->count = 0;
     for (size_t i = 0; i < attempts->capacity; i++) {
         const struct attempt *attempt = &attempts->slots[i];
@@ -63,6 +64,7 @@ static bool resize(struct attempts *attempts, size_t capacity, bool only_current
             attempts->count++;
         }
     }
+
     free(attempts->slots);
     attempts->slots = slots;
     attempts->capacity = capacity;
@@ -76,14 +78,17 @@ static struct attempt *add(struct attempts *attempts, uint64_t id)
         (attempts->capacity >= SLOTS_MAX ||
          !resize(attempts, MAX(2 * attempts->capacity, SLOTS_MIN), false)))
         return NULL;
+
     attempts->count++;
     return slot_of(attempts->slots, attempts->capacity, id);
 }
 
+/* Counts a waiting attempt, and returns true if it becomes the probe of this round. */
 static bool takes_turn(struct probes *probes)
 {
     if (probes->seen++ != probes->next || !probes->is_due)
         return false;
+
     probes->is_due = false;
     probes->next++;
     return true;
@@ -93,11 +98,13 @@ bool attempts_begin(struct attempts *attempts, const struct key *key, enum attem
                     uint64_t circumstances, struct attempt *attempt)
 {
     uint64_t id = id_of(attempts, key, kind);
+
     (void)pthread_mutex_lock(&attempts->lock);
     *attempt = (struct attempt){.id = id,
                                 .circumstances = (uint32_t)circumstances + attempts->successes,
                                 .successes = (uint8_t)attempts->successes,
                                 .is_current = true};
+
     struct attempt *last = find(attempts, id);
     if (last) {
         last->is_current = true;
@@ -108,6 +115,7 @@ bool attempts_begin(struct attempts *attempts, const struct key *key, enum attem
         attempt->corrupt_files = is_news ? 0 : last->corrupt_files;
     }
     (void)pthread_mutex_unlock(&attempts->lock);
+
     return attempt->failures < ATTEMPTS_MAX || attempt->is_probe;
 }
 
@@ -117,6 +125,7 @@ void attempts_end(struct attempts *attempts, struct attempt *attempt, enum attem
     bool failed = result != ATTEMPT_PROGRESS;
     attempt->failures = failed ? (uint8_t)MIN(attempt->failures + 1, ATTEMPTS_MAX) : 0;
     attempt->result = (uint8_t)result;
+
     (void)pthread_mutex_lock(&attempts->lock);
     attempts->successes += attempt->is_probe && !failed;
     struct attempt *slot = find(attempts, attempt->id);
@@ -127,6 +136,7 @@ void attempts_end(struct attempts *attempts, struct attempt *attempt, enum attem
         probes->pause_ms = MAX(probes->pause_ms, PROBE_MS);
         probes->due_ms = now + probes->pause_ms;
     }
+
     if (!slot && failed)
         slot = add(attempts, attempt->id);
     if (slot)
@@ -148,18 +158,21 @@ void attempts_begin_round(struct attempts *attempts, uint64_t now)
 void attempts_end_round(struct attempts *attempts)
 {
     size_t current = 0, capacity = SLOTS_MIN;
+
     (void)pthread_mutex_lock(&attempts->lock);
     for (size_t i = 0; i < ATTEMPT_PROGRESS; i++) {
         struct probes *probes = &attempts->probes[i];
         probes->is_due = false;
         probes->next = probes->next < probes->seen ? probes->next : 0;
     }
+
     for (size_t i = 0; i < attempts->capacity; i++)
         current += attempts->slots[i].is_current;
     while (capacity / 4 * 3 < current)
         capacity *= 2;
     if (4 * current < 3 * attempts->count)
         (void)resize(attempts, capacity, true);
+
     for (size_t i = 0; i < attempts->capacity; i++)
         attempts->slots[i].is_current = false;
     (void)pthread_mutex_unlock(&attempts->lock);
@@ -188,6 +201,7 @@ struct attempts *attempts_new(void)
     struct attempts *attempts = calloc(1, sizeof *attempts);
     if (!attempts)
         return NULL;
+
     attempts->seed = hash_seed();
     (void)pthread_mutex_init(&attempts->lock, NULL);
     return attempts;
@@ -197,6 +211,7 @@ void attempts_free(struct attempts *attempts)
 {
     if (!attempts)
         return;
+
     (void)pthread_mutex_destroy(&attempts->lock);
     free(attempts->slots);
     free(attempts);

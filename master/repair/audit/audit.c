@@ -1,5 +1,5 @@
 /*
- * Implements the audit, which compares the index with the volumes. See audit.h.
+ * Runs the audit, which compares the index with the volumes. See audit.h.
  *
  * The audit is the last line of defence: it finds problems that nothing else has noticed, and it is
  * allowed to be slow. It checks each replica with a HEAD request, which is cheap. Reading the
@@ -60,8 +60,8 @@ struct key_check {
 };
 
 /*
- * Computes how fast a background pass of the audit works. The keys and the directories each have a
- * pace of their own.
+ * The pace determines how fast a background pass of the audit works. The keys and the directories
+ * each have a pace of their own.
  *
  * The schedule spreads the work evenly over nine tenths of the period. Work that lags behind the
  * schedule, for example after an outage or because keys were added, speeds up in proportion to its
@@ -132,6 +132,7 @@ static void update_counts(struct audit *audit)
         position->skipped += now.skipped - audit->scanned.skipped;
         audit->scanned = now;
     }
+
     atomic_store(&audit->keys, position->keys);
     atomic_store(&audit->suspects, position->suspects);
     atomic_store(&audit->files, position->files);
@@ -177,6 +178,7 @@ static void save_position(struct audit *audit)
     audit->save_again = audit->storing;
     if (audit->storing)
         return;
+
     audit->stored = audit->position;
     start_job(audit, write_position, position_written);
 }
@@ -235,8 +237,10 @@ static void replicas_checked(void *arg, const struct fanout_response *response, 
         bad |= found != EVIDENCE_NONE && !evidence_confirms(rec, i, found);
     }
     bad = bad && !is_acknowledged_loss(check);
+
     atomic_store(&audit->keys, ++audit->position.keys);
     atomic_store(&audit->suspects, audit->position.suspects += bad);
+
     bool flagging = bad && flag_start(audit->worker, &check->key, FLAG_SUSPECT, key_flagged, audit);
     key_check_free(check);
     if (!flagging)
@@ -256,14 +260,17 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason UNUSED)
     struct key_check *check = calloc(1, sizeof *check);
     if (!check)
         return false;
+
     check->audit = audit;
     check->key = audit->position.after = *key;
+
     enum status st = index_get(master->index, key, &check->rec);
     if (!st) {
         check->asked = evidence_files_on(master->volumes, &check->rec, is_known_readable);
         st = evidence_ask(audit->worker, "audit", "HEAD", key, &check->rec, check->asked, FANOUT_MS,
                           replicas_checked, check);
     }
+
     if (st)
         key_check_free(check);
     else
@@ -293,6 +300,7 @@ static uint64_t audit_pace_step(struct audit_pace *pace)
     double steps = (double)pace->period_ms * planned / (double)pace->step_ms;
     double items = (double)pace->items / steps * (1 + catch_up * lag(pace));
     items = pace->carry + (items < 1 ? 1 : items);
+
     uint64_t whole = (uint64_t)items;
     pace->carry = items - (double)whole;
     return whole;
@@ -359,9 +367,11 @@ static void part_ended(struct audit *audit)
     struct audit_position *position = &audit->position;
     if (in_progress(audit))
         return;
+
     update_counts(audit);
     position->in_pass = audit->interrupted;
     save_position(audit);
+
     if (!audit->interrupted) {
         atomic_store(&audit->finished_ms, loop_wall_ms());
         atomic_fetch_add(&audit->rounds, !position->skipped);
@@ -371,6 +381,7 @@ static void part_ended(struct audit *audit)
         atomic_store(&audit->behind, false);
     }
     atomic_store(&audit->forced, false);
+
     log_pass(audit, audit->interrupted ? "interrupted" : "finished");
     if (audit->stopped)
         return;
@@ -411,6 +422,7 @@ static uint64_t allow(const struct audit *audit, struct audit_pace *pace, bool *
 {
     if (audit->position.forced)
         return UINT64_MAX;
+
     pace->period_ms = (uint64_t)audit->worker->master->config->audit_days * DAY_MS;
     pace->elapsed_ms = audit->position.elapsed_ms;
     pace->step_ms = age_of(audit, AUDIT_STEP_MS);
@@ -425,6 +437,7 @@ static uint64_t allow_keys(struct audit *audit, bool *behind)
     census_get_report(audit->worker->master->census, &census);
     uint64_t total = census.keys + census.count.unlinked + census.internal.keys;
     uint64_t done = audit->position.keys;
+
     audit->key_pace.items = total > done ? total : done;
     audit->key_pace.done = total > done ? (double)done / (double)total : 1;
     return allow(audit, &audit->key_pace, behind);
@@ -448,12 +461,14 @@ static void step(struct audit *audit)
         interrupt(audit);
         return;
     }
+
     audit->position.elapsed_ms += age_of(audit, now - audit->stepped_ms);
     audit->position.wall_ms = loop_wall_ms();
     audit->stepped_ms = now;
     update_counts(audit);
     if (now >= audit->save_due_ms)
         save_position(audit);
+
     loop_timer_set(audit->timer, AUDIT_STEP_MS);
     if (audit->orphans)
         orphans_allow(audit->orphans, allow_listings(audit, &behind));
@@ -471,16 +486,19 @@ static void start_parts(struct audit *audit)
     audit->stepped_ms = loop_now_ms();
     audit->save_due_ms = audit->stepped_ms + SAVE_MS;
     audit->scanned = (struct orphans_progress){0};
+
     if (position->slice < ORPHANS_SLICES) {
         audit->orphans = orphans_start(audit->worker, position->slice, scan_ended, audit);
         position->skipped += !audit->orphans;
     }
+
     if (!position->keys_done) {
         buf_clear(&audit->start);
         if (position->after.len) /* The key with its NUL sorts directly after the key itself. */
             buf_add(&audit->start, position->after.bytes, position->after.len + 1);
         key_walk_start(&audit->walk);
     }
+
     if (in_progress(audit))
         step(audit);
     else
@@ -508,10 +526,12 @@ static void await_hours(struct audit *audit)
     uint64_t now = loop_wall_ms(), period_ms = (uint64_t)master->config->audit_days * DAY_MS;
     if (master->cluster)
         return;
+
     if (!audit->position.in_pass) {
         audit->position = (struct audit_position){.in_pass = true, .wall_ms = now};
         save_position(audit);
     }
+
     if (now > audit->position.wall_ms + period_ms)
         atomic_store(&audit->behind, true);
 }
@@ -522,6 +542,7 @@ static void begin_pass(struct audit *audit)
     struct audit_position *position = &audit->position;
     const struct master *master = audit->worker->master;
     loop_timer_set(audit->timer, FIRST_PASS_MS);
+
     if (!master_may_write(master)) { /* A pass may have been waiting for its hours. */
         atomic_store(&audit->running, false);
         atomic_store(&audit->behind, false);
@@ -529,6 +550,7 @@ static void begin_pass(struct audit *audit)
     }
     if (audit->storing && !audit->loaded)
         return;
+
     bool demanded = atomic_load(&audit->demanded);
     if (!demanded && !audit->loaded) {
         start_job(audit, read_position, position_read);
@@ -542,11 +564,13 @@ static void begin_pass(struct audit *audit)
         await_hours(audit);
         return;
     }
+
     if (position->in_pass && !demanded)
         resume_pass(audit);
     else
         *position = (struct audit_position){.in_pass = true, .forced = demanded};
     audit->loaded = true;
+
     atomic_store(&audit->running, true);
     atomic_store(&audit->forced, position->forced != 0);
     if (demanded)
@@ -585,6 +609,7 @@ struct audit *audit_new(struct worker *worker)
     struct audit *audit = calloc(1, sizeof *audit);
     if (!audit)
         return NULL;
+
     audit->worker = worker;
     audit->walk = (struct key_walk){.worker = worker,
                                     .prefix = "/",
@@ -592,11 +617,13 @@ struct audit *audit_new(struct worker *worker)
                                     .start = &audit->start,
                                     .ended = walk_ended,
                                     .arg = audit};
+
     audit->timer = loop_timer_new(worker->loop, timer_fired, audit);
     if (!key_walk_init(&audit->walk) || !audit->timer) {
         audit_free(audit);
         return NULL;
     }
+
     loop_timer_set(audit->timer, FIRST_PASS_MS);
     return audit;
 }
@@ -616,6 +643,7 @@ void audit_free(struct audit *audit)
 {
     if (!audit)
         return;
+
     loop_timer_free(audit->timer);
     key_walk_free(&audit->walk);
     buf_free(&audit->start);
@@ -627,9 +655,11 @@ void audit_fill_status(struct audit *audit, struct status_audit *status)
     status->running = atomic_load(&audit->demanded) || atomic_load(&audit->running);
     status->forced = atomic_load(&audit->forced);
     status->paused = status->running && !status->forced && waits_for_hours(audit);
+
     struct wake_hours hours = audit_hours(audit->worker->master);
     status->wake_start = hours.start;
     status->wake_minutes = hours.minutes;
+
     status->keys = atomic_load(&audit->keys);
     status->suspects = atomic_load(&audit->suspects);
     status->files = atomic_load(&audit->files);

@@ -18,9 +18,11 @@ static bool parse(struct audit_position *p, char *text)
                                  &p->slice,   &p->keys,       &p->suspects, &p->files,
                                  &p->orphans, &p->skipped};
     char key[KEY_CAPACITY];
+
     if (strncmp(text, FORMAT, strlen(FORMAT)) != 0)
         return false;
     text += strlen(FORMAT);
+
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
         if (!isdigit((unsigned char)*text))
             return false;
@@ -28,6 +30,7 @@ static bool parse(struct audit_position *p, char *text)
         if (*text++ != ' ')
             return false;
     }
+
     long len = key_decode(key, sizeof key, text, strlen(text));
     return len == 0 || (len > 0 && key_from_bytes(&p->after, key, (size_t)len) == ST_OK);
 }
@@ -38,6 +41,7 @@ void audit_position_load(struct audit_position *position, struct index *index)
     struct audit_position found = {.in_pass = true};
     index_cursor_begin(&cursor, index, INDEX_AUDIT, strlen(INDEX_AUDIT), NULL);
     bool valid = index_cursor_next(&cursor) && parse(&found, cursor.value);
+
     *position = index_cursor_end(&cursor) == ST_OK && valid ? found : (struct audit_position){0};
 }
 
@@ -49,12 +53,14 @@ enum status audit_position_save(const struct audit_position *position, struct in
     SCOPED_BUF text = BUF_INIT;
     if (!index_has_spare(index, 0))
         return ST_NO_SPACE;
+
     if (p->in_pass) {
         buf_adds(&text, FORMAT);
         for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
             buf_addf(&text, "%" PRIu64 " ", numbers[i]);
         key_encode(&text, p->after.bytes, p->after.len);
     }
+
     return buf_ok(&text) ? index_save_local(index, INDEX_AUDIT, "", buf_text(&text), false)
                          : ST_NO_MEMORY;
 }

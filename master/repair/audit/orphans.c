@@ -1,5 +1,5 @@
 /*
- * Implements the orphan scan. See orphans.h.
+ * Scans the volumes' directories for files that no record refers to. See orphans.h.
  *
  * A branch is one of the directories 00/ to ff/ of a disk. The scan first lists the top directories
  * of the volumes and their disks, to find the branches. It then hands these out in the order of
@@ -116,11 +116,13 @@ static bool find_key(const struct lister *lister, const char *file)
     buf_addf(&path, "%s%s", buf_text(&lister->path), file);
     const char *below = buf_text(&path);
     size_t sub = disk_length(below);
+
     enum status st = ST_NO_MEMORY;
     if (buf_ok(&path))
         st = name_parse(below + sub, path.len - sub, &orphans->file.key, &orphans->found.generation,
                         &orphans->found.naming, &orphans->found.label);
     orphans->counts.skipped += st && st != ST_NOT_FOUND;
+
     (void)snprintf(orphans->found.location, sizeof orphans->found.location, "%s%.*s",
                    lister->branch.volume, (int)sub, below);
     return st == ST_OK;
@@ -166,6 +168,7 @@ static bool lock_orphan(struct orphans *orphans)
     const struct key *key = &orphans->file.key;
     if (!lock_if_unneeded(orphans, &orphans->file))
         return false;
+
     if (key_is_internal(key->bytes, key->len) ||
         !index_may_have_history(orphans->worker->master->index, key))
         return true;
@@ -201,6 +204,7 @@ static bool start_delete(struct orphans *orphans)
     if (fanout_start(orphans->worker, "audit", "DELETE", &orphans->file.key, &item, 1, FILE_MS,
                      file_done, orphans))
         return false;
+
     orphans->counts.orphans++;
     log_event(LOG_WARN, "audit", "event=orphan place=%s generation=%" PRIu64,
               orphans->found.location, orphans->found.generation);
@@ -240,6 +244,7 @@ static void unlisted_checked(void *arg, enum unlisted_result result)
 {
     struct orphans *orphans = arg;
     orphans->counts.skipped += result == UNLISTED_FAILED;
+
     if (result != UNLISTED_REMOVABLE || !orphans->may_remove || orphans->stopped ||
         !start_delete(orphans))
         file_done(orphans, NULL, 0);
@@ -260,6 +265,7 @@ static bool remove_if_superseded(struct orphans *orphans, const struct json *ent
     time_t seconds = 0;
     if (!mtime || !date_parse(mtime, &seconds))
         return false;
+
     uint64_t modified = (uint64_t)seconds * 1000;
     return created && !json_bool(json_member(entry, "loose"), false) &&
            superseded_remove(orphans->worker, &orphans->file.key, &orphans->found,
@@ -274,10 +280,12 @@ static bool check_file(struct orphans *orphans, const struct json *entry)
     /* A scan takes hours, so the volume may have been replaced or removed since it was listed. */
     if (!volume_erasable(volumes_state(orphans->worker->master->volumes, orphans->found.location)))
         return false;
+
     orphans->may_remove = may_be_orphan(orphans, entry);
     enum unlisted_case found = unlisted_start(&orphans->unlisted);
     if (found != UNLISTED_NO_VERSION)
         return found == UNLISTED_STARTED;
+
     if (!orphans->may_remove)
         return remove_if_superseded(orphans, entry);
     if (lock_orphan(orphans) && remove_orphan(orphans))
@@ -304,12 +312,14 @@ static void add_branch(const struct lister *lister, unsigned long slice)
     struct orphans *orphans = lister->orphans;
     if (slice < orphans->counts.slice)
         return;
+
     struct branch *branches = grow_list(orphans->branches, orphans->branch_count,
                                         &orphans->branch_capacity, sizeof *branches);
     if (!branches) {
         log_skipped(lister, "out of memory");
         return;
     }
+
     orphans->branches = branches;
     struct branch *branch = &branches[orphans->branch_count++];
     *branch = (struct branch){.volume = lister->branch.volume, .slice = (unsigned char)slice};
@@ -326,6 +336,7 @@ static void add_directory(struct lister *lister, const char *directory)
     size_t depth = 0;
     for (const char *at = path; *at; at++)
         depth += *at == '/';
+
     bool is_disk =
         depth == 1 && strncmp(directory, "sv", 2) == 0 && strlen(directory) == strlen("svXX");
     if (lister->orphans->has_branches ? depth < DEPTH_MAX : is_disk)
@@ -343,10 +354,12 @@ static bool visit_entry(struct lister *lister, const struct json *entry)
     const char *type = json_text(json_member(entry, "type"));
     if (!name || !type || strchr(name, '/'))
         return false;
+
     if (strcmp(type, "directory") == 0) {
         add_directory(lister, name);
         return false;
     }
+
     if (!find_key(lister, name) ||
         !shards_is_here(orphans->worker->master->shards, &orphans->file.key))
         return false;
@@ -363,10 +376,12 @@ static void check_listings(struct orphans *orphans)
         struct lister *lister = &orphans->listers[i];
         if (lister->state != LISTER_LISTED || orphans->stopped)
             continue;
+
         while (!orphans->checking && lister->next < json_count(lister->listing))
             orphans->checking = visit_entry(lister, json_item(lister->listing, lister->next++));
         if (orphans->checking)
             return;
+
         json_free(lister->listing);
         lister->listing = NULL;
         lister->state = LISTER_IDLE;
@@ -397,11 +412,13 @@ static void listing_arrived(void *arg, struct http_call *call, enum status st)
     int status = st ? 0 : http_call_status(call);
     if (status == 200)
         lister->listing = json_parse_names(buf_text(&lister->text), lister->text.len, NULL);
+
     if (!buf_ok(&lister->text))
         log_skipped(lister, "out of memory");
     else if (!lister->listing && status != 404 && should_be_listable(lister))
         log_skipped(lister, status ? "the volume could not list it; see the volume's log"
                                    : "its listing did not arrive, or is too long");
+
     lister->next = 0;
     lister->state = LISTER_LISTED;
     check_listings(lister->orphans);
@@ -430,6 +447,7 @@ static void list_directory(struct lister *lister)
     volumes_add_address(worker->master->volumes, lister->branch.volume, &url);
     key_encode(&url, buf_text(&lister->path), lister->path.len);
     buf_adds(&url, "?meta&unsorted&fragments&client-keys");
+
     buf_clear(&lister->text);
     const struct http_call_spec spec = {
         .method = "GET",
@@ -440,6 +458,7 @@ static void list_directory(struct lister *lister)
         .arg = lister,
         .timeout_ms = LISTING_MS,
     };
+
     orphans->allowance--;
     if (buf_ok(&url) && buf_ok(&lister->path) && http_call_start(worker->client, &spec)) {
         lister->state = LISTER_WAITING;
@@ -455,6 +474,7 @@ static void continue_branch(struct lister *lister)
     struct buf *stack = &lister->stack;
     const char *end = memrchr(stack->data, 0, stack->len - 1);
     size_t at = end ? (size_t)(end + 1 - stack->data) : 0;
+
     buf_clear(&lister->path);
     buf_adds(&lister->path, stack->data + at);
     buf_truncate(stack, at);
@@ -475,6 +495,7 @@ static void begin_branch(struct lister *lister)
         lister->branch.volume = volumes_name(volumes, orphans->volume++);
         buf_adds(&lister->path, "/");
     }
+
     if (volume_erasable(volumes_state(volumes, lister->branch.volume)))
         list_directory(lister);
 }
@@ -506,6 +527,7 @@ static void sort_branches(struct orphans *orphans)
     orphans->has_branches = true;
     if (!orphans->branch_count)
         return;
+
     qsort(orphans->branches, orphans->branch_count, sizeof *orphans->branches, compare_branches);
     orphans->lister_count = orphans->volume < LISTERS_MAX ? orphans->volume : LISTERS_MAX;
     orphans->counts.listings = orphans->branch_count * BRANCH_LISTINGS * ORPHANS_SLICES /
@@ -537,6 +559,7 @@ static bool has_work(const struct orphans *orphans)
 static void end_scan(struct orphans *orphans)
 {
     orphans->ended(orphans->arg);
+
     for (size_t i = 0; i < LISTERS_MAX; i++) {
         buf_free(&orphans->listers[i].stack);
         buf_free(&orphans->listers[i].path);
@@ -560,6 +583,7 @@ static void advance(void *arg)
             start_listings(orphans);
         }
     }
+
     if (!has_work(orphans))
         end_scan(orphans);
 }
@@ -572,6 +596,7 @@ struct orphans *orphans_start(struct worker *worker, uint64_t slice, void (*ende
         free(orphans);
         return NULL;
     }
+
     orphans->worker = orphans->file.worker = orphans->version.worker = worker;
     for (size_t i = 0; i < LISTERS_MAX; i++)
         orphans->listers[i].orphans = orphans;
@@ -595,6 +620,7 @@ struct orphans_progress orphans_progress(const struct orphans *orphans)
     struct orphans_progress progress = orphans->counts;
     if (!orphans->has_branches)
         return progress;
+
     progress.slice =
         has_more_branches(orphans) ? orphans->branches[orphans->next_branch].slice : ORPHANS_SLICES;
     for (size_t i = 0; i < orphans->lister_count; i++)

@@ -1,4 +1,5 @@
-/* Locks the key, confirms its current version, and deletes the file. See superseded.h. */
+/* Removes a file that a later write has replaced (superseded.h). It locks the key, confirms the
+ * key's current version, and then deletes the file. */
 #include "master/repair/audit/superseded.h"
 
 #include <inttypes.h>
@@ -42,6 +43,7 @@ static void deleted(void *arg, const struct fanout_response *response, size_t co
     enum status st = response->st;
     if (!st && response->http != 204 && response->http != 404)
         st = ST_PEER;
+
     if (!st)
         log_event(LOG_WARN, "audit", "event=superseded place=%s generation=%" PRIu64,
                   job->file.location, job->file.generation);
@@ -64,6 +66,7 @@ static void replicas_checked(void *arg, const struct fanout_response *response, 
     struct removal *job = arg;
     const struct fanout_item item = {job->file.location, job->file.generation, job->file.naming,
                                      job->file.label, NULL};
+
     enum status st = ST_CONFLICT;
     if (superseded_confirms_current(&job->entry.rec, job->asked, response))
         st = fanout_start(job->entry.worker, "audit", "DELETE", &job->entry.key, &item, 1,
@@ -100,15 +103,18 @@ enum status superseded_remove(struct worker *worker, const struct key *key,
 {
     if (!is_candidate(worker->master, key, file, written_ms))
         return ST_CONFLICT;
+
     struct removal *job = malloc(sizeof *job);
     if (!job)
         return ST_NO_MEMORY;
     *job = (struct removal){{.worker = worker, .key = *key}, *file, 0, done, arg};
+
     enum status st = locked_record_open_version(&job->entry, file->generation, file->naming);
     if (!st && job->entry.rec.term == INDEX_NO_TERM)
         st = ST_NOT_LEADER;
     if (!st)
         st = supersedes(&job->entry.rec, file, written_ms) ? check_replicas(job) : ST_CONFLICT;
+
     if (st) {
         locked_record_close(&job->entry);
         free(job);

@@ -70,9 +70,11 @@ enum unlisted_case unlisted_start(struct unlisted *job)
     struct record rec = {0};
     if (locked_record_locate(index, &key, job->file->generation, job->file->naming))
         return UNLISTED_NO_VERSION;
+
     enum unlisted_case found = classify(job, index_get(index, &key, &rec), &rec);
     if (found == UNLISTED_STARTED)
         found = classify(job, index_get_all(index, &key, &rec), &rec);
+
     job->retry = (struct loop_message){.fn = try_lock, .arg = job};
     if (found == UNLISTED_STARTED)
         loop_post(worker->loop, &job->retry);

@@ -1,5 +1,5 @@
 /*
- * Implements the census, which counts keys and replicas in the background. See census.h.
+ * Runs the census, which counts keys and replicas in the background. See census.h.
  *
  * census_tick() decides when to count, and begin_count() starts a walk over all keys (key_walk.h).
  * The walk calls count_key() for each key, and count_finished() publishes the result.
@@ -127,6 +127,7 @@ static struct sharding sharding_of(struct shards *shards)
 {
     if (!shards_active(shards))
         return (struct sharding){0};
+
     const struct shard_map *map = shards_hold(shards);
     struct sharding now = {map->number - shard_map_is_moving(map), map->moved};
     shards_release(shards);
@@ -150,6 +151,7 @@ static bool seek_entry(struct census *census, struct index_cursor *cursor, const
     buf_clear(key);
     buf_adds(key, prefix);
     buf_add(key, entry->key, entry->key_len);
+
     return buf_ok(key) && index_cursor_seek(cursor, key) && cursor->key_len == key->len &&
            memcmp(cursor->key, key->data, key->len) == 0;
 }
@@ -184,7 +186,8 @@ static struct record read_work(struct census *census, const struct index_cursor 
     return work;
 }
 
-/* Fragments may survive less than any visible key does, so they count as an old version's do. */
+/* Counts an unlinked key. If it has fragments, it may survive fewer failures than any visible key
+ * does, so it also counts among the internal keys, as a noncurrent version does. */
 static void count_unlinked(struct census *census, struct census_count *count,
                            const struct index_cursor *entry, const struct record_view *view,
                            const struct record *work)
@@ -193,6 +196,7 @@ static void count_unlinked(struct census *census, struct census_count *count,
     count->unlinked++;
     if (!form_has_fragments(view->labels, view->location_count))
         return;
+
     replica_sets_add(census->tally.sets, view, work, KEYS_INTERNAL, census->tally.counts);
     count_coding(census, count, entry, view, read_meta(census, entry, view, &meta) ? &meta : NULL);
 }
@@ -204,8 +208,10 @@ static void count_live(struct census *census, enum key_kind kind, const struct i
     struct meta meta;
     replica_sets_add(census->tally.sets, view, work, kind, census->tally.counts);
     bool queued = work->suspect || work->under_replicated;
+
     bool sized = read_meta(census, entry, view, &meta);
     count_coding(census, count, entry, view, sized ? &meta : NULL);
+
     /* A bad replica is not being repaired if its key is not queued for the janitor. The janitor
      * also cannot replace a corrupt replica of an object that has no MD5. */
     count->reported += (record_bad_bits(work) && !queued) || (work->bad.corrupt && !view->md5[0]);
@@ -229,10 +235,12 @@ static unsigned count_key(void *arg, const struct index_cursor *entry)
 {
     struct census *census = arg;
     struct record_view view;
+
     /* This call blocks, so it is made here on the thread pool, once per count. */
     if (!census->rechecked)
         index_recheck_suspects(census->timed.worker->master->index);
     census->rechecked = true;
+
     if (record_view_decode(&view, entry->value, entry->value_len))
         return KEY_WALK_CORRUPT;
     enum key_kind kind =
@@ -267,6 +275,7 @@ static bool lacks_weaker_keys(const struct tally *tally, const struct master *ma
     bool found = false;
     if (tally->state == census_index_version(master->index))
         return false;
+
     index_cursor_begin(&cursor, master->index, INDEX_WORK "/", strlen(INDEX_WORK "/"), NULL);
     while (!found && index_cursor_next(&cursor)) {
         SCOPED_RECORD work = {0};
@@ -291,6 +300,7 @@ static void page_counted(void *arg)
     update_tally(&census->tally, census->timed.worker->master);
     if (census->walk.last)
         folder_totals_finish(census->new_totals);
+
     (void)pthread_mutex_lock(&census->lock);
     memcpy(census->progress, census->tally.counts, sizeof census->progress);
     census->progress_lost = census->tally.lost;
@@ -347,6 +357,7 @@ static void begin_count(struct census *census, uint64_t reach, uint64_t list)
         tally_free(&census->tally);
         return;
     }
+
     census->rechecked = false;
     (void)pthread_mutex_lock(&census->lock);
     census->latest = (struct count_start){.ms = loop_now_ms(),
@@ -356,6 +367,7 @@ static void begin_count(struct census *census, uint64_t reach, uint64_t list)
     memset(census->progress, 0, sizeof census->progress);
     census->progress_lost = false;
     (void)pthread_mutex_unlock(&census->lock);
+
     index_cursor_begin(&census->metas, master->index, INDEX_META, strlen(INDEX_META), NULL);
     index_cursor_begin(&census->work, master->index, INDEX_WORK, strlen(INDEX_WORK), NULL);
     key_walk_start(&census->walk);
@@ -370,6 +382,7 @@ static void publish_count(struct census *census)
     uint64_t below = census_below(&census->tally.counts[KEYS_OF_CLIENTS], master->config->replicas);
     if (!below || below == census_below(&census->report.count, master->config->replicas))
         atomic_store(&census->hurried, false);
+
     tally_free(&census->last);
     (void)pthread_mutex_lock(&census->lock);
     report_tally(census, &census->tally);
@@ -389,12 +402,14 @@ static void count_finished(void *arg, enum status st)
     uint64_t took = now - census->latest.ms;
     (void)!index_cursor_end(&census->metas); /* On error, the affected sizes count as unknown. */
     enum status work = index_cursor_end(&census->work);
+
     if (!census->walk.stopped && !census->tally.lost) {
         census->next_ms = now + (took > INTERVAL_MIN_MS ? took : INTERVAL_MIN_MS);
         census->failed = st || work == ST_NO_MEMORY;
         if (!census->failed)
             publish_count(census);
     }
+
     tally_free(&census->tally);
     folder_totals_free(census->new_totals);
     census->new_totals = NULL;
@@ -429,6 +444,7 @@ static void follow_volumes(struct census *census, bool changed)
         withdraw_report(census);
         return;
     }
+
     census->updating = census->last;
     census->update = (struct pool_job){.run = update_last,
                                        .done = last_updated,
@@ -473,18 +489,21 @@ static void census_tick(void *arg)
     uint64_t list = sharding_of(master->shards).list;
     uint64_t state = census_index_version(master->index);
     bool changed = census->reported.state != state;
+
     if (census->report.complete && list != census->reported.list)
         withdraw_report(census);
     if (census->last.sets && census->last.reach != reach && !census->updating.sets)
         follow_volumes(census, changed);
     if (census->walk.running && must_start_over(census, list))
         key_walk_stop(&census->walk);
+
     /* Keys that were written around the time of a failure are the likeliest to lack a replica. */
     bool outdated = census->reported.findings != atomic_load(&census->findings) ||
                     (changed && !census->failed && census->reported.ms < census->volumes_ms) ||
                     (!census->failed && may_miss_repairs(census, state));
     bool due = (changed || !census->report.complete) && loop_now_ms() >= census->next_ms;
     census->walk.pause_factor = choose_pause(census, outdated);
+
     if (!census->walk.running && (outdated || due) && !index_warming(master->index))
         begin_count(census, reach, list);
     else if (!census->walk.pause_factor)
@@ -498,6 +517,7 @@ struct census *census_new(struct worker *worker)
     struct census *census = timed_job_new(sizeof *census, worker, census_tick, CHECK_MS);
     if (!census)
         return NULL;
+
     census->walk = (struct key_walk){.worker = worker,
                                      .prefix = "/",
                                      .select = count_key,
@@ -505,6 +525,7 @@ struct census *census_new(struct worker *worker)
                                      .ended = count_finished,
                                      .arg = census};
     (void)pthread_mutex_init(&census->lock, NULL);
+
     if (!key_walk_init(&census->walk)) {
         census_free(census);
         return NULL;
@@ -530,10 +551,12 @@ void census_free(void *job)
     struct census *census = job;
     if (!census)
         return;
+
     if (census->walk.running) {
         (void)!index_cursor_end(&census->metas);
         (void)!index_cursor_end(&census->work);
     }
+
     tally_free(&census->tally);
     tally_free(&census->last);
     tally_free(&census->updating);
@@ -573,6 +596,7 @@ void census_get_report(struct census *census, struct census_report *report)
     uint64_t state = census_index_version(census->timed.worker->master->index);
     uint64_t list = sharding_of(census->timed.worker->master->shards).list;
     uint64_t reach = volumes_version(census->timed.worker->master->volumes);
+
     (void)pthread_mutex_lock(&census->lock);
     *report = census->report;
     report->complete &= list == census->reported.list;
@@ -581,8 +605,10 @@ void census_get_report(struct census *census, struct census_report *report)
         report->count = census->progress[KEYS_OF_CLIENTS];
         report->internal = census->progress[KEYS_INTERNAL];
     }
+
     if (report->keys < report->count.keys)
         copy_totals(report);
+
     report->complete &= reach == census->report_reach &&
                         census->reported.findings == atomic_load(&census->findings) &&
                         !may_miss_repairs(census, state) &&
@@ -641,6 +667,7 @@ void census_fill_status(const struct census_report *report, unsigned wanted,
         .own_coded = report->internal.coded,
         .own_coded_below = report->internal.coded_below,
     };
+
     unsigned last = CENSUS_REPLICAS;
     while (last > wanted && !count->replicas[last])
         last--;

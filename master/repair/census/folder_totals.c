@@ -1,5 +1,5 @@
 /*
- * Implements the totals of buckets and their folders. See folder_totals.h.
+ * Adds up the objects and bytes of each bucket and of its folders. See folder_totals.h.
  *
  * Keys arrive in order, so nearly every key is in the same folder as the one before it. But a
  * bucket's versions, uploads and parts are elsewhere in the index (version.h, s3/names.h), so a
@@ -48,12 +48,14 @@ static struct folder *find_folder(struct level *level, struct folder *parent, co
     char prefix[TOTALS_PREFIX_MAX + 1];
     if (len == level->last_len && memcmp(level->list[level->last].prefix, key, len) == 0)
         return &level->list[level->last];
+
     uint16_t number = 0;
     if (len <= TOTALS_PREFIX_MAX) {
         *(char *)mempcpy(prefix, key, len) = 0;
         number = intern_number(level->prefixes, prefix);
         level->full |= !number;
     }
+
     if (number > level->count && !level->full) {
         struct folder *list = grow_list(level->list, level->count, &level->capacity, sizeof *list);
         level->full = !list;
@@ -63,10 +65,12 @@ static struct folder *find_folder(struct level *level, struct folder *parent, co
             parent->children++;
         }
     }
+
     if (!number || number > level->count) {
         parent->unlisted = true;
         return NULL;
     }
+
     level->last = number - 1U;
     level->last_len = len;
     return &level->list[level->last];
@@ -87,6 +91,7 @@ static void add_key(struct folder_totals *totals, const char *key, size_t len,
 {
     const char *end = key + len, *slash = len > 1 ? memchr(key + 1, '/', len - 1) : NULL;
     add_to(&totals->store, figure, meta);
+
     struct folder *bucket =
         slash ? find_folder(&totals->buckets, &totals->store, key, (size_t)(++slash - key)) : NULL;
     if (!bucket)
@@ -106,6 +111,7 @@ static void add_bucket(struct folder_totals *totals, const char *name, size_t le
     char prefix[KEY_BUCKET_MAX + 2];
     if (len >= sizeof prefix)
         return;
+
     *(char *)mempcpy(prefix, name, len) = '/';
     (void)find_folder(&totals->buckets, &totals->store, prefix, len + 1);
 }
@@ -182,6 +188,7 @@ static void read_rows(const struct level *level, struct totals_page *page)
             (void)stpcpy(page->next, folder->prefix);
             return;
         }
+
         struct totals_row *row = &page->rows[page->count++];
         (void)stpcpy(row->prefix, folder->prefix);
         memcpy(row->figures, folder->figures, sizeof row->figures);
@@ -202,6 +209,7 @@ void folder_totals_read(const struct folder_totals *totals, struct totals_page *
         }
         folder = &buckets->list[at];
     }
+
     memcpy(page->total, folder->figures, sizeof page->total);
     page->complete = true;
     page->listed = !folder->unlisted;
@@ -223,6 +231,7 @@ void folder_totals_free(struct folder_totals *totals)
 {
     if (!totals)
         return;
+
     intern_free(totals->buckets.prefixes);
     intern_free(totals->folders.prefixes);
     free(totals->buckets.list);

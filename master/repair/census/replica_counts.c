@@ -11,6 +11,7 @@ struct replica_counts count_replicas(struct volumes *volumes, const char *const 
     struct replica_counts tally = {0};
     uint64_t suspect_ms = record_suspect_since(work);
     uint64_t bad = record_bad_bits(work);
+
     for (size_t i = 0; i < count; i++) {
         if (!volume_readable(volumes_state(volumes, locations[i])))
             continue;
@@ -20,6 +21,7 @@ struct replica_counts count_replicas(struct volumes *volumes, const char *const 
         tally.intact++;
         tally.candidates |= UINT64_C(1) << i;
     }
+
     /* A suspect key is assumed to lack at least one replica. */
     if (work->suspect && count && tally.intact == count)
         tally.intact--;
@@ -32,6 +34,7 @@ static struct redundancy without_hidden_loss(struct redundancy found,
 {
     if (!replica_counts_hide_loss(counts))
         return found;
+
     found.volumes -= found.volumes > 0;
     found.disks -= found.disks > 0;
     found.zones -= found.zones > 0;
@@ -53,6 +56,7 @@ struct object_count count_object(struct volumes *volumes, struct file_list files
 {
     struct replica_counts counts = count_replicas(volumes, files.locations, files.count, work);
     struct object_count object = {.doubtful = counts.intact < counts.reachable};
+
     if (!form_has_fragments(files.labels, files.count)) {
         object.available = (unsigned)counts.intact;
         object.lacking = counts.intact < wanted;
@@ -60,6 +64,7 @@ struct object_count count_object(struct volumes *volumes, struct file_list files
         object.redundancy = redundancy_of_replicas(volumes, files.locations, files.count, &counts);
         return object;
     }
+
     struct form_state best = forms_best(volumes, files, counts.candidates, wanted);
     object.code = best.code;
     object.available = form_strength(files.labels, files.count, best.files);

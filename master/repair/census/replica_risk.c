@@ -54,6 +54,7 @@ static struct holdings find_holdings(const struct risk_search *search, const str
     struct volumes *volumes = search->walk.worker->master->volumes;
     struct holdings found = {0};
     const char *holder = NULL, *disk;
+
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < rec->location_count; i++) {
         const struct volume *volume = volumes_by_location(volumes, rec->locations[i], &disk);
@@ -62,6 +63,7 @@ static struct holdings find_holdings(const struct risk_search *search, const str
             found.may_return |= volume && !is_bad && volumes_keeps_replicas(volume, disk);
             continue;
         }
+
         bool is_own = address_same_host(search->own_address, volume->facts.address);
         found.has_source |= !is_bad;
         if (intact >> i & 1) {
@@ -104,6 +106,7 @@ static bool is_own_to_report(const struct risk_search *search, const struct reco
     const char *previous = NULL, *disk;
     bool lists_own = false, lists_two = false;
     size_t listed = 0;
+
     (void)pthread_rwlock_rdlock(&master->volumes->lock);
     for (size_t i = 0; i < rec->location_count; i++) {
         const struct volume *volume =
@@ -116,6 +119,7 @@ static bool is_own_to_report(const struct risk_search *search, const struct reco
         previous = volume->facts.address;
     }
     (void)pthread_rwlock_unlock(&master->volumes->lock);
+
     return lists_own || (!lists_two && (search->spreads || listed < master->config->replicas ||
                                         rec->under_replicated));
 }
@@ -138,6 +142,7 @@ static void find_files(const struct risk_search *search, const struct record *re
     struct volumes *volumes = search->walk.worker->master->volumes;
     const char *addresses[RECORD_REPLICAS_MAX], *disk;
     *sets = (struct file_sets){0};
+
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < rec->location_count; i++) {
         const struct volume *volume = volumes_by_location(volumes, rec->locations[i], &disk);
@@ -146,17 +151,21 @@ static void find_files(const struct risk_search *search, const struct record *re
         addresses[i] = volume && !volume->facts.removed ? volume->facts.address : NULL;
         if (!addresses[i])
             continue;
+
         sets->listed |= bit;
         sets->own |= address_same_host(search->own_address, addresses[i]) ? bit : 0;
+
         for (size_t j = 0; j <= i; j++)
             if (addresses[j] && address_same_host(addresses[j], addresses[i])) {
                 sets->machines[i] |= UINT64_C(1) << j;
                 sets->machines[j] |= bit;
             }
+
         if (!volume_readable(volumes_state_of(volume, disk))) {
             sets->may_return |= disks_is_given_up(volume, disk) ? 0 : good;
             continue;
         }
+
         sets->sources |= good;
         if (manifest && (rec->suspect || good) &&
             fragment_width(manifest->code, manifest->size) < space_for_refill(volume, disk))
@@ -200,15 +209,19 @@ static enum replica_risk risk_of_coded(const struct risk_search *search, const s
         forms_best(master->volumes, FILES_OF(rec), intact, master->config->replicas);
     if (is_well_placed(search, &best))
         return RISK_NONE;
+
     find_files(search, rec, &sets);
     if (search->scope == RISKS_OWN && !is_own_fragment_missing(search, rec, &sets, intact))
         return RISK_NONE;
+
     if (!form_is_readable(rec->labels, count, sets.sources))
         return form_is_readable(rec->labels, count, sets.sources | sets.may_return)
                    ? RISK_ONE_MACHINE
                    : RISK_NONE;
+
     if (search->scope == RISKS_ALL && sets.refillable & ~intact)
         return RISK_REFILLING;
+
     for (size_t i = 0; i < count; i++)
         if (sets.machines[i] & ~sets.own &&
             !form_is_readable(rec->labels, count, intact & ~sets.machines[i]))
@@ -222,10 +235,12 @@ static enum replica_risk risk_of(const struct risk_search *search, const struct 
     const struct master *master = search->walk.worker->master;
     if ((rec->state != KEY_LIVE && rec->state != KEY_UNLINKED) || record_is_acknowledged_loss(rec))
         return RISK_NONE;
+
     struct replica_counts counts = count_replicas(
         master->volumes, (const char *const *)rec->locations, rec->location_count, rec);
     if (record_has_fragments(rec))
         return risk_of_coded(search, rec, counts.candidates);
+
     /* A key that has all its replicas and needs no spreading is not reported. If --replicas or the
      * zones keep it on one machine, waiting would not change that. */
     if (counts.intact >= master->config->replicas && !rec->under_replicated &&
@@ -235,6 +250,7 @@ static enum replica_risk risk_of(const struct risk_search *search, const struct 
         return RISK_NONE;
     if (search->scope == RISKS_OWN && !is_own_to_report(search, rec))
         return RISK_NONE;
+
     struct holdings found = find_holdings(search, rec, counts.candidates);
     if (!found.has_source && found.may_return)
         return RISK_ONE_MACHINE;
@@ -265,6 +281,7 @@ static unsigned examine_key(void *arg, const struct index_cursor *entry)
     if (search->found || (!search->reads_all && !may_need_repair(entry)) ||
         key_from_bytes(&key, entry->key + skip, entry->key_len - skip))
         return KEY_WALK_SKIP;
+
     search->saw_no_keys = false;
     enum status st = index_get_all(search->walk.worker->master->index, &key, &rec);
     if (st != ST_CORRUPT)
@@ -299,18 +316,22 @@ static struct survey survey_volumes(const struct risk_search *search)
     struct volumes *volumes = search->walk.worker->master->volumes;
     struct survey survey = {0};
     const struct volume *open = NULL;
+
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
         if (volume->facts.removed)
             continue;
+
         uint64_t unreadable = unreadable_disks(volume);
         bool is_impaired = unreadable || disks_await_sweep(volume);
         survey.impaired += is_impaired;
+
         if (volume_writable(volumes_state_of(volume, NULL))) {
             survey.has_two_open_zones |= open && open->zone != volume->zone;
             open = volume;
         }
+
         if (address_same_host(search->own_address, volume->facts.address)) {
             survey.own_is_impaired |= is_impaired;
             survey.own_is_new |= volume->facts.added_ms + NEW_VOLUME_MS > loop_wall_ms();
@@ -338,6 +359,7 @@ static bool may_be_crowded(const struct risk_search *search, const struct survey
                     depends_on_one_zone(&census.internal);
     if (!has_sign && (census.complete || search->scope == RISKS_OWN))
         return false;
+
     struct machine_layout layout = machine_layout_get(master->volumes, config->replicas);
     bool can_hold_too_many =
         layout.most_volumes >= config->replicas ||
@@ -377,6 +399,7 @@ static void search_ended(void *arg, enum status st)
         search->found = RISK_UNKNOWN;
     if (search->reads_all && search->found != RISK_UNKNOWN)
         search->found_in_all = search->found == RISK_ONE_MACHINE;
+
     uint64_t *due_ms = is_own && search->reads_all ? &search->all_due_ms : &search->due_ms;
     unsigned factor = is_own || !search->found ? LONG_PAUSE_FACTOR : PAUSE_FACTOR;
     /* Use the short pause while only one zone accepts uploads, because each new object may be at
@@ -394,6 +417,7 @@ void risk_search_tick(struct risk_search *search, const char *own_address, enum 
             key_walk_stop(&search->walk);
         return;
     }
+
     const struct master *master = search->walk.worker->master;
     uint64_t reach = volumes_reach_stamp(master->volumes);
     if (reach != search->reach || scope != search->scope)
@@ -401,6 +425,7 @@ void risk_search_tick(struct risk_search *search, const char *own_address, enum 
     search->own_address = own_address;
     search->scope = scope;
     search->reach = reach;
+
     struct survey survey = survey_volumes(search);
     uint64_t version = census_index_version(master->index);
     bool is_due = loop_now_ms() >= search->due_ms;
@@ -415,6 +440,7 @@ void risk_search_tick(struct risk_search *search, const char *own_address, enum 
             has_read_queue && search->saw_no_keys && !search->found && version == search->version;
         is_due = search->reads_all || (is_due && !is_still_empty);
     }
+
     if (!is_due)
         return;
     search->found = RISK_NONE;
