@@ -74,10 +74,12 @@ static bool resize(struct attempts *attempts, size_t capacity, bool only_current
 /* Returns the slot for a new ID, or NULL if the table cannot grow. */
 static struct attempt *add(struct attempts *attempts, uint64_t id)
 {
-    if (attempts->count >= attempts->capacity / 4 * 3 &&
-        (attempts->capacity >= SLOTS_MAX ||
-         !resize(attempts, MAX(2 * attempts->capacity, SLOTS_MIN), false)))
-        return NULL;
+    if (attempts->count >= attempts->capacity / 4 * 3) {
+        if (attempts->capacity >= SLOTS_MAX)
+            return NULL;
+        if (!resize(attempts, MAX(2 * attempts->capacity, SLOTS_MIN), false))
+            return NULL;
+    }
 
     attempts->count++;
     return slot_of(attempts->slots, attempts->capacity, id);
@@ -86,7 +88,9 @@ static struct attempt *add(struct attempts *attempts, uint64_t id)
 /* Counts a waiting attempt, and returns true if it becomes the probe of this round. */
 static bool takes_turn(struct probes *probes)
 {
-    if (probes->seen++ != probes->next || !probes->is_due)
+    bool is_next = probes->seen == probes->next;
+    probes->seen++;
+    if (!is_next || !probes->is_due)
         return false;
 
     probes->is_due = false;
@@ -109,8 +113,9 @@ bool attempts_begin(struct attempts *attempts, const struct key *key, enum attem
     if (last) {
         last->is_current = true;
         attempt->failures = last->circumstances == attempt->circumstances ? last->failures : 0;
-        attempt->is_probe =
-            attempt->failures == ATTEMPTS_MAX && takes_turn(&attempts->probes[last->result]);
+        if (attempt->failures == ATTEMPTS_MAX)
+            attempt->is_probe = takes_turn(&attempts->probes[last->result]);
+
         bool is_news = last->successes != attempt->successes;
         attempt->corrupt_files = is_news ? 0 : last->corrupt_files;
     }

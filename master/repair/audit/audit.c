@@ -238,10 +238,14 @@ static void replicas_checked(void *arg, const struct fanout_response *response, 
     }
     bad = bad && !is_acknowledged_loss(check);
 
-    atomic_store(&audit->keys, ++audit->position.keys);
-    atomic_store(&audit->suspects, audit->position.suspects += bad);
+    audit->position.keys++;
+    audit->position.suspects += bad;
+    atomic_store(&audit->keys, audit->position.keys);
+    atomic_store(&audit->suspects, audit->position.suspects);
 
-    bool flagging = bad && flag_start(audit->worker, &check->key, FLAG_SUSPECT, key_flagged, audit);
+    bool flagging = false;
+    if (bad)
+        flagging = flag_start(audit->worker, &check->key, FLAG_SUSPECT, key_flagged, audit);
     key_check_free(check);
     if (!flagging)
         key_done(audit);
@@ -290,7 +294,9 @@ static const double catch_up = 30;
 static double lag(const struct audit_pace *pace)
 {
     double share = (double)pace->elapsed_ms / (double)pace->period_ms - pace->done * planned;
-    return share < 0 ? 0 : share < 1 ? share : 1;
+    if (share < 0)
+        return 0;
+    return share < 1 ? share : 1;
 }
 
 /* Returns the number of items to start in the next AUDIT_STEP_MS. It is at least 1, so a small
@@ -556,11 +562,13 @@ static void begin_pass(struct audit *audit)
         start_job(audit, read_position, position_read);
         return;
     }
-    if (!demanded && !master->config->audit_days && !(position->in_pass && position->forced)) {
+
+    bool resumes_request = position->in_pass && position->forced;
+    if (!demanded && !master->config->audit_days && !resumes_request) {
         loop_timer_clear(audit->timer);
         return;
     }
-    if (!demanded && !(position->in_pass && position->forced) && waits_for_hours(audit)) {
+    if (!demanded && !resumes_request && waits_for_hours(audit)) {
         await_hours(audit);
         return;
     }
@@ -619,7 +627,8 @@ struct audit *audit_new(struct worker *worker)
                                     .arg = audit};
 
     audit->timer = loop_timer_new(worker->loop, timer_fired, audit);
-    if (!key_walk_init(&audit->walk) || !audit->timer) {
+    bool has_walk = key_walk_init(&audit->walk);
+    if (!has_walk || !audit->timer) {
         audit_free(audit);
         return NULL;
     }

@@ -42,7 +42,8 @@ void audit_position_load(struct audit_position *position, struct index *index)
     index_cursor_begin(&cursor, index, INDEX_AUDIT, strlen(INDEX_AUDIT), NULL);
     bool valid = index_cursor_next(&cursor) && parse(&found, cursor.value);
 
-    *position = index_cursor_end(&cursor) == ST_OK && valid ? found : (struct audit_position){0};
+    enum status st = index_cursor_end(&cursor);
+    *position = st == ST_OK && valid ? found : (struct audit_position){0};
 }
 
 enum status audit_position_save(const struct audit_position *position, struct index *index)
@@ -61,6 +62,7 @@ enum status audit_position_save(const struct audit_position *position, struct in
         key_encode(&text, p->after.bytes, p->after.len);
     }
 
-    return buf_ok(&text) ? index_save_local(index, INDEX_AUDIT, "", buf_text(&text), false)
-                         : ST_NO_MEMORY;
+    if (!buf_ok(&text))
+        return ST_NO_MEMORY;
+    return index_save_local(index, INDEX_AUDIT, "", buf_text(&text), false);
 }

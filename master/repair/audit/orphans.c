@@ -156,8 +156,9 @@ static bool may_be_orphan(const struct orphans *orphans, const struct json *entr
 /* Locks a key. Returns true only if its record could be read and does not need the current file. */
 static bool lock_if_unneeded(const struct orphans *orphans, struct locked_record *entry)
 {
-    return locked_record_open(entry) == ST_OK &&
-           !surplus_applies(&entry->rec, orphans->found.generation) &&
+    if (locked_record_open(entry) != ST_OK)
+        return false;
+    return !surplus_applies(&entry->rec, orphans->found.generation) &&
            !unlisted_is_known(&entry->rec, &orphans->found);
 }
 
@@ -172,9 +173,11 @@ static bool lock_orphan(struct orphans *orphans)
     if (key_is_internal(key->bytes, key->len) ||
         !index_may_have_history(orphans->worker->master->index, key))
         return true;
-    return version_key(&orphans->version.key, key,
-                       version_id_of(orphans->found.generation, orphans->found.naming)) == ST_OK &&
-           lock_if_unneeded(orphans, &orphans->version);
+
+    struct version_id id = version_id_of(orphans->found.generation, orphans->found.naming);
+    if (version_key(&orphans->version.key, key, id) != ST_OK)
+        return false;
+    return lock_if_unneeded(orphans, &orphans->version);
 }
 
 static void unlock_file(struct orphans *orphans)
@@ -245,8 +248,10 @@ static void unlisted_checked(void *arg, enum unlisted_result result)
     struct orphans *orphans = arg;
     orphans->counts.skipped += result == UNLISTED_FAILED;
 
-    if (result != UNLISTED_REMOVABLE || !orphans->may_remove || orphans->stopped ||
-        !start_delete(orphans))
+    bool has_started = false;
+    if (result == UNLISTED_REMOVABLE && orphans->may_remove && !orphans->stopped)
+        has_started = start_delete(orphans);
+    if (!has_started)
         file_done(orphans, NULL, 0);
 }
 
@@ -266,11 +271,13 @@ static bool remove_if_superseded(struct orphans *orphans, const struct json *ent
     if (!mtime || !date_parse(mtime, &seconds))
         return false;
 
+    if (!created || json_bool(json_member(entry, "loose"), false))
+        return false;
+
     uint64_t modified = (uint64_t)seconds * 1000;
-    return created && !json_bool(json_member(entry, "loose"), false) &&
-           superseded_remove(orphans->worker, &orphans->file.key, &orphans->found,
-                             created > modified ? created : modified, superseded_removed,
-                             orphans) == ST_OK;
+    uint64_t written_ms = created > modified ? created : modified;
+    return superseded_remove(orphans->worker, &orphans->file.key, &orphans->found, written_ms,
+                             superseded_removed, orphans) == ST_OK;
 }
 
 /* Deletes the current file unless a record needs it. Returns true if work was started, in which
@@ -288,10 +295,13 @@ static bool check_file(struct orphans *orphans, const struct json *entry)
 
     if (!orphans->may_remove)
         return remove_if_superseded(orphans, entry);
-    if (lock_orphan(orphans) && remove_orphan(orphans))
-        return true;
-    unlock_file(orphans);
-    return false;
+
+    bool has_started = false;
+    if (lock_orphan(orphans))
+        has_started = remove_orphan(orphans);
+    if (!has_started)
+        unlock_file(orphans);
+    return has_started;
 }
 
 /* --- directories --- */
@@ -339,11 +349,14 @@ static void add_directory(struct lister *lister, const char *directory)
 
     bool is_disk =
         depth == 1 && strncmp(directory, "sv", 2) == 0 && strlen(directory) == strlen("svXX");
-    if (lister->orphans->has_branches ? depth < DEPTH_MAX : is_disk)
+    if (lister->orphans->has_branches) {
+        if (depth < DEPTH_MAX)
+            buf_addf(&lister->stack, "%s%s/%c", path, directory, 0);
+    } else if (is_disk) {
         buf_addf(&lister->stack, "%s%s/%c", path, directory, 0);
-    else if (!lister->orphans->has_branches && strlen(directory) == 2 &&
-             strspn(directory, "0123456789abcdef") == 2)
+    } else if (strlen(directory) == 2 && strspn(directory, "0123456789abcdef") == 2) {
         add_branch(lister, strtoul(directory, NULL, 16));
+    }
 }
 
 /* Handles one entry of a listing. Returns true if a request was started. */
@@ -460,7 +473,10 @@ static void list_directory(struct lister *lister)
     };
 
     orphans->allowance--;
-    if (buf_ok(&url) && buf_ok(&lister->path) && http_call_start(worker->client, &spec)) {
+    bool has_started = false;
+    if (buf_ok(&url) && buf_ok(&lister->path))
+        has_started = http_call_start(worker->client, &spec);
+    if (has_started) {
         lister->state = LISTER_WAITING;
     } else {
         log_skipped(lister, "out of memory");
@@ -592,7 +608,11 @@ struct orphans *orphans_start(struct worker *worker, uint64_t slice, void (*ende
                               void *arg)
 {
     struct orphans *orphans = calloc(1, sizeof *orphans);
-    if (!orphans || !(orphans->timer = loop_timer_new(worker->loop, advance, orphans))) {
+    if (!orphans)
+        return NULL;
+
+    orphans->timer = loop_timer_new(worker->loop, advance, orphans);
+    if (!orphans->timer) {
         free(orphans);
         return NULL;
     }

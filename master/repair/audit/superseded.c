@@ -91,10 +91,13 @@ static bool is_candidate(const struct master *master, const struct key *key,
                          const struct replica_file *file, uint64_t written_ms)
 {
     SCOPED_RECORD rec = {0};
-    return volumes_kind(master->volumes, file->location) == VOLUME_LARDER &&
-           volume_erasable(volumes_state(master->volumes, file->location)) &&
-           shards_since_ms(master->shards) != UINT64_MAX &&
-           !index_get_all(master->index, key, &rec) && supersedes(&rec, file, written_ms);
+    if (volumes_kind(master->volumes, file->location) != VOLUME_LARDER ||
+        !volume_erasable(volumes_state(master->volumes, file->location)) ||
+        shards_since_ms(master->shards) == UINT64_MAX)
+        return false;
+
+    enum status st = index_get_all(master->index, key, &rec);
+    return !st && supersedes(&rec, file, written_ms);
 }
 
 enum status superseded_remove(struct worker *worker, const struct key *key,
@@ -112,8 +115,10 @@ enum status superseded_remove(struct worker *worker, const struct key *key,
     enum status st = locked_record_open_version(&job->entry, file->generation, file->naming);
     if (!st && job->entry.rec.term == INDEX_NO_TERM)
         st = ST_NOT_LEADER;
+    if (!st && !supersedes(&job->entry.rec, file, written_ms))
+        st = ST_CONFLICT;
     if (!st)
-        st = supersedes(&job->entry.rec, file, written_ms) ? check_replicas(job) : ST_CONFLICT;
+        st = check_replicas(job);
 
     if (st) {
         locked_record_close(&job->entry);

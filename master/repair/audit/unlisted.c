@@ -40,12 +40,19 @@ static void try_lock(void *arg)
     struct unlisted *job = arg;
     struct locked_record *entry = job->entry;
     enum status st = locked_record_open_version(entry, job->file->generation, job->file->naming);
-    if (st == ST_BUSY && locked_record_retry(entry, &job->retry, TRIES, PAUSE_MS))
-        return;
-    if (!st && !is_unlisted(&entry->rec, job->file))
+    if (st == ST_BUSY) {
+        if (locked_record_retry(entry, &job->retry, TRIES, PAUSE_MS))
+            return;
+    }
+    if (!st && !is_unlisted(&entry->rec, job->file)) {
         job->done(job->arg, UNLISTED_KEPT);
-    else if (st || surplus_check(entry->worker, "audit", &entry->key, &entry->rec, job->file, 1,
-                                 checked, job))
+        return;
+    }
+
+    if (!st)
+        st = surplus_check(entry->worker, "audit", &entry->key, &entry->rec, job->file, 1, checked,
+                           job);
+    if (st)
         job->done(job->arg, UNLISTED_FAILED);
 }
 
@@ -71,9 +78,12 @@ enum unlisted_case unlisted_start(struct unlisted *job)
     if (locked_record_locate(index, &key, job->file->generation, job->file->naming))
         return UNLISTED_NO_VERSION;
 
-    enum unlisted_case found = classify(job, index_get(index, &key, &rec), &rec);
-    if (found == UNLISTED_STARTED)
-        found = classify(job, index_get_all(index, &key, &rec), &rec);
+    enum status st = index_get(index, &key, &rec);
+    enum unlisted_case found = classify(job, st, &rec);
+    if (found == UNLISTED_STARTED) {
+        st = index_get_all(index, &key, &rec);
+        found = classify(job, st, &rec);
+    }
 
     job->retry = (struct loop_message){.fn = try_lock, .arg = job};
     if (found == UNLISTED_STARTED)

@@ -198,7 +198,8 @@ static void count_unlinked(struct census *census, struct census_count *count,
         return;
 
     replica_sets_add(census->tally.sets, view, work, KEYS_INTERNAL, census->tally.counts);
-    count_coding(census, count, entry, view, read_meta(census, entry, view, &meta) ? &meta : NULL);
+    bool sized = read_meta(census, entry, view, &meta);
+    count_coding(census, count, entry, view, sized ? &meta : NULL);
 }
 
 static void count_live(struct census *census, enum key_kind kind, const struct index_cursor *entry,
@@ -226,9 +227,11 @@ static void count_acknowledged(struct census *census, const struct index_cursor 
 {
     struct meta meta;
     census->tally.counts[KEYS_OF_CLIENTS].acknowledged++;
-    if (view->state == KEY_LIVE)
-        folder_totals_add(census->new_totals, entry->key, entry->key_len, view,
-                          read_meta(census, entry, view, &meta) ? &meta : NULL);
+    if (view->state != KEY_LIVE)
+        return;
+
+    bool sized = read_meta(census, entry, view, &meta);
+    folder_totals_add(census->new_totals, entry->key, entry->key_len, view, sized ? &meta : NULL);
 }
 
 static unsigned count_key(void *arg, const struct index_cursor *entry)
@@ -288,9 +291,10 @@ static bool lacks_weaker_keys(const struct tally *tally, const struct master *ma
 static void update_tally(struct tally *tally, const struct master *master)
 {
     uint64_t reach = volumes_version(master->volumes);
-    if (reach != tally->reach && !tally->lost)
-        tally->lost =
-            !replica_sets_update(tally->sets, tally->counts) || lacks_weaker_keys(tally, master);
+    if (reach != tally->reach && !tally->lost) {
+        bool updated = replica_sets_update(tally->sets, tally->counts);
+        tally->lost = !updated || lacks_weaker_keys(tally, master);
+    }
     tally->reach = reach;
 }
 
@@ -352,7 +356,9 @@ static void begin_count(struct census *census, uint64_t reach, uint64_t list)
         .sets = replica_sets_new(master->volumes, master->config->replicas, SETS_BYTES),
         .reach = reach,
         .state = census_index_version(master->index)};
-    census->new_totals = census->tally.sets ? folder_totals_new() : NULL;
+    census->new_totals = NULL;
+    if (census->tally.sets)
+        census->new_totals = folder_totals_new();
     if (!census->new_totals) { /* The next tick tries again. */
         tally_free(&census->tally);
         return;

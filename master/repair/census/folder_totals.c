@@ -81,8 +81,13 @@ static struct folder *find_folder(struct level *level, struct folder *parent, co
 static void add_to(struct folder *folder, enum totals_figure figure, const struct meta *meta)
 {
     folder->figures[figure]++;
-    if (figure != TOTAL_UPLOADS)
-        folder->figures[figure + (meta ? 1 : 2)] += meta ? meta_client_size(meta) : 1;
+    if (figure == TOTAL_UPLOADS)
+        return;
+
+    if (meta)
+        folder->figures[figure + 1] += meta_client_size(meta);
+    else
+        folder->figures[figure + 2]++;
 }
 
 /* Adds to all folders that contain the client's key `key`. */
@@ -92,14 +97,23 @@ static void add_key(struct folder_totals *totals, const char *key, size_t len,
     const char *end = key + len, *slash = len > 1 ? memchr(key + 1, '/', len - 1) : NULL;
     add_to(&totals->store, figure, meta);
 
+    if (!slash)
+        return;
+
+    const char *below = slash + 1;
     struct folder *bucket =
-        slash ? find_folder(&totals->buckets, &totals->store, key, (size_t)(++slash - key)) : NULL;
+        find_folder(&totals->buckets, &totals->store, key, (size_t)(below - key));
     if (!bucket)
         return;
     add_to(bucket, figure, meta);
-    if (bucket->unlisted || !(slash = memchr(slash, '/', (size_t)(end - slash))))
+    if (bucket->unlisted)
         return;
-    struct folder *folder = find_folder(&totals->folders, bucket, key, (size_t)(++slash - key));
+
+    slash = memchr(below, '/', (size_t)(end - below));
+    if (!slash)
+        return;
+
+    struct folder *folder = find_folder(&totals->folders, bucket, key, (size_t)(slash + 1 - key));
     if (folder)
         add_to(folder, figure, meta);
     bucket->unlisted |= bucket->children > TOTALS_PER_BUCKET;
@@ -220,11 +234,17 @@ void folder_totals_read(const struct folder_totals *totals, struct totals_page *
 struct folder_totals *folder_totals_new(void)
 {
     struct folder_totals *totals = calloc(1, sizeof *totals);
-    if (totals && (totals->buckets.prefixes = intern_new()) &&
-        (totals->folders.prefixes = intern_new()))
-        return totals;
-    folder_totals_free(totals);
-    return NULL;
+    if (!totals)
+        return NULL;
+
+    totals->buckets.prefixes = intern_new();
+    if (totals->buckets.prefixes)
+        totals->folders.prefixes = intern_new();
+    if (!totals->folders.prefixes) {
+        folder_totals_free(totals);
+        return NULL;
+    }
+    return totals;
 }
 
 void folder_totals_free(struct folder_totals *totals)

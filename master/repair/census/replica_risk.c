@@ -120,8 +120,9 @@ static bool is_own_to_report(const struct risk_search *search, const struct reco
     }
     (void)pthread_rwlock_unlock(&master->volumes->lock);
 
-    return lists_own || (!lists_two && (search->spreads || listed < master->config->replicas ||
-                                        rec->under_replicated));
+    bool expects_replica =
+        search->spreads || listed < master->config->replicas || rec->under_replicated;
+    return lists_own || (!lists_two && expects_replica);
 }
 
 /* Where the files of a coded key are. Each set has a bit for each file. */
