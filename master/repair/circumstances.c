@@ -59,6 +59,7 @@ uint64_t circumstances_of_purge(const struct locked_record *entry)
     struct volumes *volumes = entry->worker->master->volumes;
     const struct record *rec = &entry->rec;
     uint64_t hash = 0, now = loop_wall_ms();
+
     for (size_t i = 0; i < rec->garbage.count; i++)
         if (garbage_is_due(&rec->garbage.list[i], now))
             add_target(&hash, volumes, rec->garbage.list[i].location);
@@ -66,6 +67,7 @@ uint64_t circumstances_of_purge(const struct locked_record *entry)
         add_target(&hash, volumes, rec->holders[i]);
     for (size_t i = 0; i < rec->maybe_count && !(rec->garbage.count && rec->holder_count); i++)
         add_target(&hash, volumes, rec->maybes[i]);
+
     return hash ? add_number(hash, hash_record(volumes, rec)) : 0;
 }
 
@@ -78,8 +80,10 @@ uint64_t circumstances_of_repair(const struct locked_record *entry)
     struct meta meta;
     struct ranked *ranked;
     size_t count;
+
     if (volumes_rank(master->volumes, &entry->key, &ranked, &count))
         return hash;
+
     bool has_size = !index_get_meta(master->index, &entry->key, rec, &text, &meta);
     for (size_t i = 0; i < count; i++) {
         const char *location = ranked[i].location;
@@ -88,6 +92,7 @@ uint64_t circumstances_of_repair(const struct locked_record *entry)
                            volumes_lack_space(master->volumes, location, meta.stored_size);
         if (lacks_space && rec->under_replicated)
             volumes_await_space(master->volumes, location, meta.stored_size);
+
         hash = add_number(add_disk(hash, master->volumes, location), ranked[i].zone);
         hash = add_number(hash, lacks_space);
     }

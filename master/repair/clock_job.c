@@ -1,7 +1,7 @@
 /*
- * The trusted time is saved after every tick in which the index or the clock's state has changed,
- * and otherwise once an hour. The write is not synced, because the next synced change takes it
- * along.
+ * Advances the trusted time (index/clock.h), and saves it in the index. It is saved after every
+ * tick in which the index or the clock's state has changed, and otherwise once an hour. The write
+ * is not synced, because the next synced change makes it durable too.
  */
 #include "master/repair/clock_job.h"
 
@@ -43,6 +43,7 @@ enum status clock_load(struct master *master)
         saved.trusted_ms = strtoull(cursor.value, &rest, 10);
         saved.system_ms = strtoull(rest, NULL, 10);
     }
+
     clock_start(master, saved);
     return index_cursor_end(&cursor);
 }
@@ -70,6 +71,7 @@ static bool is_empty(const struct master *master)
     struct index_cursor cursor;
     if (master->cluster || shards_active(master->shards))
         return false;
+
     index_cursor_begin(&cursor, master->index, "/", 1, NULL);
     bool has_key =
         index_cursor_next(&cursor) && (!is_accounts(&cursor) || index_cursor_next(&cursor));
@@ -113,15 +115,18 @@ static void tick(void *arg)
     struct master *master = job->timed.worker->master;
     loop_timer_set(job->timed.timer, idle_delay_ms(CLOCK_TICK_MS));
     clock_tick(master);
+
     enum clock_state state = clock_state(master);
     uint64_t sequence = index_sequence(master->index);
     bool has_changed = state != job->state || sequence != job->sequence;
     if (job->timed.running || (!has_changed && loop_now_ms() < job->due_ms))
         return;
+
     if (state != job->state)
         log_state(master, state);
     job->state = state;
     job->sequence = sequence;
+
     job->save =
         (struct pool_job){.run = save, .done = saved, .arg = job, .loop = job->timed.worker->loop};
     job->timed.running = pool_submit(master->pool, &job->save);

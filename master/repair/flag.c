@@ -44,6 +44,7 @@ static bool flag_submit(const struct flag *initial)
     struct flag *flag = malloc(sizeof *flag);
     if (!flag)
         return false;
+
     *flag = *initial;
     flag->message = (struct loop_message){.fn = flag_try, .arg = flag};
     loop_post(flag->entry.worker->loop, &flag->message);
@@ -92,6 +93,7 @@ static bool set_bad_replicas(struct flag *flag, const char *fingerprint)
     if (!rec->location_count || rec->generation != flag->generation ||
         strcmp(fingerprint, flag->fingerprint) != 0)
         return false;
+
     uint64_t locations = UINT64_MAX >> (RECORD_REPLICAS_MAX - rec->location_count);
     rec->bad = (struct bad_replicas){flag->bad.missing & locations, flag->bad.corrupt & locations};
     return !bad_replicas_equal(before, rec->bad);
@@ -104,6 +106,7 @@ static bool set_flag(struct flag *flag)
     bool *bit = flag->reason == FLAG_UNDER_REPLICATED ? &rec->under_replicated : &rec->suspect;
     if ((rec->state != KEY_LIVE && rec->state != KEY_UNLINKED) || *bit)
         return false;
+
     *bit = true;
     if (!rec->since)
         rec->since = loop_wall_ms();
@@ -125,10 +128,12 @@ static void flag_try(void *arg)
     else if (!entry->locked && flag->flagged &&
              locked_record_retry(entry, &flag->message, TRIES, PAUSE_MS))
         return;
+
     /* A key that is suspect already may now have another bad file, which the record does not show.
      */
     if (!st && !flag->is_report && flag->reason == FLAG_SUSPECT)
         janitor_retry(entry->worker->master->janitor, &entry->key);
+
     char fingerprint[MD5_HEX + 1] = "";
     if (!st && flag->is_report)
         st = record_fingerprint(&flag->entry.rec, fingerprint);
@@ -152,6 +157,7 @@ static void flag_committed(void *arg, enum status st)
 static void flag_finish(struct flag *flag, enum status st)
 {
     locked_record_close(&flag->entry);
+
     if (flag->is_report && !st)
         census_invalidate(flag->entry.worker->master->census);
     if (flag->flagged)

@@ -1,6 +1,6 @@
 /*
- * Implements the janitor, which schedules the background work on keys. See janitor.h. The work for
- * one key is done by repair_key.c.
+ * The janitor schedules the background work on keys. See janitor.h. The work for one key is done by
+ * repair_key.c.
  *
  * The queue is the set of work entries in the index. A round processes the whole queue:
  *
@@ -203,6 +203,7 @@ static unsigned classify_key(void *arg, const struct index_cursor *entry)
     struct record work = {0};
     if (record_decode(&work, NULL, 0, entry->value, entry->value_len))
         return KEY_WALK_CORRUPT;
+
     unsigned reason = KEY_WALK_SKIP;
     bool is_in_pass = pass_of(janitor, &work) == round->pass;
     if (is_in_pass && work.loss_acknowledged) { /* No count includes it, so that nobody waits. */
@@ -214,6 +215,7 @@ static unsigned classify_key(void *arg, const struct index_cursor *entry)
             needs_repair = true;
             round->reported++;
         }
+
         /* A bad replica that `larder verify` has reported does not count as work until an operator
          * requests a repair. */
         round->keys += needs_repair || work.garbage.count || work.md5_pending ||
@@ -221,6 +223,7 @@ static unsigned classify_key(void *arg, const struct index_cursor *entry)
         round->to_repair += needs_repair;
         if (needs_repair && work.since && (!round->oldest_ms || work.since < round->oldest_ms))
             round->oldest_ms = work.since;
+
         if (needs_repair && round->repairs && work.md5_pending)
             reason = HASH_AND_REPAIR;
         else if (needs_repair && round->repairs)
@@ -230,6 +233,7 @@ static unsigned classify_key(void *arg, const struct index_cursor *entry)
         else if (record_has_due(&work, round->wall_ms))
             reason = CLEAR;
     }
+
     record_free(&work);
     return reason;
 }
@@ -250,6 +254,7 @@ static void set_concurrency(struct janitor *janitor)
         janitor->walk.concurrency = janitor->busy ? CONCURRENCY_BUSY : slots;
         return;
     }
+
     slots = MAX(slots, MIN(PER_VOLUME * janitor->writable, SMALL_MAX / 2));
     size_t discount = janitor->small_repairs * (SMALL_MAX - slots) / SMALL_MAX;
     size_t limit = repair_pace_limit(&janitor->pace);
@@ -263,6 +268,7 @@ static void count_outcome(struct janitor *janitor, struct outcomes *outcomes,
         outcomes->done++;
     else
         outcomes->failed++;
+
     if (end == REPAIR_KEY_DONE) {
         janitor->round.settled++;
         atomic_fetch_add(&janitor->settled, 1);
@@ -285,9 +291,11 @@ static void key_repaired(void *arg, enum repair_key_result end)
     atomic_fetch_add(&janitor->repaired, progressed);
     if (progressed)
         janitor->progress_ms = loop_now_ms();
+
     janitor->small_repairs -= repair->small;
     janitor->round.unrepairable += repair->is_counted && end == REPAIR_KEY_UNREPAIRABLE;
     free(repair);
+
     set_concurrency(janitor);
     count_outcome(janitor, &janitor->round.repaired, end);
 }
@@ -299,12 +307,14 @@ static bool begin_repair(struct janitor *janitor, struct worker *worker, const s
     struct timed_repair *repair = malloc(sizeof *repair);
     if (!repair)
         return false;
+
     *repair = (struct timed_repair){janitor, loop_now_ms(), small, is_counted};
     if (!repair_key_start(worker, janitor->worker->loop, janitor->attempts, key, true, key_repaired,
                           repair)) {
         free(repair);
         return false;
     }
+
     repair_pace_begin(&janitor->pace);
     janitor->small_repairs += small;
     janitor->round.repairing = true;
@@ -319,6 +329,7 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason)
     struct master *master = janitor->worker->master;
     struct worker *worker = &master->workers[janitor->next_worker++ % master->worker_count];
     bool repair = reason != CLEAR && reason != HASH;
+
     /* The round does not wait for an MD5. The key's other work is left for a later round, so that
      * new replicas can be verified with the MD5. If there can be no MD5 now, the work goes on. */
     if (reason >= HASH && late_md5_schedule(master->late_md5, key, repair))
@@ -373,6 +384,7 @@ static bool is_settled_leader(struct janitor *janitor)
         sweep_invalidate(janitor->sweep);
         return false;
     }
+
     if (!janitor->leader_since_ms)
         janitor->leader_since_ms = loop_now_ms();
     return !master->cluster || loop_now_ms() - janitor->leader_since_ms >= NEW_LEADER_MS;
@@ -400,12 +412,14 @@ static void begin_round(void *arg)
     bool is_leader = is_settled_leader(janitor);
     if (is_leader)
         probe_index(janitor);
+
     /* Skip the round. No key can be locked while the index is marked as restored. The queue of
      * an idle master is empty, and stays so until the index changes. */
     if (!is_leader || !trust_may_maintain(master) || idle_may_skip(&janitor->checked_ms)) {
         loop_timer_set(janitor->timer, idle_delay_ms(PAUSE_MS));
         return;
     }
+
     uint64_t now = loop_now_ms();
     bool retries_all = atomic_exchange(&janitor->retries_all, false);
     bool repairs = retries_all || now >= janitor->repair_due_ms;
@@ -413,6 +427,7 @@ static void begin_round(void *arg)
         attempts_clear(janitor->attempts);
     if (repairs)
         attempts_begin_round(janitor->attempts, now);
+
     bool by_urgency = repairs && (round->to_repair || round->outdated);
     *round = (struct round){.began_ms = now, .wall_ms = loop_wall_ms(), .repairs = repairs};
     round->md5_delay_ms = md5_delay_ms(janitor);
@@ -420,11 +435,13 @@ static void begin_round(void *arg)
     round->swept = sweep_loss_count_done(janitor->sweep);
     round->first = round->pass = by_urgency ? 1 : master->config->replicas;
     janitor->pausing = janitor->round_requested = false;
+
     sweep_tick(janitor->sweep);
     /* An older copy of a disk has the files of deleted keys, which a takeover would bring back. */
     if (volumes_take_rollback(master->volumes))
         audit_request(janitor->audit);
     audit_tick(janitor->audit);
+
     set_concurrency(janitor);
     key_walk_start(&janitor->walk);
 }
@@ -465,10 +482,12 @@ static void plan_pause(struct janitor *janitor, uint64_t now)
     uint64_t wasted_ms =
         failed ? MIN((now - round->began_ms) * failed / (done + failed), REPAIR_MAX_MS) : 0;
     uint64_t min_ms = PAUSE_MIN_MS + round->reading_ms;
+
     if (round->repairs)
         plan_repairs(janitor, now, wasted_ms);
     janitor->soonest_ms = now + MIN(min_ms + wasted_ms, PAUSE_MAX_MS);
     janitor->pause_ms = failed && !done ? MIN(2 * janitor->pause_ms, PAUSE_MAX_MS) : PAUSE_MS;
+
     uint64_t pause = janitor->pause_ms;
     if (done && round->keys > round->settled)
         pause = MIN(wasted_ms, PAUSE_MAX_MS);
@@ -502,6 +521,7 @@ static void end_pass(void *arg, enum status st UNUSED)
     struct janitor *janitor = arg;
     struct round *round = &janitor->round;
     round->reading_ms += janitor->walk.reading_ms;
+
     if (!janitor->stopped && round->outdated) {
         replace_round(janitor);
         return;
@@ -511,9 +531,11 @@ static void end_pass(void *arg, enum status st UNUSED)
         key_walk_start(&janitor->walk);
         return;
     }
+
     key_walk_stop(&janitor->count.walk);
     if (!round->repairing)
         repair_pace_reset_window(&janitor->pace);
+
     atomic_store(&janitor->waiting, round->keys - MIN(round->settled, round->keys));
     atomic_store(&janitor->repairs, round->to_repair);
     if (round->repairs) {
@@ -525,11 +547,13 @@ static void end_pass(void *arg, enum status st UNUSED)
         atomic_store(&janitor->repairs_reported, true);
     atomic_store(&janitor->oldest_ms, round->oldest_ms);
     atomic_fetch_add(&janitor->rounds, 1);
+
     if (round->keys)
         idle_note_work();
     janitor->pausing = true;
     if (janitor->stopped)
         return;
+
     plan_pause(janitor, loop_now_ms());
     if (janitor->round_requested)
         shorten_pause(janitor);
@@ -584,8 +608,10 @@ static void watch_long_round(struct janitor *janitor)
         return;
     sweep_tick(janitor->sweep);
     audit_tick(janitor->audit);
+
     if (round->repairing)
         queue_count_tick(&janitor->count);
+
     bool delays_repairs = !round->repairs && atomic_load(&janitor->repairs) &&
                           loop_now_ms() >= janitor->repair_due_ms;
     bool more_urgent = round->swept != sweep_loss_count_done(janitor->sweep);
@@ -603,6 +629,7 @@ static void watch_tick(void *arg)
     uint64_t now = loop_now_ms();
     uint64_t loss_count = volumes_loss_count(master->volumes);
     volumes_count_states(master->volumes, &writable, &checked, &full);
+
     bool changed = loss_count != janitor->loss_count || writable != janitor->writable;
     bool settled = janitor->settled_at_ms && now >= janitor->settled_at_ms;
     if (changed || settled) {
@@ -611,9 +638,11 @@ static void watch_tick(void *arg)
     }
     janitor->loss_count = loss_count;
     janitor->writable = writable;
+
     uint64_t requests = master_requests(master);
     master->client_rate = (requests - janitor->requests) * 1000 / WATCH_MS;
     janitor->quiet_ticks = requests == janitor->requests ? janitor->quiet_ticks + 1 : 0;
+
     const struct repair_pace_tick tick = {.wall_ms = loop_wall_ms(),
                                           .elapsed_ms = now - janitor->tick_ms,
                                           .requests = requests - janitor->requests,
@@ -622,6 +651,7 @@ static void watch_tick(void *arg)
     repair_pace_tick(&janitor->pace, &tick);
     janitor->tick_ms = now;
     janitor->requests = requests;
+
     janitor->busy = master->client_rate >= BUSY_RATE;
     set_concurrency(janitor);
     key_walk_advance(&janitor->walk);
@@ -637,6 +667,7 @@ struct janitor *janitor_new(struct worker *worker)
     struct janitor *janitor = calloc(1, sizeof *janitor);
     if (!janitor)
         return NULL;
+
     janitor->worker = worker;
     janitor->wakeup = (struct loop_message){.fn = woken, .arg = janitor};
     janitor->walk = (struct key_walk){.worker = worker,
@@ -647,6 +678,7 @@ struct janitor *janitor_new(struct worker *worker)
                                       .arg = janitor,
                                       .concurrency = CONCURRENCY};
     janitor->count = (struct queue_count){.counted = queue_counted, .arg = janitor};
+
     bool walks = key_walk_init(&janitor->walk) && queue_count_init(&janitor->count, worker);
     janitor->timer = loop_timer_new(worker->loop, begin_round, janitor);
     janitor->watch = loop_timer_new(worker->loop, watch_tick, janitor);
@@ -658,10 +690,12 @@ struct janitor *janitor_new(struct worker *worker)
         janitor_free(janitor);
         return NULL;
     }
+
     janitor->pace.share = worker->master->config->repair_share;
     janitor->tick_ms = loop_now_ms();
     janitor->pausing = true;
     janitor->pause_ms = PAUSE_MS;
+
     loop_timer_set(janitor->timer, PAUSE_MS);
     loop_timer_set(janitor->watch, WATCH_MS);
     return janitor;
@@ -691,6 +725,7 @@ void janitor_free(void *job)
     struct janitor *janitor = job;
     if (!janitor)
         return;
+
     sweep_free(janitor->sweep);
     audit_free(janitor->audit);
     attempts_free(janitor->attempts);
@@ -698,6 +733,7 @@ void janitor_free(void *job)
     loop_timer_free(janitor->watch);
     key_walk_free(&janitor->walk);
     key_walk_free(&janitor->count.walk);
+
     /* Messages that are still queued on the event loops may call janitor_wake(), which does nothing
      * once this pointer is NULL. */
     janitor->worker->master->janitor = NULL;

@@ -1,5 +1,5 @@
 /*
- * Implements a walk over the index. See key_walk.h.
+ * Walks over the index, and starts work on selected keys. See key_walk.h.
  *
  * read_page() collects a page of keys on the thread pool, and key_walk_advance() starts them on the
  * event loop. The next page is read as soon as the last key of the current page has been started,
@@ -53,11 +53,13 @@ static void select_key(struct key_walk *walk)
     if (reason == KEY_WALK_SKIP ||
         key_from_bytes(&slot->key, entry->key + skip, entry->key_len - skip))
         return;
+
     if (reason == KEY_WALK_CORRUPT) {
         SCOPED_RECORD rec = {0};
         (void)!index_get_all(walk->worker->master->index, &slot->key, &rec);
         return;
     }
+
     slot->reason = reason;
     walk->count++;
 }
@@ -72,6 +74,7 @@ static void read_page(void *arg)
         if (!walk->last)
             select_key(walk);
     }
+
     if (walk->page_ended)
         walk->page_ended(walk->arg);
     walk->page_ms = loop_now_ms() - began;
@@ -106,12 +109,14 @@ void key_walk_advance(void *arg)
     struct key_walk *walk = arg;
     if (walk->reading || !walk->running)
         return;
+
     while (!walk->stopped && walk->next < walk->count && walk->in_progress < walk->concurrency) {
         const struct key_walk_key *key = &walk->page[walk->next++];
         walk->in_progress += walk->begin(walk->arg, &key->key, key->reason);
     }
     if (!walk->stopped && walk->next < walk->count)
         return;
+
     if (!walk->stopped && !walk->last) {
         next_page(walk);
     } else if (walk->in_progress == 0) {

@@ -100,6 +100,7 @@ static void job_end(struct job *job, bool failed)
 {
     struct late_md5 *late = job->late;
     locked_record_close(&job->entry);
+
     (void)pthread_mutex_lock(&late->lock);
     job->slot->running = false;
     if (failed)
@@ -108,6 +109,7 @@ static void job_end(struct job *job, bool failed)
         md5_retries_forget(&late->retries, &job->slot->key);
     late->running--;
     (void)pthread_mutex_unlock(&late->lock);
+
     if (!late->stopped)
         janitor_wake(late->worker->master->janitor);
     loop_timer_free(job->watch);
@@ -145,14 +147,17 @@ static bool update_record(struct job *job)
         rec->bad.corrupt |= job->bad.corrupt >> i & 1 ? bit & ~rec->bad.missing : 0;
         unreached = unreached || (bit && job->unreached >> i & 1);
     }
+
     job->found_bad = !bad_replicas_equal(before, rec->bad);
     if (job->found_bad) {
         rec->suspect = true;
         rec->since = rec->since ? rec->since : loop_wall_ms();
     }
+
     bool computed = job->md5[0] && !rec->md5[0];
     if (computed)
         memcpy(rec->md5, job->md5, sizeof rec->md5);
+
     /* If every replica is there but none can compute an MD5, the object stays without one. */
     if (!unreached && (rec->md5[0] || !(job->bad.missing | job->bad.corrupt)))
         rec->md5_pending = 0;
@@ -168,6 +173,7 @@ static void job_commit(struct job *job)
     struct meta meta;
     bool computed = job->md5[0] && !entry->rec.md5[0];
     enum status st = index_get_meta(index, &entry->key, &entry->rec, &text, &meta);
+
     if ((st && st != ST_NOT_FOUND) || !update_record(job)) {
         job_end(job, true);
     } else {
@@ -218,24 +224,29 @@ static void responded(void *arg, struct http_call *call, enum status st)
     char md5[MD5_HEX + 1];
     bool has_md5 = reported && !md5_parse(reported, md5);
     job->call = NULL;
+
     /* A volume that does not know this master accepts no MD5 from it, and computes its own. */
     if (http == 403 && job->sets && ask(job, false))
         return;
+
     if (has_md5 && !job->md5[0])
         memcpy(job->md5, md5, sizeof md5);
     bool good = has_md5 && !strcmp(md5, job->md5);
     const char *digest = good ? http_call_header(call, HEADER_DIGEST) : NULL;
     if (digest && strlen(digest) == MD5_HEX)
         memcpy(job->digest, digest, sizeof job->digest);
+
     if (http == 404)
         job->bad.missing |= UINT64_C(1) << i;
     else if (http == 422 || (has_md5 && !good))
         job->bad.corrupt |= UINT64_C(1) << i;
     else if (!good && http != 409) /* With a 409, the file has lost its attributes. */
         job->unreached |= UINT64_C(1) << i;
+
     if (!good)
         log_event(LOG_WARN, "md5", "place=%s http=%d error=\"%s\"", job->rec.locations[i], http,
                   st ? status_text(st) : "the replica did not confirm the object's MD5");
+
     job->asked++;
     ask_next(job);
 }
@@ -252,6 +263,7 @@ static bool ask(struct job *job, bool sets)
                                         .done = responded,
                                         .arg = job,
                                         .timeout_ms = sets ? SET_MS : job->compute_ms};
+
     SCOPED_BUF path = BUF_INIT;
     job->sets = sets;
     if (!name_path(&path, &job->entry.key, job->rec.generation, job->rec.naming, REPLICA_LABEL))
@@ -273,10 +285,12 @@ static void ask_next(struct job *job)
         if (label_is_fragment(job->rec.labels[current_replica(job)]) ||
             (readable && !volumes_support(volumes, location, FEATURE_LATE_MD5)))
             continue;
+
         if (readable && ask(job, job->digest[0]))
             return;
         job->unreached |= UINT64_C(1) << current_replica(job);
     }
+
     loop_timer_clear(job->watch);
     job_lock(job);
 }
@@ -299,6 +313,7 @@ static void ask_leader(struct job *job, const struct buf *leader)
     SCOPED_BUF path = BUF_INIT;
     key_encode(&path, job->entry.key.bytes, job->entry.key.len);
     buf_adds(&path, "?record");
+
     if (buf_ok(&path) && buf_ok(leader))
         job->call = volume_request_at(job->entry.worker, buf_text(leader), buf_text(&path),
                                       SEND_ANONYMOUSLY, &spec);
@@ -325,6 +340,7 @@ static void start_asking(struct job *job)
     SCOPED_BUF leader = BUF_INIT;
     bool may_write = master_may_write(master);
     bool may_wait = loop_now_ms() - job->started_ms < START_MS;
+
     if (!may_write && job->late->find_leader(master, &leader)) {
         ask_leader(job, &leader);
     } else if (may_write &&
@@ -348,6 +364,7 @@ static void job_watch(void *arg)
     enum status st = index_get_all(master->index, &job->entry.key, &rec);
     bool obsolete = st || job->late->stopped || !is_same_object(job, &rec);
     record_free(&rec);
+
     loop_timer_set(job->watch, WATCH_MS);
     if (obsolete) {
         if (job->call)
@@ -397,6 +414,7 @@ static bool add_job(struct late_md5 *late, struct slot *slot, const struct key *
     struct job *job = malloc(sizeof *job);
     if (!job)
         return false;
+
     *job = (struct job){.late = late,
                         .slot = slot,
                         .entry = {.worker = late->worker, .key = *key},
@@ -422,6 +440,7 @@ static bool can_retry(const struct master *master, const struct key *key)
     SCOPED_RECORD rec = {0};
     if (index_get_all(master->index, key, &rec) || !rec.location_count)
         return true;
+
     uint64_t replicas = form_files(rec.labels, rec.location_count, NO_CODE);
     uint64_t readable = replicas & evidence_files_on(master->volumes, &rec, volume_readable);
     return rec.md5[0] || !replicas ? readable == replicas
@@ -437,6 +456,7 @@ static bool add_background_job(struct late_md5 *late, struct slot *slot, const s
     if ((has_failed && !can_retry(late->worker->master, key)) ||
         !md5_retries_may_start(&late->retries, key, loop_now_ms()))
         return false;
+
     bool must_wait = late->running >= limit || (has_failed && running_retries(late) >= limit / 2);
     return must_wait || add_job(late, slot, key);
 }
@@ -474,6 +494,7 @@ bool late_md5_demand(struct master *master, const struct key *key)
     struct record rec;
     if (!index_may_be_suspect(master->index, key) || !trust_may_maintain(master))
         return false;
+
     bool pending = !index_get_all(master->index, key, &rec) && record_awaits_md5(&rec);
     record_free(&rec);
     return pending && request_job(master->late_md5, key, JOBS_MAX, add_demanded_job);
@@ -510,6 +531,7 @@ void late_md5_wait_eager(struct worker *worker, const struct key *key,
         done(arg, ST_OK);
         return;
     }
+
     struct wait *wait = malloc(sizeof *wait);
     struct loop_timer *timer = wait ? loop_timer_new(worker->loop, poll_md5, wait) : NULL;
     if (!timer) {
@@ -517,6 +539,7 @@ void late_md5_wait_eager(struct worker *worker, const struct key *key,
         done(arg, ST_NO_MEMORY);
         return;
     }
+
     *wait = (struct wait){worker->master, *key, timer, loop_now_ms(), done, arg};
     loop_timer_set(timer, LATE_MD5_POLL_MS);
 }
@@ -531,6 +554,7 @@ struct late_md5 *late_md5_new(struct worker *worker,
         free(late);
         return NULL;
     }
+
     late->worker = worker;
     late->retries.seed = hash_seed();
     late->find_leader = find_leader;

@@ -19,6 +19,7 @@ enum status locked_record_locate(struct index *index, struct key *key, uint64_t 
     if (key_is_internal(key->bytes, key->len) || !index_may_have_history(index, key) ||
         version_key(&version, key, version_id_of(generation, naming)))
         return ST_OK;
+
     enum status st = index_get(index, &version, &rec);
     if (!st && rec.generation == generation)
         *key = version;
@@ -32,11 +33,13 @@ enum status locked_record_open_version(struct locked_record *entry, uint64_t gen
     struct master *master = entry->worker->master;
     const struct key object = entry->key;
     struct key confirmed = object;
+
     enum status st = locked_record_locate(master->index, &entry->key, generation, naming);
     if (!st)
         st = locked_record_open(entry);
     if (!st)
         st = locked_record_locate(master->index, &confirmed, generation, naming);
+
     if (!st && confirmed.len != entry->key.len) { /* The version moved before it was locked. */
         keylock_release(master->locks, &entry->key);
         record_free(&entry->rec);
@@ -53,6 +56,7 @@ bool locked_record_retry(struct locked_record *entry, const struct loop_message 
 {
     if (++entry->retries > max_retries)
         return false;
+
     if (!entry->timer)
         entry->timer = loop_timer_new(entry->worker->loop, retry->fn, retry->arg);
     if (entry->timer)

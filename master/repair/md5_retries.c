@@ -43,6 +43,7 @@ void md5_retries_add(struct md5_retries *retries, const struct key *key, uint64_
 {
     if (retries->count == MD5_FAILURES_MAX)
         retries->count = 0;
+
     const struct position at = find(retries, key);
     if (!at.found) {
         struct md5_failure *list =
@@ -55,6 +56,7 @@ void md5_retries_add(struct md5_retries *retries, const struct key *key, uint64_
     } else if (retries->failures[at.index].failed_ms < retries->cycle_ms) {
         retries->waiting_ms = now; /* A slow retry must not end the cycle for the keys after it. */
     }
+
     retries->failures[at.index] = (struct md5_failure){at.hash, now};
 }
 
@@ -63,6 +65,7 @@ void md5_retries_forget(struct md5_retries *retries, const struct key *key)
     const struct position at = find(retries, key);
     if (!at.found)
         return;
+
     struct md5_failure *failure = retries->failures + at.index;
     retries->count--;
     memmove(failure, failure + 1, (retries->count - at.index) * sizeof *failure);
@@ -81,6 +84,7 @@ bool md5_retries_may_start(struct md5_retries *retries, const struct key *key, u
         return true;
     if (now < failed_ms + MD5_RETRY_MS)
         return false;
+
     if (failed_ms >= retries->cycle_ms) { /* The key has had its turn in this cycle. */
         if (now < retries->waiting_ms + MD5_RETRY_MS)
             return false;

@@ -15,6 +15,7 @@ static unsigned count_key(void *arg, const struct index_cursor *entry)
     struct record work = {0};
     if (record_decode(&work, NULL, 0, entry->value, entry->value_len))
         return KEY_WALK_SKIP;
+
     if ((work.under_replicated || work.suspect) && !work.loss_acknowledged) {
         count->keys++;
         if (work.since && (!count->oldest_ms || work.since < count->oldest_ms))

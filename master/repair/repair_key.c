@@ -90,8 +90,10 @@ static void finish(struct repair *repair, enum repair_key_result end)
     if (end == REPAIR_KEY_LATER && repair->fix_replicas && !repair->is_undecided &&
         place_copies_is_hopeless(repair->entry.worker, &repair->entry.rec))
         end = REPAIR_KEY_UNREPAIRABLE;
+
     locked_record_close(&repair->entry);
     buf_free(&repair->before);
+
     repair->end = end;
     repair->message.fn = notify_caller;
     loop_post(repair->home, &repair->message);
@@ -125,8 +127,10 @@ static void try_lock(void *arg)
             finish(repair, REPAIR_KEY_BUSY);
         return;
     }
+
     repair->bad_before = repair->entry.rec.bad;
     bool has_work = encode_record(repair, &repair->before);
+
     /* A record that may be outdated must not be used to delete anything. Work on an index that
      * cannot be written would only have to be repeated. */
     if (st || !buf_ok(&repair->before) || entry->rec.term == INDEX_NO_TERM ||
@@ -147,6 +151,7 @@ bool repair_key_start(struct worker *worker, struct loop *home, struct attempts 
     struct repair *repair = calloc(1, sizeof *repair);
     if (!repair)
         return false;
+
     repair->entry.worker = worker;
     repair->entry.key = *key;
     repair->home = home;
@@ -154,6 +159,7 @@ bool repair_key_start(struct worker *worker, struct loop *home, struct attempts 
     repair->fix_replicas = fix_replicas;
     repair->done = done;
     repair->arg = arg;
+
     repair->message = (struct loop_message){.fn = try_lock, .arg = repair};
     loop_post(worker->loop, &repair->message);
     return true;
@@ -193,6 +199,7 @@ static void purged(void *arg)
     bool has_surplus = false;
     for (size_t i = 0; i < rec->garbage.count; i++)
         has_surplus |= surplus_applies(rec, rec->garbage.list[i].generation);
+
     enum attempt_result failure = has_surplus ? ATTEMPT_BLOCKED : ATTEMPT_ERROR;
     end_attempt(repair, has_changed(repair) ? ATTEMPT_PROGRESS : failure);
     cleared(repair);
@@ -238,6 +245,7 @@ static void surveyed(void *arg, const struct fanout_response *responses, size_t 
         no_source(repair, ST_CORRUPT);
         return;
     }
+
     repair->attempt.corrupt_files = files;
     copy(repair);
 }
@@ -275,11 +283,13 @@ static void cleared(void *arg)
         rec->suspect = true;
         rec->since = rec->since ? rec->since : loop_wall_ms();
     }
+
     repair->checked_replicas =
         repair->fix_replicas && (rec->state == KEY_LIVE || rec->state == KEY_UNLINKED) &&
         (rec->suspect ||
          (rec->under_replicated && place_copies_would_help(worker, &repair->entry.key, rec))) &&
         begin_attempt(repair, ATTEMPT_REPAIR, circumstances_of_repair(&repair->entry));
+
     if (!repair->checked_replicas)
         placed(repair, ST_OK, 0, 0);
     else if (repair->attempt.corrupt_files)
@@ -297,9 +307,11 @@ static void placed(void *arg, enum status st, size_t copied, uint64_t bytes)
     if (copied)
         log_event(LOG_INFO, "janitor", "event=copied bytes=%llu copies=%zu",
                   (unsigned long long)bytes, rec->location_count);
+
     if ((rec->state == KEY_DELETED && !rec->has_tombstone) ||
         (rec->state == KEY_PENDING && rec->garbage.count == 0))
         record_move(rec, KEY_ABSENT);
+
     /* A repair makes no progress if volumes are offline or no replica is intact. */
     repair->no_progress =
         repair->checked_replicas && (st || (!copied && (rec->suspect || rec->under_replicated)));
@@ -307,6 +319,7 @@ static void placed(void *arg, enum status st, size_t copied, uint64_t bytes)
     enum attempt_result failure = is_error ? ATTEMPT_ERROR : ATTEMPT_BLOCKED;
     end_attempt(repair, repair->no_progress ? failure : ATTEMPT_PROGRESS);
     repair->is_undecided = is_error && repair->attempt.failures < ATTEMPTS_MAX;
+
     /*
      * If only garbage was removed, the commit is not synced. Should it be lost, the janitor's next
      * round finds that the files are already gone.
@@ -328,6 +341,7 @@ static void committed(void *arg, enum status st)
     bool more = record_encode_work(&repair->entry.rec, &work);
     if (!bad_replicas_equal(repair->bad_before, repair->entry.rec.bad))
         census_invalidate(repair->entry.worker->master->census);
+
     if (st || (more && repair->no_progress))
         finish(repair, REPAIR_KEY_LATER);
     else

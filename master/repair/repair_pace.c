@@ -1,5 +1,6 @@
 /*
- * Implements the pace of repair. See repair_pace.h.
+ * Sets the pace of repair, so that clients lose only a share of their throughput. See
+ * repair_pace.h.
  *
  * Time is divided into cycles. In each, repair runs until clients have lost their share of the
  * cycle, and then pauses. Repairs that are in progress cannot be paused, so any further loss is
@@ -43,6 +44,7 @@ static void measure_free_rate(struct repair_pace *pace, const struct repair_pace
     pace->free_rate = (pace->free_rate * earlier_ms + (double)tick->requests) /
                       (earlier_ms + (double)tick->elapsed_ms);
     pace->quiet_ms += tick->elapsed_ms;
+
     if (pace->quiet_ms >= SAMPLE_MS)
         pace->stale_ms = pace->probe_ms = 0;
     /* The average would need seconds to forget a high rate. */
@@ -91,16 +93,19 @@ void repair_pace_tick(struct repair_pace *pace, const struct repair_pace_tick *t
     pace->absent_ms = tick->requests ? 0 : pace->absent_ms + tick->elapsed_ms;
     pace->stale_ms += tick->elapsed_ms;
     pace->probe_ms -= MIN(pace->probe_ms, tick->elapsed_ms);
+
     if (pace->worked)
         pace->quiet_ms = 0;
     else if (tick->elapsed_ms)
         measure_free_rate(pace, tick);
     count_loss(pace, tick);
     pace->worked = pace->in_progress > 0;
+
     if (pace->cycle != tick->wall_ms / CYCLE_MS) {
         pace->cycle = tick->wall_ms / CYCLE_MS;
         begin_cycle(pace);
     }
+
     bool yields = has_clients(pace) && pace->share < 100;
     size_t shared = MAX(pace->shared_window, tick->min_with_clients);
     pace->min_window = yields ? MIN(shared, tick->min_alone) : tick->min_alone;
@@ -125,12 +130,14 @@ void repair_pace_end(struct repair_pace *pace, uint64_t took_ms, bool small, boo
     double window = MAX(pace->window, (double)pace->min_window);
     /* A window that is mostly unused, as during a pause, says nothing about the right size. */
     bool used = 2 * (double)pace->in_progress >= window;
+
     /* If one disk is much slower than the others, most repairs are quick and widen the window. But
      * all of it collects at that disk, whose requests would time out. */
     if (used && small && took_ms > SLOW_MS)
         pace->ceiling =
             MIN(ceiling(pace), MAX((double)pace->in_progress * (double)SLOW_MS / (double)took_ms,
                                    (double)pace->min_window));
+
     if (step < 0 || (progressed && used))
         pace->window = MIN(window + step, ceiling(pace));
     pace->in_progress--;

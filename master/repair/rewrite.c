@@ -1,7 +1,9 @@
 /*
- * See rewrite.h. Only locations that the record lists are written. A new location is first
- * committed as a missing replica, which serves as the intent. One is enough, because the janitor
- * then has a source for the other replicas.
+ * Writes the replicas of a sidecar or of a bucket's settings again from the index (rewrite.h).
+ *
+ * Only locations that the record lists are written. A new location is first committed as a missing
+ * replica, which serves as the intent. One new location is enough, because the janitor then has a
+ * source for the other replicas.
  */
 #include "master/repair/rewrite.h"
 
@@ -92,6 +94,7 @@ static void written(void *arg, enum status st)
         rec->bad.missing &= ~bit;
         rec->bad.corrupt &= ~bit;
     }
+
     log_event(LOG_WARN, "janitor", "request=%s event=rewrite-from-index path=\"%s\" result=\"%s\"",
               rewrite->request, buf_text(&rewrite->path), status_text(st));
     rewrite->done(rewrite->arg, !st);
@@ -120,6 +123,7 @@ static bool start_writing(struct rewrite *rewrite)
                                  .arg = rewrite});
     if (!rewrite->rep)
         return false;
+
     send_body(rewrite);
     return true;
 }
@@ -151,11 +155,13 @@ static bool add_location(struct volumes *volumes, const struct key *key, struct 
     for (size_t i = 0; i < rec->location_count; i++)
         if (!(record_bad_bits(rec) >> i & 1) && volumes_keeps(volumes, rec->locations[i]))
             return false;
+
     if (rec->location_count == RECORD_REPLICAS_MAX || volumes_rank(volumes, key, &ranked, &count))
         return false;
     while (best < count && (!ranked[best].keeps || !volume_repairable(ranked[best].state) ||
                             record_has_file(rec, replica_at(ranked[best].location))))
         best++;
+
     bool added = best < count && !record_add_file(rec, replica_at(ranked[best].location));
     if (added) {
         record_drop_garbage(rec, rec->generation, replica_at(ranked[best].location));
@@ -174,10 +180,12 @@ static bool begin(struct rewrite *rewrite, const struct key *key)
     if (!has_md5(&rewrite->body, rec->md5) ||
         name_path(&rewrite->path, key, rec->generation, rec->naming, REPLICA_LABEL))
         return false;
+
     if (choose_targets(rewrite))
         return start_writing(rewrite);
     if (!add_location(master->volumes, key, rec) || !choose_targets(rewrite))
         return false;
+
     index_change_begin(&rewrite->change, rewrite->worker->loop, intent_saved, rewrite);
     index_change_record(&rewrite->change, key, rec);
     index_commit(master->index, &rewrite->change);
@@ -191,12 +199,14 @@ bool rewrite_start(struct worker *worker, const char *request, const struct key 
     struct rewrite *rewrite = is_sidecar || key_is_settings(key) ? malloc(sizeof *rewrite) : NULL;
     if (!rewrite)
         return false;
+
     *rewrite = (struct rewrite){.worker = worker,
                                 .request = request,
                                 .is_sidecar = is_sidecar,
                                 .rec = rec,
                                 .done = done,
                                 .arg = arg};
+
     if (begin(rewrite, key))
         return true;
     rewrite_free(rewrite);

@@ -1,5 +1,5 @@
 /*
- * Implements the sweep, which flags the keys that need repair. See sweep.h.
+ * Runs the sweep, which flags the keys that need repair. See sweep.h.
  *
  * sweep_tick() starts a walk over all keys (key_walk.h). needs_repair() selects keys, begin_key()
  * flags them, and swept() ends the sweep.
@@ -87,11 +87,13 @@ static bool lacks_files(const struct sweep *sweep, const struct index_cursor *en
     struct key key;
     if (form_has_fragments(view->labels, view->location_count))
         return fragments_need_repair(master->volumes, FILES_OF(view));
+
     size_t kept = 0;
     for (size_t i = 0; i < view->location_count; i++)
         kept += volumes_keeps(master->volumes, view->locations[i]);
     if (kept < view->location_count || kept < sweep->wanted)
         return true;
+
     return key_from_bytes(&key, entry->key, entry->key_len) == ST_OK &&
            volumes_spreading(master->volumes, &key, view->locations, view->location_count,
                              master->config->replicas);
@@ -107,10 +109,12 @@ static unsigned needs_repair(void *arg, const struct index_cursor *entry)
     atomic_fetch_add(&sweep->scanned, 1);
     if (record_view_decode(&view, entry->value, entry->value_len))
         return KEY_WALK_CORRUPT;
+
     for (size_t i = 0; i < view.location_count && !doubt; i++)
         doubt = volumes_in_doubt(sweep->worker->master->volumes, view.locations[i], 0);
     if (!doubt && !lacks_files(sweep, entry, &view))
         return KEY_WALK_SKIP;
+
     atomic_fetch_add(&sweep->flagged, 1);
     return doubt ? IN_DOUBT : FEW;
 }
@@ -139,6 +143,7 @@ static void flagged(void *arg, enum status st)
          * sweep. */
         drop_pending(pending, st && st != ST_WRONG_SHARD);
     }
+
     if (!sweep->retrying)
         key_walk_done(&sweep->walk);
     sweep->retrying = false;
@@ -162,6 +167,7 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason)
         sweep->failed = true;
         return false;
     }
+
     *pending =
         (struct pending_flag){.sweep = sweep,
                               .key = *key,
@@ -175,8 +181,11 @@ static void retry_locked(struct sweep *sweep)
     struct pending_flag *pending = sweep->locked;
     if (!pending || sweep->retrying)
         return;
+
     sweep->locked = pending->next;
     sweep->locked_count--;
+
+    /* If the flag cannot be started, drop_pending() must know that this was a retry. */
     sweep->retrying = true;
     sweep->retrying = flag_key(pending);
 }
@@ -208,6 +217,7 @@ static void swept(void *arg, enum status st)
         sweep->loss_count_done = sweep->loss_count;
         sweep->pause_ms = RETRY_MS;
     }
+
     atomic_store(&sweep->running, false);
     atomic_store(&sweep->finished_ms, loop_wall_ms());
     janitor_wake(sweep->worker->master->janitor);
@@ -251,6 +261,7 @@ static void begin_sweep(struct sweep *sweep, uint64_t loss_count)
     sweep->list = settled_list(sweep->worker->master->shards);
     sweep->failed = false;
     forget_locked(sweep); /* The new sweep will find these keys again. */
+
     atomic_store(&sweep->running, true);
     sweep->was_demanded = atomic_exchange(&sweep->demanded, false);
     atomic_store(&sweep->scanned, 0);
@@ -267,6 +278,7 @@ static void report_end(struct sweep *sweep)
     uint64_t list = settled_list(master->shards);
     if (sweep->locked || sweep->retrying || list == MOVING || !volumes_await_sweep(master->volumes))
         return;
+
     if (list == sweep->list)
         volumes_swept(master->volumes, sweep->loss_count_done);
     else
@@ -278,6 +290,7 @@ void sweep_tick(struct sweep *sweep)
     uint64_t loss_count = volumes_loss_count(sweep->worker->master->volumes);
     if (sweep->stopped || atomic_load(&sweep->running))
         return;
+
     if (loss_count == sweep->loss_count_done && !atomic_load(&sweep->demanded)) {
         report_end(sweep);
         retry_locked(sweep);
@@ -308,6 +321,7 @@ struct sweep *sweep_new(struct worker *worker)
     struct sweep *sweep = calloc(1, sizeof *sweep);
     if (!sweep)
         return NULL;
+
     sweep->worker = worker;
     sweep->walk = (struct key_walk){.worker = worker,
                                     .prefix = "/",
@@ -317,10 +331,12 @@ struct sweep *sweep_new(struct worker *worker)
                                     .arg = sweep,
                                     .concurrency = CONCURRENCY};
     sweep->pause_ms = RETRY_MS;
+
     /* No sweep is due until the loss count rises. A volume that was lost before the master started
      * raises it again after --down-after. A drained or removed volume raises it at every start,
      * because nothing records whether its sweep completed. */
     sweep->loss_count_done = VOLUMES_FIRST_LOSS_COUNT;
+
     if (!key_walk_init(&sweep->walk)) {
         sweep_free(sweep);
         return NULL;

@@ -1,5 +1,5 @@
 /*
- * Implements the table of sets of replica locations. See replica_sets.h.
+ * Counts keys in a table of their sets of replica locations. See replica_sets.h.
  *
  * Each location gets a number. A set is a sorted list of those numbers, with the verdict that
  * replica_counts.h gives for it. The sets lie one after another in one array, and a hash table
@@ -117,6 +117,7 @@ static bool grow_slots(struct set_table *table)
     uint32_t *slots = calloc(count, sizeof *slots);
     if (!slots)
         return false;
+
     free(table->slots);
     table->slots = slots;
     table->slot_count = count;
@@ -132,6 +133,7 @@ static struct set *table_add(struct set_table *table, const struct set *set, siz
     if (table->used + size > max_bytes ||
         (2 * table->count == table->slot_count && !grow_slots(table)))
         return NULL;
+
     if (!table->sets || table->used + size > table->capacity) {
         size_t capacity = 2 * (table->used + size);
         capacity = capacity < max_bytes ? capacity : max_bytes;
@@ -141,6 +143,7 @@ static struct set *table_add(struct set_table *table, const struct set *set, siz
         table->sets = sets;
         table->capacity = capacity;
     }
+
     *slot_of(table, set) = (uint32_t)table->used + 1;
     struct set *copy = memcpy(table->sets + table->used, set, size);
     table->used += size;
@@ -179,6 +182,7 @@ static uint16_t number_of(struct replica_sets *sets, const char *location)
     if (!list)
         return 0;
     sets->locations = list;
+
     uint16_t number = intern_number(sets->names, location);
     if (number > count) {
         list[sets->location_count++] = (struct known_location){
@@ -198,11 +202,14 @@ static void normalize(const struct replica_sets *sets, struct set *set)
         for (size_t j = 0; merges && j < i; j++)
             merges = location_of(sets, set->members[i])->condition.volume !=
                      location_of(sets, set->members[j])->condition.volume;
+
     for (size_t i = 0; i < set->count; i++) {
         uint32_t member = set->members[i];
         if (merges)
             member = 2U * location_of(sets, member)->merged_into + member % 2 +
                      pack_label(label_of(member));
+
+        /* An insertion sort puts the member in its place. */
         size_t at = i;
         for (; at > 0 && set->members[at - 1] > member; at--)
             set->members[at] = set->members[at - 1];
@@ -218,6 +225,7 @@ static void merge_sets(struct replica_sets *sets)
     sets->merged = true;
     for (size_t i = 0; i < sets->location_count; i++)
         merge_location(sets, i);
+
     for (size_t at = 0; at < old.used; at += size_of(set_at(&old, at))) {
         struct set *set = set_at(&old, at);
         normalize(sets, set);
@@ -228,6 +236,7 @@ static void merge_sets(struct replica_sets *sets)
         if (!same && !table_add(&sets->table, set, sets->max_bytes))
             sets->forgotten = true;
     }
+
     table_free(&old);
 }
 
@@ -260,6 +269,7 @@ static void judge_set(const struct replica_sets *sets, struct set *set)
             labels[i].number = (uint8_t)(i + 1);
         work.bad.missing |= (uint64_t)(set->members[i] % 2) << i;
     }
+
     set->verdict = judge(sets, (struct file_list){locations, labels, set->count}, &work);
 }
 
@@ -272,6 +282,7 @@ static void add_keys(struct census_count *count, struct verdict verdict, uint64_
     count->confined += verdict.zones == 1 && !verdict.lacking ? keys : 0;
     count->doubtful += verdict.doubtful ? keys : 0;
     count->coded += verdict.coded ? keys : 0;
+
     if (verdict.coded && verdict.intact)
         count->coded_below += verdict.lacking ? keys : 0;
     else
@@ -297,6 +308,7 @@ static struct set *set_of(struct replica_sets *sets, const struct record_view *v
     uint64_t suspect_ms = record_suspect_since(work), bad = record_bad_bits(work);
     bool omits_numbers = has_only_distinct_fragments(view);
     *set = (struct set){.count = (uint8_t)view->location_count, .suspect = work->suspect};
+
     for (size_t i = 0; i < view->location_count; i++) {
         const char *location = view->locations[i];
         uint16_t number = number_of(sets, location);
@@ -308,9 +320,11 @@ static struct set *set_of(struct replica_sets *sets, const struct record_view *v
         struct label label = {view->labels[i].code, omits_numbers ? 0 : view->labels[i].number};
         set->members[i] = 2U * number + (doubted || bad >> i & 1) + pack_label(label);
     }
+
     if (!sets->merged && sets->table.used + size_of(set) > sets->max_bytes)
         merge_sets(sets);
     normalize(sets, set);
+
     struct set *found = table_find(&sets->table, set);
     if (!found && (found = table_add(&sets->table, set, sets->max_bytes)))
         judge_set(sets, found);
@@ -350,11 +364,13 @@ bool replica_sets_update(struct replica_sets *sets, struct census_count counts[K
     if (sets->forgotten || !read_conditions(sets) ||
         sets->sweeps != redundancy_sweep_stamp(sets->volumes))
         return false;
+
     for (struct census_count *count = counts; count < counts + KEY_KINDS; count++) {
         count->keys = count->doubtful = count->crowded = count->coded = count->coded_below = 0;
         count->confined = 0;
         memset(count->replicas, 0, sizeof count->replicas);
     }
+
     for (size_t at = 0; at < sets->table.used; at += size_of(set_at(&sets->table, at))) {
         struct set *set = set_at(&sets->table, at);
         bool changed = false;
@@ -364,6 +380,7 @@ bool replica_sets_update(struct replica_sets *sets, struct census_count counts[K
                 location_of(sets, set->members[i])->changed || label_of(set->members[i]).code.data;
         if (changed)
             judge_set(sets, set);
+
         for (size_t kind = 0; kind < KEY_KINDS; kind++)
             if (set->keys[kind])
                 add_keys(&counts[kind], set->verdict, set->keys[kind]);
@@ -376,6 +393,7 @@ struct replica_sets *replica_sets_new(struct volumes *volumes, unsigned wanted, 
     struct replica_sets *sets = malloc(sizeof *sets);
     if (!sets)
         return NULL;
+
     *sets = (struct replica_sets){.volumes = volumes,
                                   .wanted = wanted,
                                   .max_bytes = max_bytes,
@@ -391,6 +409,7 @@ void replica_sets_free(struct replica_sets *sets)
 {
     if (!sets)
         return;
+
     table_free(&sets->table);
     free(sets->locations);
     intern_free(sets->names);

@@ -34,6 +34,7 @@ struct conversion *conversion_new(struct master *master, conversion_masters_chec
     struct conversion *conversion = calloc(1, sizeof *conversion);
     if (!conversion)
         return NULL;
+
     conversion->master = master;
     conversion->masters_allow = masters_allow;
     (void)pthread_mutex_init(&conversion->lock, NULL);
@@ -56,6 +57,7 @@ bool conversion_is_possible(const struct master *master, char why[CONVERSION_TEX
         (void)snprintf(why, CONVERSION_TEXT, "the index may be out of date");
         return false;
     }
+
     if (!config->erasure.data)
         return true;
     return code_fit_check(master->volumes, config->erasure, config->replicas, why) &&
@@ -78,6 +80,7 @@ bool conversion_is_urgent(const struct master *master)
     struct census_report census;
     if (!master->config->erasure.data)
         return false;
+
     census_get_report(master->census, &census);
     uint64_t backlog = census.count.awaiting_bytes + census.internal.awaiting_bytes;
     return backlog &&
@@ -101,11 +104,13 @@ void conversion_report(const struct master *master, struct conversion_report *re
     (void)pthread_mutex_lock(&master->conversion->lock);
     *report = master->conversion->report;
     (void)pthread_mutex_unlock(&master->conversion->lock);
+
     /* The object that waited may be gone long before the next pass notices that. */
     struct census_report census;
     census_get_report(master->census, &census);
     if (census.complete && !census.count.awaiting && !census.internal.awaiting)
         report->waiting[0] = 0;
+
     if (master->config->converts && !conversion_is_possible(master, why))
         (void)snprintf(report->waiting, sizeof report->waiting, "%s", why);
 }
@@ -118,6 +123,7 @@ static void describe_failure(const struct key *key, const struct conversion_resu
     struct version_parts object;
     (void)version_key_split(key->bytes, key->len, &object);
     key_encode(&name, object.key, object.len);
+
     bool is_proof = result->outcome == CONVERSION_WRONG_PROOF;
     log_event(is_proof ? LOG_ERROR : LOG_WARN, "conversion", "event=%s key=%s error=\"%s\"",
               is_proof ? "proof-failed" : "failed", buf_text(&name), result->why);
@@ -133,10 +139,12 @@ void conversion_note(struct conversion *conversion, const struct key *key,
     char failure[CONVERSION_TEXT] = "";
     if (result->outcome >= CONVERSION_FAILED)
         describe_failure(key, result, failure);
+
     /* Wake the janitor to remove the fragments that other disks have accepted, because they occupy
      * space that the next attempt needs. */
     if (result->outcome == CONVERSION_REFUSED)
         janitor_wake(conversion->master->janitor);
+
     (void)pthread_mutex_lock(&conversion->lock);
     report->written_bytes += result->bytes;
     if (failure[0]) {

@@ -89,6 +89,7 @@ static unsigned select_key(void *arg, const struct index_cursor *entry)
     struct meta meta;
     if (record_view_decode(&view, entry->value, entry->value_len))
         return KEY_WALK_CORRUPT;
+
     bool has_meta = config->erasure.data && read_meta(job, entry, &view, &meta);
     return conversion_wants_view(config, entry->key, entry->key_len, &view, has_meta ? &meta : NULL)
                ? KEY_WALK_FIRST
@@ -109,6 +110,7 @@ static void charge(struct conversion_job *job, uint64_t now)
         job->request_ms = now;
     job->requests = requests;
     job->charged_ms = now;
+
     if (!config->erasure_pause_ms || job->is_urgent || now - job->request_ms >= GONE_MS)
         job->owed_ms = 0;
     else if (!job->walk.in_progress)
@@ -124,6 +126,7 @@ static void set_concurrency(struct conversion_job *job)
     bool repairing = janitor_is_repairing(job->master->janitor);
     charge(job, now);
     conversion_note_repair(job->master->conversion, repairing);
+
     bool pauses = repairing || job->owed_ms > TICK_MS || now < job->resume_ms ||
                   !conversion_is_possible(job->master, why);
     /* After a setback, convert only one object at a time. On a full disk, two conversions can keep
@@ -167,12 +170,14 @@ static void key_ended(void *arg, const struct conversion_result *result)
     } else {
         pass->setbacks++;
     }
+
     /* Delay the next object after a refusal or a failure. Such an attempt usually costs a commit
      * and several requests, and the next attempt is likely to end in the same way. */
     if (result->outcome >= CONVERSION_REFUSED) {
         pass->setbacks_in_a_row++;
         job->resume_ms = loop_now_ms() + MIN(pass->setbacks_in_a_row * SETBACK_MS, SETBACK_MAX_MS);
     }
+
     set_concurrency(job);
     key_walk_done(&job->walk);
 }
@@ -190,12 +195,14 @@ static void end_pass(void *arg, enum status st)
 {
     struct conversion_job *job = arg;
     struct pass *pass = &job->pass;
+
     bool saw_all = !index_cursor_end(&job->metas) && !st && !job->walk.stopped;
     job->timed.running = false;
     pass->is_clean = saw_all && !pass->yielded && !pass->setbacks;
     conversion_note_repair(job->master->conversion, false);
     if (pass->is_clean)
         conversion_clear_failure(job->master->conversion);
+
     job->doublings =
         pass->setbacks && !pass->converted ? MIN(job->doublings + 1, DOUBLINGS_MAX) : 0;
     uint64_t factor = job->master->config->erasure_pause_ms ? PAUSE_FACTOR : 1;
@@ -211,6 +218,7 @@ static void begin_pass_if_needed(struct conversion_job *job)
     if (!has_purpose || (job->pass.is_clean && version == job->pass.index_version) ||
         !conversion_is_possible(job->master, why))
         return;
+
     job->pass = (struct pass){.index_version = version};
     job->timed.running = true;
     index_cursor_begin(&job->metas, job->master->index, INDEX_META "/", strlen(INDEX_META "/"),
@@ -224,13 +232,16 @@ static void tick(void *arg)
     char why[CONVERSION_TEXT];
     bool leads = master_may_write(job->master);
     job->is_urgent = leads && conversion_is_urgent(job->master);
+
     if (!leads)
         conversion_clear_failure(job->master->conversion);
     else if (!job->timed.running && is_pass_due(job))
         begin_pass_if_needed(job);
+
     if (job->is_urgent && job->timed.running && (job->pass.converted || !job->doublings) &&
         job->pass.setbacks_in_a_row < STUCK_SETBACKS && conversion_is_possible(job->master, why))
         conversion_note_freeing(job->master->conversion);
+
     loop_timer_set(job->timed.timer, tick_interval_ms(job));
     if (!leads) {
         key_walk_stop(&job->walk);
@@ -248,6 +259,7 @@ struct conversion_job *conversion_job_new(struct worker *worker)
     struct conversion_job *job = timed_job_new(sizeof *job, worker, tick, TICK_MS);
     if (!job)
         return NULL;
+
     job->master = worker->master;
     job->ended_ms = loop_now_ms();
     job->pause_ms = config->erasure_pause_ms;
@@ -257,6 +269,7 @@ struct conversion_job *conversion_job_new(struct worker *worker)
                                   .begin = begin_key,
                                   .ended = end_pass,
                                   .arg = job};
+
     if (!config->converts) {
         timed_job_stop(job);
     } else if (!key_walk_init(&job->walk)) {

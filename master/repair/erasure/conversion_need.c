@@ -36,6 +36,7 @@ bool conversion_wants_view(const struct config *config, const char *key, size_t 
         else if (!code_equal(view->labels[i].code, config->erasure))
             return true;
     }
+
     return has_replica && config->erasure.data && view->state == KEY_LIVE && view->md5[0] && meta &&
            meta->stored_size > config->erasure_above && !naming_is_marker(view->naming) &&
            is_client_object(key, key_len) && fragment_headers_fit(meta, config->erasure);
@@ -46,6 +47,7 @@ bool conversion_wants_record(const struct config *config, const struct key *key,
 {
     if (record_is_acknowledged_loss(rec))
         return false;
+
     struct record_view view = {
         .state = rec->state, .naming = rec->naming, .location_count = rec->location_count};
     for (size_t i = 0; i < rec->location_count; i++)
@@ -59,6 +61,7 @@ bool conversion_wants(const struct master *master, const struct key *key, const 
 {
     if (!master->config->converts || !rec->location_count)
         return false;
+
     SCOPED_BUF text = BUF_INIT;
     struct meta meta;
     enum status st = index_get_meta(master->index, key, rec, &text, &meta);

@@ -76,11 +76,13 @@ static bool spread_files(struct conversion_plan *plan, const struct master *mast
     spread->count = 0;
     spread_choose(spread, plan->code.data ? code_fragments(plan->code) : replicas);
     plan->count = spread->count;
+
     for (size_t i = 0; i < plan->count; i++) {
         plan->locations[i] = *spread->chosen[i];
         locations[i] = plan->locations[i].location;
         labels[i] = conversion_plan_file(plan, i).label;
     }
+
     const struct file_list files = {locations, labels, plan->count};
     return forms_assess(master->volumes, files, ALL_FILES, plan->code, replicas).complete;
 }
@@ -108,6 +110,7 @@ static bool leaves_space_for_repair(const struct conversion_plan *plan,
         if (!code_fit_was_replaced(master->volumes, location) || relieves(plan, &entry->rec, i) ||
             !conversion_repairs_wait(master))
             continue;
+
         result->outcome = CONVERSION_REFUSED;
         (void)snprintf(result->why, sizeof result->why,
                        "%s was replaced, and repairs come first for its space. Run 'larder repair "
@@ -128,18 +131,21 @@ static bool choose_locations(struct conversion_plan *plan, const struct locked_r
     enum status st = volumes_rank(master->volumes, &entry->key, &ranked, &spread.ranked_count);
     if (st)
         return refuse(result, CONVERSION_FAILED, status_text(st));
+
     spread.ranked = ranked;
     bool complete = spread_files(plan, master, &spread);
     demand.uses_reserve = !complete && plan->code.data;
     if (demand.uses_reserve)
         complete = spread_files(plan, master, &spread);
     free(ranked);
+
     if (!complete)
         return refuse(result, CONVERSION_WAITS,
                       plan->code.data
                           ? "too few disks accept fragments. Bring back those that are down"
                           : "fewer volumes than --replicas accept decoded objects. Bring back "
                             "those that are down, free some space, or add a volume");
+
     for (size_t i = 0; i < plan->count && !plan->code.data; i++)
         if (code_fit_is_nearly_full(master->volumes, plan->locations[i].location)) {
             result->outcome = CONVERSION_WAITS;
@@ -149,6 +155,7 @@ static bool choose_locations(struct conversion_plan *plan, const struct locked_r
                            plan->locations[i].location);
             return false;
         }
+
     return leaves_space_for_repair(plan, entry, result);
 }
 
@@ -157,6 +164,7 @@ bool conversion_plan_make(struct conversion_plan *plan, const struct locked_reco
 {
     const struct master *master = entry->worker->master;
     const struct record *rec = &entry->rec;
+
     if (!conversion_is_possible(master, result->why)) {
         result->outcome = CONVERSION_BLOCKED;
         return false;
@@ -165,6 +173,7 @@ bool conversion_plan_make(struct conversion_plan *plan, const struct locked_reco
         return refuse(result, CONVERSION_YIELDED, "the index may be out of date");
     if (rec->md5_pending)
         return refuse(result, CONVERSION_YIELDED, "the object's MD5 is still pending");
+
     uint64_t files =
         evidence_files_on(master->volumes, rec, volume_readable) & ~record_bad_bits(rec);
     *plan = (struct conversion_plan){0};
@@ -176,6 +185,7 @@ bool conversion_plan_make(struct conversion_plan *plan, const struct locked_reco
         memcpy(plan->manifest.md5, rec->md5, sizeof rec->md5);
         set_sources(plan, rec, files);
     }
+
     if (plan->source_count)
         return choose_locations(plan, entry, result);
     if (form_is_readable(rec->labels, rec->location_count, files))

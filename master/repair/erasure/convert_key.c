@@ -113,11 +113,14 @@ static void finish(void *arg, enum status st)
     struct convert *convert = arg;
     assert(!convert->pending);
     set_status(convert, st);
+
     convert->result.is_contended =
         keylock_is_contended(convert->master->locks, &convert->entry.key);
     conversion_note(convert->master->conversion, &convert->entry.key, &convert->result);
+
     locked_record_close(&convert->entry);
     convert->done(convert->arg, &convert->result);
+
     loop_timer_free(convert->watch);
     buf_free(&convert->meta_text);
     free(convert);
@@ -232,6 +235,7 @@ static void start_call(struct target *target)
         .source_count = list_sources(target, sources),
         .done = call_ended,
         .arg = target};
+
     enum status st = fragment_call_start(&spec, &target->call);
     convert->pending += !st;
     set_status(convert, st);
@@ -266,6 +270,7 @@ static void call_ended(void *arg, const struct fragment_result *result)
                          result->outcome == FRAGMENT_WRONG;
     target->call = NULL;
     convert->pending--;
+
     if (step == CUT && blames_source && target->attempts < convert->plan.source_count)
         start_call(target);
     else if (result->outcome != FRAGMENT_DONE)
@@ -273,6 +278,7 @@ static void call_ended(void *arg, const struct fragment_result *result)
     else if (step == CUT || step == ENCODE)
         memcpy(convert->plan.manifest.fragments[target->file.label.number - 1], result->md5,
                sizeof result->md5);
+
     if (!convert->pending)
         begin_step(convert, steps[step].next);
 }
@@ -300,6 +306,7 @@ static enum status replace_files(struct convert *convert)
     struct object_file files[CONVERSION_FILES_MAX];
     for (size_t i = 0; i < plan->count; i++)
         files[i] = convert->targets[i].file;
+
     place_result_flags(rec, false, false);
     enum status st = record_set_manifest(rec, &plan->manifest);
     return st ? st : place_result_files(rec, files, plan->count, convert->master->config->grace_ms);
@@ -312,13 +319,16 @@ static void committed(void *arg, enum status st)
         finish(convert, st);
         return;
     }
+
     for (size_t i = 0; i < convert->plan.count; i++)
         convert->result.bytes +=
             label_file_size(convert->targets[i].file.label, convert->plan.manifest.size);
+
     if (!volumes_changed(convert)) {
         begin_form(convert); /* A change of code has only decoded the object so far. */
         return;
     }
+
     if (!code_equal(convert->plan.code, convert->master->config->erasure))
         set_outcome(convert, CONVERSION_YIELDED, VOLUMES_CHANGED);
     /* Make the key suspect, because a sweep that began during the commit may have seen only the old
@@ -337,6 +347,7 @@ static void begin_step(struct convert *convert, enum step step)
         finish(convert, ST_OK);
         return;
     }
+
     convert->step = step;
     if (step == COMMIT) {
         enum status st = replace_files(convert);
@@ -346,9 +357,11 @@ static void begin_step(struct convert *convert, enum step step)
             locked_record_commit(&convert->entry, false, committed, convert);
         return;
     }
+
     for (size_t i = 0; i < convert->plan.count && !convert->result.outcome; i++)
         if (takes_part(step, convert->targets[i].file.label))
             start_call(&convert->targets[i]);
+
     if (convert->pending)
         loop_timer_set(convert->watch, WATCH_MS);
     else
@@ -375,6 +388,7 @@ static void begin_form(struct convert *convert)
         finish(convert, ST_OK);
         return;
     }
+
     enum status st = ST_OK;
     for (size_t i = 0; i < plan->count && !st; i++) {
         struct object_file file = conversion_plan_file(plan, i);
@@ -382,6 +396,7 @@ static void begin_form(struct convert *convert)
         if (!record_has_file(rec, file)) /* A record with several forms may have it already. */
             st = record_add_garbage(rec, rec->generation, rec->naming, file);
     }
+
     convert->step = INTENT;
     if (st)
         finish(convert, st);
@@ -401,11 +416,13 @@ static void try_lock(void *arg)
         finish(convert, ST_OK);
         return;
     }
+
     if (!st)
         st = index_get_meta(convert->master->index, &entry->key, &entry->rec, &convert->meta_text,
                             &convert->meta);
     if (st == ST_NOT_FOUND)
         convert->meta = (struct meta){0};
+
     if (st && st != ST_NOT_FOUND)
         finish(convert, st);
     else
@@ -420,12 +437,14 @@ bool convert_key_start(struct worker *worker, const char *request, const struct 
         free(convert);
         return false;
     }
+
     convert->entry.worker = worker;
     convert->entry.key = *key;
     convert->master = worker->master;
     convert->request = request;
     convert->done = done;
     convert->arg = arg;
+
     convert->start = (struct loop_message){.fn = try_lock, .arg = convert};
     loop_post(worker->loop, &convert->start);
     return true;
