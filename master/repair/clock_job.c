@@ -73,9 +73,12 @@ static bool is_empty(const struct master *master)
         return false;
 
     index_cursor_begin(&cursor, master->index, "/", 1, NULL);
-    bool has_key =
-        index_cursor_next(&cursor) && (!is_accounts(&cursor) || index_cursor_next(&cursor));
-    return !index_cursor_end(&cursor) && !has_key;
+    bool has_key = index_cursor_next(&cursor);
+    if (has_key && is_accounts(&cursor))
+        has_key = index_cursor_next(&cursor);
+
+    enum status st = index_cursor_end(&cursor);
+    return !st && !has_key;
 }
 
 /* An empty store has nothing to protect, so its first start may well have had a wrong clock. */

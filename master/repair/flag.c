@@ -123,11 +123,12 @@ static void flag_try(void *arg)
     enum status st = flag->is_file
                          ? locked_record_open_version(entry, flag->generation, flag->naming)
                          : locked_record_open(entry);
-    if (!entry->locked && shards_other(entry->worker->master->shards, &entry->key))
+    if (!entry->locked && shards_other(entry->worker->master->shards, &entry->key)) {
         st = ST_WRONG_SHARD;
-    else if (!entry->locked && flag->flagged &&
-             locked_record_retry(entry, &flag->message, TRIES, PAUSE_MS))
-        return;
+    } else if (!entry->locked && flag->flagged) {
+        if (locked_record_retry(entry, &flag->message, TRIES, PAUSE_MS))
+            return;
+    }
 
     /* A key that is suspect already may now have another bad file, which the record does not show.
      */
@@ -137,7 +138,14 @@ static void flag_try(void *arg)
     char fingerprint[MD5_HEX + 1] = "";
     if (!st && flag->is_report)
         st = record_fingerprint(&flag->entry.rec, fingerprint);
-    if (!st && (flag->is_report ? set_bad_replicas(flag, fingerprint) : set_flag(flag)))
+
+    bool has_changed = false;
+    if (!st && flag->is_report)
+        has_changed = set_bad_replicas(flag, fingerprint);
+    else if (!st)
+        has_changed = set_flag(flag);
+
+    if (has_changed)
         locked_record_commit(entry, false, flag_committed, flag);
     else
         flag_finish(flag, st);

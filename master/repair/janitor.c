@@ -332,11 +332,17 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason)
 
     /* The round does not wait for an MD5. The key's other work is left for a later round, so that
      * new replicas can be verified with the MD5. If there can be no MD5 now, the work goes on. */
-    if (reason >= HASH && late_md5_schedule(master->late_md5, key, repair))
-        return false;
-    bool begun = repair ? begin_repair(janitor, worker, key, reason)
-                        : repair_key_start(worker, janitor->worker->loop, janitor->attempts, key,
-                                           false, key_cleared, janitor);
+    if (reason >= HASH) {
+        if (late_md5_schedule(master->late_md5, key, repair))
+            return false;
+    }
+
+    bool begun;
+    if (repair)
+        begun = begin_repair(janitor, worker, key, reason);
+    else
+        begun = repair_key_start(worker, janitor->worker->loop, janitor->attempts, key, false,
+                                 key_cleared, janitor);
     janitor->round.cleared.failed += !begun;
     return begun;
 }
@@ -580,7 +586,11 @@ static void woken(void *arg)
 
 void janitor_wake(struct janitor *janitor)
 {
-    if (janitor && !atomic_exchange(&janitor->woken, true))
+    if (!janitor)
+        return;
+
+    bool was_woken = atomic_exchange(&janitor->woken, true);
+    if (!was_woken)
         loop_post(janitor->worker->loop, &janitor->wakeup);
 }
 

@@ -112,7 +112,8 @@ void key_walk_advance(void *arg)
 
     while (!walk->stopped && walk->next < walk->count && walk->in_progress < walk->concurrency) {
         const struct key_walk_key *key = &walk->page[walk->next++];
-        walk->in_progress += walk->begin(walk->arg, &key->key, key->reason);
+        bool begun = walk->begin(walk->arg, &key->key, key->reason);
+        walk->in_progress += begun;
     }
     if (!walk->stopped && walk->next < walk->count)
         return;
@@ -122,7 +123,8 @@ void key_walk_advance(void *arg)
     } else if (walk->in_progress == 0) {
         walk->running = false;
         loop_timer_clear(walk->timer);
-        walk->ended(walk->arg, index_cursor_end(&walk->cursor));
+        enum status st = index_cursor_end(&walk->cursor);
+        walk->ended(walk->arg, st);
     }
 }
 

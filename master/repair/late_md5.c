@@ -174,20 +174,27 @@ static void job_commit(struct job *job)
     bool computed = job->md5[0] && !entry->rec.md5[0];
     enum status st = index_get_meta(index, &entry->key, &entry->rec, &text, &meta);
 
-    if ((st && st != ST_NOT_FOUND) || !update_record(job)) {
+    if (st && st != ST_NOT_FOUND) {
         job_end(job, true);
-    } else {
-        index_change_begin(&entry->change, entry->worker->loop, job_committed, job);
-        index_change_record(&entry->change, &entry->key, &entry->rec);
-        if (computed && !st) {
-            index_change_meta(&entry->change, &entry->key, &entry->rec, &meta);
-            /* The latest event of a noncurrent version's key is about another version. */
-            if (!key_is_internal(entry->key.bytes, entry->key.len))
-                index_change_event(&entry->change, CHANGES_MD5, &entry->key,
-                                   meta_client_size(&meta), job->md5);
-        }
-        index_commit(index, &entry->change);
+        return;
     }
+
+    bool has_changed = update_record(job);
+    if (!has_changed) {
+        job_end(job, true);
+        return;
+    }
+
+    index_change_begin(&entry->change, entry->worker->loop, job_committed, job);
+    index_change_record(&entry->change, &entry->key, &entry->rec);
+    if (computed && !st) {
+        index_change_meta(&entry->change, &entry->key, &entry->rec, &meta);
+        /* The latest event of a noncurrent version's key is about another version. */
+        if (!key_is_internal(entry->key.bytes, entry->key.len))
+            index_change_event(&entry->change, CHANGES_MD5, &entry->key, meta_client_size(&meta),
+                               job->md5);
+    }
+    index_commit(index, &entry->change);
 }
 
 static void job_lock(void *arg)
@@ -196,8 +203,10 @@ static void job_lock(void *arg)
     enum status st = locked_record_open(&job->entry);
     job->message.fn = job_lock;
     if (!job->entry.locked) {
-        if (job->late->stopped ||
-            !locked_record_retry(&job->entry, &job->message, LOCK_TRIES, LOCK_PAUSE_MS))
+        bool retries = false;
+        if (!job->late->stopped)
+            retries = locked_record_retry(&job->entry, &job->message, LOCK_TRIES, LOCK_PAUSE_MS);
+        if (!retries)
             job_end(job, true);
     } else if (st || !is_same_object(job, &job->entry.rec)) {
         job_end(job, st != ST_OK);
@@ -226,8 +235,10 @@ static void responded(void *arg, struct http_call *call, enum status st)
     job->call = NULL;
 
     /* A volume that does not know this master accepts no MD5 from it, and computes its own. */
-    if (http == 403 && job->sets && ask(job, false))
-        return;
+    if (http == 403 && job->sets) {
+        if (ask(job, false))
+            return;
+    }
 
     if (has_md5 && !job->md5[0])
         memcpy(job->md5, md5, sizeof md5);
@@ -286,8 +297,10 @@ static void ask_next(struct job *job)
             (readable && !volumes_support(volumes, location, FEATURE_LATE_MD5)))
             continue;
 
-        if (readable && ask(job, job->digest[0]))
-            return;
+        if (readable) {
+            if (ask(job, job->digest[0]))
+                return;
+        }
         job->unreached |= UINT64_C(1) << current_replica(job);
     }
 
@@ -327,10 +340,9 @@ static unsigned compute_timeout(struct job *job)
 {
     SCOPED_BUF text = BUF_INIT;
     struct meta meta;
-    bool sized = !index_get_meta(master_of(job)->index, &job->entry.key, &job->rec, &text, &meta);
-    return sized ? (unsigned)MIN(COMPUTE_MS + meta.stored_size / BYTES_PER_MS,
-                                 (uint64_t)COMPUTE_MAX_MS)
-                 : COMPUTE_MAX_MS;
+    if (index_get_meta(master_of(job)->index, &job->entry.key, &job->rec, &text, &meta))
+        return COMPUTE_MAX_MS;
+    return (unsigned)MIN(COMPUTE_MS + meta.stored_size / BYTES_PER_MS, (uint64_t)COMPUTE_MAX_MS);
 }
 
 /* Starts the first request, unless the master must first check its volumes or find a leader. */
@@ -443,8 +455,9 @@ static bool can_retry(const struct master *master, const struct key *key)
 
     uint64_t replicas = form_files(rec.labels, rec.location_count, NO_CODE);
     uint64_t readable = replicas & evidence_files_on(master->volumes, &rec, volume_readable);
-    return rec.md5[0] || !replicas ? readable == replicas
-                                   : (readable & ~record_bad_bits(&rec)) != 0;
+    if (rec.md5[0] || !replicas)
+        return readable == replicas;
+    return (readable & ~record_bad_bits(&rec)) != 0;
 }
 
 /* Starts a job for the janitor if fewer than `limit` are running. Retries get only half of those,
@@ -453,12 +466,15 @@ static bool add_background_job(struct late_md5 *late, struct slot *slot, const s
                                unsigned limit)
 {
     bool has_failed = md5_retries_failed_ms(&late->retries, key);
-    if ((has_failed && !can_retry(late->worker->master, key)) ||
-        !md5_retries_may_start(&late->retries, key, loop_now_ms()))
+    if (has_failed && !can_retry(late->worker->master, key))
+        return false;
+    if (!md5_retries_may_start(&late->retries, key, loop_now_ms()))
         return false;
 
     bool must_wait = late->running >= limit || (has_failed && running_retries(late) >= limit / 2);
-    return must_wait || add_job(late, slot, key);
+    if (must_wait)
+        return true;
+    return add_job(late, slot, key);
 }
 
 /* Starts a job for a request, which does not wait for the janitor's next retry. */
@@ -468,7 +484,9 @@ static bool add_demanded_job(struct late_md5 *late, struct slot *slot, const str
     uint64_t failed_ms = md5_retries_failed_ms(&late->retries, key);
     if (failed_ms && loop_now_ms() < failed_ms + DEMAND_RETRY_MS)
         return false;
-    return late->running >= limit || add_job(late, slot, key);
+    if (late->running >= limit)
+        return true;
+    return add_job(late, slot, key);
 }
 
 /* Calls `add` unless the key has a job. Returns true if the key has a job now, or can get one when
@@ -479,7 +497,9 @@ static bool request_job(struct late_md5 *late, const struct key *key, unsigned l
 {
     (void)pthread_mutex_lock(&late->lock);
     struct slot *slot = find_slot(late, key);
-    bool coming = !late->stopped && (!slot || slot->running || add(late, slot, key, limit));
+    bool coming = !late->stopped;
+    if (coming && slot && !slot->running)
+        coming = add(late, slot, key, limit);
     (void)pthread_mutex_unlock(&late->lock);
     return coming;
 }
@@ -497,7 +517,10 @@ bool late_md5_demand(struct master *master, const struct key *key)
 
     bool pending = !index_get_all(master->index, key, &rec) && record_awaits_md5(&rec);
     record_free(&rec);
-    return pending && request_job(master->late_md5, key, JOBS_MAX, add_demanded_job);
+    if (!pending)
+        return false;
+
+    return request_job(master->late_md5, key, JOBS_MAX, add_demanded_job);
 }
 
 /* --- Waiting --- */
@@ -533,7 +556,9 @@ void late_md5_wait_eager(struct worker *worker, const struct key *key,
     }
 
     struct wait *wait = malloc(sizeof *wait);
-    struct loop_timer *timer = wait ? loop_timer_new(worker->loop, poll_md5, wait) : NULL;
+    struct loop_timer *timer = NULL;
+    if (wait)
+        timer = loop_timer_new(worker->loop, poll_md5, wait);
     if (!timer) {
         free(wait);
         done(arg, ST_NO_MEMORY);

@@ -8,7 +8,9 @@ enum status locked_record_open(struct locked_record *entry)
 {
     struct master *master = entry->worker->master;
     entry->locked = keylock_try_background(master->locks, &entry->key);
-    return entry->locked ? index_get_all(master->index, &entry->key, &entry->rec) : ST_BUSY;
+    if (!entry->locked)
+        return ST_BUSY;
+    return index_get_all(master->index, &entry->key, &entry->rec);
 }
 
 enum status locked_record_locate(struct index *index, struct key *key, uint64_t generation,
@@ -54,7 +56,8 @@ enum status locked_record_open_version(struct locked_record *entry, uint64_t gen
 bool locked_record_retry(struct locked_record *entry, const struct loop_message *retry,
                          unsigned max_retries, unsigned delay_ms)
 {
-    if (++entry->retries > max_retries)
+    entry->retries++;
+    if (entry->retries > max_retries)
         return false;
 
     if (!entry->timer)

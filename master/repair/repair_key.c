@@ -123,7 +123,9 @@ static void try_lock(void *arg)
     enum status st = locked_record_open(entry);
     if (!entry->locked) {
         bool waits = entry->retries || has_much_garbage(entry);
-        if (!waits || !locked_record_retry(entry, &repair->message, TRIES, PAUSE_MS))
+        if (waits)
+            waits = locked_record_retry(entry, &repair->message, TRIES, PAUSE_MS);
+        if (!waits)
             finish(repair, REPAIR_KEY_BUSY);
         return;
     }
@@ -209,9 +211,15 @@ static void purge(struct repair *repair)
 {
     struct locked_record *entry = &repair->entry;
     uint64_t circumstances = circumstances_of_purge(entry);
-    if (circumstances && !begin_attempt(repair, ATTEMPT_PURGE, circumstances))
+    bool may_purge = true;
+    if (circumstances)
+        may_purge = begin_attempt(repair, ATTEMPT_PURGE, circumstances);
+    if (!may_purge) {
         cleared(repair);
-    else if (purge_start(entry->worker, request, &entry->key, &entry->rec, true, purged, repair))
+        return;
+    }
+
+    if (purge_start(entry->worker, request, &entry->key, &entry->rec, true, purged, repair))
         finish(repair, REPAIR_KEY_LATER);
 }
 
@@ -241,7 +249,10 @@ static void surveyed(void *arg, const struct fanout_response *responses, size_t 
 {
     struct repair *repair = arg;
     uint32_t files = circumstances_of_files(&repair->entry.rec, repair->asked, responses);
-    if (files == repair->attempt.corrupt_files || ++repair->surveys == SURVEYS_MAX) {
+    bool is_unchanged = files == repair->attempt.corrupt_files;
+    if (!is_unchanged)
+        repair->surveys++;
+    if (is_unchanged || repair->surveys == SURVEYS_MAX) {
         no_source(repair, ST_CORRUPT);
         return;
     }
@@ -284,11 +295,15 @@ static void cleared(void *arg)
         rec->since = rec->since ? rec->since : loop_wall_ms();
     }
 
-    repair->checked_replicas =
-        repair->fix_replicas && (rec->state == KEY_LIVE || rec->state == KEY_UNLINKED) &&
+    bool has_object = rec->state == KEY_LIVE || rec->state == KEY_UNLINKED;
+    bool needs_repair =
+        repair->fix_replicas && has_object &&
         (rec->suspect ||
-         (rec->under_replicated && place_copies_would_help(worker, &repair->entry.key, rec))) &&
-        begin_attempt(repair, ATTEMPT_REPAIR, circumstances_of_repair(&repair->entry));
+         (rec->under_replicated && place_copies_would_help(worker, &repair->entry.key, rec)));
+    repair->checked_replicas = false;
+    if (needs_repair)
+        repair->checked_replicas =
+            begin_attempt(repair, ATTEMPT_REPAIR, circumstances_of_repair(&repair->entry));
 
     if (!repair->checked_replicas)
         placed(repair, ST_OK, 0, 0);

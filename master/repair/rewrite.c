@@ -131,8 +131,13 @@ static bool start_writing(struct rewrite *rewrite)
 static void intent_saved(void *arg, enum status st)
 {
     struct rewrite *rewrite = arg;
-    if (st || !start_writing(rewrite))
-        written(rewrite, st ? st : ST_NO_MEMORY);
+    if (st) {
+        written(rewrite, st);
+        return;
+    }
+
+    if (!start_writing(rewrite))
+        written(rewrite, ST_NO_MEMORY);
 }
 
 /* Makes the bad replicas that can be written the targets. Returns false if there are none. */
@@ -162,7 +167,9 @@ static bool add_location(struct volumes *volumes, const struct key *key, struct 
                             record_has_file(rec, replica_at(ranked[best].location))))
         best++;
 
-    bool added = best < count && !record_add_file(rec, replica_at(ranked[best].location));
+    bool added = false;
+    if (best < count)
+        added = !record_add_file(rec, replica_at(ranked[best].location));
     if (added) {
         record_drop_garbage(rec, rec->generation, replica_at(ranked[best].location));
         rec->bad.missing |= record_file_bit(rec, replica_at(ranked[best].location));
@@ -183,7 +190,10 @@ static bool begin(struct rewrite *rewrite, const struct key *key)
 
     if (choose_targets(rewrite))
         return start_writing(rewrite);
-    if (!add_location(master->volumes, key, rec) || !choose_targets(rewrite))
+
+    if (!add_location(master->volumes, key, rec))
+        return false;
+    if (!choose_targets(rewrite))
         return false;
 
     index_change_begin(&rewrite->change, rewrite->worker->loop, intent_saved, rewrite);
@@ -196,7 +206,10 @@ bool rewrite_start(struct worker *worker, const char *request, const struct key 
                    struct record *rec, void (*done)(void *arg, bool stored), void *arg)
 {
     bool is_sidecar = key_is_sidecar(key);
-    struct rewrite *rewrite = is_sidecar || key_is_settings(key) ? malloc(sizeof *rewrite) : NULL;
+    if (!is_sidecar && !key_is_settings(key))
+        return false;
+
+    struct rewrite *rewrite = malloc(sizeof *rewrite);
     if (!rewrite)
         return false;
 
@@ -207,8 +220,9 @@ bool rewrite_start(struct worker *worker, const char *request, const struct key 
                                 .done = done,
                                 .arg = arg};
 
-    if (begin(rewrite, key))
-        return true;
-    rewrite_free(rewrite);
-    return false;
+    if (!begin(rewrite, key)) {
+        rewrite_free(rewrite);
+        return false;
+    }
+    return true;
 }

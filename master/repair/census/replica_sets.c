@@ -130,9 +130,12 @@ static bool grow_slots(struct set_table *table)
 static struct set *table_add(struct set_table *table, const struct set *set, size_t max_bytes)
 {
     size_t size = size_of(set);
-    if (table->used + size > max_bytes ||
-        (2 * table->count == table->slot_count && !grow_slots(table)))
+    if (table->used + size > max_bytes)
         return NULL;
+    if (2 * table->count == table->slot_count) {
+        if (!grow_slots(table))
+            return NULL;
+    }
 
     if (!table->sets || table->used + size > table->capacity) {
         size_t capacity = 2 * (table->used + size);
@@ -233,8 +236,11 @@ static void merge_sets(struct replica_sets *sets)
         for (size_t kind = 0; same && kind < KEY_KINDS; kind++)
             sets->forgotten |=
                 __builtin_add_overflow(same->keys[kind], set->keys[kind], &same->keys[kind]);
-        if (!same && !table_add(&sets->table, set, sets->max_bytes))
-            sets->forgotten = true;
+
+        if (!same) {
+            const struct set *added = table_add(&sets->table, set, sets->max_bytes);
+            sets->forgotten |= !added;
+        }
     }
 
     table_free(&old);
@@ -326,7 +332,11 @@ static struct set *set_of(struct replica_sets *sets, const struct record_view *v
     normalize(sets, set);
 
     struct set *found = table_find(&sets->table, set);
-    if (!found && (found = table_add(&sets->table, set, sets->max_bytes)))
+    if (found)
+        return found;
+
+    found = table_add(&sets->table, set, sets->max_bytes);
+    if (found)
         judge_set(sets, found);
     return found;
 }
@@ -336,9 +346,13 @@ void replica_sets_add(struct replica_sets *sets, const struct record_view *view,
                       struct census_count counts[KEY_KINDS])
 {
     struct set *set = set_of(sets, view, work);
-    if (!set || ++set->keys[kind] == 0)
+    if (set)
+        set->keys[kind]++;
+    if (!set || set->keys[kind] == 0) /* The set did not fit, or its count has overflowed. */
         sets->forgotten = true;
-    add_keys(&counts[kind], set ? set->verdict : judge(sets, FILES_OF(view), work), 1);
+
+    struct verdict verdict = set ? set->verdict : judge(sets, FILES_OF(view), work);
+    add_keys(&counts[kind], verdict, 1);
 }
 
 /* Reads the condition of every location. Returns false if merged locations have come to differ. */
@@ -361,8 +375,11 @@ static bool read_conditions(struct replica_sets *sets)
  * The table does not know which keys those are. */
 bool replica_sets_update(struct replica_sets *sets, struct census_count counts[KEY_KINDS])
 {
-    if (sets->forgotten || !read_conditions(sets) ||
-        sets->sweeps != redundancy_sweep_stamp(sets->volumes))
+    if (sets->forgotten)
+        return false;
+    if (!read_conditions(sets))
+        return false;
+    if (sets->sweeps != redundancy_sweep_stamp(sets->volumes))
         return false;
 
     for (struct census_count *count = counts; count < counts + KEY_KINDS; count++) {
@@ -399,10 +416,11 @@ struct replica_sets *replica_sets_new(struct volumes *volumes, unsigned wanted, 
                                   .max_bytes = max_bytes,
                                   .sweeps = redundancy_sweep_stamp(volumes),
                                   .names = intern_new()};
-    if (sets->names)
-        return sets;
-    free(sets);
-    return NULL;
+    if (!sets->names) {
+        free(sets);
+        return NULL;
+    }
+    return sets;
 }
 
 void replica_sets_free(struct replica_sets *sets)

@@ -196,7 +196,8 @@ static void end_pass(void *arg, enum status st)
     struct conversion_job *job = arg;
     struct pass *pass = &job->pass;
 
-    bool saw_all = !index_cursor_end(&job->metas) && !st && !job->walk.stopped;
+    enum status metas_st = index_cursor_end(&job->metas);
+    bool saw_all = !metas_st && !st && !job->walk.stopped;
     job->timed.running = false;
     pass->is_clean = saw_all && !pass->yielded && !pass->setbacks;
     conversion_note_repair(job->master->conversion, false);
@@ -238,8 +239,9 @@ static void tick(void *arg)
     else if (!job->timed.running && is_pass_due(job))
         begin_pass_if_needed(job);
 
-    if (job->is_urgent && job->timed.running && (job->pass.converted || !job->doublings) &&
-        job->pass.setbacks_in_a_row < STUCK_SETBACKS && conversion_is_possible(job->master, why))
+    bool makes_progress = job->timed.running && (job->pass.converted || !job->doublings) &&
+                          job->pass.setbacks_in_a_row < STUCK_SETBACKS;
+    if (job->is_urgent && makes_progress && conversion_is_possible(job->master, why))
         conversion_note_freeing(job->master->conversion);
 
     loop_timer_set(job->timed.timer, tick_interval_ms(job));

@@ -167,7 +167,8 @@ static void watch(void *arg)
 {
     struct convert *convert = arg;
     assert(convert->pending);
-    if (must_yield(convert, ++convert->ticks % LOSS_CHECK_TICKS == 0))
+    convert->ticks++;
+    if (must_yield(convert, convert->ticks % LOSS_CHECK_TICKS == 0))
         abandon(convert);
     else
         loop_timer_set(convert->watch, WATCH_MS);
@@ -186,7 +187,10 @@ static struct fragment_source next_replica(struct target *target)
     for (size_t i = 0; i < plan->source_count; i++)
         if (!strcmp(plan->sources[i].location, target->file.location))
             first = i;
-    return plan->sources[(first + target->attempts++) % plan->source_count];
+
+    size_t next = (first + target->attempts) % plan->source_count;
+    target->attempts++;
+    return plan->sources[next];
 }
 
 static size_t list_sources(struct target *target, struct fragment_source *sources)
@@ -309,7 +313,9 @@ static enum status replace_files(struct convert *convert)
 
     place_result_flags(rec, false, false);
     enum status st = record_set_manifest(rec, &plan->manifest);
-    return st ? st : place_result_files(rec, files, plan->count, convert->master->config->grace_ms);
+    if (st)
+        return st;
+    return place_result_files(rec, files, plan->count, convert->master->config->grace_ms);
 }
 
 static void committed(void *arg, enum status st)
@@ -382,9 +388,13 @@ static void begin_form(struct convert *convert)
     struct locked_record *entry = &convert->entry;
     struct record *rec = &entry->rec;
     convert->loss_count = volumes_loss_count(convert->master->volumes);
-    if (!conversion_wants_record(convert->master->config, &entry->key, rec, meta_of(convert)) ||
-        must_yield(convert, false) ||
-        !conversion_plan_make(plan, entry, convert->meta.stored_size, &convert->result)) {
+    bool continues =
+        conversion_wants_record(convert->master->config, &entry->key, rec, meta_of(convert));
+    if (continues)
+        continues = !must_yield(convert, false);
+    if (continues)
+        continues = conversion_plan_make(plan, entry, convert->meta.stored_size, &convert->result);
+    if (!continues) {
         finish(convert, ST_OK);
         return;
     }
@@ -409,9 +419,10 @@ static void try_lock(void *arg)
     struct convert *convert = arg;
     struct locked_record *entry = &convert->entry;
     enum status st = locked_record_open(entry);
-    if (!entry->locked && locked_record_retry(entry, &convert->start, LOCK_TRIES, LOCK_PAUSE_MS))
-        return;
     if (!entry->locked) {
+        if (locked_record_retry(entry, &convert->start, LOCK_TRIES, LOCK_PAUSE_MS))
+            return;
+
         set_outcome(convert, CONVERSION_YIELDED, "the key is being changed or repaired");
         finish(convert, ST_OK);
         return;
@@ -433,7 +444,11 @@ bool convert_key_start(struct worker *worker, const char *request, const struct 
                        convert_key_done *done, void *arg)
 {
     struct convert *convert = calloc(1, sizeof *convert);
-    if (!convert || !(convert->watch = loop_timer_new(worker->loop, watch, convert))) {
+    if (!convert)
+        return false;
+
+    convert->watch = loop_timer_new(worker->loop, watch, convert);
+    if (!convert->watch) {
         free(convert);
         return false;
     }
