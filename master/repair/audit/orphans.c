@@ -349,14 +349,12 @@ static void add_directory(struct lister *lister, const char *directory)
 
     bool is_disk =
         depth == 1 && strncmp(directory, "sv", 2) == 0 && strlen(directory) == strlen("svXX");
-    if (lister->orphans->has_branches) {
-        if (depth < DEPTH_MAX)
-            buf_addf(&lister->stack, "%s%s/%c", path, directory, 0);
-    } else if (is_disk) {
+    bool is_branch = strlen(directory) == 2 && strspn(directory, "0123456789abcdef") == 2;
+    bool descends = lister->orphans->has_branches ? depth < DEPTH_MAX : is_disk;
+    if (descends)
         buf_addf(&lister->stack, "%s%s/%c", path, directory, 0);
-    } else if (strlen(directory) == 2 && strspn(directory, "0123456789abcdef") == 2) {
+    else if (!lister->orphans->has_branches && is_branch)
         add_branch(lister, strtoul(directory, NULL, 16));
-    }
 }
 
 /* Handles one entry of a listing. Returns true if a request was started. */
@@ -473,10 +471,10 @@ static void list_directory(struct lister *lister)
     };
 
     orphans->allowance--;
-    bool has_started = false;
+    const struct http_call *call = NULL;
     if (buf_ok(&url) && buf_ok(&lister->path))
-        has_started = http_call_start(worker->client, &spec);
-    if (has_started) {
+        call = http_call_start(worker->client, &spec);
+    if (call) {
         lister->state = LISTER_WAITING;
     } else {
         log_skipped(lister, "out of memory");
