@@ -257,6 +257,7 @@ static bool read_s3_address(struct config *config)
     if (!check_address("s3", config->s3, address_parse_listener(&address, config->s3),
                        "PORT or ADDRESS:PORT, such as 9000 or 0.0.0.0:9000"))
         return false;
+
     (void)snprintf(config->s3_listen, sizeof config->s3_listen, "%s",
                    *address.host ? address.host : config->listen);
     config->s3_port = address.port;
@@ -275,6 +276,7 @@ static bool read_join(struct config *config)
                        address.port ? "" : ":3000");
         why = address_volume_name(text, strlen(text), config->join_address);
     }
+
     return check_address("join", config->join, why,
                          "http://HOST:PORT of one master, or https://HOST:PORT with --tls-cert");
 }
@@ -286,6 +288,7 @@ static bool read_advertise(char *text)
     if (!check_address("advertise", text, address_parse(&address, text, strlen(text), ADDRESS_PATH),
                        "HOST:PORT"))
         return false;
+
     memmove(text, address.text, (size_t)address.len);
     text[address.len] = 0;
     return true;
@@ -303,6 +306,7 @@ static bool read_etcd_address(char *text)
         why = "it must begin with http:// or https://";
     if (!check_address("cluster", text, why, "http://HOST:2379,..."))
         return false;
+
     char url[ADDRESS_URL_SIZE];
     int len = snprintf(url, sizeof url, "%s://%.*s", address.scheme, address.len, address.text);
     memcpy(text, url, (size_t)len + 1);
@@ -323,11 +327,13 @@ static bool read_fallback(struct config *config)
     config->fallback_url[0] = 0;
     if (!*text)
         return true;
+
     text = memmove(config->fallback, text, strlen(text) + 1);
     const char *why = address_parse(&address, text, strlen(text),
                                     ADDRESS_PATH | ADDRESS_ANY_SCHEME | ADDRESS_EXTRAS);
     if (!check_address("fallback", text, why, "[https://]HOST[:PORT][/PATH]"))
         return false;
+
     int len = strchr(text, '?') ? (int)strlen(address.text) : address.len;
     (void)snprintf(config->fallback_url, sizeof config->fallback_url, "%s://%.*s",
                    *address.scheme ? address.scheme : "http", len, address.text);
@@ -343,6 +349,7 @@ static bool read_origin(char *text)
     if (!check_address("cors", text, origin_normalize(text, origin),
                        "origins with their scheme, such as https://app.example, or '*'"))
         return false;
+
     (void)snprintf(text, strlen(text) + 1, "%s", origin);
     return true;
 }
@@ -356,6 +363,7 @@ static bool read_s3_url(char *text)
         why = "the scheme must be http or https";
     if (!check_address("s3-url", text, why, "http[s]://HOST[:PORT], such as https://s3.example"))
         return false;
+
     (void)snprintf(text, strlen(text) + 1, "%s", url);
     return true;
 }
@@ -367,6 +375,7 @@ static bool read_s3_domain(char *text)
     if (!check_address("s3-domain", text, origin_domain(text, domain),
                        "one domain name, such as s3.example for the host BUCKET.s3.example"))
         return false;
+
     (void)snprintf(text, strlen(text) + 1, "%s", domain);
     return true;
 }
@@ -378,6 +387,7 @@ static bool read_erasure(struct config *config)
     if (why)
         (void)fprintf(stderr, "larder-master: --erasure: '%s' is not a valid code: %s. %s.\n", text,
                       why, CODE_OPTION_ADVICE);
+
     config->converts = text != NULL;
     return !why;
 }
@@ -395,10 +405,12 @@ static bool finish_settings(struct config *config)
 {
     config->overwrite = overwrite == OPTION_ON;
     config->s3_overwrite = overwrite != OPTION_OFF;
+
     if (config->min_replicas == 0)
         config->min_replicas = config->replicas / 2 + 1;
     if (config->min_replicas > config->replicas)
         return usage_error("--min-replicas cannot be greater than --replicas");
+
     return read_erasure(config) && read_fallback(config);
 }
 
@@ -406,6 +418,7 @@ static bool check_access_log(struct config *config)
 {
     if (config->access_log && !options_drop_if_empty(&config->access_log_dir))
         return usage_error("--access-log needs --access-log-dir DIR, the directory for its files");
+
     return config->access_log_bytes >= 128 << 10 ||
            usage_error(
                "--access-log-size must be at least 128KiB; to log nothing, use --access-log off");
@@ -417,6 +430,7 @@ static bool check_oidc(struct config *config)
     if (!oidc_options_check(&config->oidc, &why) || !oidc_extra_parse(&config->oidc, &why) ||
         !oidc_options_check_files(&config->oidc, &why))
         return usage_error(buf_text(&why));
+
     return !config->oidc.issuer || (config->credentials && secret_is_set()) ||
            usage_error("--oidc-issuer needs --credentials FILE and --secret FILE");
 }
@@ -429,12 +443,14 @@ static bool finish_config(struct config *config)
         return usage_error("--db DIR is required; it names the directory of the index");
     if (!finish_settings(config) || !check_access_log(config) || !read_wake_hours(config))
         return false;
+
     if ((!config->listen && !(config->listen = strdup("127.0.0.1"))) ||
         (!config->cluster_prefix && !(config->cluster_prefix = strdup("/larder"))))
         return usage_error("out of memory");
     address_trim_host(config->listen);
     if (config->s3 && !read_s3_address(config))
         return false;
+
     for (size_t i = 0; i < config->cluster.count; i++)
         if (!read_etcd_address(config->cluster.items[i]))
             return false;
@@ -447,11 +463,13 @@ static bool finish_config(struct config *config)
                            "ADDRESS or ADDRESS/BITS, such as 10.0.0.5 or fd00::/64"))
             return false;
     }
+
     (void)options_drop_if_empty(&config->webhooks);
     if (options_drop_if_empty(&config->s3_domain) && !read_s3_domain(config->s3_domain))
         return false;
     if (options_drop_if_empty(&config->s3_url) && !read_s3_url(config->s3_url))
         return false;
+
     char secret_error[SECRET_WHY];
     if (options_drop_if_empty(&config->previous_secret) && !config->secret)
         return usage_error("--previous-secret needs the new secret in --secret FILE");
@@ -462,9 +480,11 @@ static bool finish_config(struct config *config)
         return usage_error(secret_error);
     if (options_drop_if_empty(&config->socket_dir) && !secret_is_set())
         return usage_error("--socket-dir requires --secret");
+
     char why[HTTP_TLS_WHY_SIZE];
     if (!http_tls_setup(&config->tls, why))
         return usage_error(why);
+
     return check_oidc(config) &&
            (!options_drop_if_empty(&config->advertise) || read_advertise(config->advertise)) &&
            (!config->join || read_join(config));
@@ -476,6 +496,7 @@ enum options_result config_read(struct config *config, int argc, char **argv, in
     parsed = defaults;
     overwrite = OPTION_UNSET;
     parsed.threads = cores > 0 ? (unsigned)cores : 1;
+
     enum options_result result = options_parse(&program, argc, argv, rest);
     if (result == OPTIONS_OK && !finish_config(&parsed))
         result = OPTIONS_BAD;
@@ -503,6 +524,7 @@ void config_settings(const struct config *config, char *text, size_t size)
         (void)snprintf(abandon, sizeof abandon, " --abandon-after=%ums", config->abandon_after_ms);
     if (config->lifecycle_day_ms != DAY_MS)
         (void)snprintf(day, sizeof day, " --lifecycle-day=%ums", config->lifecycle_day_ms);
+
     (void)snprintf(
         text, size, "--replicas=%u --subvolumes=%u%s%s%s%s%s%s%s%s%s%s%s%s", config->replicas,
         config->subvolumes, erasure, minimum, max_value, abandon, day,
@@ -517,6 +539,7 @@ bool config_adopt(struct config *config, const char *settings)
     static const char *const names[] = {
         "replicas", "subvolumes", "min-replicas",  "max-value",     "overwrite", "protect",
         "md5sum",   "fallback",   "abandon-after", "lifecycle-day", "erasure"};
+
     bool ok = true;
     if (!options_was_set(&program, "min-replicas"))
         parsed.min_replicas = 0;
@@ -526,6 +549,7 @@ bool config_adopt(struct config *config, const char *settings)
             if (strlen(names[i]) == strcspn(word, "= ") &&
                 !strncmp(word, names[i], strlen(names[i])) && !options_was_set(&program, names[i]))
                 ok = options_config(&program, word, strcspn(word, " "), "the store's settings");
+
     ok = ok && finish_settings(&parsed);
     *config = parsed;
     return ok;
@@ -539,6 +563,7 @@ void config_address(const struct config *config, unsigned port, char *address, s
         (void)gethostname(name, sizeof name - 1);
         host = name;
     }
+
     if (config->advertise)
         (void)snprintf(address, size, "%s", config->advertise);
     else

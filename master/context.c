@@ -7,6 +7,7 @@ static void visit_next(void *arg)
     struct master *master = visit->master;
     if (visit->each)
         visit->each(visit->arg, &master->workers[visit->visited]);
+
     if (++visit->visited < master->worker_count) {
         loop_post(master->workers[visit->visited].loop, &visit->message);
     } else if (visit->home) {

@@ -121,6 +121,7 @@ static enum status call_source(struct copy_job *job)
         .done = copy_source_ended,
         .arg = job,
         .stall_ms = copy_timeout_ms(job->spec.worker) + (unsigned)verify_ms};
+
     job->next_source++;
     job->call = volume_request(job->spec.worker, source(job), buf_text(&job->path), &spec);
     return job->call ? ST_OK : ST_NO_MEMORY;
@@ -133,6 +134,7 @@ static void copy_from_next(struct copy_job *job)
     buf_clear(&job->pending);
     job->pending_used = 0;
     job->source_ended = false;
+
     enum status st = job->next_source < job->spec.source_count ? call_source(job) : job->st;
     if (st)
         copy_finish(job, st, 0);
@@ -146,6 +148,7 @@ static void copy_resume(void *arg)
         replicate_data(job->rep, buf_text(&job->pending) + job->pending_used, left);
     if (job->pending_used < job->pending.len)
         return;
+
     buf_clear(&job->pending);
     job->pending_used = 0;
     if (job->source_ended)
@@ -177,12 +180,14 @@ static void take_index_headers(struct copy_job *job)
 {
     SCOPED_BUF lines = BUF_INIT;
     buf_adds(&lines, job->spec.meta->headers);
+
     char *at = buf_ok(&lines) ? lines.data : NULL;
     for (const char *name, *value; at && stored_headers_next(&at, &name, &value);)
         if (strcmp(name, "Content-Type") == 0)
             buf_adds(&job->type, value);
         else
             stored_headers_collect(&job->headers, name, value);
+
     job->headers.failed |= !buf_ok(&lines);
 }
 
@@ -194,6 +199,7 @@ static bool lacks_index_header(const struct copy_job *job, const struct http_cal
 {
     SCOPED_BUF lines = BUF_INIT;
     buf_adds(&lines, job->spec.meta->headers);
+
     bool lacks = !buf_ok(&lines);
     char *at = lines.data;
     for (const char *name, *value; !lacks && stored_headers_next(&at, &name, &value);) {
@@ -231,6 +237,7 @@ static void take_headers(struct copy_job *job)
     const char *type = http_call_header(job->call, "Content-Type");
     buf_clear(&job->type);
     buf_clear(&job->headers);
+
     job->index_headers =
         job->spec.meta && !job->index_headers_refused && !source_has_missing_label(job) &&
         !source_has_missing_headers(job) &&
@@ -254,6 +261,7 @@ static bool start_replicas(struct copy_job *job)
     const char *length = http_call_header(job->call, "Content-Length");
     bool checked_there = targets_verify(&job->spec);
     take_headers(job);
+
     const struct replicate_spec spec = {
         .worker = job->spec.worker,
         .request = job->spec.request,
@@ -275,6 +283,7 @@ static bool start_replicas(struct copy_job *job)
         .done = copy_replicated,
         .arg = job,
     };
+
     if (buf_ok(&job->type) && buf_ok(&job->headers))
         job->rep = replicate_start(&spec);
     return job->rep != NULL;
@@ -285,6 +294,7 @@ static bool copy_arrived(void *arg, const char *data, size_t len)
     struct copy_job *job = arg;
     if (http_call_status(job->call) != 200 || (!job->rep && !start_replicas(job)))
         return false;
+
     size_t taken = job->pending.len ? 0 : replicate_data(job->rep, data, len);
     if (taken < len)
         buf_add(&job->pending, data + taken, len - taken);
@@ -313,10 +323,12 @@ static void copy_source_ended(void *arg, struct http_call *call, enum status st)
             replicate_end(job->rep);
         return;
     }
+
     log_event(LOG_WARN, "copy", "request=%s source=%s http=%d error=\"%s\"", job->spec.request,
               source(job), http, status_text(st));
     if (st == ST_UNAVAILABLE || st == ST_PEER_TIMEOUT)
         volumes_failed(job->spec.worker->master->volumes, source(job));
+
     job->st = st;
     if (!st || st == ST_CLOSED) /* ST_CLOSED means that copy_arrived() aborted the transfer. */
         job->st = http_call_status(call) == 404 ? ST_NOT_FOUND : ST_PEER;
@@ -330,6 +342,7 @@ static void copy_replicated(void *arg, enum status st)
         http_call_cancel(job->call);
         job->call = NULL;
     }
+
     if (st == ST_DIGEST) {
         log_event(LOG_ERROR, "copy",
                   "request=%s source=%s error=\"the replica is corrupt: wrong MD5\"",
@@ -338,6 +351,7 @@ static void copy_replicated(void *arg, enum status st)
         copy_from_next(job);
         return;
     }
+
     /* If the targets cannot store the headers either, their replicas are as good as the source. */
     if (st == ST_NOT_IMPLEMENTED && job->index_headers && !meta_is_encrypted(job->spec.meta)) {
         job->index_headers_refused = true;
@@ -345,6 +359,7 @@ static void copy_replicated(void *arg, enum status st)
         copy_from_next(job);
         return;
     }
+
     for (size_t i = 0; i < job->spec.target_count; i++)
         job->stored[i] = replicate_result(job->rep, i) == REPLICA_STORED;
     copy_finish(job, st, replicate_length(job->rep));
@@ -368,6 +383,7 @@ static void copy_fetched(void *arg, const struct fanout_response *responses, siz
                       job->spec.request, job->spec.targets[i]);
         any = any || job->stored[i];
     }
+
     if (any)
         copy_finish(job, ST_OK, job->spec.length);
     else
@@ -381,6 +397,7 @@ static enum status start_fetch(struct copy_job *job)
     const struct copy_spec *spec = &job->spec;
     uint64_t wait_ms = FETCH_MS + copy_timeout_ms(spec->worker) + spec->length / BYTES_PER_MS;
     struct fanout_item *items = calloc(spec->target_count + 1, sizeof *items);
+
     SCOPED_BUF from = BUF_INIT;
     buf_addf(&from, HEADER_COPY_FROM ": %s %s", spec->md5, url_scheme());
     volumes_add_address(spec->worker->master->volumes, spec->sources[0], &from);
@@ -388,9 +405,11 @@ static enum status start_fetch(struct copy_job *job)
     buf_addf(&from, "\n" HEADER_COPY_TIMEOUT ": %u", copy_timeout_ms(spec->worker));
     if (spec->meta)
         buf_addf(&from, "\n" HEADER_TIME ": %" PRIu64, spec->meta->time_ms);
+
     for (size_t i = 0; items && i < spec->target_count; i++)
         items[i] = (struct fanout_item){spec->targets[i], spec->generation, spec->naming,
                                         REPLICA_LABEL, buf_text(&from)};
+
     enum status st = ST_NO_MEMORY;
     if (items && buf_ok(&from))
         st = fanout_start(spec->worker, spec->request, "PUT", spec->key, items, spec->target_count,
@@ -413,6 +432,7 @@ static enum status check_source(struct copy_job *job)
 {
     if (!job->spec.meta || !lacks_index_header(job, NULL))
         return start_fetch(job);
+
     const struct http_call_spec spec = {.method = "HEAD",
                                         .done = source_checked,
                                         .arg = job,
@@ -427,13 +447,16 @@ enum status copy_start(const struct copy_spec *spec)
     struct copy_job *job = calloc(1, sizeof *job);
     if (!job)
         return ST_NO_MEMORY;
+
     job->spec = *spec;
     job->st = ST_PEER;
     job->stored = calloc(spec->target_count + 1, sizeof *job->stored);
+
     enum status st =
         name_path(&job->path, spec->key, spec->generation, spec->naming, REPLICA_LABEL);
     if (!st && !job->stored)
         st = ST_NO_MEMORY;
+
     if (!st)
         st = spec->length > SMALL_OBJECT && targets_verify(spec) && targets_keep_label(spec) &&
                      volumes_kind(volumes, spec->sources[0]) == VOLUME_LARDER

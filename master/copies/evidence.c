@@ -1,4 +1,4 @@
-/* Compares the volumes' responses with a record. See evidence.h. */
+/* Asks the volumes about a record's files, and decides what each response proves. */
 #include "master/copies/evidence.h"
 
 #include <string.h>
@@ -23,6 +23,7 @@ enum status evidence_ask(struct worker *worker, const char *request, const char 
         if (files & file_bit(i))
             items[count++] = (struct fanout_item){rec->locations[i], rec->generation, rec->naming,
                                                   rec->labels[i], NULL};
+
     return fanout_start(worker, request, method, key, items, count, timeout_ms, done, arg);
 }
 
@@ -46,6 +47,7 @@ enum evidence evidence_of(const struct record *rec, struct label label,
         return EVIDENCE_ABSENT;
     if (label_is_fragment(label) && !has_valid_seal(rec, label, response))
         return EVIDENCE_DIFFERENT;
+
     const char *md5 = label_is_fragment(label) ? response->manifest.md5 : response->md5;
     if (!rec->md5[0] || !md5[0])
         return EVIDENCE_PLAUSIBLE;

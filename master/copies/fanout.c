@@ -67,8 +67,10 @@ static void read_response(struct fanout_response *response, const struct http_ca
     response->length = length ? strtoll(length, NULL, 10) : -1;
     if (!md5 || md5_parse(md5, response->md5))
         response->md5[0] = 0;
+
     response->keeps_labels = http_call_header(call, STORED_ENCRYPTED);
     response->is_quarantined = http_call_header(call, HEADER_QUARANTINED);
+
     const char *seal = http_call_header(call, HEADER_MANIFEST);
     response->is_sealed = seal && manifest_parse(seal, strlen(seal), &response->manifest);
     response->is_unverified = response->is_sealed && http_call_header(call, HEADER_UNVERIFIED);
@@ -84,6 +86,7 @@ static void log_failure(const struct fanout_call *slot, struct http_call *call, 
     size_t len;
     const char *body = st ? "" : http_call_body(call, &len);
     len = strcspn(body, "\n");
+
     log_event(LOG_WARN, slot->fanout->fetches ? "copy" : "ask",
               "request=%s place=%s http=%d error=\"%s\" said=\"%.*s\"", slot->fanout->request,
               slot->location, st ? 0 : http_call_status(call),
@@ -99,14 +102,17 @@ static void call_done(void *arg, struct http_call *call, enum status st)
     struct fanout_call *slot = arg;
     struct fanout *fanout = slot->fanout;
     struct fanout_response *response = &fanout->responses[slot - fanout->calls];
+
     slot->call = NULL;
     response->st = st;
     if (!st)
         read_response(response, call);
+
     if (st || (fanout->fetches && response->http >= 300))
         log_failure(slot, call, st);
     if (st == ST_UNAVAILABLE || (st == ST_PEER_TIMEOUT && !fanout->fetches))
         volumes_failed(fanout->worker->master->volumes, slot->location);
+
     if (--fanout->left == 0)
         finish(fanout);
 }
@@ -120,6 +126,7 @@ static void on_timer(void *arg)
         struct fanout_call *slot = &fanout->calls[i];
         if (!slot->call || !volumes_unresponsive(fanout->worker->master->volumes, slot->location))
             continue;
+
         http_call_cancel(slot->call);
         slot->call = NULL;
         fanout->responses[i].st = ST_UNAVAILABLE;
@@ -128,6 +135,7 @@ static void on_timer(void *arg)
                   "request=%s place=%s error=\"the volume went down\"", fanout->request,
                   slot->location);
     }
+
     if (fanout->left)
         loop_timer_set(fanout->timer, WATCH_MS);
     else
@@ -153,12 +161,14 @@ static enum status launch(struct fanout_call *slot, const char *method, const st
     char *rest = lines;
     for (size_t i = 0; rest && i < HEADERS_MAX; i++)
         headers[i] = strsep(&rest, "\n");
+
     const struct http_call_spec spec = {.method = method,
                                         .headers = headers,
                                         .small = may_be_batched(worker, method, item->location),
                                         .done = call_done,
                                         .arg = slot,
                                         .timeout_ms = timeout_ms};
+
     SCOPED_BUF path = BUF_INIT;
     enum status st = name_path(&path, key, item->generation, item->naming, item->label);
     if (!st && strcmp(method, "HEAD") != 0 && !master_may_write(worker->master))
@@ -176,6 +186,7 @@ enum status fanout_start(struct worker *worker, const char *request, const char 
     struct fanout *fanout = calloc(1, sizeof *fanout + count * sizeof fanout->calls[0]);
     if (!fanout)
         return ST_NO_MEMORY;
+
     fanout->responses = calloc(count + 1, sizeof *fanout->responses);
     fanout->timer = loop_timer_new(worker->loop, on_timer, fanout);
     if (!fanout->responses || !fanout->timer) {
@@ -184,12 +195,14 @@ enum status fanout_start(struct worker *worker, const char *request, const char 
         free(fanout);
         return ST_NO_MEMORY;
     }
+
     fanout->worker = worker;
     fanout->fetches = strcmp(method, "PUT") == 0;
     fanout->done = done;
     fanout->arg = arg;
     fanout->count = fanout->left = count;
     (void)snprintf(fanout->request, sizeof fanout->request, "%s", request);
+
     for (size_t i = 0; i < count; i++) {
         struct fanout_call *slot = &fanout->calls[i];
         slot->fanout = fanout;
@@ -197,6 +210,7 @@ enum status fanout_start(struct worker *worker, const char *request, const char 
         fanout->responses[i].st = launch(slot, method, key, &items[i], timeout_ms);
         fanout->left -= fanout->responses[i].st != ST_OK;
     }
+
     if (fanout->left == 0 || fanout->fetches || strcmp(method, "DELETE") == 0)
         loop_timer_set(fanout->timer, fanout->left ? WATCH_MS : 0);
     return ST_OK;

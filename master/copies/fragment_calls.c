@@ -88,6 +88,7 @@ bool fragment_headers_fit(const struct meta *meta, struct code code)
         lines += meta->headers[i] == '\n';
     if (stored_headers_find(meta->headers, INDEXED_LABEL, &omitted))
         len -= omitted + strlen(INDEXED_LABEL ": \n");
+
     return lines <= STORED_LINES_MAX && len <= STORED_HEADERS_MAX &&
            len + manifest <= ATTRIBUTE_BYTES;
 }
@@ -110,6 +111,7 @@ static void fail(struct fragment_call *call, enum fragment_outcome outcome, enum
     (void)snprintf(why, sizeof why, "%s cannot %s: %s%.*s", call->location, tasks[call->task].verb,
                    outcome == FRAGMENT_UNREACHABLE ? "it cannot reach " : "",
                    (int)strcspn(cause, "\n"), cause);
+
     log_event(outcome == FRAGMENT_WRONG && !call->votes ? LOG_ERROR : LOG_WARN, "fragments",
               "request=%s error=\"%s\"", call->request, why);
     finish(call, &(struct fragment_result){.outcome = outcome, .st = st, .why = why});
@@ -132,6 +134,7 @@ static void refused(struct fragment_call *call, int status, const char *body)
         {ST_CONFLICT, FRAGMENT_OCCUPIED, NULL},
         {ST_UNAVAILABLE, FRAGMENT_FAILED, NULL},
     };
+
     for (size_t i = 0; i < sizeof refusals / sizeof *refusals; i++)
         if (status == status_http(refusals[i].st)) {
             fail(call, refusals[i].outcome, refusals[i].st,
@@ -151,6 +154,7 @@ static bool read_md5(const struct fragment_call *call, const struct http_call *h
     int status = http_call_status(http);
     if (call->task == FRAGMENT_PROVE)
         return status == 200 && gather_proof_parse(body, len, md5);
+
     const char *text =
         call->task == FRAGMENT_SEAL ? call->expected : http_call_header(http, "Content-MD5");
     return (status == 201 || status == 204) && text && !md5_parse(text, md5);
@@ -164,6 +168,7 @@ static void responded(struct fragment_call *call, const struct http_call *http)
     const char *unreachable = http_call_header(http, HEADER_UNREACHABLE);
     int status = http_call_status(http);
     bool has_md5 = read_md5(call, http, result.md5);
+
     if (has_md5 && call->expected[0] && strcmp(result.md5, call->expected) != 0)
         refused(call, status_http(ST_DIGEST), "");
     else if (has_md5 && call->stores_label && !http_call_header(http, STORED_ENCRYPTED))
@@ -184,6 +189,7 @@ static void call_ended(void *arg, struct http_call *http, enum status st)
 {
     struct fragment_call *call = arg;
     call->http = NULL;
+
     if (st == ST_UNAVAILABLE)
         volumes_failed(call->volumes, call->location);
     if (st)
@@ -253,6 +259,7 @@ static void add_plan(struct buf *url, const struct fragment_call_spec *spec, enu
         else
             url->failed = true;
     }
+
     if (buf_ok(url))
         gather_plan_put(url, &plan);
 }
@@ -270,6 +277,7 @@ static void add_source(struct buf *lines, const struct fragment_call_spec *spec)
 {
     const struct fragment_source *source = source_to_copy(spec);
     const char *md5 = md5_of(spec, source ? source->number : spec->number);
+
     SCOPED_BUF url = BUF_INIT;
     buf_adds(&url, url_scheme());
     volumes_add_address(spec->worker->master->volumes, source ? source->location : spec->location,
@@ -277,6 +285,7 @@ static void add_source(struct buf *lines, const struct fragment_call_spec *spec)
     add_path(&url, spec, source ? source->number : 0);
     if (!source)
         add_plan(&url, spec, spec->number ? GATHER_FRAGMENT : GATHER_OBJECT);
+
     buf_addf(lines, HEADER_COPY_FROM ": %s %s\n", spec->task == FRAGMENT_ENCODE ? "-" : md5,
              buf_text(&url));
     buf_addf(lines, HEADER_COPY_TIMEOUT ": %u\n", stall_ms(spec));
@@ -322,6 +331,7 @@ static void add_headers(struct buf *lines, const struct fragment_call_spec *spec
     }
     if (spec->task == FRAGMENT_SEAL)
         return;
+
     add_source(lines, spec);
     if (spec->task == FRAGMENT_CUT)
         add_range(lines, spec);
@@ -338,9 +348,11 @@ static void send_request(struct fragment_call *call, const struct fragment_call_
         add_plan(&path, spec, GATHER_PROOF);
     else
         add_headers(&lines, spec);
+
     char *rest = buf_ok(&lines) ? lines.data : NULL;
     for (size_t i = 0; rest && *rest && i < VOLUME_REQUEST_HEADERS; i++)
         headers[i] = strsep(&rest, "\n");
+
     const struct http_call_spec request = {.method = tasks[spec->task].method,
                                            .headers = headers,
                                            .repeatable = true,
@@ -360,8 +372,10 @@ static enum status check_spec(const struct fragment_call_spec *spec)
     assert(spec->number <= code_fragments(spec->manifest->code));
     assert(!spec->number == (spec->task == FRAGMENT_PROVE || spec->task == FRAGMENT_DECODE));
     assert(makes_unsealed_fragment(spec) ? !spec->unlinked : md5_of(spec, spec->number)[0]);
+
     if (!master_may_write(spec->worker->master))
         return ST_NOT_LEADER;
+
     bool is_encrypted = spec->meta && meta_is_encrypted(spec->meta);
     if (!volumes_support(spec->worker->master->volumes, spec->location,
                          is_encrypted ? FEATURE_CLIENT_KEYS : FEATURE_FRAGMENTS))
@@ -375,9 +389,11 @@ enum status fragment_call_start(const struct fragment_call_spec *spec, struct fr
     enum status st = check_spec(spec);
     if (st)
         return st;
+
     struct fragment_call *new = malloc(sizeof *new);
     if (!new)
         return ST_NO_MEMORY;
+
     *new = (struct fragment_call){.task = spec->task,
                                   .stores_label = spec->task != FRAGMENT_PROVE &&
                                                   spec->task != FRAGMENT_SEAL && spec->meta &&
@@ -391,12 +407,14 @@ enum status fragment_call_start(const struct fragment_call_spec *spec, struct fr
     (void)snprintf(new->location, sizeof new->location, "%s", spec->location);
     if (!makes_unsealed_fragment(spec))
         memcpy(new->expected, md5_of(spec, spec->number), sizeof new->expected);
+
     if (new->watch)
         send_request(new, spec);
     if (!new->http) {
         fragment_call_cancel(new);
         return ST_NO_MEMORY;
     }
+
     loop_timer_set(new->watch, WATCH_MS);
     if (call)
         *call = new;

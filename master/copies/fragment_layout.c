@@ -69,6 +69,7 @@ static bool assign(struct choice *choice, size_t position, unsigned number)
 {
     if (choice->taken & file_bit(position) || choice->assigned & file_bit(number))
         return false;
+
     choice->taken |= file_bit(position);
     choice->assigned |= file_bit(number);
     return true;
@@ -84,6 +85,7 @@ static uint64_t keep_in_place(struct choice *choice)
     size_t count = choice->spread.count;
     for (size_t at = 0; at < count; at++)
         held[at] = files_at(rec, choice->may_stay, choice->spread.chosen[at]->location);
+
     for (int options = 1; options <= FRAGMENTS_MAX; options++)
         for (size_t at = 0; at < count; at++)
             for (size_t i = 0; i < rec->location_count; i++)
@@ -104,6 +106,7 @@ static bool rule_out_useless(struct choice *choice)
         if (!(choice->taken & file_bit(at)) && !accepts_fragment(choice, location))
             useless |= files_at(choice->rec, choice->may_stay, location->location);
     }
+
     choice->may_stay &= ~useless;
     return useless;
 }
@@ -127,6 +130,7 @@ static void add_targets(struct choice *choice, uint64_t numbers, enum preference
                                                 : preference == ANYWHERE || at + 1 == number;
             if (!suits || !assign(choice, at, number))
                 continue;
+
             struct fragment_target *target = &layout->targets[layout->target_count++];
             memcpy(target->location, file.location, sizeof target->location);
             target->label = file.label;
@@ -144,10 +148,13 @@ enum status fragment_layout_choose(struct volumes *volumes, const struct key *ke
     enum status st = volumes_rank(volumes, key, &ranked, &count);
     if (st)
         return st;
+
     do {
         choose(&choice, ranked, count);
         layout->staying = keep_in_place(&choice);
     } while (rule_out_useless(&choice));
+
+    /* The missing fragments get their targets first. */
     uint64_t present = 0;
     for (size_t i = 0; i < rec->location_count; i++)
         if (existing & file_bit(i))
@@ -155,11 +162,14 @@ enum status fragment_layout_choose(struct volumes *volumes, const struct key *ke
     layout->target_count = 0;
     for (enum preference preference = OWN_FILE; preference <= ANYWHERE; preference++)
         add_targets(&choice, ~present, preference, layout);
+
+    /* The existing fragments may move only to the locations that are writable. */
     for (size_t at = 0; at < choice.spread.count; at++)
         if (!accepts_fragment(&choice, choice.spread.chosen[at]))
             choice.taken |= file_bit(at);
     for (enum preference preference = OWN_FILE; preference <= ANYWHERE; preference++)
         add_targets(&choice, present, preference, layout);
+
     assert((size_t)__builtin_popcountll(layout->staying) + layout->target_count <=
            choice.spread.count);
     free(ranked);
@@ -192,6 +202,7 @@ bool fragments_are_placed(struct volumes *volumes, const struct key *key, const 
     if (fragments_need_repair(volumes, FILES_OF(rec)) ||
         volumes_wanted(volumes, key, rec->location_count, &wanted, &count))
         return false;
+
     for (size_t i = 0; i < count; i++)
         found += files_at(rec, ALL_FILES, wanted[i].location) != 0;
     free(wanted);

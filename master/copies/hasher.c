@@ -1,5 +1,5 @@
 /*
- * Implements the hasher (hasher.h). At most one job runs for a hasher. It hashes the ring slice by
+ * Hashes an upload on a thread pool. At most one job runs for a hasher. It hashes the ring slice by
  * slice, and takes in the bytes that arrive meanwhile, so that a fast upload does not wait for a
  * round trip to the event loop. After each slice, it tells the loop that there is space again. A
  * job ends after SLICES_PER_JOB slices, so that concurrent uploads share the threads.
@@ -83,6 +83,7 @@ static void hash_slices(void *arg)
     for (int i = 0; i < SLICES_PER_JOB && (len = next_slice(hasher)); i++) {
         if (i && !atomic_exchange(&hasher->posted, true))
             loop_post(hasher->worker->loop, &hasher->progress);
+
         const char *slice = hasher->ring + atomic_load(&hasher->position) % hasher->ring_size;
         md5_update(hasher->md5, slice, len);
         block_digest_add(hasher->digest, slice, len);
@@ -115,9 +116,11 @@ static void on_job_done(void *arg)
         hasher_free(hasher);
         return;
     }
+
     /* The pool is gone if the message is delivered while the master shuts down. */
     if (!hasher->worker->master->hashers)
         return;
+
     start_job(hasher);
     hasher->advanced(hasher->arg);
 }
@@ -130,6 +133,7 @@ struct hasher *hasher_new(struct worker *worker, uint64_t length, void (*advance
     struct hasher *hasher = malloc(sizeof *hasher);
     if (!hasher)
         return NULL;
+
     bool is_large = atomic_fetch_add(&hasher_count, 1) < FEW_HASHERS && length >= LARGE_UPLOAD;
     *hasher = (struct hasher){
         .worker = worker,
@@ -143,6 +147,7 @@ struct hasher *hasher_new(struct worker *worker, uint64_t length, void (*advance
         .job = {.run = hash_slices, .done = on_job_done, .arg = hasher, .loop = worker->loop},
         .progress = {.fn = on_progress, .arg = hasher},
     };
+
     if (hasher->ring && hasher->md5 && hasher->digest)
         return hasher;
     hasher_free(hasher);
@@ -153,9 +158,11 @@ void hasher_free(struct hasher *hasher)
 {
     if (!hasher)
         return;
+
     hasher->advanced = NULL;
     if (hasher->working)
         return; /* on_job_done() frees it. */
+
     atomic_fetch_sub(&hasher_count, 1);
     return_ring(hasher->ring);
     md5_free(hasher->md5);

@@ -112,6 +112,7 @@ static void add_location(struct place_copies *job, struct object_file file, bool
     (void)snprintf(loc->location, sizeof loc->location, "%s", file.location);
     loc->label = file.label;
     loc->wanted = wanted;
+
     uint64_t bit = record_file_bit(job->rec, file);
     loc->recorded = bit;
     loc->missing = job->rec->bad.missing & bit;
@@ -162,6 +163,7 @@ static enum status choose_locations(struct place_copies *job)
     enum status st = volumes_rank(job->volumes, job->key, &job->ranked, &job->ranked_count);
     if (st)
         return st;
+
     job->locations = calloc(replicas + rec->location_count + 1, sizeof *job->locations);
     job->sources = calloc(replicas + rec->location_count + 1, sizeof *job->sources);
     job->targets = calloc(replicas + rec->location_count + 1, sizeof *job->targets);
@@ -196,6 +198,7 @@ static void presume_source(struct place_copies *job)
         if (!source && loc->keeps)
             source = loc;
     }
+
     if (source && draining && !job->check_all && job->rec->md5[0] && job->has_meta &&
         job->meta.stored_size <= HTTP_BATCH_OBJECT_MAX) {
         job->presumed = source;
@@ -228,6 +231,7 @@ static enum status check_replicas(struct place_copies *job)
         if (count || check_all || job->presumed)
             break;
     }
+
     job->check_all = count == readable;
     return fanout_start(job->worker, job->request, "HEAD", job->key, items, count, TIMEOUT_MS,
                         place_copies_checked, job);
@@ -255,11 +259,13 @@ static bool apply_responses(struct place_copies *job, const struct fanout_respon
         struct candidate *loc = &job->locations[i];
         if (!loc->checked)
             continue;
+
         loc->seen = !response->st && response->http == 200 &&
                     (!md5[0] || !response->md5[0] || strcmp(md5, response->md5) == 0);
         loc->checked = !response->st && (response->http == 200 || response->http == 404);
         if (loc->seen && response->length > 0)
             job->length = (uint64_t)response->length;
+
         /* A HEAD does not read the content, so it cannot show that a corrupt replica is good again.
          * `corrupt` is cleared only if the replica now counts as missing: the response was a 404,
          * or named a different MD5. */
@@ -269,9 +275,11 @@ static bool apply_responses(struct place_copies *job, const struct fanout_respon
             loc->corrupt = loc->corrupt && loc->seen;
             loc->seen = loc->seen && !loc->corrupt;
         }
+
         found = found || loc->seen;
         response++;
     }
+
     update_bad_replicas(job);
     return found;
 }
@@ -313,6 +321,7 @@ static enum status save_intent(struct place_copies *job)
                                     replica_at(job->locations[i].location));
     if (st)
         return st;
+
     index_change_begin(&job->change, job->worker->loop, place_copies_intent_saved, job);
     index_change_record(&job->change, job->key, rec);
     index_commit(job->worker->master->index, &job->change);
@@ -381,10 +390,12 @@ static enum status update_record(struct place_copies *job)
                 volumes_keeps(job->volumes, loc->location);
         unconfirmed += !loc->seen && !loc->stored;
     }
+
     enum status st = place_result_files(rec, files, count, config->grace_ms);
     if (st)
         return st;
     update_bad_replicas(job);
+
     bool under_replicated =
         kept < config->replicas || kept < count ||
         volumes_spreading(job->volumes, job->key, list, count, config->replicas);
@@ -393,6 +404,7 @@ static enum status update_record(struct place_copies *job)
     if (rec->suspect &&
         place_result_resolves_doubts(job->volumes, rec, ALL_FILES, confirmed_files(job)))
         rec->since = loop_wall_ms();
+
     for (size_t i = 0; i < job->ranked_count && under_replicated; i++)
         if (lacks_space(job, &job->ranked[i]))
             volumes_await_space(job->volumes, job->ranked[i].location, job->meta.stored_size);
@@ -424,6 +436,7 @@ static size_t list_salvage(const struct place_copies *job, struct fragment_sourc
         if (loc->checked && (loc->quarantined || loc->corrupt))
             sources[count++] = (struct fragment_source){loc->location, 1};
     }
+
     if (!job->has_meta || !gather_describe_replicas(job->rec->md5, job->meta.stored_size, manifest))
         return 0;
     return count > 1 || job->meta.stored_size > CHECKSUMS_ABOVE ? count : 0;
@@ -451,6 +464,7 @@ static void start_over(struct place_copies *job)
     job->target_count = 0;
     for (size_t i = 0; i < job->count; i++)
         job->locations[i].seen = job->locations[i].target = false;
+
     enum status st = check_replicas(job);
     if (st)
         place_copies_finish(job, st);
@@ -467,10 +481,12 @@ static void place_copies_checked(void *arg, const struct fanout_response *respon
     /* If the corrupt replicas occupy all locations, a salvage must replace one of them. */
     if (has_source && !targets && !found && can_salvage(job))
         targets = choose_targets(job, true);
+
     if (job->presumed && !targets) {
         start_over(job);
         return;
     }
+
     enum status st = has_quarantined(job) && can_salvage(job) ? ST_UNAVAILABLE : ST_NOT_FOUND;
     if (again) {
         job->check_all = true;
@@ -492,14 +508,17 @@ static size_t choose_sources(struct place_copies *job)
         job->sources[0] = job->presumed->location;
         return 1;
     }
+
     size_t sources = 0;
     for (size_t i = 0; i < job->count; i++)
         if (job->locations[i].seen)
             job->sources[sources++] = job->locations[i].location;
+
     bool last_resort = sources == 0;
     for (size_t i = 0; i < job->count && last_resort; i++)
         if (job->locations[i].corrupt && job->locations[i].checked)
             job->sources[sources++] = job->locations[i].location;
+
     for (size_t i = 0; i < job->count && !job->check_all; i++) {
         const struct candidate *loc = &job->locations[i];
         if (!loc->seen && !loc->keeps && is_readable_replica(job, loc))
@@ -545,6 +564,7 @@ static void salvaged(void *arg, const struct fragment_result *result)
     enum status st = fragment_lacks_blocks(result) ? ST_CORRUPT : result->st;
     job->missed_source |= fragment_missed_source(result);
     job->vote = fragment_next_vote(result, job->vote);
+
     if (st)
         st = job->vote ? salvage(job) : copy_instead(job, st);
     if (st)
@@ -560,6 +580,7 @@ static enum status salvage(struct place_copies *job)
     size_t count = list_salvage(job, sources, &manifest);
     if (job->vote && count < 2)
         return copy_instead(job, ST_CORRUPT);
+
     const struct fragment_call_spec spec = {.task = FRAGMENT_DECODE,
                                             .worker = job->worker,
                                             .request = job->request,
@@ -596,12 +617,14 @@ static void place_copies_copied(void *arg, enum status st, const bool *stored, u
     struct place_copies *job = arg;
     struct fanout_item items[RECORD_REPLICAS_MAX];
     size_t count = 0;
+
     if (job->presumed && st) {
         start_over(job);
         return;
     }
     if (job->presumed)
         job->presumed->checked = job->presumed->seen = true;
+
     for (size_t i = 0; i < job->count; i++) {
         struct candidate *loc = &job->locations[i];
         loc->stored = loc->target && *stored;
@@ -613,6 +636,7 @@ static void place_copies_copied(void *arg, enum status st, const bool *stored, u
             items[count++] = (struct fanout_item){loc->location, job->rec->generation,
                                                   job->rec->naming, REPLICA_LABEL, NULL};
     }
+
     if (st == ST_CORRUPT)
         update_bad_replicas(job);
     if (!st && count)
@@ -660,6 +684,7 @@ static enum status place_replicas(struct place_copies *job)
     job->check_all = rec->suspect || record_bad_bits(rec);
     job->has_meta =
         !index_get_meta(job->worker->master->index, job->key, rec, &job->meta_text, &job->meta);
+
     enum status st = choose_locations(job);
     if (st)
         return st;
@@ -688,6 +713,7 @@ enum status place_copies_start(struct worker *worker, const char *request, const
     struct place_copies *job = calloc(1, sizeof *job);
     if (!job)
         return ST_NO_MEMORY;
+
     job->worker = worker;
     job->volumes = worker->master->volumes;
     (void)snprintf(job->request, sizeof job->request, "%s", request);
@@ -695,6 +721,7 @@ enum status place_copies_start(struct worker *worker, const char *request, const
     job->rec = rec;
     job->done = done;
     job->arg = arg;
+
     enum status st = record_has_fragments(rec)
                          ? place_fragments_start(worker, job->request, key, rec, fragments_placed,
                                                  use_replicas, job)
@@ -712,6 +739,7 @@ bool place_copies_is_hopeless(struct worker *worker, const struct record *rec)
         if (volumes_keeps(volumes, rec->locations[i]) ||
             volume_readable(volumes_state(volumes, rec->locations[i])))
             left |= file_bit(i) & ~record_bad_bits(rec);
+
     return (rec->location_count && !form_is_readable(rec->labels, rec->location_count, left)) ||
            (rec->bad.corrupt && !rec->md5[0]);
 }
@@ -722,13 +750,16 @@ bool place_copies_would_help(struct worker *worker, const struct key *key, const
     size_t count;
     if (record_has_fragments(rec))
         return place_fragments_would_help(worker, key, rec);
+
     if (volumes_spreading(worker->master->volumes, key, (const char *const *)rec->locations,
                           rec->location_count,
                           worker->master->config->replicas) == SPREADING_BLOCKED &&
         rec->location_count == worker->master->config->replicas)
         return false;
+
     if (volumes_rank(worker->master->volumes, key, &ranked, &count))
         return false;
+
     size_t kept = 0;
     for (size_t i = 0; i < rec->location_count; i++)
         kept += volumes_keeps(worker->master->volumes, rec->locations[i]);

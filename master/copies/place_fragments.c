@@ -80,6 +80,7 @@ static void finish(struct place_fragments *job, enum status st)
         job->rec->md5[0] = 0;
         job->rec->manifest_count = 0;
     }
+
     job->done(job->arg, st, job->stored, job->bytes);
     job_free(job);
 }
@@ -116,6 +117,7 @@ static enum status keep_only(struct place_fragments *job, uint64_t files)
             bad.corrupt |= (rec->bad.corrupt >> i & 1) << count;
             list[count++] = record_file(rec, i);
         }
+
     assert(count >= job->code.data);
     enum status st = place_result_files(rec, list, count, job->worker->master->config->grace_ms);
     if (!st)
@@ -134,6 +136,7 @@ static uint64_t obsolete_files(const struct place_fragments *job)
         if (!code_equal(rec->labels[i].code, job->code) ||
             files_with_label(rec, rec->labels[i]) & job->confirmed)
             files |= file_bit(i);
+
     return assess(job, job->confirmed, job->code).readable ? files & job->absent : 0;
 }
 
@@ -148,6 +151,7 @@ static enum status update_record(struct place_fragments *job)
     uint64_t files = assess(job, safe, job->code).complete ? safe : ~obsolete_files(job);
     bool unchecked = files & ~job->answered & fragments_kept(job->volumes, FILES_OF(rec));
     bool resolves = place_result_resolves_doubts(job->volumes, rec, files, job->confirmed);
+
     enum status st = keep_only(job, files);
     bool has_bad = record_bad_bits(rec);
     place_result_flags(rec, has_bad || fragments_need_repair(job->volumes, FILES_OF(rec)),
@@ -173,6 +177,7 @@ static enum status add_stored(struct place_fragments *job, struct object_file fi
     if (st)
         return st;
     record_drop_garbage(rec, rec->generation, file);
+
     uint64_t bit = record_file_bit(rec, file);
     rec->bad.missing &= ~bit;
     rec->bad.corrupt &= ~bit;
@@ -180,6 +185,7 @@ static enum status add_stored(struct place_fragments *job, struct object_file fi
     job->answered |= bit;
     job->confirmed |= bit;
     job->layout.staying |= bit;
+
     job->stored++;
     job->bytes += label_file_size(file.label, record_manifest(rec, job->code)->size);
     return ST_OK;
@@ -194,17 +200,20 @@ static void restored(void *arg, const struct fragment_result *result)
 {
     struct place_fragments *job = arg;
     enum status st = result->st ? result->st : add_stored(job, target_file(job, job->target));
+
     bool has_salvaged = job->method == SALVAGE + 1;
     job->missed_source |= has_salvaged && fragment_missed_source(result);
     bool is_beyond_salvage = has_salvaged && !job->missed_source && fragment_lacks_blocks(result);
     if (st)
         job->error = is_beyond_salvage ? ST_CORRUPT : st;
+
     /* Vote only with more than K fragments, because a corrupt byte cannot be outvoted otherwise. */
     bool can_vote = has_salvaged && form_strength(job->rec->labels, job->rec->location_count,
                                                   files_with_blocks(job)) > 1;
     job->vote = can_vote ? fragment_next_vote(result, job->vote) : 0;
     if (job->vote)
         job->method = SALVAGE;
+
     if (result->outcome != FRAGMENT_WRONG && result->outcome != FRAGMENT_NO_SOURCE &&
         result->outcome != FRAGMENT_UNREACHABLE)
         job->method = METHODS; /* Other sources would make no difference. */
@@ -227,6 +236,7 @@ static uint64_t choose_sources(const struct place_fragments *job, enum method me
         return salvage_sources(job, same);
     if (method != COMPUTE)
         return same & (method == COPY ? job->confirmed : job->doubtful);
+
     struct form_state others = assess(job, job->confirmed & ~same, job->code);
     if (!others.readable)
         others = assess(job, (job->confirmed | job->doubtful) & ~same, job->code);
@@ -241,6 +251,7 @@ static enum status start_restore(struct place_fragments *job, enum method method
     for (size_t i = 0; i < rec->location_count; i++)
         if (files & file_bit(i))
             sources[count++] = (struct fragment_source){rec->locations[i], rec->labels[i].number};
+
     struct object_file target = target_file(job, job->target);
     const struct fragment_call_spec spec = {.task = FRAGMENT_RESTORE,
                                             .worker = job->worker,
@@ -279,6 +290,7 @@ static void restore_next(struct place_fragments *job)
             job->error = st;
             job->vote = 0;
         }
+
     enum status st = update_record(job);
     finish(job, st || job->stored ? st : job->error);
 }
@@ -308,6 +320,7 @@ static enum status save_intent(struct place_fragments *job)
             st = record_add_garbage(rec, rec->generation, rec->naming, target_file(job, i));
     if (st)
         return st;
+
     index_change_begin(&job->change, job->worker->loop, intent_saved, job);
     index_change_record(&job->change, job->key, rec);
     if (job->learned_md5 && job->has_meta)
@@ -353,6 +366,7 @@ static enum status apply_response(struct place_fragments *job, size_t i,
     job->answered |= bit;
     if (response->is_quarantined && record_manifest(rec, label.code))
         job->quarantined |= bit;
+
     if (found < EVIDENCE_PLAUSIBLE) {
         rec->bad.missing |= bit;
         rec->bad.corrupt &= ~bit;
@@ -361,6 +375,7 @@ static enum status apply_response(struct place_fragments *job, size_t i,
         if (label_is_fragment(label) && !record_manifest(rec, label.code))
             st = learn_manifest(job, response);
     }
+
     if (found == EVIDENCE_ABSENT)
         job->absent |= bit;
     else if (evidence_confirms(rec, i, found))
@@ -397,9 +412,11 @@ static struct form_state choose_form(const struct place_fragments *job, uint64_t
     while ((files = form_next(rec->labels, rec->location_count, &left, &code)))
         if (!form_is_readable(rec->labels, rec->location_count, files & job->confirmed))
             lasting &= ~files;
+
     struct form_state form = assess(job, lasting, config->erasure);
     if (config->converts && form.complete)
         return form;
+
     form = forms_best(job->volumes, FILES_OF(rec), lasting, config->replicas);
     if (!form.readable)
         form = forms_best(job->volumes, FILES_OF(rec), job->confirmed, config->replicas);
@@ -417,10 +434,13 @@ static void files_checked(void *arg, const struct fanout_response *responses, si
 {
     struct place_fragments *job = arg;
     struct record *rec = job->rec;
+
+    /* The replicas come first, because learn_manifest() must know whether one is confirmed. */
     uint64_t replicas = files_with_label(rec, REPLICA_LABEL);
     enum status st = apply_responses(job, replicas, responses);
     if (!st)
         st = apply_responses(job, ~replicas, responses);
+
     uint64_t kept = fragments_kept(job->volumes, FILES_OF(rec));
     uint64_t existing = job->confirmed | (kept & ~job->answered & ~record_bad_bits(rec));
     struct form_state form = choose_form(job, existing & kept);
@@ -429,12 +449,14 @@ static void files_checked(void *arg, const struct fanout_response *responses, si
         finish(job, st ? st : ST_NOT_FOUND);
         return;
     }
+
     if (code_equal(form.code, NO_CODE)) {
         assert(!job->learned_md5);
         job->use_replicas(job->arg);
         job_free(job);
         return;
     }
+
     st = fragment_layout_choose(job->volumes, job->key, rec, job->code, existing, &job->layout);
     bool commits = job->layout.target_count || job->learned_md5;
     if (!st)
@@ -453,6 +475,7 @@ enum status place_fragments_start(struct worker *worker, const char *request, co
     struct place_fragments *job = malloc(sizeof *job);
     if (!job)
         return ST_NO_MEMORY;
+
     *job = (struct place_fragments){.worker = worker,
                                     .volumes = volumes,
                                     .request = request,
@@ -462,6 +485,7 @@ enum status place_fragments_start(struct worker *worker, const char *request, co
                                     .done = done,
                                     .use_replicas = use_replicas,
                                     .arg = arg};
+
     enum status st = index_get_meta(worker->master->index, key, rec, &job->meta_text, &job->meta);
     job->has_meta = !st;
     if (!st || st == ST_NOT_FOUND)
@@ -483,6 +507,7 @@ bool place_fragments_would_help(struct worker *worker, const struct key *key,
     for (size_t i = 1; i < rec->location_count; i++)
         if (!code_equal(rec->labels[i].code, code))
             return true;
+
     if (fragment_layout_choose(volumes, key, rec, code, ~record_bad_bits(rec), &layout))
         return false;
     return layout.target_count || forms_assess(volumes, FILES_OF(rec), layout.staying, code,

@@ -1,4 +1,4 @@
-/* Changes a record's files and flags. See place_result.h. */
+/* Enters the result of a repair in a key's record: its remaining files, and its flags. */
 #include "master/copies/place_result.h"
 
 #include "common/base/loop.h"
@@ -19,6 +19,7 @@ enum status place_result_files(struct record *rec, const struct object_file *lis
         if (!listed)
             st = record_add_late_garbage(rec, rec->generation, rec->naming, file, due);
     }
+
     if (!st && count)
         st = record_set_files(rec, list, count);
     for (size_t i = 0; i < rec->location_count; i++)
@@ -34,6 +35,7 @@ bool place_result_resolves_doubts(struct volumes *volumes, const struct record *
         const char *location = rec->locations[i];
         if (!(files >> i & 1) || !volumes_in_doubt(volumes, location, record_suspect_since(rec)))
             continue;
+
         /* With a time of 0, volumes_in_doubt() is true only while the disk's sweep has not
          * ended. */
         if (!(confirmed >> i & 1) || volumes_in_doubt(volumes, location, 0))

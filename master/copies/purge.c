@@ -75,6 +75,7 @@ static enum status add_target(struct purge *purge, struct object_file file, uint
     if (!more)
         return ST_NO_MEMORY;
     purge->targets = more;
+
     struct replica_file *target = &more[purge->count++];
     (void)snprintf(target->location, sizeof target->location, "%s", file.location);
     target->label = file.label;
@@ -127,6 +128,7 @@ static void forget_removed(struct purge *purge)
         if (volumes_is_removed(volumes, copy->location))
             record_drop_file(rec, copy);
     }
+
     for (size_t i = rec->holder_count; i-- > 0;)
         if (volumes_is_removed(volumes, rec->holders[i]))
             record_drop_holder(rec, rec->holders[i]);
@@ -171,6 +173,7 @@ static void surplus_checked(void *arg, uint64_t removable)
     for (size_t i = 0; i < checked; i++)
         if (removable >> i & 1)
             purge->targets[purge->count++] = purge->targets[i];
+
     enum status st = erase(purge);
     if (st)
         purge_fail(purge, st);
@@ -204,6 +207,7 @@ static enum status mark(struct purge *purge)
     enum status st = volumes_rank(purge->worker->master->volumes, purge->key, &ranked, &count);
     if (st)
         return st;
+
     purge->count = 0;
     struct spread spread = {.ranked = ranked, .ranked_count = count, .fit = accepts_tombstone};
     spread_choose(&spread, purge->worker->master->config->replicas);
@@ -215,8 +219,10 @@ static enum status mark(struct purge *purge)
     free(ranked);
     if (st)
         return st;
+
     if (rec->maybe_count == before)
         return send_tombstones(purge);
+
     index_change_begin(&purge->change, purge->worker->loop, purge_intent_saved, purge);
     purge->change.uses_reserve = true;
     index_change_record(&purge->change, purge->key, rec);
@@ -236,6 +242,7 @@ static enum status unmark(struct purge *purge)
         if (volume_erasable(volumes_state(purge->worker->master->volumes, location)))
             st = add_target(purge, replica_at(location), 0, NAMING_LARDER);
     }
+
     return st ? st : send_deletes(purge, HEADER_TOMBSTONE ": drop", purge_unmarked);
 }
 
@@ -255,6 +262,7 @@ static void purge_erased(void *arg, const struct fanout_response *responses, siz
              volumes_settled(purge->worker->master->volumes, target->location)))
             record_drop_file(rec, &file);
     }
+
     enum status st = ST_OK;
     if (rec->garbage.count && rec->has_tombstone && rec->holder_count == 0)
         st = mark(purge);
@@ -321,6 +329,7 @@ enum status purge_start(struct worker *worker, const char *request, const struct
     struct purge *purge = calloc(1, sizeof *purge);
     if (!purge)
         return ST_NO_MEMORY;
+
     purge->worker = worker;
     (void)snprintf(purge->request, sizeof purge->request, "%s", request);
     purge->key = key;
@@ -328,6 +337,7 @@ enum status purge_start(struct worker *worker, const char *request, const struct
     purge->careful = careful;
     purge->done = done;
     purge->arg = arg;
+
     enum status st = check_surplus(purge);
     if (st)
         purge_free(purge);
