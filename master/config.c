@@ -419,9 +419,10 @@ static bool check_access_log(struct config *config)
     if (config->access_log && !options_drop_if_empty(&config->access_log_dir))
         return usage_error("--access-log needs --access-log-dir DIR, the directory for its files");
 
-    return config->access_log_bytes >= 128 << 10 ||
-           usage_error(
-               "--access-log-size must be at least 128KiB; to log nothing, use --access-log off");
+    if (config->access_log_bytes < 128 << 10)
+        return usage_error(
+            "--access-log-size must be at least 128KiB; to log nothing, use --access-log off");
+    return true;
 }
 
 static bool check_oidc(struct config *config)
@@ -431,8 +432,9 @@ static bool check_oidc(struct config *config)
         !oidc_options_check_files(&config->oidc, &why))
         return usage_error(buf_text(&why));
 
-    return !config->oidc.issuer || (config->credentials && secret_is_set()) ||
-           usage_error("--oidc-issuer needs --credentials FILE and --secret FILE");
+    if (config->oidc.issuer && (!config->credentials || !secret_is_set()))
+        return usage_error("--oidc-issuer needs --credentials FILE and --secret FILE");
+    return true;
 }
 
 /* Fills in the remaining defaults, validates the options, and loads the cluster secret and the TLS
@@ -444,9 +446,13 @@ static bool finish_config(struct config *config)
     if (!finish_settings(config) || !check_access_log(config) || !read_wake_hours(config))
         return false;
 
-    if ((!config->listen && !(config->listen = strdup("127.0.0.1"))) ||
-        (!config->cluster_prefix && !(config->cluster_prefix = strdup("/larder"))))
+    if (!config->listen)
+        config->listen = strdup("127.0.0.1");
+    if (!config->cluster_prefix)
+        config->cluster_prefix = strdup("/larder");
+    if (!config->listen || !config->cluster_prefix)
         return usage_error("out of memory");
+
     address_trim_host(config->listen);
     if (config->s3 && !read_s3_address(config))
         return false;
@@ -485,9 +491,13 @@ static bool finish_config(struct config *config)
     if (!http_tls_setup(&config->tls, why))
         return usage_error(why);
 
-    return check_oidc(config) &&
-           (!options_drop_if_empty(&config->advertise) || read_advertise(config->advertise)) &&
-           (!config->join || read_join(config));
+    if (!check_oidc(config))
+        return false;
+    if (options_drop_if_empty(&config->advertise) && !read_advertise(config->advertise))
+        return false;
+    if (config->join && !read_join(config))
+        return false;
+    return true;
 }
 
 enum options_result config_read(struct config *config, int argc, char **argv, int *rest)
@@ -540,17 +550,27 @@ bool config_adopt(struct config *config, const char *settings)
         "replicas", "subvolumes", "min-replicas",  "max-value",     "overwrite", "protect",
         "md5sum",   "fallback",   "abandon-after", "lifecycle-day", "erasure"};
 
-    bool ok = true;
+    /* Let finish_settings() derive the default again, because --replicas may change. */
     if (!options_was_set(&program, "min-replicas"))
         parsed.min_replicas = 0;
-    for (const char *word = settings; ok && *(word += strspn(word, " -"));
-         word += strcspn(word, " "))
-        for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
-            if (strlen(names[i]) == strcspn(word, "= ") &&
-                !strncmp(word, names[i], strlen(names[i])) && !options_was_set(&program, names[i]))
-                ok = options_config(&program, word, strcspn(word, " "), "the store's settings");
 
-    ok = ok && finish_settings(&parsed);
+    /* Each word is NAME or NAME=VALUE, after its leading dashes. */
+    bool ok = true;
+    const char *word = settings + strspn(settings, " -");
+    while (ok && *word) {
+        size_t name_len = strcspn(word, "= ");
+        size_t word_len = strcspn(word, " ");
+        for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+            bool matches = strlen(names[i]) == name_len && !strncmp(word, names[i], name_len);
+            if (matches && !options_was_set(&program, names[i]))
+                ok = options_config(&program, word, word_len, "the store's settings");
+        }
+        word += word_len;
+        word += strspn(word, " -");
+    }
+
+    if (ok)
+        ok = finish_settings(&parsed);
     *config = parsed;
     return ok;
 }

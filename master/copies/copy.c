@@ -135,7 +135,9 @@ static void copy_from_next(struct copy_job *job)
     job->pending_used = 0;
     job->source_ended = false;
 
-    enum status st = job->next_source < job->spec.source_count ? call_source(job) : job->st;
+    enum status st = job->st;
+    if (job->next_source < job->spec.source_count)
+        st = call_source(job);
     if (st)
         copy_finish(job, st, 0);
 }
@@ -292,10 +294,15 @@ static bool start_replicas(struct copy_job *job)
 static bool copy_arrived(void *arg, const char *data, size_t len)
 {
     struct copy_job *job = arg;
-    if (http_call_status(job->call) != 200 || (!job->rep && !start_replicas(job)))
+    if (http_call_status(job->call) != 200)
+        return false;
+    if (!job->rep && !start_replicas(job))
         return false;
 
-    size_t taken = job->pending.len ? 0 : replicate_data(job->rep, data, len);
+    /* New bytes must wait behind those that are pending. */
+    size_t taken = 0;
+    if (job->pending.len == 0)
+        taken = replicate_data(job->rep, data, len);
     if (taken < len)
         buf_add(&job->pending, data + taken, len - taken);
     else
@@ -315,8 +322,13 @@ static void copy_source_ended(void *arg, struct http_call *call, enum status st)
 {
     struct copy_job *job = arg;
     int http = st ? 0 : http_call_status(call);
-    bool begun = http == 200 && (job->rep || (may_be_empty(job) && start_replicas(job)));
+
+    /* If no bytes have arrived, copy_arrived() has not started the PUTs. */
+    bool begun = http == 200 && job->rep;
+    if (http == 200 && !job->rep && may_be_empty(job))
+        begun = start_replicas(job);
     job->call = NULL;
+
     if (begun) {
         job->source_ended = true;
         if (job->pending.len == 0)
@@ -423,7 +435,11 @@ static void source_checked(void *arg, struct http_call *call, enum status st)
 {
     struct copy_job *job = arg;
     job->call = NULL;
-    if (st || http_call_status(call) != 200 || lacks_index_header(job, call) || start_fetch(job))
+
+    bool source_is_good = !st && http_call_status(call) == 200 && !lacks_index_header(job, call);
+    if (source_is_good)
+        st = start_fetch(job);
+    if (!source_is_good || st)
         copy_from_next(job);
 }
 
@@ -441,9 +457,15 @@ static enum status check_source(struct copy_job *job)
     return job->call ? ST_OK : ST_NO_MEMORY;
 }
 
+/* Returns true if the targets can fetch the object directly from the first source. */
+static bool can_fetch_directly(const struct copy_spec *spec)
+{
+    return spec->length > SMALL_OBJECT && targets_verify(spec) && targets_keep_label(spec) &&
+           volumes_kind(spec->worker->master->volumes, spec->sources[0]) == VOLUME_LARDER;
+}
+
 enum status copy_start(const struct copy_spec *spec)
 {
-    struct volumes *volumes = spec->worker->master->volumes;
     struct copy_job *job = calloc(1, sizeof *job);
     if (!job)
         return ST_NO_MEMORY;
@@ -458,10 +480,7 @@ enum status copy_start(const struct copy_spec *spec)
         st = ST_NO_MEMORY;
 
     if (!st)
-        st = spec->length > SMALL_OBJECT && targets_verify(spec) && targets_keep_label(spec) &&
-                     volumes_kind(volumes, spec->sources[0]) == VOLUME_LARDER
-                 ? check_source(job)
-                 : call_source(job);
+        st = can_fetch_directly(spec) ? check_source(job) : call_source(job);
     if (st)
         copy_free(job);
     return st;

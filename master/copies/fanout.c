@@ -154,10 +154,15 @@ static enum status launch(struct fanout_call *slot, const char *method, const st
 {
     struct worker *worker = slot->fanout->worker;
     enum { HEADERS_MAX = 3 };
+
+    /* If the item has several headers, split a copy of them into lines. */
     const char *headers[HEADERS_MAX + 1] = {item->header};
     char *lines = NULL;
-    if (item->header && strchr(item->header, '\n') && !(lines = strdup(item->header)))
-        return ST_NO_MEMORY;
+    if (item->header && strchr(item->header, '\n')) {
+        lines = strdup(item->header);
+        if (!lines)
+            return ST_NO_MEMORY;
+    }
     char *rest = lines;
     for (size_t i = 0; rest && i < HEADERS_MAX; i++)
         headers[i] = strsep(&rest, "\n");
@@ -173,8 +178,11 @@ static enum status launch(struct fanout_call *slot, const char *method, const st
     enum status st = name_path(&path, key, item->generation, item->naming, item->label);
     if (!st && strcmp(method, "HEAD") != 0 && !master_may_write(worker->master))
         st = ST_NOT_LEADER;
-    if (!st && !(slot->call = volume_request(worker, item->location, buf_text(&path), &spec)))
-        st = ST_NO_MEMORY;
+    if (!st) {
+        slot->call = volume_request(worker, item->location, buf_text(&path), &spec);
+        if (!slot->call)
+            st = ST_NO_MEMORY;
+    }
     free(lines);
     return st;
 }
@@ -208,7 +216,8 @@ enum status fanout_start(struct worker *worker, const char *request, const char 
         slot->fanout = fanout;
         (void)snprintf(slot->location, sizeof slot->location, "%s", items[i].location);
         fanout->responses[i].st = launch(slot, method, key, &items[i], timeout_ms);
-        fanout->left -= fanout->responses[i].st != ST_OK;
+        if (fanout->responses[i].st)
+            fanout->left--;
     }
 
     if (fanout->left == 0 || fanout->fetches || strcmp(method, "DELETE") == 0)

@@ -380,8 +380,10 @@ static enum status check_spec(const struct fragment_call_spec *spec)
     if (!volumes_support(spec->worker->master->volumes, spec->location,
                          is_encrypted ? FEATURE_CLIENT_KEYS : FEATURE_FRAGMENTS))
         return ST_NOT_IMPLEMENTED;
-    return makes_unsealed_fragment(spec) && !index_headers_fit(spec) ? ST_METADATA_TOO_LARGE
-                                                                     : ST_OK;
+
+    if (makes_unsealed_fragment(spec) && !index_headers_fit(spec))
+        return ST_METADATA_TOO_LARGE;
+    return ST_OK;
 }
 
 enum status fragment_call_start(const struct fragment_call_spec *spec, struct fragment_call **call)
@@ -394,10 +396,10 @@ enum status fragment_call_start(const struct fragment_call_spec *spec, struct fr
     if (!new)
         return ST_NO_MEMORY;
 
+    bool writes_file = spec->task != FRAGMENT_PROVE && spec->task != FRAGMENT_SEAL;
     *new = (struct fragment_call){.task = spec->task,
-                                  .stores_label = spec->task != FRAGMENT_PROVE &&
-                                                  spec->task != FRAGMENT_SEAL && spec->meta &&
-                                                  meta_is_encrypted(spec->meta),
+                                  .stores_label =
+                                      writes_file && spec->meta && meta_is_encrypted(spec->meta),
                                   .votes = spec->vote,
                                   .volumes = spec->worker->master->volumes,
                                   .watch = loop_timer_new(spec->worker->loop, watch_volume, new),

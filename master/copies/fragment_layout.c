@@ -88,10 +88,13 @@ static uint64_t keep_in_place(struct choice *choice)
 
     for (int options = 1; options <= FRAGMENTS_MAX; options++)
         for (size_t at = 0; at < count; at++)
-            for (size_t i = 0; i < rec->location_count; i++)
-                if (held[at] & file_bit(i) && __builtin_popcountll(held[at]) == options &&
-                    assign(choice, at, rec->labels[i].number))
+            for (size_t i = 0; i < rec->location_count; i++) {
+                bool has_turn = held[at] & file_bit(i) && __builtin_popcountll(held[at]) == options;
+                if (!has_turn)
+                    continue;
+                if (assign(choice, at, rec->labels[i].number))
                     staying |= file_bit(i);
+            }
     return staying;
 }
 
@@ -128,7 +131,9 @@ static void add_targets(struct choice *choice, uint64_t numbers, enum preference
                                              {choice->code, (uint8_t)number}};
             bool suits = preference == OWN_FILE ? record_has_file(choice->rec, file)
                                                 : preference == ANYWHERE || at + 1 == number;
-            if (!suits || !assign(choice, at, number))
+            if (!suits)
+                continue;
+            if (!assign(choice, at, number))
                 continue;
 
             struct fragment_target *target = &layout->targets[layout->target_count++];
@@ -198,9 +203,11 @@ bool fragments_need_repair(struct volumes *volumes, struct file_list files)
 bool fragments_are_placed(struct volumes *volumes, const struct key *key, const struct record *rec)
 {
     struct ranked *wanted;
+    if (fragments_need_repair(volumes, FILES_OF(rec)))
+        return false;
+
     size_t count, found = 0;
-    if (fragments_need_repair(volumes, FILES_OF(rec)) ||
-        volumes_wanted(volumes, key, rec->location_count, &wanted, &count))
+    if (volumes_wanted(volumes, key, rec->location_count, &wanted, &count))
         return false;
 
     for (size_t i = 0; i < count; i++)

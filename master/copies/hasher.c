@@ -79,10 +79,17 @@ static size_t next_slice(const struct hasher *hasher)
 static void hash_slices(void *arg)
 {
     struct hasher *hasher = arg;
-    size_t len;
-    for (int i = 0; i < SLICES_PER_JOB && (len = next_slice(hasher)); i++) {
-        if (i && !atomic_exchange(&hasher->posted, true))
-            loop_post(hasher->worker->loop, &hasher->progress);
+    for (int i = 0; i < SLICES_PER_JOB; i++) {
+        size_t len = next_slice(hasher);
+        if (!len)
+            break;
+
+        /* Tell the loop about the previous slice, unless a message is on its way already. */
+        if (i > 0) {
+            bool was_posted = atomic_exchange(&hasher->posted, true);
+            if (!was_posted)
+                loop_post(hasher->worker->loop, &hasher->progress);
+        }
 
         const char *slice = hasher->ring + atomic_load(&hasher->position) % hasher->ring_size;
         md5_update(hasher->md5, slice, len);
@@ -134,7 +141,8 @@ struct hasher *hasher_new(struct worker *worker, uint64_t length, void (*advance
     if (!hasher)
         return NULL;
 
-    bool is_large = atomic_fetch_add(&hasher_count, 1) < FEW_HASHERS && length >= LARGE_UPLOAD;
+    unsigned others = atomic_fetch_add(&hasher_count, 1);
+    bool is_large = others < FEW_HASHERS && length >= LARGE_UPLOAD;
     *hasher = (struct hasher){
         .worker = worker,
         .length = length,

@@ -167,21 +167,21 @@ static enum status choose_locations(struct place_copies *job)
     job->locations = calloc(replicas + rec->location_count + 1, sizeof *job->locations);
     job->sources = calloc(replicas + rec->location_count + 1, sizeof *job->sources);
     job->targets = calloc(replicas + rec->location_count + 1, sizeof *job->targets);
-    if (job->locations && job->sources && job->targets) {
-        struct spread spread = {.ranked = job->ranked,
-                                .ranked_count = job->ranked_count,
-                                .fit = has_or_accepts_replica,
-                                .arg = job};
-        spread_choose(&spread, replicas);
-        for (size_t i = 0; i < spread.count; i++)
-            add_location(job, replica_at(spread.chosen[i]->location), true);
-        for (size_t i = 0; i < rec->location_count; i++)
-            if (!has_location(job, record_file(rec, i)))
-                add_location(job, record_file(rec, i), false);
-    } else {
-        st = ST_NO_MEMORY;
-    }
-    return st;
+    if (!job->locations || !job->sources || !job->targets)
+        return ST_NO_MEMORY;
+
+    struct spread spread = {.ranked = job->ranked,
+                            .ranked_count = job->ranked_count,
+                            .fit = has_or_accepts_replica,
+                            .arg = job};
+    spread_choose(&spread, replicas);
+    for (size_t i = 0; i < spread.count; i++)
+        add_location(job, replica_at(spread.chosen[i]->location), true);
+
+    for (size_t i = 0; i < rec->location_count; i++)
+        if (!has_location(job, record_file(rec, i)))
+            add_location(job, record_file(rec, i), false);
+    return ST_OK;
 }
 
 /* Sets `presumed` and `length` if a small object is being moved off a draining volume, and none of
@@ -368,20 +368,25 @@ static enum status update_record(struct place_copies *job)
     struct record *rec = job->rec;
     const char **list = job->sources; /* The array of sources is no longer needed. */
     struct object_file files[RECORD_REPLICAS_MAX + PLACEMENT_BEST_MAX];
-    size_t wanted = 0, count = 0, kept = 0, unconfirmed = 0;
+
+    size_t wanted = 0, safe = 0;
     for (size_t i = 0; i < job->count; i++) {
         const struct candidate *loc = &job->locations[i];
         wanted += loc->wanted;
-        count += loc->wanted && is_safe(job, loc);
+        safe += loc->wanted && is_safe(job, loc);
     }
-    bool complete = count == wanted && count >= config->replicas;
-    count = 0;
+    bool complete = safe == wanted && safe >= config->replicas;
+
+    /* List the files that stay in the record. */
+    size_t count = 0, kept = 0, unconfirmed = 0;
     for (size_t i = 0; i < job->count; i++) {
         const struct candidate *loc = &job->locations[i];
         bool may_exist = has_replica(loc) || loc->corrupt || loc->quarantined ||
                          (loc->recorded && !loc->checked);
-        if (complete ? !loc->wanted : !may_exist)
+        bool stays = complete ? loc->wanted : may_exist;
+        if (!stays)
             continue;
+
         files[count] = file_of(loc);
         list[count++] = loc->location;
         /* A replica that did not count when the job began was not placed, so the key stays flagged
@@ -474,10 +479,15 @@ static void place_copies_checked(void *arg, const struct fanout_response *respon
                                  size_t count UNUSED)
 {
     struct place_copies *job = arg;
-    bool found = apply_responses(job, responses) || job->presumed;
-    bool again = !found && !job->check_all;
-    bool has_source = found || (!again && (has_last_resort(job) || can_salvage(job)));
-    size_t targets = has_source ? choose_targets(job, found) : 0;
+    bool found = apply_responses(job, responses);
+    if (job->presumed)
+        found = true;
+    bool checks_again = !found && !job->check_all;
+    bool has_source = found || (!checks_again && (has_last_resort(job) || can_salvage(job)));
+
+    size_t targets = 0;
+    if (has_source)
+        targets = choose_targets(job, found);
     /* If the corrupt replicas occupy all locations, a salvage must replace one of them. */
     if (has_source && !targets && !found && can_salvage(job))
         targets = choose_targets(job, true);
@@ -488,13 +498,17 @@ static void place_copies_checked(void *arg, const struct fanout_response *respon
     }
 
     enum status st = has_quarantined(job) && can_salvage(job) ? ST_UNAVAILABLE : ST_NOT_FOUND;
-    if (again) {
+    if (checks_again) {
         job->check_all = true;
         st = check_replicas(job);
-    } else if (found || targets) {
-        st = targets ? save_intent(job) : update_record(job);
+    } else if (targets) {
+        st = save_intent(job);
+    } else if (found) {
+        st = update_record(job);
     }
-    if (st || (!again && !targets))
+
+    bool continues = checks_again || targets;
+    if (st || !continues)
         place_copies_finish(job, st);
 }
 
@@ -604,8 +618,10 @@ static enum status salvage(struct place_copies *job)
 static void place_copies_intent_saved(void *arg, enum status st)
 {
     struct place_copies *job = arg;
-    if (!st)
-        st = !job->presumed && can_salvage(job) ? salvage(job) : start_copy(job);
+    if (!st) {
+        bool salvages = !job->presumed && can_salvage(job);
+        st = salvages ? salvage(job) : start_copy(job);
+    }
     if (st)
         place_copies_finish(job, st);
 }
@@ -639,11 +655,17 @@ static void place_copies_copied(void *arg, enum status st, const bool *stored, u
 
     if (st == ST_CORRUPT)
         update_bad_replicas(job);
-    if (!st && count)
+
+    if (!st && count) {
         st = fanout_start(job->worker, job->request, "UNLINK", job->key, items, count, TIMEOUT_MS,
                           place_copies_unlinked, job);
-    if (st || !count)
-        place_copies_finish(job, st ? st : update_record(job));
+        if (!st)
+            return;
+    }
+
+    if (!st)
+        st = update_record(job);
+    place_copies_finish(job, st);
 }
 
 /* Finishes the job even if an UNLINK failed. `larder rebuild` treats a key as unlinked if any one
@@ -722,10 +744,12 @@ enum status place_copies_start(struct worker *worker, const char *request, const
     job->done = done;
     job->arg = arg;
 
-    enum status st = record_has_fragments(rec)
-                         ? place_fragments_start(worker, job->request, key, rec, fragments_placed,
-                                                 use_replicas, job)
-                         : place_replicas(job);
+    enum status st;
+    if (record_has_fragments(rec))
+        st = place_fragments_start(worker, job->request, key, rec, fragments_placed, use_replicas,
+                                   job);
+    else
+        st = place_replicas(job);
     if (st)
         place_copies_free(job);
     return st;
@@ -746,27 +770,29 @@ bool place_copies_is_hopeless(struct worker *worker, const struct record *rec)
 
 bool place_copies_would_help(struct worker *worker, const struct key *key, const struct record *rec)
 {
-    struct ranked *ranked;
-    size_t count;
     if (record_has_fragments(rec))
         return place_fragments_would_help(worker, key, rec);
 
-    if (volumes_spreading(worker->master->volumes, key, (const char *const *)rec->locations,
-                          rec->location_count,
-                          worker->master->config->replicas) == SPREADING_BLOCKED &&
-        rec->location_count == worker->master->config->replicas)
+    struct volumes *volumes = worker->master->volumes;
+    unsigned replicas = worker->master->config->replicas;
+    bool is_blocked = volumes_spreading(volumes, key, (const char *const *)rec->locations,
+                                        rec->location_count, replicas) == SPREADING_BLOCKED;
+    if (is_blocked && rec->location_count == replicas)
         return false;
 
-    if (volumes_rank(worker->master->volumes, key, &ranked, &count))
+    struct ranked *ranked;
+    size_t count;
+    if (volumes_rank(volumes, key, &ranked, &count))
         return false;
 
     size_t kept = 0;
     for (size_t i = 0; i < rec->location_count; i++)
-        kept += volumes_keeps(worker->master->volumes, rec->locations[i]);
+        kept += volumes_keeps(volumes, rec->locations[i]);
+
     /* If enough replicas count, the job may only have to clear `under_replicated`. That happens if
      * --replicas was lowered after the flag was set, or if the zone that was to get a replica no
      * longer accepts one. */
-    bool helps = kept >= worker->master->config->replicas || !kept;
+    bool helps = kept >= replicas || !kept;
     for (size_t i = 0; i < count && !helps; i++)
         helps = volume_writable(ranked[i].state) &&
                 !record_has_file(rec, replica_at(ranked[i].location));

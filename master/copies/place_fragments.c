@@ -173,7 +173,9 @@ static struct object_file target_file(const struct place_fragments *job, size_t 
 static enum status add_stored(struct place_fragments *job, struct object_file file)
 {
     struct record *rec = job->rec;
-    enum status st = record_has_file(rec, file) ? ST_OK : record_add_file(rec, file);
+    enum status st = ST_OK;
+    if (!record_has_file(rec, file))
+        st = record_add_file(rec, file);
     if (st)
         return st;
     record_drop_garbage(rec, rec->generation, file);
@@ -199,7 +201,9 @@ static uint64_t files_with_blocks(const struct place_fragments *job)
 static void restored(void *arg, const struct fragment_result *result)
 {
     struct place_fragments *job = arg;
-    enum status st = result->st ? result->st : add_stored(job, target_file(job, job->target));
+    enum status st = result->st;
+    if (!st)
+        st = add_stored(job, target_file(job, job->target));
 
     bool has_salvaged = job->method == SALVAGE + 1;
     job->missed_source |= has_salvaged && fragment_missed_source(result);
@@ -292,7 +296,9 @@ static void restore_next(struct place_fragments *job)
         }
 
     enum status st = update_record(job);
-    finish(job, st || job->stored ? st : job->error);
+    if (!st && !job->stored)
+        st = job->error;
+    finish(job, st);
 }
 
 /* --- Step 2 --- */
@@ -409,6 +415,8 @@ static struct form_state choose_form(const struct place_fragments *job, uint64_t
     const struct record *rec = job->rec;
     uint64_t left = ALL_FILES, files;
     struct code code;
+
+    /* Disregard the forms that cannot be read now. */
     while ((files = form_next(rec->labels, rec->location_count, &left, &code)))
         if (!form_is_readable(rec->labels, rec->location_count, files & job->confirmed))
             lasting &= ~files;
@@ -510,7 +518,10 @@ bool place_fragments_would_help(struct worker *worker, const struct key *key,
 
     if (fragment_layout_choose(volumes, key, rec, code, ~record_bad_bits(rec), &layout))
         return false;
-    return layout.target_count || forms_assess(volumes, FILES_OF(rec), layout.staying, code,
-                                               worker->master->config->replicas)
-                                      .complete;
+    if (layout.target_count)
+        return true;
+
+    struct form_state staying = forms_assess(volumes, FILES_OF(rec), layout.staying, code,
+                                             worker->master->config->replicas);
+    return staying.complete;
 }

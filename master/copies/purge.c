@@ -162,7 +162,9 @@ static enum status add_due(struct purge *purge, bool surplus)
 static enum status erase(struct purge *purge)
 {
     enum status st = add_due(purge, false);
-    return st ? st : send_deletes(purge, NULL, purge_erased);
+    if (st)
+        return st;
+    return send_deletes(purge, NULL, purge_erased);
 }
 
 static void surplus_checked(void *arg, uint64_t removable)
@@ -182,9 +184,15 @@ static void surplus_checked(void *arg, uint64_t removable)
 static enum status check_surplus(struct purge *purge)
 {
     forget_removed(purge);
-    enum status st = purge->careful ? add_due(purge, true) : ST_OK;
-    if (st || !purge->count)
-        return st ? st : erase(purge);
+
+    if (purge->careful) {
+        enum status st = add_due(purge, true);
+        if (st)
+            return st;
+    }
+
+    if (!purge->count)
+        return erase(purge);
     return surplus_check(purge->worker, purge->request, purge->key, purge->rec, purge->targets,
                          purge->count, surplus_checked, purge);
 }
@@ -243,7 +251,9 @@ static enum status unmark(struct purge *purge)
             st = add_target(purge, replica_at(location), 0, NAMING_LARDER);
     }
 
-    return st ? st : send_deletes(purge, HEADER_TOMBSTONE ": drop", purge_unmarked);
+    if (st)
+        return st;
+    return send_deletes(purge, HEADER_TOMBSTONE ": drop", purge_unmarked);
 }
 
 /* Drops the deleted files from the garbage list, and chooses the next step. After a 404, a file
@@ -288,10 +298,13 @@ static void purge_intent_saved(void *arg, enum status st)
 static void purge_marked(void *arg, const struct fanout_response *responses, size_t count)
 {
     struct purge *purge = arg;
-    for (size_t i = 0; i < count; i++)
-        if (is_gone(&responses[i]) && responses[i].http != 404 &&
-            record_add_holder(purge->rec, purge->targets[i].location))
+    for (size_t i = 0; i < count; i++) {
+        bool accepted = is_gone(&responses[i]) && responses[i].http != 404;
+        if (!accepted)
+            continue;
+        if (record_add_holder(purge->rec, purge->targets[i].location))
             log_event(LOG_WARN, "bury", "request=%s error=\"out of memory\"", purge->request);
+    }
     purge_finish(purge);
 }
 
