@@ -118,10 +118,12 @@ static int exec_rebuild(const struct config *config, const char *self)
     struct buf volumes = BUF_INIT;
     char replicas[16];
     char subvolumes[16];
+
     cli_path(self, &path);
     join_volumes(config, &volumes);
     (void)snprintf(replicas, sizeof replicas, "%u", config->replicas);
     (void)snprintf(subvolumes, sizeof subvolumes, "%u", config->subvolumes);
+
     if (buf_ok(&path) && buf_ok(&volumes))
         (void)execlp(buf_text(&path), "larder", "rebuild", "--db", config->db, "--volumes",
                      buf_text(&volumes), "--proxy", "", "--replicas", replicas, "--subvolumes",
@@ -139,11 +141,13 @@ static pid_t fork_rebalance(const struct config *config, const char *self, unsig
     SCOPED_BUF volumes = BUF_INIT;
     cli_path(self, &path);
     join_volumes(config, &volumes);
+
     char local[ADDRESS_HOST_SIZE + 8];
     (void)address_format(local, sizeof local, config->listen, port);
     /* With TLS, use the advertised name, because the certificate is issued for that name. */
     buf_addf(&url, "%s%s", url_scheme(),
              url_scheme_is_tls() && config->advertise ? config->advertise : local);
+
     pid_t child = buf_ok(&path) && buf_ok(&url) && buf_ok(&volumes) ? fork() : -1;
     if (child == 0) {
         sigset_t none;
@@ -192,6 +196,7 @@ static int wait_for_exit(struct server *server, const sigset_t *signals, pid_t c
             server_reload_if_changed(server);
             continue;
         }
+
         if (number == SIGHUP) {
             SCOPED_BUF failures = BUF_INIT;
             idle_note_work();
@@ -200,12 +205,14 @@ static int wait_for_exit(struct server *server, const sigset_t *signals, pid_t c
             reload_respond(&info, &failures);
             continue;
         }
+
         if (number == SIGUSR2)
             return EXIT_FAILURE;
         if (number != SIGCHLD) {
             log_event(LOG_INFO, "master", "event=stopping signal=%s", strsignal(number));
             return EXIT_SUCCESS;
         }
+
         int status;
         if (child > 0 && waitpid(child, &status, WNOHANG) == child)
             return WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_FAILURE;
@@ -228,17 +235,21 @@ static int serve(struct config *config, const char *self, bool rebalance)
     http_tls_reload_if_changed(&config->tls); /* The first check starts to track writers. */
     if (!access_log_start(config) || server_start(&server, config))
         return EXIT_FAILURE;
+
     idle_note_work();
     log_event(LOG_INFO, "master", "event=listening address=%s port=%u db=\"%s\" replicas=%u",
               config->listen, server_port(server), config->db, config->replicas);
+
     /* The rebalance and any commands that follow `systemctl start` expect to be able to write, so
      * wait until the store is ready. The wait is limited, so that offline volumes do not delay the
      * boot. */
     if (rebalance || getenv("NOTIFY_SOCKET"))
         server_wait_ready(server, READY_MS);
     notify_manager("READY=1");
+
     pid_t child = rebalance ? fork_rebalance(config, self, server_port(server)) : 0;
     int result = child < 0 ? EXIT_FAILURE : wait_for_exit(server, &signals, child);
+
     notify_manager("STOPPING=1");
     bool is_idle = server_stop(server);
     access_log_finish();
@@ -246,6 +257,7 @@ static int serve(struct config *config, const char *self, bool rebalance)
         log_finish();
         _exit(result); /* Threads are still running requests, so skip the normal cleanup. */
     }
+
     log_event(LOG_INFO, "master", "event=stopped");
     return result;
 }
@@ -255,11 +267,13 @@ int main(int argc, char **argv)
     struct config config;
     int rest;
     int result = EXIT_USAGE;
+
     rewrite_ambiguous_options(argc, argv);
     if (!(argv = volumes_option_repeat(&argc, argv))) {
         (void)fputs("larder-master: out of memory\n", stderr);
         return EXIT_FAILURE;
     }
+
     enum options_result options = config_read(&config, argc, argv, &rest);
     if (options == OPTIONS_EXIT) {
         result = EXIT_SUCCESS;
@@ -271,6 +285,7 @@ int main(int argc, char **argv)
             (void)setenv("LARDER_TLS_CA", config.tls.ca, 1);
         if (config.secret)
             (void)setenv("LARDER_SECRET_FILE", config.secret, 1);
+
         if (strcmp(command, "rebuild") == 0)
             result = exec_rebuild(&config, argv[0]);
         else if (is_command(command))
@@ -280,6 +295,7 @@ int main(int argc, char **argv)
                           "larder-master: unknown command '%s'; use server, rebuild or rebalance\n",
                           options_redact(command));
     }
+
     config_free(&config);
     free(argv);
     return result;

@@ -134,6 +134,7 @@ static void mark_recorded(struct surplus *job)
     for (size_t i = 0; i < rec->location_count && rec->state == KEY_UNLINKED; i++)
         if (volumes_kind(job->volumes, rec->locations[i]) == VOLUME_LARDER)
             job->asked |= job->confirmed & file_bit(i);
+
     if (!job->asked)
         finish(job, job->removable);
     else if (ask_recorded(job, "UNLINK", recorded_marked))
@@ -154,6 +155,7 @@ static void take_back(struct surplus *job, const struct replica_file *file,
     if ((has_manifest && record_set_manifest(rec, &response->manifest)) ||
         record_add_file(rec, surplus_file(file)))
         return;
+
     job->confirmed |= file_bit(rec->location_count - 1);
     record_drop_garbage(rec, rec->generation, surplus_file(file));
     make_suspect(rec);
@@ -181,20 +183,24 @@ static void files_checked(void *arg, const struct fanout_response *responses, si
     const struct record *rec = job->rec;
     size_t listed = rec->location_count;
     bool is_readable = form_is_readable(rec->labels, listed, job->confirmed);
+
     for (size_t i = 0; i < count; i++) {
         const struct replica_file *file = &job->files[i];
         if (is_listed(job, file))
             continue;
+
         bool is_coded = label_is_fragment(file->label) || record_has_fragments(rec);
         enum evidence found = examine(job, file->label, &responses[i]);
         bool is_needed = is_readable ? is_coded && found == EVIDENCE_PROVEN
                                      : found >= evidence_needed(job, file);
+
         if (found == EVIDENCE_ABSENT ||
             (found == EVIDENCE_DIFFERENT && is_coded && job->safe.readable))
             job->removable |= file_bit(i);
         else if (is_needed && can_be_listed(job, file))
             take_back(job, file, &responses[i]);
     }
+
     if (rec->location_count == listed && !job->removable)
         finish(job, 0);
     else
@@ -209,6 +215,7 @@ static void check_files(struct surplus *job)
         items[i] =
             (struct fanout_item){file->location, file->generation, file->naming, file->label, NULL};
     }
+
     if (fanout_start(job->worker, job->request, "HEAD", job->key, items, job->count, TIMEOUT_MS,
                      files_checked, job))
         finish(job, 0);
@@ -243,10 +250,12 @@ static void recorded_checked(void *arg, const struct fanout_response *response, 
 {
     struct surplus *job = arg;
     struct record *rec = job->rec;
+
     for (size_t i = 0; i < rec->location_count; i++) {
         bool was_asked = job->asked & file_bit(i);
         job->has_unverified |= was_asked && response->is_unverified;
         enum evidence found = was_asked ? examine(job, rec->labels[i], response++) : EVIDENCE_NONE;
+
         if (rec->bad.corrupt & file_bit(i)) /* A HEAD cannot show that the data is intact. */
             continue;
         if (evidence_confirms(rec, i, found))
@@ -256,6 +265,7 @@ static void recorded_checked(void *arg, const struct fanout_response *response, 
         else if (was_asked || volumes_keeps(job->volumes, rec->locations[i]))
             job->unknown |= file_bit(i);
     }
+
     choose_removable(job);
     if (planted("skip-removal-rule"))
         finish(job, UINT64_MAX);
@@ -273,6 +283,7 @@ enum status surplus_check(struct worker *worker, const char *request, const stru
     struct surplus *job = malloc(sizeof *job);
     if (!job)
         return ST_NO_MEMORY;
+
     *job = (struct surplus){.worker = worker,
                             .volumes = worker->master->volumes,
                             .request = request,
@@ -284,6 +295,7 @@ enum status surplus_check(struct worker *worker, const char *request, const stru
                             .arg = arg};
     job->claimed = evidence_files_on(job->volumes, rec, volume_erasable);
     job->asked = evidence_files_on(job->volumes, rec, volume_readable);
+
     enum status st = ask_recorded(job, "HEAD", recorded_checked);
     if (st)
         free(job);

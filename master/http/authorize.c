@@ -52,6 +52,7 @@ static void object_found(void *arg, enum status st)
     enum access_decision decision = access_decide(master, access);
     if (st == ST_NOT_FOUND && decision == ACCESS_ALLOWED && access_hides_absence(master, access))
         decision = ACCESS_NOT_GRANTED;
+
     bool has_settings = bucket_settings_of(master, access->key, access->len)->number;
     if (st && st != ST_NOT_FOUND &&
         (has_settings || decision == ACCESS_ALLOWED || decision == ACCESS_OUTSIDE_POLICY))
@@ -61,6 +62,7 @@ static void object_found(void *arg, enum status st)
         lookup->done(lookup->arg, ST_NOT_FOUND, NULL);
     else
         report(master, access, decision, lookup->done, lookup->arg);
+
     stored_free(&lookup->object);
     free(lookup);
 }
@@ -72,16 +74,19 @@ void authorize_eager(struct worker *worker, const struct access *access, struct 
     if (decision == ACCESS_ALLOWED && access_hides_absence(worker->master, access) &&
         may_be_missing(worker, access, version))
         decision = ACCESS_NEEDS_OBJECT;
+
     if (decision != ACCESS_NEEDS_OBJECT) {
         report(worker->master, access, decision, done, arg);
         return;
     }
+
     struct lookup *lookup = calloc(1, sizeof *lookup);
     if (!lookup || key_from_bytes(&lookup->object.key, access->key, access->len)) {
         done(arg, lookup ? ST_DENIED : ST_NO_MEMORY, NULL);
         free(lookup);
         return;
     }
+
     lookup->worker = worker;
     lookup->access = *access;
     lookup->access.key = lookup->object.key.bytes;

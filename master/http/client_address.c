@@ -1,4 +1,7 @@
-/* The trusted intermediaries are a console that has the cluster secret, and --trusted-proxy. */
+/*
+ * Finds the address of the client that sent a request, possibly through a trusted intermediary.
+ * The trusted intermediaries are a console that has the cluster secret, and --trusted-proxy.
+ */
 #include "master/http/client_address.h"
 
 #include "common/access/secret.h"

@@ -47,6 +47,7 @@ bool cors_respond(const struct config *config, struct http_request *req)
 {
     if (!config->cors.count)
         return false;
+
     const char *origin = cors_origin(config, req);
     const char *headers = http_request_header(req, "Access-Control-Request-Headers");
     http_reply_header(req, "Vary", "Origin");
@@ -59,12 +60,15 @@ bool cors_respond(const struct config *config, struct http_request *req)
         if (named)
             http_reply_header(req, "Access-Control-Allow-Credentials", "true");
     }
+
+    /* The rest of this function responds to a preflight request. */
     if (http_request_method(req) != HTTP_OPTIONS)
         return false;
     if (!origin) {
         http_reply_status(req, ST_FORBIDDEN, "the page's origin is not allowed by --cors");
         return true;
     }
+
     http_reply_header(req, "Access-Control-Allow-Methods", "GET, HEAD, PUT, POST, DELETE, UNLINK");
     if (headers)
         http_reply_header(req, "Access-Control-Allow-Headers", headers);

@@ -1,4 +1,4 @@
-/* Implements denial.h. */
+/* Explains why an access key may not do something, and how an admin can change that. */
 #include "master/http/denial.h"
 
 #include "common/access/credentials.h"
@@ -26,6 +26,7 @@ const char *denial_text(const struct account *account, unsigned right, const cha
 {
     if (!account || account_is_anonymous(account))
         return NULL;
+
     if (right & RIGHT_ADMIN && account_session_key(account))
         return "a temporary access key never has the admin permission; use a permanent one";
     if (!right && !account_may_see(account, key, len))
@@ -34,6 +35,7 @@ const char *denial_text(const struct account *account, unsigned right, const cha
         account_may(account, RIGHT_DOWNLOAD, key, len))
         return "this access key may only download objects there, and this request needs the read "
                "permission" PERMISSIONS_ADVICE;
+
     for (size_t i = 0; i < sizeof denials / sizeof denials[0]; i++)
         if (right & denials[i].right && !account_may(account, right, key, len))
             return account_permissions(account) & denials[i].right ? denials[i].elsewhere

@@ -49,6 +49,7 @@ static size_t body_received(void *arg, const char *data, size_t len)
     struct forward *forward = arg;
     if (forward->sent < forward->piece.len)
         return 0;
+
     buf_truncate(&forward->piece, forward->sent = 0);
     buf_add(&forward->piece, data, len);
     if (forward->call)
@@ -75,6 +76,7 @@ static size_t supply_body(void *arg, char *to, size_t max)
         return HTTP_READ_ABORT;
     if (!len)
         return forward->ended ? 0 : HTTP_READ_PAUSE;
+
     memcpy(to, forward->piece.data + forward->sent, len);
     forward->sent += len;
     forward->supplied = true;
@@ -115,6 +117,7 @@ static void call_done(void *arg, struct http_call *call, enum status st)
     struct forward *forward = arg;
     forward->call = NULL;
     loop_timer_clear(forward->watch);
+
     if (!st)
         forward->endpoint->responded(forward, call);
     else if (http_may_have_arrived(st))
@@ -130,6 +133,7 @@ static bool find_leader(struct cluster *cluster, char address[CLUSTER_ADDRESS_MA
 {
     if (!cluster_may_write(cluster))
         return cluster_leader(cluster, address);
+
     (void)snprintf(address, CLUSTER_ADDRESS_MAX, "%s", cluster_address(cluster));
     return true;
 }
@@ -173,6 +177,7 @@ static struct http_call *start_call(struct forward *forward)
 {
     SCOPED_BUF url = BUF_INIT, lines = BUF_INIT;
     forward->endpoint->describe(forward, &url, &lines);
+
     const char *const headers[] = {lines.data, NULL};
     const struct http_call_spec spec = {
         .method = http_request_method_name(forward->req),
@@ -196,6 +201,7 @@ static void send_again(struct forward *forward)
     bool known = forward_find_leader(forward);
     if (known && !check_privacy(forward))
         return;
+
     if (!known && loop_now_ms() >= forward->retry_until_ms)
         forward_give_up(forward, "did not respond", "try again");
     else if (known && !(forward->call = start_call(forward)))
@@ -227,11 +233,13 @@ void forward_start_eager(struct forward *forward)
         fail(forward, ST_NO_MEMORY, NULL);
         return;
     }
+
     /* A request that has been held for a leader already gets only the rest of that time. */
     if (forward->deposited_ms)
         forward->retry_until_ms = forward->deposited_ms + CLUSTER_HOLD_MS;
     else if (!forward->shard)
         forward->retry_until_ms = http_request_started_ms(forward->req) + CLUSTER_HOLD_MS;
+
     loop_timer_set(forward->watch, WATCH_MS);
     if (!forward->ended)
         http_request_read_body(forward->req, &sink, forward);

@@ -51,6 +51,7 @@ enum status input_text(const struct http_request *req, const char *name, struct 
     long n = key_query(query, len, name, text, sizeof text);
     if (n == -2)
         return ST_BAD_REQUEST;
+
     buf_add(out, text, n > 0 ? (size_t)n : 0);
     return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
 }
@@ -61,6 +62,7 @@ bool input_key(const struct http_request *req, const char *name, struct key *key
     size_t len;
     const char *query = http_request_query(req, &len);
     long n = key_query(query, len, name, text + 1, KEY_CAPACITY);
+
     size_t skip = text[1] == '/';
     return n > 0 && !key_from_bytes(key, text + skip, (size_t)n + 1 - skip) &&
            !key_is_admin(key->bytes, key->len);
@@ -136,6 +138,7 @@ enum status input_prefix(const struct http_request *req, struct buf *out)
     long n = input_listed_prefix(http_request_head(req), text, sizeof text);
     if (n < 0 || memchr(text, 0, (size_t)n))
         return ST_BAD_REQUEST;
+
     buf_add(out, text, (size_t)n);
     return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
 }
@@ -172,6 +175,7 @@ static void body_ended(void *arg, enum status st)
         st = ST_NO_MEMORY;
     if (!st && key_era_has_ended(body->worker, body->req))
         st = ST_LAGGING;
+
     body->read(body->worker, body->req, st, &body->text, body->context);
     buf_free(&body->text);
     free(body);
@@ -188,6 +192,7 @@ void input_body(struct worker *worker, struct http_request *req, size_t limit, i
                           has_body ? NULL : expected);
         return;
     }
+
     *body = (struct body){
         .worker = worker, .req = req, .limit = limit, .read = read, .context = context};
     http_request_read_body(req, &sink, body);

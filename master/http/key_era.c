@@ -20,6 +20,7 @@ uint64_t key_era_of_ticket(const char *query, size_t len)
     const char *holder = proof ? memrchr(query, '&', (size_t)(proof - query)) : NULL;
     if (!holder)
         return 0;
+
     const char *separator = memrchr(query, '&', (size_t)(holder - query));
     const char *era = separator ? separator + 1 : query;
     size_t name = strlen(TICKET_ERA);

@@ -1,7 +1,9 @@
 /*
- * See readiness.h. ?serving is for an orchestrator, which uses one probe for two decisions. It
- * sends no requests to a master that fails the probe, although clients must be able to delete
- * objects from a full store. And it restarts or wipes the next machine as soon as this one passes.
+ * Responds to the readiness probe.
+ *
+ * ?serving is for an orchestrator, which uses one probe for two decisions. It sends no requests to
+ * a master that fails the probe, although clients must be able to delete objects from a full store.
+ * And it restarts or wipes the next machine as soon as this one passes.
  */
 #include "master/http/readiness.h"
 
@@ -58,6 +60,7 @@ void readiness_respond(struct master *master, struct http_request *req)
     bool for_serving = http_request_has(req, "serving");
     health_assess(master, &health);
     health_summary(&health, text);
+
     bool passes = health_is_ready(&health) || (for_serving && is_only_full(master, &health));
     const char *why = passes && for_serving ? rejoining_obstacle(master) : NULL;
     http_reply_status(req, passes && !why ? ST_OK : ST_UNAVAILABLE, why ? why : text);

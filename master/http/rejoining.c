@@ -110,6 +110,7 @@ static bool awaits_own_volume(const struct master *master)
 {
     struct volumes *volumes = master->volumes;
     bool is_known = false, has_volume = false, works = false;
+
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
@@ -120,6 +121,7 @@ static bool awaits_own_volume(const struct master *master)
         works = works || volume_readable(volumes_state_of(volume, NULL));
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
+
     return is_known ? has_volume && !works : health_has_roster();
 }
 
@@ -160,6 +162,7 @@ static bool lacks_roster(struct rejoining *job)
         return false;
     if (job->roster_status == ST_NOT_FOUND)
         return true;
+
     job->roster_job = (struct pool_job){
         .run = read_roster, .done = roster_read, .arg = job, .loop = worker->loop};
     job->reads_roster = pool_submit(worker->master->pool, &job->roster_job);
@@ -198,6 +201,7 @@ static unsigned count_gone_machines(const struct master *master)
             !volumes_facts(master->volumes, name, &facts) || facts.removed ||
             machine_runs_master(master->cluster, facts.address))
             continue;
+
         if (*first && !address_same_host(first, facts.address))
             return 2;
         memcpy(first, facts.address, sizeof first);
@@ -228,6 +232,7 @@ static void searched(enum risk_scope scope, enum replica_risk risk)
 {
     if (scope != current_scope() || risk == RISK_UNKNOWN || risk == last_risk)
         return;
+
     if (risk == RISK_NONE)
         has_passed = true;
     else
@@ -243,6 +248,7 @@ static void track_gone_machines(struct rejoining *job, bool leads)
     unsigned gone = leads ? 0 : count_gone_machines(master);
     size_t running = count_running_masters(master->cluster);
     reports_for_others = gone > 1 || (gone && is_one_of_two_reporters(master->cluster));
+
     /* Stop failing for the other machines once they have all returned, or this master has become
      * the leader. A machine that has returned reports its own files, however long its refill takes.
      * A machine that was removed reports nothing, so its absence alone does not end the failure. */
@@ -260,6 +266,7 @@ static void check_replicas(struct rejoining *job)
     const struct master *master = job->timed.worker->master;
     struct volumes *volumes = master->volumes;
     bool has_volume = false, checked = true;
+
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
@@ -267,6 +274,7 @@ static void check_replicas(struct rejoining *job)
         checked &= volume->facts.removed || volume->checked;
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
+
     /* With one replica and no fragments, stop searching once the probe has passed. No wipe is ever
      * safe in such a store, so failing the probe again would not help. */
     bool is_final =
@@ -303,6 +311,7 @@ static void ask_next_peer(struct rejoining *job)
     struct cluster_master peer;
     if (job->call || loop_now_ms() - job->asked_ms < ASK_EVERY_MS)
         return;
+
     if (!cluster_running_master(cluster, job->peer, &peer)) {
         stands_in =
             job->round_ms >= job->alone_ms + STAND_IN_MS && job->round_ms >= job->led_ms + LEAD_MS;
@@ -310,10 +319,12 @@ static void ask_next_peer(struct rejoining *job)
         job->peer = 0;
         return;
     }
+
     if (strcmp(peer.address, cluster_address(cluster)) == 0) {
         job->peer++;
         return;
     }
+
     SCOPED_BUF url = BUF_INIT;
     url_begin(&url, peer.address, ROUTE_READY "?serving");
     const struct http_call_spec spec = {.method = "GET",
@@ -375,6 +386,7 @@ static void tick(void *arg)
     struct master *master = job->timed.worker->master;
     if (!master->cluster)
         return;
+
     bool serves = job->can_serve(master), leads = cluster_may_write(master->cluster);
     bool passed = !rejoining_obstacle(master);
     track_absence(job, serves);
@@ -382,13 +394,16 @@ static void tick(void *arg)
         job->led_ms = loop_now_ms();
     track_gone_machines(job, leads);
     track_warning(job);
+
     if (serves && !missing_part(master))
         check_replicas(job);
+
     bool passes = last_risk == RISK_NONE && !was_warned;
     if (serves && leads && !passes)
         ask_next_peer(job);
     else
         stand_back(job);
+
     track_failing(master, passed);
     loop_timer_set(job->timed.timer, serves && passes ? idle_delay_ms(PASSING_TICK_MS) : TICK_MS);
 }
@@ -397,6 +412,7 @@ const char *rejoining_obstacle(const struct master *master)
 {
     if (!master->cluster || (stands_in && cluster_may_write(master->cluster)))
         return NULL;
+
     /* Read `was_warned` before `last_risk`, because track_warning() sets `last_risk` before it
      * clears `was_warned`. */
     bool warned = was_warned;
@@ -411,10 +427,12 @@ struct rejoining *rejoining_new(struct worker *worker, bool (*can_serve)(struct 
     struct rejoining *job = timed_job_new(sizeof *job, worker, tick, TICK_MS);
     if (!job)
         return NULL;
+
     job->can_serve = can_serve;
     job->search.done = searched;
     job->led_ms = loop_now_ms();
     stand_back(job);
+
     if (risk_search_init(&job->search, worker))
         return job;
     rejoining_free(job);

@@ -1,4 +1,4 @@
-/* See request_log.h. */
+/* Turns finished requests into traffic figures and entries of the access log. */
 #include "master/http/request_log.h"
 
 #include <string.h>
@@ -16,6 +16,7 @@ void request_log_count(const struct http_trace *trace, const struct http_head *h
     if (!request->access_key)
         request->access_key =
             request_log_is_denial(trace) ? "(not authenticated)" : "(no access key)";
+
     request->figures[TRAFFIC_REQUESTS] = 1;
     request->figures[TRAFFIC_ERRORS] =
         trace->status >= 400 && (trace->status != 404 || !request_log_is_read(head));
@@ -48,6 +49,7 @@ void request_log_add_refusal(const struct master *master, const struct http_trac
         entry.policy = trace->denial.policy;
         entry.statement = trace->denial.statement;
     }
+
     if (!entry.access_key)
         describe_claim(master->credentials, trace, &entry, claim);
     if (!trace->is_passed_on)
@@ -99,6 +101,7 @@ const char *request_log_version(const struct http_request *req, const char *head
     const char *value = http_reply_find_header(req, header, &len);
     if (!value || len >= VERSION_ID_TEXT)
         return find_named_version(http_request_head(req), text) ? text : NULL;
+
     memcpy(text, value, len);
     text[len] = 0;
     return text;

@@ -38,6 +38,7 @@ static bool is_passive(const char *lines)
     const char *type = stored_headers_find(lines, "Content-Type", &len);
     if (!type || memchr(type, ',', len) || memchr(type, '+', len))
         return false;
+
     for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++)
         if (strncasecmp(type, prefixes[i], strlen(prefixes[i])) == 0)
             return true;
@@ -63,6 +64,7 @@ void sandbox_response(const struct master *master, struct http_request *req, con
     bool asks = asks_for_password && http_request_is_private(req);
     if (!master->credentials || !(asks || has_password(req)))
         return;
+
     http_reply_header(req, "X-Content-Type-Options", "nosniff");
     /* An S3 request can override the stored type, so even a passive type is sandboxed there. `asks`
      * is always false for S3. */
@@ -81,6 +83,7 @@ bool sandbox_has_foreign_password(const struct master *master, const struct http
         return false;
     if (site && !strcmp(site, "same-origin"))
         return false;
+
     const char *authority = strstr(origin, "://");
     if (!authority)
         return true;

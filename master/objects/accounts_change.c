@@ -1,4 +1,7 @@
-/* A change reads the table, edits it, and stores it unless another change has come first. */
+/*
+ * Changes the stored access keys. A change reads the table, edits it, and stores it unless another
+ * change has come first.
+ */
 #include "master/objects/accounts_change.h"
 
 #include <string.h>
@@ -73,6 +76,7 @@ static enum status read_table(const struct accounts_change *change, struct store
     const struct master *master = change->worker->master;
     char text[TRUST_WHY];
     const char *unavailable = accounts_read_stored(master, stored);
+
     if (!master->credentials || !secret_is_set()) {
         buf_adds(why, "the master must have --credentials and --secret to store access keys");
         return ST_NOT_IMPLEMENTED;
@@ -82,6 +86,7 @@ static enum status read_table(const struct accounts_change *change, struct store
         buf_adds(why, cause ? cause : "");
         return ST_LAGGING;
     }
+
     if (change->discards && !unavailable) {
         buf_adds(why, "the stored access keys are readable, so they are not discarded");
         return ST_CONDITION;
@@ -243,6 +248,7 @@ struct reencryption *reencryption_new(struct worker *worker)
     struct reencryption *reencryption = timed_job_new(sizeof *reencryption, worker, tick, 0);
     if (!reencryption)
         return NULL;
+
     reencryption->change = (struct accounts_change){
         .worker = worker, .request_id = "reseal", .done = reencrypted, .arg = reencryption};
     if (!worker->master->config->previous_secret)

@@ -69,12 +69,14 @@ void catalog_add_rows(const struct catalog *page, struct buf *rows)
         if (entry->encrypted_size)
             (void)snprintf(text + strlen(text), sizeof text - strlen(text), ";%" PRIu64,
                            entry->encrypted_size);
+
         buf_truncate(&key, 0);
         buf_add(&key, entry->key, entry->len);
         if (entry->version.kind)
             catalog_add_suffix(&key, entry);
         entry_add_op(rows, "", buf_text(&key), key.len, text, strlen(text));
     }
+
     merge_end_rows(rows, &page->next);
     rows->failed |= !buf_ok(&key);
 }
@@ -106,10 +108,12 @@ static bool add_merged_row(void *arg, const struct entry_op *row)
     char text[ROW_MAX];
     (void)snprintf(text, sizeof text, "%.*s", (int)row->value_len, row->value);
     const char *comma = strchr(text, ',');
+
     struct catalog_entry *entry = (page->versions ? catalog_add_version : catalog_add_entry)(
         page, row->key, row->key_len, *text == '/');
     if (!entry)
         return false;
+
     char *semicolon = strchr(text, ';');
     if (semicolon && decimal_parse(semicolon + 1, &entry->encrypted_size))
         *semicolon = 0;
@@ -134,6 +138,7 @@ static void prepare_merge(void *arg, struct buf *path)
         url_put_flag(path, "checksums");
     if (page->internal)
         url_put_flag(path, "hidden");
+
     merge_add_key(path, "prefix", &page->prefix);
     /* Omit a delimiter that is too long to occur in any key after the prefix. */
     if (page->prefix.len + page->delimiter.len <= KEY_CAPACITY)
@@ -186,6 +191,7 @@ static void page_complete(void *arg, enum status st)
         page->done(page->arg, st);
         return;
     }
+
     page->lookups = (struct window){.worker = page->pager.merge.worker,
                                     .count = page->count,
                                     .width = LOOKUPS_AT_ONCE,
@@ -204,6 +210,7 @@ static void lookups_done(void *arg, enum status st)
      * shards. */
     if (pager_merge(&page->pager))
         return;
+
     if (st == ST_LAGGING) {
         char text[TRUST_WHY];
         const char *why = trust_why(page->lookups.worker->master, text);
@@ -226,6 +233,7 @@ static void page_read(void *arg, enum status st, const char *why)
         buf_adds(&page->why, why);
     if (!buf_ok(&page->names) || !buf_ok(&page->next))
         st = ST_NO_MEMORY;
+
     /* `names` no longer grows, so the entries can now point into it. */
     const char *name = page->names.data;
     for (size_t i = 0; i < page->count && !st; name += page->entries[i++].len + 1)
@@ -263,6 +271,7 @@ void catalog_start(struct catalog *page, struct worker *worker,
                                  .local = page->local,
                                  .read = read_page,
                                  .prepare_merge = prepare_merge};
+
     clear(page);
     free(page->entries);
     page->entries = malloc((page->limit + 1) * sizeof *page->entries);

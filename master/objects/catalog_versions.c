@@ -77,6 +77,7 @@ struct catalog_entry *catalog_add_version(struct catalog *page, const char *posi
 {
     if (folder || len < SUFFIX || page->count == page->limit)
         return catalog_add_entry(page, position, len, folder);
+
     struct catalog_entry *entry = catalog_add_entry(page, position, len - SUFFIX, false);
     uint64_t inverted = 0;
     char letter = position[len - 1];
@@ -101,6 +102,7 @@ static void range_begin(struct scan *scan, struct range *range, const char *pref
     size_t skip = strlen(INDEX_META);
     buf_adds(&from, range->prefix);
     buf_add(&from, start ? buf_text(start) : "", start ? start->len : 0);
+
     buf_truncate(text, 0);
     buf_adds(text, INDEX_META);
     buf_adds(text, range->prefix);
@@ -109,6 +111,7 @@ static void range_begin(struct scan *scan, struct range *range, const char *pref
         scan->st = ST_NO_MEMORY;
         return;
     }
+
     index_cursor_begin(&range->keys, scan->index, text->data + skip, text->len - skip, &from);
     index_cursor_begin(&range->metas, scan->index, text->data, text->len, NULL);
     range->keys.snapshot = range->metas.snapshot = scan->snapshot;
@@ -143,6 +146,7 @@ static void add_version(struct scan *scan, struct range *range, const struct ver
     struct row *row = add_row(scan, parts->key, parts->len, CATALOG_NAME);
     if (!row)
         return;
+
     struct catalog_entry *entry = &row->entry;
     entry->generation = view->generation;
     entry->version = version_id_of(view->generation, view->naming);
@@ -150,6 +154,7 @@ static void add_version(struct scan *scan, struct range *range, const struct ver
     entry->latest = entry->marker || !*range->prefix; /* pass_row() corrects this. */
     write_suffix(row->position + row->len, entry);
     row->len += SUFFIX;
+
     if (entry->marker) /* If the index has no metadata, the generation tells the time. */
         catalog_describe(entry, &(struct meta){.time_ms = view->generation, .headers = ""}, "");
     if (!scan->page->names_only)
@@ -164,6 +169,7 @@ static bool read_record(struct scan *scan, struct range *range, struct version_p
     if (version_key_split(cursor->key, cursor->key_len, parts) != (*range->prefix != 0) ||
         parts->id.kind == VERSION_SIDECAR || parts->len < scan->page->prefix.len)
         return false;
+
     scan->st = record_view_decode(view, cursor->value, cursor->value_len);
     return !scan->st && view->state == KEY_LIVE;
 }
@@ -186,6 +192,7 @@ static void read_next(struct scan *scan, struct range *range)
                  !memchr(parts.key, SEPARATOR, folder))
             skip = strlen(range->prefix) + folder;
     }
+
     range->has_key =
         skip ? catalog_skip_prefix(cursor, skip, &scan->scratch) : index_cursor_next(cursor);
 }
@@ -201,6 +208,7 @@ static void read_earlier(struct scan *scan, size_t len, bool history)
     struct index_cursor *cursor = &range.keys;
     size_t skip = strlen(range.prefix);
     range_begin(scan, &range, start->data, len + history, NULL, 1);
+
     while (range.has_key && !scan->st &&
            key_order(cursor->key + skip, cursor->key_len - skip, start->data, start->len) < 0) {
         struct version_parts parts;
@@ -237,6 +245,7 @@ static bool pass_row(struct scan *scan, const struct row *row)
     if ((folder && !first) ||
         key_order(row->position, row->len, buf_text(&page->start), page->start.len) < 0)
         return true;
+
     size_t len = page->count == page->limit ? row->len : row->entry.len;
     struct catalog_entry *entry = catalog_add_entry(page, row->position, len, folder);
     if (entry) {
@@ -263,6 +272,7 @@ static bool step(struct scan *scan, struct range *current, struct range *history
     for (size_t i = 0; i < count; i++)
         if (!least || key_order(rows[i].position, rows[i].len, least->position, least->len) < 0)
             least = &rows[i];
+
     struct range *range =
         may_precede(history, current->has_key ? current->keys.key : NULL, current->keys.key_len)
             ? history
@@ -271,6 +281,7 @@ static bool step(struct scan *scan, struct range *current, struct range *history
         read_next(scan, range);
         return true;
     }
+
     if (!least || !pass_row(scan, least))
         return false;
     if (least != &rows[count - 1])
@@ -284,6 +295,7 @@ static void read_ranges(struct scan *scan)
     struct catalog *page = scan->page;
     const struct buf *prefix = &page->prefix, *start = &page->start;
     struct range current = {.prefix = ""}, history = {.prefix = KEY_HISTORY};
+
     /* Any \x01 in `start` may be the end of a key, because keys can contain that byte too. */
     bool in_prefix =
         start->len > prefix->len && !memcmp(start->data, buf_text(prefix), prefix->len);
@@ -294,6 +306,7 @@ static void read_ranges(struct scan *scan)
             read_earlier(scan, len, false);
             read_earlier(scan, len, true);
         }
+
     range_begin(scan, &current, buf_text(prefix), prefix->len, start, 0);
     range_begin(scan, &history, buf_text(prefix), prefix->len, start, 0);
     for (bool more = true; more && !scan->st;)
@@ -310,6 +323,7 @@ enum status catalog_scan_versions(struct catalog *page, struct index *index)
     if (!scan.st)
         read_ranges(&scan);
     index_snapshot_free(scan.snapshot);
+
     struct buf *buffers[] = {&scan.waiting, &scan.scratch, &scan.last_key, &scan.last_folder};
     for (size_t i = 0; i < sizeof buffers / sizeof buffers[0]; i++) {
         if (!buf_ok(buffers[i]))

@@ -147,6 +147,7 @@ static void read_entry(struct confirmation *check, const struct json *entry)
     enum naming naming;
     buf_truncate(&check->path, check->directory_len);
     buf_adds(&check->path, name ? name : "");
+
     /* A long file name is split into directories that end in '-', possibly in the middle of its
      * generation number. Such a directory holds a newer version if it sorts after the current
      * file's path. */
@@ -155,12 +156,15 @@ static void read_entry(struct confirmation *check, const struct json *entry)
         check->path.data[check->path.len - 1] == '-' &&
         strcmp(check->path.data, check->current.data) > 0)
         check->changed = true;
+
     if (name_parse(buf_text(&check->path), check->path.len, &key, &generation, &naming, &label) ||
         strcmp(key.bytes, check->file_key.bytes) != 0)
         return;
+
     if (generation < object->rec.generation && naming_is_null(naming) &&
         naming_is_null(object->rec.naming))
         check->has_lower_null = true;
+
     if (generation < object->rec.generation ||
         (generation > object->rec.generation && !is_replaced_by(check, naming)))
         return;
@@ -208,6 +212,7 @@ static void tombstones_done(void *arg, struct http_call *call, enum status st)
     const char *body = !st && http_call_status(call) == 200 ? http_call_body(call, &len) : NULL;
     struct json *json = body ? json_parse_names(body, len, NULL) : NULL;
     const struct json *list = json_member(json, "tombstones");
+
     /* A list that cannot be read might contain the tombstone. */
     check->changed = !list && (st || http_call_status(call) != 404);
     for (size_t i = 0; i < json_count(list) && !check->changed; i++)
@@ -225,14 +230,18 @@ static void check_tombstones(struct confirmation *check)
         finish(check, conclusion(check));
         return;
     }
+
     int replica = __builtin_ctzll(unread);
     const char *location = check->object.rec.locations[replica];
     check->findings[replica] = MISSING;
+
+    /* A location is the name of a volume, optionally followed by that of a disk. */
     const char *disk = strrchr(location, '/');
     if (!disk || !disks_number(disk + 1))
         disk = location + strlen(location);
     char volume[VOLUME_NAME_MAX + 1];
     (void)snprintf(volume, sizeof volume, "%.*s", (int)(disk - location), location);
+
     buf_clear(&check->path);
     buf_adds(&check->path, ROUTE_TOMBSTONES);
     url_put_text(&check->path, "place", *disk ? disk : "/");
@@ -252,6 +261,7 @@ static void check_next_replica(struct confirmation *check)
         check_tombstones(check);
         return;
     }
+
     struct buf *path = &check->file_path;
     buf_clear(path);
     enum status st =
@@ -260,6 +270,7 @@ static void check_next_replica(struct confirmation *check)
         finish(check, st);
         return;
     }
+
     check->finding = &check->findings[__builtin_ctzll(check->tried ^ before)];
     check->has_lower_null = false;
     send_step(check, check->must_confirm ? LIST_FRAGMENTS : LIST_NEWER);
@@ -275,9 +286,11 @@ static void listing_done(void *arg, struct http_call *call, enum status st)
     struct json *listing = body ? json_parse_names(body, len, NULL) : NULL;
     bool known = listing || status == 404;
     bool cannot_list = !known && (status == 200 || status == 403 || status == 405);
+
     for (size_t i = 0; i < json_count(listing); i++)
         read_entry(check, json_item(listing, i));
     json_free(listing);
+
     if (!buf_ok(&check->path)) {
         finish(check, ST_NO_MEMORY);
     } else if (cannot_list && check->must_confirm && !trust_may_serve_in_doubt(master)) {
@@ -315,6 +328,7 @@ static void send_step(struct confirmation *check, enum step step)
         step = LIST_NEWER;
     if (step == LIST_NEWER && in_same_directory(&check->newer, &check->file_path))
         step = LIST_CURRENT;
+
     bool head = step == HEAD_CURRENT;
     const struct http_call_spec spec = {.method = head ? "HEAD" : "GET",
                                         .done = head ? head_done : listing_done,
@@ -323,6 +337,7 @@ static void send_step(struct confirmation *check, enum step step)
     const struct buf *file = step == LIST_FRAGMENTS ? &check->fragment
                              : step == LIST_NEWER   ? &check->newer
                                                     : &check->file_path;
+
     check->step = step;
     check->directory_len = directory_len(file);
     buf_clear(&check->path);
@@ -351,6 +366,7 @@ static enum status name_files(struct confirmation *check)
     if (check->history == VERSION_SIDECAR)
         check->file_key = *key;
     check->tombstone_key = check->file_key;
+
     enum status st = name_path(&check->current, key, rec->generation, rec->naming, REPLICA_LABEL);
     if (!st)
         st = name_path(&check->newer, &check->file_key, loop_wall_ms(), NAMING_LARDER,
@@ -372,6 +388,7 @@ enum status confirm_start(struct worker *worker, const struct key *key, confirm_
         return ST_NO_MEMORY;
     *check = (struct confirmation){.worker = worker, .object.key = *key, .done = done, .arg = arg};
     check->must_confirm = trust_must_confirm(worker->master);
+
     struct record *rec = &check->object.rec;
     enum status st = index_get(worker->master->index, key, rec);
     if (!st && rec->state != KEY_LIVE)
@@ -380,6 +397,7 @@ enum status confirm_start(struct worker *worker, const struct key *key, confirm_
         st = name_files(check);
     if (!st)
         buf_truncate(&check->newer, strcspn(check->newer.data, ".") + 1);
+
     check->lookup = st == ST_NOT_FOUND ? ST_LAGGING : st;
     check->message = (struct loop_message){.fn = begin, .arg = check};
     loop_post(worker->loop, &check->message);
