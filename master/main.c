@@ -148,7 +148,10 @@ static pid_t fork_rebalance(const struct config *config, const char *self, unsig
     buf_addf(&url, "%s%s", url_scheme(),
              url_scheme_is_tls() && config->advertise ? config->advertise : local);
 
-    pid_t child = buf_ok(&path) && buf_ok(&url) && buf_ok(&volumes) ? fork() : -1;
+    if (!buf_ok(&path) || !buf_ok(&url) || !buf_ok(&volumes))
+        return -1;
+
+    pid_t child = fork();
     if (child == 0) {
         sigset_t none;
         (void)sigemptyset(&none);
@@ -233,7 +236,9 @@ static int serve(struct config *config, const char *self, bool rebalance)
     keep_memory_small();
     http_local_use_directory(config->socket_dir);
     http_tls_reload_if_changed(&config->tls); /* The first check starts to track writers. */
-    if (!access_log_start(config) || server_start(&server, config))
+    if (!access_log_start(config))
+        return EXIT_FAILURE;
+    if (server_start(&server, config))
         return EXIT_FAILURE;
 
     idle_note_work();
@@ -247,8 +252,12 @@ static int serve(struct config *config, const char *self, bool rebalance)
         server_wait_ready(server, READY_MS);
     notify_manager("READY=1");
 
-    pid_t child = rebalance ? fork_rebalance(config, self, server_port(server)) : 0;
-    int result = child < 0 ? EXIT_FAILURE : wait_for_exit(server, &signals, child);
+    pid_t child = 0;
+    if (rebalance)
+        child = fork_rebalance(config, self, server_port(server));
+    int result = EXIT_FAILURE;
+    if (child >= 0)
+        result = wait_for_exit(server, &signals, child);
 
     notify_manager("STOPPING=1");
     bool is_idle = server_stop(server);
@@ -269,7 +278,8 @@ int main(int argc, char **argv)
     int result = EXIT_USAGE;
 
     rewrite_ambiguous_options(argc, argv);
-    if (!(argv = volumes_option_repeat(&argc, argv))) {
+    argv = volumes_option_repeat(&argc, argv);
+    if (!argv) {
         (void)fputs("larder-master: out of memory\n", stderr);
         return EXIT_FAILURE;
     }

@@ -135,9 +135,13 @@ static void mark_recorded(struct surplus *job)
         if (volumes_kind(job->volumes, rec->locations[i]) == VOLUME_LARDER)
             job->asked |= job->confirmed & file_bit(i);
 
-    if (!job->asked)
+    if (!job->asked) {
         finish(job, job->removable);
-    else if (ask_recorded(job, "UNLINK", recorded_marked))
+        return;
+    }
+
+    enum status st = ask_recorded(job, "UNLINK", recorded_marked);
+    if (st)
         finish(job, 0);
 }
 
@@ -152,8 +156,9 @@ static void take_back(struct surplus *job, const struct replica_file *file,
     struct record *rec = job->rec;
     char label[LABEL_TEXT];
     bool has_manifest = label_is_fragment(file->label) && rec->md5[0];
-    if ((has_manifest && record_set_manifest(rec, &response->manifest)) ||
-        record_add_file(rec, surplus_file(file)))
+    if (has_manifest && record_set_manifest(rec, &response->manifest))
+        return;
+    if (record_add_file(rec, surplus_file(file)))
         return;
 
     job->confirmed |= file_bit(rec->location_count - 1);
@@ -216,8 +221,9 @@ static void check_files(struct surplus *job)
             (struct fanout_item){file->location, file->generation, file->naming, file->label, NULL};
     }
 
-    if (fanout_start(job->worker, job->request, "HEAD", job->key, items, job->count, TIMEOUT_MS,
-                     files_checked, job))
+    enum status st = fanout_start(job->worker, job->request, "HEAD", job->key, items, job->count,
+                                  TIMEOUT_MS, files_checked, job);
+    if (st)
         finish(job, 0);
 }
 
@@ -253,8 +259,12 @@ static void recorded_checked(void *arg, const struct fanout_response *response, 
 
     for (size_t i = 0; i < rec->location_count; i++) {
         bool was_asked = job->asked & file_bit(i);
-        job->has_unverified |= was_asked && response->is_unverified;
-        enum evidence found = was_asked ? examine(job, rec->labels[i], response++) : EVIDENCE_NONE;
+        enum evidence found = EVIDENCE_NONE;
+        if (was_asked) {
+            job->has_unverified |= response->is_unverified;
+            found = examine(job, rec->labels[i], response);
+            response++;
+        }
 
         if (rec->bad.corrupt & file_bit(i)) /* A HEAD cannot show that the data is intact. */
             continue;

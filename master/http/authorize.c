@@ -54,8 +54,9 @@ static void object_found(void *arg, enum status st)
         decision = ACCESS_NOT_GRANTED;
 
     bool has_settings = bucket_settings_of(master, access->key, access->len)->number;
-    if (st && st != ST_NOT_FOUND &&
-        (has_settings || decision == ACCESS_ALLOWED || decision == ACCESS_OUTSIDE_POLICY))
+    bool reports_failure =
+        has_settings || decision == ACCESS_ALLOWED || decision == ACCESS_OUTSIDE_POLICY;
+    if (st && st != ST_NOT_FOUND && reports_failure)
         lookup->done(lookup->arg, st, NULL);
     else if (st == ST_NOT_FOUND && decision == ACCESS_NOT_GRANTED &&
              access_may_list(master, access))
@@ -81,8 +82,12 @@ void authorize_eager(struct worker *worker, const struct access *access, struct 
     }
 
     struct lookup *lookup = calloc(1, sizeof *lookup);
-    if (!lookup || key_from_bytes(&lookup->object.key, access->key, access->len)) {
-        done(arg, lookup ? ST_DENIED : ST_NO_MEMORY, NULL);
+    if (!lookup) {
+        done(arg, ST_NO_MEMORY, NULL);
+        return;
+    }
+    if (key_from_bytes(&lookup->object.key, access->key, access->len)) {
+        done(arg, ST_DENIED, NULL);
         free(lookup);
         return;
     }

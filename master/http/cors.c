@@ -31,9 +31,11 @@ bool cors_is_named(const struct config *config, const char *origin)
 const char *cors_origin(const struct config *config, const struct http_request *req)
 {
     const char *origin = config->cors.count ? http_request_header(req, "Origin") : NULL;
-    return origin && (options_list_has(&config->cors, "*") || cors_is_named(config, origin))
-               ? origin
-               : NULL;
+    if (!origin)
+        return NULL;
+
+    bool is_allowed = options_list_has(&config->cors, "*") || cors_is_named(config, origin);
+    return is_allowed ? origin : NULL;
 }
 
 void cors_expose(const struct config *config, struct http_request *req, const char *name)

@@ -50,7 +50,8 @@ static size_t body_received(void *arg, const char *data, size_t len)
     if (forward->sent < forward->piece.len)
         return 0;
 
-    buf_truncate(&forward->piece, forward->sent = 0);
+    forward->sent = 0;
+    buf_truncate(&forward->piece, 0);
     buf_add(&forward->piece, data, len);
     if (forward->call)
         http_call_resume(forward->call);
@@ -163,10 +164,13 @@ static bool is_lost(const struct forward *forward)
 /* Fails the request and returns false if forwarding would expose the client's encryption key. */
 static bool check_privacy(struct forward *forward)
 {
-    struct address address;
-    if (!forward->has_client_key || url_scheme_is_tls() ||
-        (!address_parse_listener(&address, forward->address) && address_is_loopback(address.host)))
+    if (!forward->has_client_key || url_scheme_is_tls())
         return true;
+
+    struct address address;
+    if (!address_parse_listener(&address, forward->address) && address_is_loopback(address.host))
+        return true;
+
     fail(forward, ST_BAD_REQUEST,
          "Another master must handle this request, but the encryption key cannot be forwarded "
          "without TLS. Turn on TLS for the store; see larder-security(7)");
@@ -191,23 +195,30 @@ static struct http_call *start_call(struct forward *forward)
         .done = call_done,
         .arg = forward,
         .stall_ms = STALL_MS};
-    return buf_ok(&url) && buf_ok(&lines) ? http_call_start(forward->worker->client, &spec) : NULL;
+    if (!buf_ok(&url) || !buf_ok(&lines))
+        return NULL;
+    return http_call_start(forward->worker->client, &spec);
 }
 
 /* If this master has become the leader, it forwards the request to itself, because it has already
  * begun to read the body. */
 static void send_again(struct forward *forward)
 {
-    bool known = forward_find_leader(forward);
-    if (known && !check_privacy(forward))
+    if (!forward_find_leader(forward)) {
+        if (loop_now_ms() >= forward->retry_until_ms)
+            forward_give_up(forward, "did not respond", "try again");
+        else
+            loop_timer_set(forward->watch, RETRY_MS);
+        return;
+    }
+    if (!check_privacy(forward))
         return;
 
-    if (!known && loop_now_ms() >= forward->retry_until_ms)
-        forward_give_up(forward, "did not respond", "try again");
-    else if (known && !(forward->call = start_call(forward)))
-        fail(forward, ST_NO_MEMORY, NULL);
+    forward->call = start_call(forward);
+    if (forward->call)
+        loop_timer_set(forward->watch, WATCH_MS);
     else
-        loop_timer_set(forward->watch, known ? WATCH_MS : RETRY_MS);
+        fail(forward, ST_NO_MEMORY, NULL);
 }
 
 /* Runs every WATCH_MS, so that a frozen destination is detected long before STALL_MS has passed. */
@@ -228,8 +239,11 @@ void forward_start_eager(struct forward *forward)
     static const struct http_body_sink sink = {body_received, body_ended};
     if (!check_privacy(forward))
         return;
-    if (!(forward->watch = loop_timer_new(forward->worker->loop, check_destination, forward)) ||
-        !(forward->call = start_call(forward))) {
+
+    forward->watch = loop_timer_new(forward->worker->loop, check_destination, forward);
+    if (forward->watch)
+        forward->call = start_call(forward);
+    if (!forward->watch || !forward->call) {
         fail(forward, ST_NO_MEMORY, NULL);
         return;
     }

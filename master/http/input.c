@@ -185,11 +185,14 @@ void input_body(struct worker *worker, struct http_request *req, size_t limit, i
                 int context, const char *expected)
 {
     static const struct http_body_sink sink = {body_data, body_ended};
-    bool has_body = http_request_has_body(req);
-    struct body *body = has_body ? calloc(1, sizeof *body) : NULL;
+    if (!http_request_has_body(req)) {
+        http_reply_status(req, ST_LENGTH_REQUIRED, expected);
+        return;
+    }
+
+    struct body *body = calloc(1, sizeof *body);
     if (!body) {
-        http_reply_status(req, has_body ? ST_NO_MEMORY : ST_LENGTH_REQUIRED,
-                          has_body ? NULL : expected);
+        http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
 

@@ -279,7 +279,10 @@ static void check_replicas(struct rejoining *job)
      * safe in such a store, so failing the probe again would not help. */
     bool is_final =
         has_passed && master->config->replicas == 1 && !index_has_fragments(master->index);
-    if (is_final || (!has_volume && lacks_roster(job)))
+    bool needs_no_search = is_final;
+    if (!is_final && !has_volume)
+        needs_no_search = lacks_roster(job);
+    if (needs_no_search)
         searched(RISKS_ALL, RISK_NONE);
     else if (checked && (has_volume || has_passed))
         risk_search_tick(&job->search, cluster_address(master->cluster), current_scope());
@@ -333,7 +336,8 @@ static void ask_next_peer(struct rejoining *job)
                                         .arg = job,
                                         .name_timeout_ms = ASK_TIMEOUT_MS,
                                         .timeout_ms = ASK_TIMEOUT_MS};
-    job->call = buf_ok(&url) ? http_call_start(job->timed.worker->client, &spec) : NULL;
+    if (buf_ok(&url))
+        job->call = http_call_start(job->timed.worker->client, &spec);
 }
 
 /* Makes this master search for all risks again if it was unable to serve for a long time, because

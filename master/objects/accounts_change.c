@@ -36,7 +36,8 @@ static bool is_over_limit(const struct account_table *table)
 
 static void log_expired(struct accounts_change *change)
 {
-    for (char *rest = change->expired.data, *name; (name = strsep(&rest, " ")) && *name;)
+    char *rest = change->expired.data;
+    for (char *name = strsep(&rest, " "); name && *name; name = strsep(&rest, " "))
         log_event(LOG_INFO, "master", "event=account-removed account=%s reason=expired", name);
 }
 
@@ -202,8 +203,10 @@ static void attempt(void *arg)
 
 enum status accounts_change(struct accounts_change *change)
 {
-    if (!(change->timer = loop_timer_new(change->worker->loop, attempt, change)))
+    change->timer = loop_timer_new(change->worker->loop, attempt, change);
+    if (!change->timer)
         return ST_NO_MEMORY;
+
     change->is_full = false;
     change->until_ms = loop_now_ms() + GIVE_UP_MS;
     loop_timer_set(change->timer, 0);
@@ -234,10 +237,15 @@ static void tick(void *arg)
     struct reencryption *reencryption = arg;
     const struct master *master = reencryption->change.worker->master;
     struct stored_accounts stored = {0};
-    reencryption->timed.running =
-        master_may_write(master) && !idle_may_skip(&reencryption->checked_ms) &&
-        !accounts_read_stored(master, &stored) && stored.needs_reencryption &&
-        !accounts_change(&reencryption->change);
+    bool is_needed = false;
+    if (master_may_write(master) && !idle_may_skip(&reencryption->checked_ms)) {
+        const char *unavailable = accounts_read_stored(master, &stored);
+        is_needed = !unavailable && stored.needs_reencryption;
+    }
+
+    reencryption->timed.running = false;
+    if (is_needed)
+        reencryption->timed.running = accounts_change(&reencryption->change) == ST_OK;
     account_table_free(&stored.table);
     if (!reencryption->timed.running)
         loop_timer_set(reencryption->timed.timer, idle_delay_ms(REENCRYPT_MS));

@@ -58,7 +58,11 @@ void catalog_add_rows(const struct catalog *page, struct buf *rows)
     SCOPED_BUF key = BUF_INIT;
     for (const struct catalog_entry *entry = page->entries; entry < page->entries + page->count;
          entry++) {
-        char text[ROW_MAX] = {entry->kind == CATALOG_FOLDER ? '/' : entry->latest ? '+' : 0};
+        char text[ROW_MAX] = "";
+        if (entry->kind == CATALOG_FOLDER)
+            text[0] = '/';
+        else if (entry->latest)
+            text[0] = '+';
         if (entry->kind == CATALOG_OBJECT)
             (void)snprintf(text + entry->latest, sizeof text - 1, "%" PRIu64 " %" PRIu64 " %s,%s",
                            entry->size, entry->time_ms, entry->md5, entry->etag);
@@ -109,8 +113,10 @@ static bool add_merged_row(void *arg, const struct entry_op *row)
     (void)snprintf(text, sizeof text, "%.*s", (int)row->value_len, row->value);
     const char *comma = strchr(text, ',');
 
-    struct catalog_entry *entry = (page->versions ? catalog_add_version : catalog_add_entry)(
-        page, row->key, row->key_len, *text == '/');
+    bool folder = *text == '/';
+    struct catalog_entry *entry = page->versions
+                                      ? catalog_add_version(page, row->key, row->key_len, folder)
+                                      : catalog_add_entry(page, row->key, row->key_len, folder);
     if (!entry)
         return false;
 
@@ -155,8 +161,9 @@ static bool find_object(void *arg, size_t i)
     struct catalog *page = arg;
     const struct catalog_entry *entry = &page->entries[i];
     struct key key;
-    return entry->kind == CATALOG_NAME && !key_from_bytes(&key, entry->key, entry->len) &&
-           window_find_version(&page->lookups, i, &key, entry->version);
+    if (entry->kind != CATALOG_NAME || key_from_bytes(&key, entry->key, entry->len))
+        return false;
+    return window_find_version(&page->lookups, i, &key, entry->version);
 }
 
 static void object_found(void *arg, size_t i, const struct stored *object)
@@ -169,10 +176,12 @@ static bool find_md5(void *arg, size_t i)
 {
     struct catalog *page = arg;
     const struct catalog_entry *entry = &page->entries[i];
+    bool may_be_pending =
+        entry->kind == CATALOG_OBJECT && !entry->md5[0] && entry->size >= LATE_MD5_SIZE_MIN;
     struct key key;
-    return entry->kind == CATALOG_OBJECT && !entry->md5[0] && entry->size >= LATE_MD5_SIZE_MIN &&
-           !key_from_bytes(&key, entry->key, entry->len) &&
-           window_find_version(&page->lookups, i, &key, entry->version);
+    if (!may_be_pending || key_from_bytes(&key, entry->key, entry->len))
+        return false;
+    return window_find_version(&page->lookups, i, &key, entry->version);
 }
 
 static void md5s_done(void *arg, enum status st)
@@ -236,8 +245,10 @@ static void page_read(void *arg, enum status st, const char *why)
 
     /* `names` no longer grows, so the entries can now point into it. */
     const char *name = page->names.data;
-    for (size_t i = 0; i < page->count && !st; name += page->entries[i++].len + 1)
+    for (size_t i = 0; i < page->count && !st; i++) {
         page->entries[i].key = name;
+        name += page->entries[i].len + 1;
+    }
 
     /* The lookups run in a window (window.h). If there is nothing to look up, start an empty window
      * anyway, so that `done` is called later from the event loop, and not from within this call. */

@@ -85,9 +85,13 @@ struct catalog_entry *catalog_add_version(struct catalog *page, const char *posi
         inverted = inverted << 4 | ((unsigned)hex_value(position[i]) & 15);
     entry->generation = ~inverted;
     entry->marker = letter == 'd' || letter == 'n';
-    entry->version = version_id_of(entry->generation, letter == 'v'   ? NAMING_VERSION
-                                                      : letter == 'd' ? NAMING_MARKER
-                                                                      : NAMING_LARDER);
+
+    enum naming naming = NAMING_LARDER;
+    if (letter == 'v')
+        naming = NAMING_VERSION;
+    else if (letter == 'd')
+        naming = NAMING_MARKER;
+    entry->version = version_id_of(entry->generation, naming);
     return entry;
 }
 
@@ -131,7 +135,10 @@ static void range_end(struct scan *scan, struct range *range)
 
 static struct row *add_row(struct scan *scan, const char *key, size_t len, enum catalog_kind kind)
 {
-    struct row *row = len <= KEY_CAPACITY ? (void *)buf_extend(&scan->waiting, sizeof *row) : NULL;
+    if (len > KEY_CAPACITY)
+        return NULL;
+
+    struct row *row = (void *)buf_extend(&scan->waiting, sizeof *row);
     if (row) {
         row->entry = (struct catalog_entry){.kind = kind, .len = len};
         row->len = len;
@@ -185,16 +192,20 @@ static void read_next(struct scan *scan, struct range *range)
         skip = strlen(KEY_INTERNAL);
     } else if (read_record(scan, range, &parts, &view)) {
         size_t folder = catalog_folder_length(scan->page, parts.key, parts.len);
-        if (!folder)
+        if (!folder) {
             add_version(scan, range, &parts, &view);
-        /* If a folder's name has \x01, the version keys of other objects may begin with it. */
-        else if (add_row(scan, parts.key, folder, CATALOG_FOLDER) &&
-                 !memchr(parts.key, SEPARATOR, folder))
-            skip = strlen(range->prefix) + folder;
+        } else {
+            const struct row *row = add_row(scan, parts.key, folder, CATALOG_FOLDER);
+            /* If a folder's name has \x01, the version keys of other objects may begin with it. */
+            if (row && !memchr(parts.key, SEPARATOR, folder))
+                skip = strlen(range->prefix) + folder;
+        }
     }
 
-    range->has_key =
-        skip ? catalog_skip_prefix(cursor, skip, &scan->scratch) : index_cursor_next(cursor);
+    if (skip)
+        range->has_key = catalog_skip_prefix(cursor, skip, &scan->scratch);
+    else
+        range->has_key = index_cursor_next(cursor);
 }
 
 /* For a page that starts among the versions of the key that consists of the first `len` bytes of
@@ -216,8 +227,11 @@ static void read_earlier(struct scan *scan, size_t len, bool history)
         bool found = read_record(scan, &range, &parts, &view) && parts.len == len;
         if (found)
             add_version(scan, &range, &parts, &view);
-        range.has_key =
-            history && (!found || parts.id.kind == VERSION_NULL) && index_cursor_next(cursor);
+
+        bool reads_more = history && (!found || parts.id.kind == VERSION_NULL);
+        if (!reads_more)
+            break;
+        range.has_key = index_cursor_next(cursor);
     }
     range_end(scan, &range);
 }
@@ -225,7 +239,7 @@ static void read_earlier(struct scan *scan, size_t len, bool history)
 /* --- Filling the page --- */
 
 /* Saves the bytes in `last`, and returns true if they differ from what it held. */
-static bool is_new(struct buf *last, const char *bytes, size_t len)
+static bool remember(struct buf *last, const char *bytes, size_t len)
 {
     if (last->len == len && !memcmp(buf_text(last), bytes, len))
         return false;
@@ -241,7 +255,7 @@ static bool pass_row(struct scan *scan, const struct row *row)
     struct catalog *page = scan->page;
     bool folder = row->entry.kind == CATALOG_FOLDER;
     bool first =
-        is_new(folder ? &scan->last_folder : &scan->last_key, row->position, row->entry.len);
+        remember(folder ? &scan->last_folder : &scan->last_key, row->position, row->entry.len);
     if ((folder && !first) ||
         key_order(row->position, row->len, buf_text(&page->start), page->start.len) < 0)
         return true;
@@ -273,17 +287,21 @@ static bool step(struct scan *scan, struct range *current, struct range *history
         if (!least || key_order(rows[i].position, rows[i].len, least->position, least->len) < 0)
             least = &rows[i];
 
+    /* Read from the range whose next key comes first, unless the least row precedes that key. */
+    const char *current_key = current->has_key ? current->keys.key : NULL;
     struct range *range =
-        may_precede(history, current->has_key ? current->keys.key : NULL, current->keys.key_len)
-            ? history
-            : current;
+        may_precede(history, current_key, current->keys.key_len) ? history : current;
     if (may_precede(range, least ? least->position : NULL, least ? least->len : 0)) {
         read_next(scan, range);
         return true;
     }
 
-    if (!least || !pass_row(scan, least))
+    if (!least)
         return false;
+    if (!pass_row(scan, least))
+        return false;
+
+    /* Remove the row, by moving the last row into its place. */
     if (least != &rows[count - 1])
         *least = rows[count - 1];
     buf_truncate(&scan->waiting, (count - 1) * sizeof *rows);

@@ -151,10 +151,11 @@ static void read_entry(struct confirmation *check, const struct json *entry)
     /* A long file name is split into directories that end in '-', possibly in the middle of its
      * generation number. Such a directory holds a newer version if it sorts after the current
      * file's path. */
-    if (is_replaced_by(check, NAMING_LARDER) &&
+    bool is_split_directory =
+        is_replaced_by(check, NAMING_LARDER) &&
         strncmp(buf_text(&check->path), check->newer.data, check->newer.len) == 0 &&
-        check->path.data[check->path.len - 1] == '-' &&
-        strcmp(check->path.data, check->current.data) > 0)
+        check->path.data[check->path.len - 1] == '-';
+    if (is_split_directory && strcmp(check->path.data, check->current.data) > 0)
         check->changed = true;
 
     if (name_parse(buf_text(&check->path), check->path.len, &key, &generation, &naming, &label) ||
@@ -245,8 +246,10 @@ static void check_tombstones(struct confirmation *check)
     buf_clear(&check->path);
     buf_adds(&check->path, ROUTE_TOMBSTONES);
     url_put_text(&check->path, "place", *disk ? disk : "/");
-    if (!buf_ok(&check->path) ||
-        !volume_request(check->worker, volume, buf_text(&check->path), &spec))
+    struct http_call *call = NULL;
+    if (buf_ok(&check->path))
+        call = volume_request(check->worker, volume, buf_text(&check->path), &spec);
+    if (!call)
         finish(check, ST_NO_MEMORY);
 }
 
@@ -334,9 +337,11 @@ static void send_step(struct confirmation *check, enum step step)
                                         .done = head ? head_done : listing_done,
                                         .arg = check,
                                         .timeout_ms = TIMEOUT_MS};
-    const struct buf *file = step == LIST_FRAGMENTS ? &check->fragment
-                             : step == LIST_NEWER   ? &check->newer
-                                                    : &check->file_path;
+    const struct buf *file = &check->file_path;
+    if (step == LIST_FRAGMENTS)
+        file = &check->fragment;
+    else if (step == LIST_NEWER)
+        file = &check->newer;
 
     check->step = step;
     check->directory_len = directory_len(file);
@@ -344,8 +349,11 @@ static void send_step(struct confirmation *check, enum step step)
     buf_add(&check->path, file->data, check->directory_len);
     buf_adds(&check->path,
              head ? file->data + check->directory_len : "?meta&fragments&client-keys");
-    if (!buf_ok(&check->path) ||
-        !volume_request(check->worker, check->file.location, buf_text(&check->path), &spec))
+
+    struct http_call *call = NULL;
+    if (buf_ok(&check->path))
+        call = volume_request(check->worker, check->file.location, buf_text(&check->path), &spec);
+    if (!call)
         finish(check, ST_NO_MEMORY);
 }
 
