@@ -67,6 +67,7 @@ static struct record *record_at(struct edit *edit, size_t i, const struct key **
     *key = &edit->key;
     if (i == 0)
         return &edit->rec;
+
     struct edit_version *version = history_record(edit, i - 1);
     if (!version)
         return NULL;
@@ -86,6 +87,7 @@ static void purge_next(void *arg)
         delete_purged(edit);
         return;
     }
+
     enum status st =
         purge_start(edit->worker, edit->op.request_id, key, rec, false, purge_next, edit);
     if (st)
@@ -113,6 +115,7 @@ static void delete_purged(struct edit *edit)
             record_move(rec, KEY_ABSENT);
         holders += rec->holder_count;
     }
+
     if (edit->worker->master->cluster && edit->rec.state == KEY_ABSENT && edit_remove_later(edit))
         delete_finished(edit, ST_OK);
     else
@@ -127,6 +130,7 @@ static void delete_finished(void *arg, enum status st UNUSED)
     const struct record *rec = &edit->rec;
     for (size_t i = 1; rec && !failed_write_lacks_tombstone(edit, rec); i++)
         rec = record_at(edit, i, &key);
+
     if (rec)
         log_event(LOG_WARN, "delete", "request=%s event=no-tombstone copies=%zu",
                   edit->op.request_id, rec->garbage.count);

@@ -36,6 +36,7 @@ static void submit_eager(struct delete_batch *batch, struct batch_item *item, ed
     op.done = done;
     op.arg = item;
     item->batch = batch;
+
     enum status st = batch->submit(batch->arg, &op);
     if (st)
         done(item, st, NULL, "");
@@ -69,6 +70,7 @@ static void continue_round(void *arg)
     struct delete_batch *batch = arg;
     while (batch->next < batch->end && batch->items[batch->next].ended)
         batch->next++;
+
     if (batch->next < batch->end) {
         submit_eager(batch, &batch->items[batch->next++], ended_alone);
     } else if (batch->end == batch->count) {
@@ -134,6 +136,7 @@ static bool may_join_round(const struct delete_batch *batch)
     if (previous->version.kind == VERSION_NONE || id.kind == VERSION_NONE ||
         (may_promote && batch->worker->master->config->protect))
         return false;
+
     for (size_t i = batch->next; i < batch->end; i++)
         if (version_id_equal(batch->items[i].op.version, id))
             return false;
@@ -146,6 +149,7 @@ static void start_round(void *arg)
     const struct edit_operation *first = &batch->items[batch->end++].op;
     while (batch->end < batch->count && batch->end % ROUND_MAX && may_join_round(batch))
         batch->end++;
+
     const struct edit_operation hold = {.request_id = first->request_id,
                                         .exclusive = first->exclusive,
                                         .done = unlocked,

@@ -55,6 +55,8 @@ static const struct manifest *find_manifest(const struct stored *object, uint64_
         if (!manifest || manifest->size != object->meta.stored_size ||
             strcmp(manifest->md5, rec->md5) != 0)
             continue;
+
+        /* `lacking` starts with one bit for each data fragment that the range touches. */
         uint64_t width = fragment_width(code, manifest->size);
         unsigned lacking = (2U << (offset + length - 1) / width) - (1U << offset / width);
         for (size_t i = 0; i < rec->location_count; i++)
@@ -119,6 +121,7 @@ struct direct_read *direct_read_start(struct worker *worker, const struct stored
     const struct manifest *manifest = find_manifest(object, healthy, offset, length);
     if (!manifest || pthread_once(&once, create_shared) || !shared.slow)
         return NULL;
+
     struct direct_read *read = malloc(sizeof *read);
     if (!read)
         return NULL;
@@ -129,6 +132,7 @@ struct direct_read *direct_read_start(struct worker *worker, const struct stored
                                  .connections = manifest->code.data,
                                  .is_long = length >= NEW_CONNECTION_BYTES &&
                                             width >= NEW_CONNECTION_BYTES};
+
     const struct gather_host host = {.loop = worker->loop,
                                      .slow = shared.slow,
                                      .streams_held = &shared.streams_held,
@@ -139,6 +143,7 @@ struct direct_read *direct_read_start(struct worker *worker, const struct stored
     struct gather_plan plan = {.manifest = *manifest, .goal = GATHER_OBJECT};
     add_sources(&plan, rec, healthy);
     add_sources(&plan, rec, ~healthy);
+
     if (atomic_fetch_add(&shared.connections, read->connections) + read->connections <=
         worker->master->config->max_connections / CONNECTIONS_DIVISOR)
         read->gatherer = gatherer_new(&host, &plan, &object->key, rec->generation, rec->naming);
@@ -146,6 +151,7 @@ struct direct_read *direct_read_start(struct worker *worker, const struct stored
         direct_read_free(read);
         return NULL;
     }
+
     gatherer_read(read->gatherer, offset, length, &gatherer_sink, read);
     return read;
 }

@@ -83,11 +83,13 @@ static enum status edit_new(struct worker *worker, const struct key *key,
     struct edit *edit = calloc(1, flow->size);
     if (!edit)
         return ST_NO_MEMORY;
+
     edit->worker = worker;
     edit->op = *op;
     edit->key = *key;
     edit->flow = flow;
     record_init(&edit->rec);
+
     if (prefetch(edit))
         return ST_OK;
     if (eager)
@@ -126,6 +128,7 @@ static bool retry_later(struct edit *edit, uint64_t limit_ms)
     }
     if (!edit->timer || loop_now_ms() - edit->wait_start_ms >= limit_ms)
         return false;
+
     loop_timer_set(edit->timer, RETRY_MS);
     return true;
 }
@@ -141,6 +144,7 @@ static void edit_try(void *arg)
         edit_end(edit, ST_READ_ONLY, NULL);
         return;
     }
+
     bool settling = volumes_settling(master->volumes, master->config->replicas);
     if (!settling ||
         !retry_later(edit, VOLUMES_WAIT_MS + volumes_spin_up_ms(master->volumes, NULL)))
@@ -185,6 +189,7 @@ static struct edit *change_flow(struct edit *edit, const struct edit_flow *flow)
     struct edit *changed = calloc(1, flow->size);
     if (!changed)
         return NULL;
+
     loop_timer_free(edit->timer); /* It points to the old address. */
     *changed = *edit;
     changed->timer = NULL;
@@ -216,10 +221,12 @@ static void edit_check(struct edit *edit, enum status st)
         st = changed ? ST_OK : ST_NO_MEMORY;
         edit = changed ? changed : edit;
     }
+
     if (!st)
         st = flow->check(edit);
     if (st == ST_NOT_FOUND)
         st = trust_miss(edit->worker->master);
+
     if (st == ST_NOT_FOUND && missing)
         missing(edit);
     else if (st)
@@ -262,10 +269,12 @@ static bool take_lock(struct edit *edit)
     edit->locked = (edit->op.nested ? keylock_try_nested : keylock_try)(master->locks, &edit->key);
     if (edit->locked)
         return true;
+
     if (!edit->op.nested && !shards_may_change(master->shards, &edit->key)) {
         edit_wrong_shard(edit);
         return false;
     }
+
     bool waits = !edit->op.exclusive || !keylock_held_by_client(master->locks, &edit->key);
     if (!waits || !retry_later(edit, LOCK_WAIT_MS + volumes_spin_up_ms(master->volumes, NULL)))
         edit_end(edit, waits && !edit->timer ? ST_NO_MEMORY : ST_CONFLICT, NULL);
@@ -282,6 +291,7 @@ static void edit_lock(struct edit *edit)
         edit_end(edit, st, NULL);
         return;
     }
+
     /* The lock may be from an earlier term, after which another leader has moved the key. */
     if (edit->op.shares_lock && !shards_may_change(master->shards, &edit->key)) {
         edit_end(edit, ST_CONFLICT, NULL);
@@ -289,11 +299,13 @@ static void edit_lock(struct edit *edit)
     }
     if (!edit->op.shares_lock && !take_lock(edit))
         return;
+
     st = index_get_all(master->index, &edit->key, &edit->rec);
     if (!st && edit->rec.term == INDEX_NO_TERM) {
         probe_index(edit);
         return;
     }
+
     if (!st && needs_md5(edit) && !edit->awaited_md5) {
         edit_yield(edit);
         late_md5_wait_eager(edit->worker, &edit->key, md5_awaited, edit);
@@ -305,6 +317,7 @@ static void edit_lock(struct edit *edit)
                  "later; 'larder status' shows the cause");
         return;
     }
+
     edit_check(edit, st);
 }
 
@@ -359,11 +372,13 @@ static enum status send_heads(struct edit *edit)
     struct object_file files[RECORD_REPLICAS_MAX];
     size_t replicas = 0;
     size_t count = 0;
+
     for (size_t i = 0; i < rec->location_count; i++)
         if (volume_readable(volumes_state(volumes, rec->locations[i])))
             files[replicas++] = record_file(rec, i);
     if (!replicas)
         return ST_UNAVAILABLE;
+
     const char *end = edit->conditions.data + edit->conditions.len;
     for (const char *header = edit->conditions.data; header < end; header += strlen(header) + 1)
         for (size_t i = 0; i < replicas; i++)
@@ -384,12 +399,14 @@ static bool index_has_tag(const struct edit *edit, const char *tags, bool weak)
     char etag[META_ETAG];
     if (!tags || is_any(tags))
         return tags != NULL;
+
     bool known = !index_get_meta(edit->worker->master->index, subject_key(edit), rec, &text, &meta);
     if (known)
         meta_etag(&meta, rec->md5, etag);
     buf_free(&text);
     if (known && conditions_match(tags, etag, weak))
         return true;
+
     (void)snprintf(etag, sizeof etag, "\"%s\"", rec->md5); /* A gathered object has this ETag. */
     return record_has_fragments(rec) && conditions_match(tags, etag, weak);
 }
@@ -415,6 +432,7 @@ static void edit_check_conditions(struct edit *edit)
     bool has_size = size_tag_split(edit->op.match, &size, etag);
     const char *match = has_size ? etag : edit->op.match;
     const char *none_match = edit->op.none_match;
+
     bool exists = rec->state == KEY_LIVE && !naming_is_marker(rec->naming);
     bool fails = exists ? index_has_tag(edit, none_match, true) : match != NULL;
     enum status st = fails ? ST_CONDITION : ST_OK;
@@ -422,6 +440,7 @@ static void edit_check_conditions(struct edit *edit)
         st = ST_LAGGING;
     if (!st && has_size)
         st = check_size(edit, size);
+
     if (!st && exists) {
         bool is_coded = record_has_fragments(rec);
         bool unmatched = match && !index_has_tag(edit, match, false);
@@ -436,6 +455,7 @@ static void edit_check_conditions(struct edit *edit)
         else if (!buf_ok(&edit->conditions))
             st = ST_NO_MEMORY;
     }
+
     if (!st && edit->conditions.len) {
         st = send_heads(edit);
         if (!st)
@@ -456,6 +476,7 @@ static enum status evaluate(const struct fanout_response *responses, size_t coun
         holds += http == 200;
         fails += http == 412 || http == 304;
     }
+
     if (!holds && !fails)
         return ST_UNAVAILABLE;
     bool satisfied = excluded ? fails == 0 : holds > 0;
@@ -495,6 +516,7 @@ static void add_notification(struct edit *edit, const struct meta *meta)
     if (what.event == NOTIFY_NOTHING || edit->op.is_import ||
         key_is_internal(edit->key.bytes, edit->key.len))
         return;
+
     if (edit->op.is_expiry)
         what.event = what.event == NOTIFY_MARKER ? NOTIFY_EXPIRY_MARKER : NOTIFY_EXPIRY_DELETE;
     enum status st = webhooks_enqueue(edit->worker->master, &edit->change, &what);
@@ -510,6 +532,7 @@ static void begin_change(struct edit *edit, const struct meta *meta,
     index_change_begin(&edit->change, edit->worker->loop, committed, edit);
     edit->change.at_end_of_iteration = true;
     edit->change.uses_reserve = !edit->adds_data;
+
     /* The key's own record comes last, because it was read first and so decides the term. */
     if (edit->history)
         history_add_changes(edit, &edit->change);
@@ -517,6 +540,7 @@ static void begin_change(struct edit *edit, const struct meta *meta,
     /* A version that has left the key must not leave its metadata behind. */
     if (edit->rec.state == KEY_DELETED || (edit->history && !edit->rec.location_count))
         index_change_meta(&edit->change, &edit->key, &edit->rec, NULL);
+
     add_notification(edit, meta);
 }
 
@@ -551,13 +575,16 @@ bool edit_remove_later(struct edit *edit)
     assert(edit->rec.state == KEY_ABSENT);
     if (!edit->locked || edit->history || key_is_internal(edit->key.bytes, edit->key.len))
         return false;
+
     struct removal *removal = calloc(1, sizeof *removal);
     if (!removal)
         return false;
+
     removal->locks = master->locks;
     removal->key = edit->key;
     edit->locked = false;
     keylock_mark_deleted(master->locks, &edit->key);
+
     index_change_begin(&removal->change, edit->worker->loop, removal_committed, removal);
     removal->change.lazy = removal->change.uses_reserve = true;
     removal->change.at_end_of_iteration = true;
@@ -636,10 +663,12 @@ void edit_end(struct edit *edit, enum status st, const char *why)
     if (edit->has_yielded)
         atomic_fetch_sub(yield_count(&edit->key), 1);
     unlock(edit);
+
     if (!st)
         trust_note_write(master);
     if (!st && edit->op.result)
         *edit->op.result = edit->result;
+
     if (!why)
         why = edit->why;
     /* The master refuses writes until a quorum of the volumes has responded since startup
@@ -651,6 +680,7 @@ void edit_end(struct edit *edit, enum status st, const char *why)
     if (st && !why)
         why = health_explain(master, st, text);
     edit->op.done(edit->op.arg, st, why, edit->rec.md5);
+
     if (edit->flow->free)
         edit->flow->free(edit);
     loop_timer_free(edit->timer);

@@ -91,6 +91,7 @@ static void purge_recorded(void *edit, enum status st UNUSED)
     bool is_last = settling->rec == &settling->edit->rec;
     if (!is_last)
         history_release(edit);
+
     if (at_risk)
         finish(settling, ST_UNAVAILABLE, NO_TOMBSTONE);
     else if (is_last)
@@ -133,6 +134,7 @@ static void settle_null(struct settling *settling)
         if (is_on_larder_volume(edit, file))
             st = settling->has_null ? ST_UNAVAILABLE : record_entomb(rec, file->generation);
     }
+
     if (rec->has_tombstone && rec->state == KEY_PENDING)
         record_move(rec, KEY_DELETED);
     if (st || !failed_write_lacks_tombstone(edit, rec))
@@ -150,9 +152,11 @@ static void version_locked(void *arg, enum status st)
         finish(settling, st, NULL);
         return;
     }
+
     settling->id.kind = VERSION_NONE;
     if (edit->rec.state == KEY_PENDING && !edit->rec.garbage.count)
         record_move(&edit->rec, KEY_ABSENT);
+
     if (version) {
         store_tombstone(settling, &version->key, &version->rec);
         return;
@@ -174,6 +178,7 @@ static void next_version(struct settling *settling)
         if (version_id_equal(id, settling->id))
             record_drop_file(failed, file);
     }
+
     if (settling->id.kind == VERSION_NONE)
         settle_null(settling);
     else
@@ -220,6 +225,7 @@ static enum status find_files(struct settling *settling)
     settling->has_null = !st;
     if (st == ST_NOT_FOUND)
         st = ST_OK;
+
     for (size_t i = 0; i < garbage->count && !st; i++) {
         const struct garbage_entry *file = &garbage->list[i];
         if (is_failed(settling, file))
@@ -236,6 +242,7 @@ static enum status find_unfinished_deletion(const struct edit *edit, struct vers
     if (!edit->named || edit->named->rec.location_count || edit->op.version.kind == VERSION_NULL ||
         version_key(&deleted.key, &edit->key, edit->op.version))
         return ST_OK;
+
     record_init(&deleted.rec);
     enum status st = index_get_all(edit->worker->master->index, &deleted.key, &deleted.rec);
     if (!st && failed_write_lacks_tombstone(edit, &deleted.rec))
@@ -253,11 +260,13 @@ void failed_write_settle_eager(struct edit *edit,
         done(edit, st, NULL);
         return;
     }
+
     struct settling *settling = edit->settling = malloc(sizeof *settling);
     if (!settling) {
         done(edit, ST_NO_MEMORY, NULL);
         return;
     }
+
     *settling = (struct settling){.edit = edit, .id = id, .done = done};
     if ((st = find_files(settling)))
         finish(settling, st, NULL);

@@ -85,6 +85,7 @@ enum status put_set_headers(struct put *put, const char *headers)
         put->op.headers = headers;
         return ST_OK;
     }
+
     buf_adds(&lines, headers ? headers : "");
     enum status st = ST_OK;
     if (!edit->op.is_import)
@@ -96,6 +97,7 @@ enum status put_set_headers(struct put *put, const char *headers)
         buf_free(&lines);
         return st ? st : ST_NO_MEMORY;
     }
+
     put->large_tags = large_tags;
     buf_free(&put->headers);
     put->headers = lines;
@@ -125,6 +127,7 @@ static enum status put_check(void *arg)
         if (!(st = history_mode(&put->edit, &put->mode)))
             st = put_set_headers(put, put->op.headers);
     }
+
     put->edit.adds_data = !reserve_is_open_to(&put->edit.key, NAMING_LARDER);
     put->length = put->op.source ? put->op.source->length : 0;
     if (!st)
@@ -154,6 +157,7 @@ void put_begin(void *arg)
         put_relocked(put);
         return;
     }
+
     if (rec->state == KEY_LIVE && !put->op.overwrite) {
         st = ST_EXISTS;
     } else if (rec->garbage.count > GARBAGE_MAX) {
@@ -182,6 +186,7 @@ void put_end(struct put *put, enum status st)
         buf_adds(&put->why, "the disks are full until erasure coding has converted more objects. "
                             "Try again, or upload more slowly");
     }
+
     if (put->state == PUT_YIELDING || put->state == PUT_RELOCKING)
         put->failure = st;
     else

@@ -15,14 +15,18 @@ enum status copy_object_headers(struct put_operation *put, const struct stored *
     char *lines = strdup(original->meta.headers);
     char *at = lines;
     buf_clear(text);
+
     /* Internal headers are left out, because they describe how the original was stored. */
     for (const char *name, *value; stored_headers_next(&at, &name, &value);)
         if (!stored_headers_is_internal(name))
             stored_headers_collect(text, name, value);
     if (checksum)
         stored_checksum_add(text, checksum, NULL);
+
+    /* The type follows the headers in the same buffer, after their NUL. */
     buf_addc(text, 0);
     buf_add(text, type ? type : "", len);
+
     enum status st = lines && buf_ok(text) ? ST_OK : ST_NO_MEMORY;
     free(lines);
     put->headers = buf_text(text);

@@ -50,6 +50,7 @@ static void release_try(void *arg)
     if (!entry->locked && !shards_other(entry->worker->master->shards, &entry->key) &&
         locked_record_retry(entry, &job->message, job->max_retries, RETRY_MS))
         return;
+
     if (!st && clear_due_time(job))
         locked_record_commit(entry, true, release_ended, job);
     else
@@ -62,6 +63,7 @@ void put_release_intent(const struct put *put)
     struct release *job = now < put->saved_due ? malloc(sizeof *job) : NULL;
     if (!job)
         return;
+
     *job = (struct release){.entry = {.worker = put->edit.worker, .key = put->edit.key},
                             .generation = put->generation,
                             .due = put->saved_due,

@@ -42,6 +42,7 @@ void put_keep_staged(struct put *put)
     put->reader = NULL;
     replicate_free(put->rep);
     put->rep = NULL;
+
     put->generation = put->staged->rec.generation;
     put->naming = put->staged->rec.naming;
     put_publish(put);
@@ -113,6 +114,7 @@ static enum status describe_staged(struct put *put)
     put->op.adopts = false;
     (void)snprintf(put->op.md5, sizeof put->op.md5, "%s",
                    put->op.skip_md5 ? "" : replicate_md5(put->rep));
+
     if (!(put->staged = calloc(1, sizeof *put->staged)))
         return ST_NO_MEMORY;
     struct record *rec = &put->staged->rec;
@@ -121,6 +123,7 @@ static enum status describe_staged(struct put *put)
     rec->generation = put->generation;
     rec->naming = put->naming;
     memcpy(rec->md5, put->op.md5, sizeof rec->md5);
+
     for (size_t i = 0; i < put->candidate_count && !st; i++) {
         put->staged_ends[i] = put_result_of(put, i);
         if (put->staged_ends[i] == REPLICA_STORED)
@@ -150,6 +153,7 @@ bool put_should_stage(const struct put *put)
         (put->op.original && put->op.original->unlinked) ||
         sidecar_occupies_generation_0(put->edit.worker->master, &put->edit.key))
         return false;
+
     for (size_t i = 0; i < rec->garbage.count; i++) {
         const struct garbage_entry *copy = &rec->garbage.list[i];
         if (copy->generation > rec->generation && copy->due > loop_wall_ms())
@@ -169,6 +173,7 @@ void put_staged(struct put *put)
         put_end(put, st);
         return;
     }
+
     rec->has_tombstone = false; /* A tombstone would cover the new object too. */
     replicate_free(put->rep);
     put->rep = NULL;

@@ -26,6 +26,7 @@ enum status put_next_generation(const struct put *put, uint64_t now_ms, uint64_t
 {
     if (put_is_versioned(put))
         return history_next_generation(&put->edit, put_versioned_naming(put), now_ms, generation);
+
     *generation = record_next_generation(&put->edit.rec, now_ms);
     if (!*generation && sidecar_occupies_generation_0(put->edit.worker->master, &put->edit.key))
         *generation = now_ms;
@@ -37,6 +38,7 @@ static enum spread_fit can_store(const void *arg, const struct ranked *volume)
     const struct put *put = arg;
     if (volume->state == VOLUME_FULL && !put->edit.adds_data)
         return SPREAD_LAST_RESORT;
+
     /* A deposit needs no more space, and may itself have filled the disk. */
     bool has_space = put->op.adopts && volume->state == VOLUME_FULL && volume->keeps;
     if (!(has_space || volume_writable(volume->state)) ||
@@ -55,12 +57,14 @@ static void mark_full_for_object(struct put *put, size_t count)
     size_t lacking = 0, sufficient = 0;
     if (put->length <= SMALL_OBJECT_MAX || put->op.parts || !put->edit.adds_data)
         return;
+
     for (size_t i = 0; i < count; i++) {
         if (volumes_lack_space(master->volumes, put->ranked[i].location, size))
             lacking++;
         else if (volume_writable(put->ranked[i].state))
             sufficient++;
     }
+
     for (size_t i = 0; i < count && lacking && sufficient >= master->config->min_replicas; i++)
         if (volumes_lack_space(master->volumes, put->ranked[i].location, size))
             put->ranked[i].state = VOLUME_FULL;
@@ -75,6 +79,7 @@ static bool use_second_zone(struct spread *spread)
     for (size_t i = 1; i < spread->count; i++)
         if (spread->chosen[i]->zone != spread->chosen[0]->zone)
             return true;
+
     for (size_t i = 0; spread->count > 1 && i < spread->ranked_count; i++) {
         const struct ranked *other = &spread->ranked[i];
         if (other->zone == spread->chosen[0]->zone)
@@ -99,6 +104,7 @@ enum status put_choose_candidates(struct put *put)
     enum status st = volumes_rank(master->volumes, key, &put->ranked, &count);
     if (st || !put->ranked)
         return st ? st : ST_UNAVAILABLE;
+
     mark_full_for_object(put, count);
     struct spread spread = {
         .ranked = put->ranked, .ranked_count = count, .fit = can_store, .arg = put};
@@ -106,12 +112,14 @@ enum status put_choose_candidates(struct put *put)
     /* After this error, complete.c sends the parts through the master. */
     if (master->cluster && !use_second_zone(&spread) && put->op.joins_parts && !put->part.len)
         return ST_UNAVAILABLE;
+
     spread_add_spares(&spread);
     for (size_t i = 0; i < spread.count; i++) {
         put->candidates[i] = spread.chosen[i]->location;
         put->zones[i] = spread.chosen[i]->zone;
     }
     put->candidate_count = spread.count;
+
     for (size_t i = 0; i < count; i++)
         full = full || put->ranked[i].state == VOLUME_FULL;
     if (put->candidate_count >= master->config->min_replicas)
@@ -144,6 +152,7 @@ void put_save_intent(struct put *put, enum status st)
         st = put_add_intent(put, generation);
     if (rec->state == KEY_ABSENT)
         record_move(rec, KEY_PENDING);
+
     if (st)
         put_end(put, st);
     else

@@ -10,6 +10,7 @@ static enum status marker_check(struct put *put)
     const struct edit *edit = &put->edit;
     bool live = edit->rec.state == KEY_LIVE;
     bool exists = live || (edit->rec.state == KEY_UNLINKED && put->stores == DELETE_MARKER);
+
     put->op.overwrite = true;
     enum status st = history_mode(&put->edit, &put->mode);
     if (!st && !exists && edit->op.must_exist)

@@ -31,6 +31,7 @@ static enum status retire_old_version(struct put *put)
     enum status st = ST_OK;
     if (rec->state != KEY_LIVE && rec->state != KEY_UNLINKED)
         return ST_OK;
+
     uint64_t due = loop_wall_ms() + put->edit.worker->master->config->grace_ms;
     for (size_t i = 0; i < rec->location_count && !st; i++)
         st = record_add_late_garbage(rec, rec->generation, rec->naming, record_file(rec, i), due);
@@ -73,13 +74,16 @@ static enum status update_record(struct put *put)
         put_is_versioned(put) ? history_displace(&put->edit, put->naming) : retire_old_version(put);
     if (st || (st = put_entomb_abandoned(put)))
         return st;
+
     for (size_t i = 0; i < count; i++)
         kept += volumes_keeps(master->volumes, stored[i]);
+
     /* A candidate that failed stays listed as garbage, because it may have a file or may still
      * create one. */
     for (size_t i = 0; i < put->candidate_count; i++)
         if (final_result(put, i) != REPLICA_FAILED)
             record_drop_garbage(rec, put->generation, replica_at(put->candidates[i]));
+
     st = record_set_replicas(rec, stored, count);
     record_move(rec, KEY_LIVE);
     rec->generation = put->generation;
@@ -89,6 +93,7 @@ static enum status update_record(struct put *put)
         volumes_spreading(master->volumes, &put->edit.key, stored, count, master->config->replicas);
     rec->suspect = false;
     rec->since = rec->under_replicated ? loop_wall_ms() : 0;
+
     const char *md5 = keeps_staged ? put->staged->rec.md5 : replicate_md5(put->rep);
     (void)snprintf(rec->md5, sizeof rec->md5, "%s", put->op.skip_md5 ? "" : md5);
     rec->md5_pending = put->op.late_md5 && !rec->md5[0] ? loop_wall_ms() : 0;
@@ -140,15 +145,18 @@ void put_publish(struct put *put)
         put_end(put, ST_BUSY);
         return;
     }
+
     bool was_live = put->edit.rec.state == KEY_LIVE;
     bool was_absent = put->stores != OBJECT && !displaces_object(put);
     enum status st = update_record(put);
+
     if (put_is_versioned(put))
         put->edit.result = (struct version_result){version_id_of(put->generation, put->naming),
                                                    put->stores != OBJECT, was_absent};
     put->edit.notification = event_of(put);
     if (put->edit.op.time_ms)
         *put->edit.op.time_ms = put->time_ms;
+
     SCOPED_BUF lines = BUF_INIT;
     meta_add_type(&lines, put->op.type);
     if (put->op.headers)
@@ -160,6 +168,7 @@ void put_publish(struct put *put)
     const struct meta meta = {.stored_size = put->op.parts ? (uint64_t)put->length : put->received,
                               .time_ms = put->time_ms,
                               .headers = buf_text(&lines)};
+
     if (st || !buf_ok(&lines))
         put_end(put, st ? st : ST_NO_MEMORY);
     else if (put->stores != OBJECT)
@@ -175,6 +184,7 @@ static enum status check_mode(struct put *put)
     enum status st = history_mode(&put->edit, &mode);
     if (st || (mode.versioning == put->mode.versioning && mode.lock_stamp == put->mode.lock_stamp))
         return st;
+
     buf_adds(
         &put->why,
         "the bucket's versioning or object lock setting changed during the request. Try again");
@@ -211,6 +221,7 @@ static void publish_unless_crowded(void *arg)
         put_end(put, ST_NOT_LEADER);
         return;
     }
+
     switch (judge_crowding(put)) {
     case CROWDING_WAIT:
         if (!put->crowding)
@@ -230,6 +241,7 @@ static void publish_unless_crowded(void *arg)
         st = put_want_abandoned(put);
         break;
     }
+
     if (st)
         put_end(put, st);
     else
@@ -267,6 +279,7 @@ static void put_committed(void *arg, enum status st)
         log_event(LOG_WARN, "put", "request=%s event=few-copies stored=%zu wanted=%u",
                   put->edit.op.request_id, rec->location_count,
                   put->edit.worker->master->config->replicas);
+
     if (st)
         put_end(put, st);
     else if (put->state == PUT_COPYING_STAGED)

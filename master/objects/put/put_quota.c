@@ -44,6 +44,7 @@ static bool find_quota(const struct edit *edit, struct standing *standing)
     if (!master->ledger || !edit->op.put || edit->op.put->joins_parts ||
         !ledger_bucket_of(edit->key.bytes, edit->key.len, path + 1))
         return false;
+
     size_t len = strlen(path);
     path[len++] = '/';
     standing->settings = bucket_settings_of(master, path, len);
@@ -59,6 +60,7 @@ static bool find_usage(const struct master *master, struct standing *standing, u
     *added_ms = 0;
     if (!ledger_get(master->ledger, standing->settings->bucket, &usage))
         return false;
+
     *added_ms = usage.added_ms;
     standing->used = usage_size(usage.here.all) + usage.elsewhere;
     standing->unsettled = usage_size(usage.here.parts) + usage.elsewhere;
@@ -153,6 +155,7 @@ static bool reserve(struct edit *edit, const struct standing *standing, uint64_t
     if (growth && !ledger_reserve(edit->worker->master->ledger, standing->settings->bucket, growth,
                                   limit, &check->held))
         return false;
+
     check->growth = growth;
     check->allowed = UINT64_MAX;
     return true;
@@ -166,6 +169,7 @@ static enum status reserve_growth(struct edit *edit, const struct standing *stan
         standing->freed ? standing->freed : size_freed(edit, standing->settings->versioning);
     if (reserve(edit, standing, size > freed ? size - freed : 0, standing->quota))
         return ST_OK;
+
     buf_adds(why, "uploads in progress have reserved the rest of the bucket's quota. Try again "
                   "when they have ended");
     return ST_BUSY;
@@ -182,12 +186,14 @@ static enum status admit_by_usage(struct edit *edit, struct standing *standing, 
         check->allowed = UINT64_MAX;
         return ST_OK;
     }
+
     if (!fits(edit, standing, size)) {
         if (awaits_space(check, standing, size))
             return ST_BUSY;
         refuse(edit, standing, size, why);
         return ST_QUOTA;
     }
+
     if (length > 0)
         return reserve_growth(edit, standing, size, why);
     check->allowed = space_left(standing, 0);
@@ -203,11 +209,13 @@ enum status quota_admit(struct edit *edit, struct buf *why)
             (void)reserve(edit, &standing, check->growth, UINT64_MAX);
         return ST_OK;
     }
+
     int64_t length = edit->op.put && edit->op.put->source ? edit->op.put->source->length : 0;
     if (!length || !find_quota(edit, &standing)) {
         check->allowed = UINT64_MAX;
         return ST_OK;
     }
+
     bool is_small = length > 0 && length < SMALL_BYTES;
     if (is_small && reserve(edit, &standing, (uint64_t)length, standing.quota))
         return ST_OK;
@@ -228,6 +236,7 @@ bool quota_still_fits(struct edit *edit, uint64_t received, struct buf *why)
     if (received <= edit->quota.allowed || !find_quota(edit, &standing) ||
         !find_usage(edit->worker->master, &standing, &added_ms))
         return true;
+
     if (!fits(edit, &standing, received)) {
         refuse(edit, &standing, received, why);
         return false;

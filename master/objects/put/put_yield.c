@@ -63,6 +63,7 @@ static void put_paused(void *arg)
     bool stays = shards_may_change(put->edit.worker->master->shards, &put->edit.key);
     bool stalled = progress(put) == put->received_before && (stays || !put->backpressure);
     put->pauses = stalled ? put->pauses + 1 : 0;
+
     if (put->pauses < (stays ? 1 : MOVE_PAUSES)) {
         put_watch_pauses(put);
     } else if (!put->ended) {
@@ -100,11 +101,13 @@ void put_relocked(struct put *put)
         naming_is_null(put->naming) && rec->has_tombstone && rec->tombstone >= put->generation;
     bool intact = loop_wall_ms() < put->due && put_set_due(put, 0) == put->candidate_count &&
                   !deleted_meanwhile;
+
     uint64_t next = 0;
     enum status st = put_next_generation(put, 0, &next);
     put_move(put, next > put->generation + 1 ? PUT_OVERTAKEN : PUT_WRITING);
     if (!put->failure)
         put->failure = st;
+
     if (put->failure) {
         put_end(put, put->failure);
     } else if (!intact) {
@@ -130,11 +133,13 @@ void put_to_next_generation(struct put *put)
     for (size_t i = 0; i < put->candidate_count && !st; i++)
         if (replicate_result(put->rep, i) == REPLICA_STORED)
             st = record_add_file(&put->part_at, replica_at(put->candidates[i]));
+
     replicate_free(put->rep);
     free(put->ranked);
     put->rep = NULL;
     put->ranked = NULL;
     put->candidate_count = 0;
+
     put_move(put, PUT_WRITING);
     put->overtaken_id = version_id_of(put->generation, put->naming);
     put->length = (int64_t)put->received;
