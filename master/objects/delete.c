@@ -116,7 +116,10 @@ static void delete_purged(struct edit *edit)
         holders += rec->holder_count;
     }
 
-    if (edit->worker->master->cluster && edit->rec.state == KEY_ABSENT && edit_remove_later(edit))
+    bool is_queued = false;
+    if (edit->worker->master->cluster && edit->rec.state == KEY_ABSENT)
+        is_queued = edit_remove_later(edit);
+    if (is_queued)
         delete_finished(edit, ST_OK);
     else
         edit_commit(edit, holders == 0, delete_finished);

@@ -73,12 +73,19 @@ static void continue_round(void *arg)
 
     if (batch->next < batch->end) {
         submit_eager(batch, &batch->items[batch->next++], ended_alone);
-    } else if (batch->end == batch->count) {
+        return;
+    }
+    if (batch->end == batch->count) {
         loop_timer_free(batch->pause);
         batch->done(batch->arg);
-    } else if (batch->end % ROUND_MAX || !start_pause(batch)) {
-        start_round(batch);
+        return;
     }
+
+    bool pauses = false;
+    if (batch->end % ROUND_MAX == 0)
+        pauses = start_pause(batch);
+    if (!pauses)
+        start_round(batch);
 }
 
 /* --- Together --- */
@@ -150,12 +157,17 @@ static void start_round(void *arg)
     while (batch->end < batch->count && batch->end % ROUND_MAX && may_join_round(batch))
         batch->end++;
 
+    if (batch->end - batch->next == 1 || !batch->key) {
+        continue_round(batch);
+        return;
+    }
+
     const struct edit_operation hold = {.request_id = first->request_id,
                                         .exclusive = first->exclusive,
                                         .done = unlocked,
                                         .arg = batch};
-    if (batch->end - batch->next == 1 || !batch->key ||
-        edit_submit(batch->worker, batch->key, &holder_flow, &hold))
+    enum status st = edit_submit(batch->worker, batch->key, &holder_flow, &hold);
+    if (st)
         continue_round(batch);
 }
 

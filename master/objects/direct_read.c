@@ -119,7 +119,9 @@ struct direct_read *direct_read_start(struct worker *worker, const struct stored
     const struct record *rec = &object->rec;
     uint64_t healthy = gatherers_find(worker->master->volumes, rec, 0);
     const struct manifest *manifest = find_manifest(object, healthy, offset, length);
-    if (!manifest || pthread_once(&once, create_shared) || !shared.slow)
+    if (!manifest)
+        return NULL;
+    if (pthread_once(&once, create_shared) || !shared.slow)
         return NULL;
 
     struct direct_read *read = malloc(sizeof *read);
@@ -144,8 +146,10 @@ struct direct_read *direct_read_start(struct worker *worker, const struct stored
     add_sources(&plan, rec, healthy);
     add_sources(&plan, rec, ~healthy);
 
-    if (atomic_fetch_add(&shared.connections, read->connections) + read->connections <=
-        worker->master->config->max_connections / CONNECTIONS_DIVISOR)
+    /* direct_read_free() releases the connections, even if they exceed the limit. */
+    unsigned reserved =
+        atomic_fetch_add(&shared.connections, read->connections) + read->connections;
+    if (reserved <= worker->master->config->max_connections / CONNECTIONS_DIVISOR)
         read->gatherer = gatherer_new(&host, &plan, &object->key, rec->generation, rec->naming);
     if (!read->gatherer) {
         direct_read_free(read);

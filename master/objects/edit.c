@@ -72,8 +72,9 @@ static bool prefetch(struct edit *edit)
                                         .kind = conditional ? INDEX_LOOKUP_CONDITION
                                                             : INDEX_LOOKUP_EDIT,
                                         .version = op->version};
-    return index_should_prefetch(index, &lookup) &&
-           index_prefetch(index, &lookup, edit->worker->loop, edit_try, edit);
+    if (!index_should_prefetch(index, &lookup))
+        return false;
+    return index_prefetch(index, &lookup, edit->worker->loop, edit_try, edit);
 }
 
 static enum status edit_new(struct worker *worker, const struct key *key,
@@ -145,9 +146,10 @@ static void edit_try(void *arg)
         return;
     }
 
-    bool settling = volumes_settling(master->volumes, master->config->replicas);
-    if (!settling ||
-        !retry_later(edit, VOLUMES_WAIT_MS + volumes_spin_up_ms(master->volumes, NULL)))
+    bool waits = false;
+    if (volumes_settling(master->volumes, master->config->replicas))
+        waits = retry_later(edit, VOLUMES_WAIT_MS + volumes_spin_up_ms(master->volumes, NULL));
+    if (!waits)
         edit_lock(edit);
 }
 
@@ -156,8 +158,10 @@ static void edit_try(void *arg)
  * shard. */
 static void edit_wrong_shard(struct edit *edit)
 {
-    if (shards_other(edit->worker->master->shards, &edit->key) ||
-        !retry_later(edit, SHARDS_WAIT_MS))
+    bool waits = false;
+    if (!shards_other(edit->worker->master->shards, &edit->key))
+        waits = retry_later(edit, SHARDS_WAIT_MS);
+    if (!waits)
         edit_end(edit, ST_WRONG_SHARD, status_text(ST_WRONG_SHARD));
 }
 
@@ -202,9 +206,13 @@ static void edit_check_quota(struct edit *edit)
 {
     SCOPED_BUF why = BUF_INIT;
     enum status st = quota_admit(edit, &why);
+    bool waits = false;
+    if (st == ST_BUSY)
+        waits = retry_later(edit, LOCK_WAIT_MS);
+
     if (!st)
         edit_check_conditions(edit);
-    else if (st == ST_BUSY && retry_later(edit, LOCK_WAIT_MS))
+    else if (waits)
         edit_yield(edit);
     else
         edit_end(edit, st, why.len && buf_ok(&why) ? why.data : NULL);
@@ -218,8 +226,10 @@ static void edit_check(struct edit *edit, enum status st)
         st = history_prepare(edit, &flow);
     if (!st && flow != edit->flow) {
         struct edit *changed = change_flow(edit, flow);
-        st = changed ? ST_OK : ST_NO_MEMORY;
-        edit = changed ? changed : edit;
+        if (changed)
+            edit = changed;
+        else
+            st = ST_NO_MEMORY;
     }
 
     if (!st)
@@ -266,7 +276,10 @@ static void await_last_commit(struct edit *edit)
 static bool take_lock(struct edit *edit)
 {
     struct master *master = edit->worker->master;
-    edit->locked = (edit->op.nested ? keylock_try_nested : keylock_try)(master->locks, &edit->key);
+    if (edit->op.nested)
+        edit->locked = keylock_try_nested(master->locks, &edit->key);
+    else
+        edit->locked = keylock_try(master->locks, &edit->key);
     if (edit->locked)
         return true;
 
@@ -275,9 +288,14 @@ static bool take_lock(struct edit *edit)
         return false;
     }
 
-    bool waits = !edit->op.exclusive || !keylock_held_by_client(master->locks, &edit->key);
-    if (!waits || !retry_later(edit, LOCK_WAIT_MS + volumes_spin_up_ms(master->volumes, NULL)))
-        edit_end(edit, waits && !edit->timer ? ST_NO_MEMORY : ST_CONFLICT, NULL);
+    if (edit->op.exclusive && keylock_held_by_client(master->locks, &edit->key)) {
+        edit_end(edit, ST_CONFLICT, NULL);
+        return false;
+    }
+
+    bool waits = retry_later(edit, LOCK_WAIT_MS + volumes_spin_up_ms(master->volumes, NULL));
+    if (!waits)
+        edit_end(edit, edit->timer ? ST_CONFLICT : ST_NO_MEMORY, NULL);
     else if (keylock_is_deleted(master->locks, &edit->key))
         await_last_commit(edit);
     return false;
@@ -417,8 +435,11 @@ static enum status check_size(struct edit *edit, uint64_t size)
     struct meta meta;
     enum status st = index_get_meta(edit->worker->master->index, subject_key(edit),
                                     subject_record(edit), &text, &meta);
+    if (!st)
+        return meta_client_size(&meta) == size ? ST_OK : ST_CONDITION;
     if (st != ST_NOT_FOUND)
-        return st ? st : meta_client_size(&meta) == size ? ST_OK : ST_CONDITION;
+        return st;
+
     edit->why = "the object's size cannot be compared, because the index does not have it yet. Run "
                 "'larder ls --sizes' once";
     return ST_CONDITION;

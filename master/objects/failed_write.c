@@ -112,8 +112,10 @@ static void tombstone_recorded(void *arg, enum status st)
 {
     struct edit *edit = arg;
     struct settling *settling = settling_of(edit);
-    if (st || (st = purge_start(edit->worker, edit->op.request_id, settling->key, settling->rec,
-                                false, purged, edit)))
+    if (!st)
+        st = purge_start(edit->worker, edit->op.request_id, settling->key, settling->rec, false,
+                         purged, edit);
+    if (st)
         finish(settling, st, NULL);
 }
 
@@ -131,8 +133,12 @@ static void settle_null(struct settling *settling)
     enum status st = ST_OK;
     for (size_t i = 0; i < settling->failed.garbage.count && !st; i++) {
         const struct garbage_entry *file = &settling->failed.garbage.list[i];
-        if (is_on_larder_volume(edit, file))
-            st = settling->has_null ? ST_UNAVAILABLE : record_entomb(rec, file->generation);
+        if (!is_on_larder_volume(edit, file))
+            continue;
+        if (settling->has_null)
+            st = ST_UNAVAILABLE;
+        else
+            st = record_entomb(rec, file->generation);
     }
 
     if (rec->has_tombstone && rec->state == KEY_PENDING)
@@ -147,8 +153,10 @@ static void version_locked(void *arg, enum status st)
 {
     struct edit *edit = arg;
     struct settling *settling = settling_of(edit);
-    struct edit_version *version;
-    if (st || (st = history_entomb_abandoned(edit, settling->id, &version))) {
+    struct edit_version *version = NULL;
+    if (!st)
+        st = history_entomb_abandoned(edit, settling->id, &version);
+    if (st) {
         finish(settling, st, NULL);
         return;
     }
@@ -196,8 +204,10 @@ static void remove_files(void *arg, enum status st)
 {
     struct edit *edit = arg;
     struct settling *settling = settling_of(edit);
-    if (st || (st = purge_start(edit->worker, edit->op.request_id, &edit->key, &settling->failed,
-                                false, files_removed, settling)))
+    if (!st)
+        st = purge_start(edit->worker, edit->op.request_id, &edit->key, &settling->failed, false,
+                         files_removed, settling);
+    if (st)
         finish(settling, st, NULL);
 }
 
@@ -268,7 +278,8 @@ void failed_write_settle_eager(struct edit *edit,
     }
 
     *settling = (struct settling){.edit = edit, .id = id, .done = done};
-    if ((st = find_files(settling)))
+    st = find_files(settling);
+    if (st)
         finish(settling, st, NULL);
     else if (settling->failed.garbage.count)
         edit_commit(edit, false, remove_files);

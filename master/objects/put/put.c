@@ -124,7 +124,8 @@ static enum status put_check(void *arg)
     enum status st = ST_OK;
     if (put->state != PUT_RELOCKING) {
         put->op = *put->edit.op.put;
-        if (!(st = history_mode(&put->edit, &put->mode)))
+        st = history_mode(&put->edit, &put->mode);
+        if (!st)
             st = put_set_headers(put, put->op.headers);
     }
 

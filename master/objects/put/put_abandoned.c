@@ -62,8 +62,12 @@ void put_purge_abandoned(struct put *put)
     struct edit *edit = &put->edit;
     for (; put->purged < ABANDONED_MAX; put->purged++) {
         struct edit_version *version = put->abandoned[put->purged];
-        if (version && !purge_start(edit->worker, edit->op.request_id, &version->key, &version->rec,
-                                    false, put_abandoned_purged, put))
+        if (!version)
+            continue;
+
+        enum status st = purge_start(edit->worker, edit->op.request_id, &version->key,
+                                     &version->rec, false, put_abandoned_purged, put);
+        if (!st)
             return;
     }
     put_succeeded(put);

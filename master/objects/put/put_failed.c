@@ -47,11 +47,14 @@ static void release_try(void *arg)
     struct release *job = arg;
     struct locked_record *entry = &job->entry;
     enum status st = locked_record_open(entry);
-    if (!entry->locked && !shards_other(entry->worker->master->shards, &entry->key) &&
-        locked_record_retry(entry, &job->message, job->max_retries, RETRY_MS))
+    bool is_busy = !entry->locked && !shards_other(entry->worker->master->shards, &entry->key);
+    if (is_busy && locked_record_retry(entry, &job->message, job->max_retries, RETRY_MS))
         return;
 
-    if (!st && clear_due_time(job))
+    bool changed = false;
+    if (!st)
+        changed = clear_due_time(job);
+    if (changed)
         locked_record_commit(entry, true, release_ended, job);
     else
         release_ended(job, st);
@@ -60,7 +63,10 @@ static void release_try(void *arg)
 void put_release_intent(const struct put *put)
 {
     uint64_t now = loop_wall_ms();
-    struct release *job = now < put->saved_due ? malloc(sizeof *job) : NULL;
+    if (now >= put->saved_due)
+        return;
+
+    struct release *job = malloc(sizeof *job);
     if (!job)
         return;
 

@@ -71,7 +71,15 @@ static void put_copy_staged(void *arg, enum status st)
                                      .object = put->staged,
                                      .length = put->received};
     put_move(put, PUT_COPYING_STAGED);
-    if (st || !(put->reader = reader_new(&spec)) || put_start_replicas(put))
+    if (!st)
+        put->reader = reader_new(&spec);
+    if (st || !put->reader) {
+        put_keep_staged(put);
+        return;
+    }
+
+    st = put_start_replicas(put);
+    if (st)
         put_keep_staged(put);
     else
         put->reader->read(put->reader, &sink, put);
@@ -84,7 +92,13 @@ static void put_hidden_purged(void *arg)
 {
     struct put *put = arg;
     size_t staged = put_set_due(put, 0);
-    if (put->edit.rec.garbage.count > staged || put_add_intent(put, 0))
+    if (put->edit.rec.garbage.count > staged) {
+        put_keep_staged(put);
+        return;
+    }
+
+    enum status st = put_add_intent(put, 0);
+    if (st)
         put_keep_staged(put);
     else
         edit_commit(&put->edit, false, put_copy_staged);
@@ -115,7 +129,8 @@ static enum status describe_staged(struct put *put)
     (void)snprintf(put->op.md5, sizeof put->op.md5, "%s",
                    put->op.skip_md5 ? "" : replicate_md5(put->rep));
 
-    if (!(put->staged = calloc(1, sizeof *put->staged)))
+    put->staged = calloc(1, sizeof *put->staged);
+    if (!put->staged)
         return ST_NO_MEMORY;
     struct record *rec = &put->staged->rec;
     put->staged->key = put->edit.key;
@@ -194,7 +209,8 @@ static void put_staged_purged(void *arg)
 void put_remove_staged(struct put *put)
 {
     struct edit *edit = &put->edit;
-    if (purge_start(edit->worker, edit->op.request_id, &edit->key, &edit->rec, false,
-                    put_staged_purged, put))
+    enum status st = purge_start(edit->worker, edit->op.request_id, &edit->key, &edit->rec, false,
+                                 put_staged_purged, put);
+    if (st)
         put_succeeded(put);
 }

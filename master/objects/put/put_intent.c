@@ -41,9 +41,13 @@ static enum spread_fit can_store(const void *arg, const struct ranked *volume)
 
     /* A deposit needs no more space, and may itself have filled the disk. */
     bool has_space = put->op.adopts && volume->state == VOLUME_FULL && volume->keeps;
-    if (!(has_space || volume_writable(volume->state)) ||
-        (put->op.parts && (volume->kind != VOLUME_LARDER ||
-                           !record_has_file(put->op.parts_at, replica_at(volume->location)))))
+    if (!has_space && !volume_writable(volume->state))
+        return SPREAD_UNFIT;
+
+    bool lacks_parts =
+        put->op.parts && (volume->kind != VOLUME_LARDER ||
+                          !record_has_file(put->op.parts_at, replica_at(volume->location)));
+    if (lacks_parts)
         return SPREAD_UNFIT;
     return volume->state == VOLUME_SLOW ? SPREAD_LAST_RESORT : SPREAD_FIT;
 }
@@ -109,8 +113,12 @@ enum status put_choose_candidates(struct put *put)
     struct spread spread = {
         .ranked = put->ranked, .ranked_count = count, .fit = can_store, .arg = put};
     spread_choose(&spread, master->config->replicas);
+
+    bool lacks_second_zone = false;
+    if (master->cluster)
+        lacks_second_zone = !use_second_zone(&spread);
     /* After this error, complete.c sends the parts through the master. */
-    if (master->cluster && !use_second_zone(&spread) && put->op.joins_parts && !put->part.len)
+    if (lacks_second_zone && put->op.joins_parts && !put->part.len)
         return ST_UNAVAILABLE;
 
     spread_add_spares(&spread);
@@ -148,7 +156,9 @@ void put_save_intent(struct put *put, enum status st)
     struct record *rec = &put->edit.rec;
     uint64_t generation;
     put->time_ms = clock_latest_ms(put->edit.worker->master);
-    if (!st && !(st = put_next_generation(put, put->time_ms, &generation)))
+    if (!st)
+        st = put_next_generation(put, put->time_ms, &generation);
+    if (!st)
         st = put_add_intent(put, generation);
     if (rec->state == KEY_ABSENT)
         record_move(rec, KEY_PENDING);

@@ -70,9 +70,15 @@ static enum status update_record(struct put *put)
     size_t count = list_stored(put, stored);
     size_t kept = 0;
     bool keeps_staged = put->state == PUT_KEEPING_STAGED;
-    enum status st =
-        put_is_versioned(put) ? history_displace(&put->edit, put->naming) : retire_old_version(put);
-    if (st || (st = put_entomb_abandoned(put)))
+
+    enum status st;
+    if (put_is_versioned(put))
+        st = history_displace(&put->edit, put->naming);
+    else
+        st = retire_old_version(put);
+    if (!st)
+        st = put_entomb_abandoned(put);
+    if (st)
         return st;
 
     for (size_t i = 0; i < count; i++)
@@ -194,7 +200,10 @@ static enum status check_mode(struct put *put)
 static void put_history_locked(void *arg, enum status st)
 {
     struct put *put = arg;
-    if (st || (st = check_mode(put)))
+    if (!st)
+        st = check_mode(put);
+
+    if (st)
         put_end(put, st);
     else if (put_should_stage(put))
         put_staged(put);

@@ -137,14 +137,19 @@ static bool may_wait(struct quota_check *check, uint64_t ms, bool extend)
 /* Waiting for the first count lets a new quota on a small bucket take effect at once. */
 static bool awaits_count(struct quota_check *check, uint64_t added_ms)
 {
-    return (!added_ms || loop_now_ms() < added_ms + COUNT_MS) && may_wait(check, COUNT_MS, false);
+    bool is_recent = !added_ms || loop_now_ms() < added_ms + COUNT_MS;
+    if (!is_recent)
+        return false;
+    return may_wait(check, COUNT_MS, false);
 }
 
 static bool awaits_space(struct quota_check *check, const struct standing *standing, uint64_t size)
 {
     bool extend = !check->unsettled || standing->unsettled < check->unsettled;
     check->unsettled = standing->unsettled;
-    return size <= space_left(standing, standing->unsettled) && may_wait(check, SETTLE_MS, extend);
+    if (size > space_left(standing, standing->unsettled))
+        return false;
+    return may_wait(check, SETTLE_MS, extend);
 }
 
 /* Admits the edit if it adds nothing, or if `growth` bytes can be reserved within `limit`. */

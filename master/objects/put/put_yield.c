@@ -81,7 +81,9 @@ static void put_paused(void *arg)
 void put_watch_pauses(struct put *put)
 {
     put->received_before = progress(put);
-    if (put->pause || (put->pause = loop_timer_new(put->edit.worker->loop, put_paused, put)))
+    if (!put->pause)
+        put->pause = loop_timer_new(put->edit.worker->loop, put_paused, put);
+    if (put->pause)
         loop_timer_set(put->pause, PAUSE_MS);
 }
 
@@ -99,8 +101,11 @@ void put_relocked(struct put *put)
     const struct record *rec = &put->edit.rec;
     bool deleted_meanwhile =
         naming_is_null(put->naming) && rec->has_tombstone && rec->tombstone >= put->generation;
-    bool intact = loop_wall_ms() < put->due && put_set_due(put, 0) == put->candidate_count &&
-                  !deleted_meanwhile;
+    bool intact = false;
+    if (loop_wall_ms() < put->due) {
+        size_t entries = put_set_due(put, 0);
+        intact = entries == put->candidate_count && !deleted_meanwhile;
+    }
 
     uint64_t next = 0;
     enum status st = put_next_generation(put, 0, &next);
@@ -145,5 +150,8 @@ void put_to_next_generation(struct put *put)
     put->length = (int64_t)put->received;
     put->op.parts = put->part.data;
     put->op.parts_at = &put->part_at;
-    put_save_intent(put, st ? st : put_choose_candidates(put));
+
+    if (!st)
+        st = put_choose_candidates(put);
+    put_save_intent(put, st);
 }
