@@ -11,7 +11,7 @@
  * 3. In a master cluster, a write is redirected to the leader, and a read waits until the index is
  *    up to date (api/gate.c).
  * 4. A removed shard refuses clients if the store has credentials. Unsupported parameters and
- * headers are refused (api/supported.c).
+ *    headers are refused (api/supported.c).
  * 5. A request for a key of another shard is redirected there.
  * 6. The handler runs.
  *
@@ -214,6 +214,7 @@ static bool is_admin(const struct http_request *req)
     const struct http_head *head = http_request_head(req);
     if (!key_is_admin(head->path, head->path_len))
         return false;
+
     bool maintenance =
         has_method(head, GET) ? http_request_has(req, "record") : has_method(head, REBALANCE);
     return !maintenance || !key_is_internal(head->path, head->path_len);
@@ -257,6 +258,7 @@ static void dispatch_key(struct worker *worker, struct http_request *req, const 
     /* "/%61dmin/x" is the same key as "/admin/x", so it is reserved as well. */
     if (!st && key_is_admin(key.bytes, key.len) && !key_is_admin(head->path, head->path_len))
         st = ST_NOT_FOUND;
+
     if (st == ST_BAD_REQUEST && head->path_len == 1)
         http_reply_status(req, st,
                           "this is the master of a larder store, and the URL has no key. PUT /KEY "
@@ -288,6 +290,7 @@ static void dispatch(struct worker *worker, struct http_request *req, const stru
     char why[SHARDS_WHY];
     if (for_keys)
         atomic_fetch_add_explicit(&worker->requests, 1, memory_order_relaxed);
+
     if (for_keys && shards_refuse_clients(shards) &&
         !is_from_other_shard(worker->master, http_request_head(req))) {
         http_reply_status(req, ST_SHARD_UNAVAILABLE, shards_why(shards, 0, why));
@@ -333,6 +336,7 @@ static void pass_gate(struct worker *worker, struct http_request *req, const str
         dispatch(worker, req, route);
         return;
     }
+
     bool for_client = route->start == shard_rpc_handle &&
                       !has_method(http_request_head(req), GET) && master_may_write(worker->master);
     enum gate_scope scope = route->permission == PERMIT_DOWNLOAD ? GATE_OBJECT : GATE_STORE;
@@ -346,6 +350,7 @@ void router_handle(struct http_request *req, void *arg)
     activity_note_request(http_request_head(req));
     if (cors_respond(worker->master->config, req) || welcome_respond(req))
         return;
+
     const struct route *route =
         is_admin(req) ? find_admin_route(http_request_head(req)) : find_key_route(req);
     if (worker->master->credentials)
@@ -366,6 +371,7 @@ static enum http_kind latency_kind(const struct http_request *req)
     const struct http_head *head = http_request_head(req);
     if (key_is_admin(head->path, head->path_len))
         return HTTP_KIND_ADMIN;
+
     const struct route *route = find_key_route(req);
     if (route->on_key)
         return http_kind_of_method(req);

@@ -1,4 +1,4 @@
-/* See timed_job.h. */
+/* Creates, stops and frees the background jobs that run from a timer. */
 #include "master/timed_job.h"
 
 #include <stdlib.h>
@@ -13,6 +13,7 @@ void *timed_job_new(size_t size, struct worker *worker, void (*tick)(void *job),
         free(job);
         return NULL;
     }
+
     job->worker = worker;
     loop_timer_set(job->timer, ms);
     return job;

@@ -63,6 +63,7 @@ static void rebalance_begin(void *arg)
             edit_end(edit, ST_NO_MEMORY, NULL);
         return;
     }
+
     enum status st = place_copies_start(edit->worker, edit->op.request_id, &edit->key, &edit->rec,
                                         rebalance_placed, edit);
     if (st)
@@ -79,6 +80,7 @@ static void rebalance_placed(void *arg, enum status st, size_t replicas, uint64_
     struct edit *edit = arg;
     edit->op.rebalance->replicas = replicas;
     edit->op.rebalance->bytes += bytes;
+
     /* If no replica could be copied from, report ST_UNAVAILABLE rather than a 404, because the key
      * exists. A corrupt replica causes ST_NOT_FOUND if its own volume detects the corruption, and
      * ST_CORRUPT if the destination does. Both are reported as ST_UNAVAILABLE. */
@@ -107,6 +109,7 @@ static void report_conversion(const struct rebalance *rebalance)
     enum conversion_outcome outcome = rebalance->conversion.outcome;
     if (!conversion_wants(edit->worker->master, &edit->key, &edit->rec))
         return;
+
     edit->op.rebalance->unconverted =
         outcome ? rebalance->conversion.why : "the object changed meanwhile";
     /* A new volume is unreachable until the other volume servers have learned of it. */

@@ -154,10 +154,12 @@ static enum status validate(struct changing *changing, const struct bucket_setti
                              SETTINGS_BYTES_MAX / 1024);
         return ST_BAD_REQUEST;
     }
+
     struct bucket_settings *after =
         settings_decode(changing->bucket, changing->value.data, changing->value.len, error);
     if (!after)
         return ST_NO_MEMORY;
+
     bool valid = !after->unknown;
     for (enum setting i = 0; valid && !deletes && i < SETTING_COUNT; i++) {
         const struct setting_kind *kind = setting_kind(i);
@@ -188,6 +190,7 @@ static enum status merge(struct changing *changing, const struct record *rec)
 {
     const struct bucket_settings *before = current(changing);
     const char *text[SETTING_COUNT];
+
     /* Lost settings stay unknown until they are set again. */
     if (before->unknown && !(before->outdated && record_is_lost(rec))) {
         explain(changing, SETTINGS_UNKNOWN);
@@ -195,15 +198,18 @@ static enum status merge(struct changing *changing, const struct record *rec)
     }
     if (changing->value.len) /* The PUT has unlocked the key for a while. */
         return before->number == changing->base ? ST_OK : ST_CONFLICT;
+
     if (!condition_holds(&changing->change, before)) {
         (void)setting_refuse(&changing->error, SETTINGS_OVERTAKEN,
                              "Another request has changed the bucket's settings meanwhile");
         return ST_BAD_REQUEST;
     }
+
     bool is_void = settings_change_is_void(&changing->change, before);
     changing->only_advances = is_void && !failed_write_outranks(rec);
     if (changing->only_advances && !always_advances(&changing->change, before))
         return ST_EXISTS;
+
     for (enum setting i = 0; i < SETTING_COUNT; i++)
         text[i] = text_after(&changing->change, before, i);
     uint64_t now = clock_latest_ms(changing->worker->master);
@@ -271,6 +277,7 @@ static void stored(void *arg, enum status st, const char *why, const char *md5 U
         st = ST_EXISTS;
     if (why && st != ST_EXISTS && !changing->error.why[0])
         explain(changing, why);
+
     changing->st = st;
     text_source_free(changing->put.source);
     schedule(changing, spread);
@@ -298,12 +305,14 @@ static void passed_on(void *arg, struct http_call *call, enum status st)
     SCOPED_JSON *json = json_parse(body, len, NULL);
     (void)setting_refuse(&changing->error, string_member(json, "code"), "%s",
                          string_member(json, "message"));
+
     if (status == 400 && !changing->error.code[0] && changing->change.is_conditional &&
         changing->change.may_drop_condition) {
         changing->change.is_conditional = false;
         schedule(changing, route);
         return;
     }
+
     if (status == 400 && !changing->error.code[0] && changing->change.text[SETTING_DELETING])
         (void)setting_refuse(&changing->error, SETTINGS_NO_MARKS, "%s",
                              "The bucket cannot be deleted safely, because a shard with an earlier "
@@ -324,11 +333,13 @@ static enum status pass_on(struct changing *changing, unsigned shard)
     url_put_uint(&url, "hops", changing->change.hops + 1);
     if (changing->change.clear)
         url_put_flag(&url, "clear");
+
     json_begin(&changing->value);
     settings_put_members(&changing->value, changing->change.if_number, changing->change.text);
     if (changing->change.is_conditional)
         json_put_bool(&changing->value, SETTINGS_CONDITIONAL, true);
     json_close_object(&changing->value);
+
     const struct http_call_spec spec = {.method = "PUT",
                                         .url = buf_text(&url),
                                         .has_body = true,
@@ -371,9 +382,11 @@ static void route(struct changing *changing)
     unsigned other = shards_other(shards, &changing->key);
     char why[SHARDS_WHY];
     enum status st = ST_SHARD_UNAVAILABLE;
+
     changing->error = (struct setting_error){0};
     changing->only_advances = false;
     buf_clear(&changing->value);
+
     bool can_spread = settings_can_spread(shards, why);
     bool advances = can_spread && always_advances(&changing->change, known);
     if (is_trivial(&changing->change, known) && !changing->change.is_conditional &&
@@ -381,6 +394,7 @@ static void route(struct changing *changing)
         finish(changing, ST_OK);
         return;
     }
+
     if (!can_spread)
         explain(changing, why);
     else if (!other)
@@ -397,6 +411,7 @@ enum status settings_change(struct worker *worker, const char *request_id, const
     struct changing *changing = malloc(sizeof *changing);
     if (!changing)
         return ST_NO_MEMORY;
+
     *changing = (struct changing){.worker = worker,
                                   .done = done,
                                   .arg = arg,
@@ -405,10 +420,12 @@ enum status settings_change(struct worker *worker, const char *request_id, const
         changing_free(changing);
         return ST_NO_MEMORY;
     }
+
     (void)snprintf(changing->request_id, sizeof changing->request_id, "%s", request_id);
     (void)snprintf(changing->bucket, sizeof changing->bucket, "%s", bucket);
     changing->key.len = (size_t)snprintf(changing->key.bytes, sizeof changing->key.bytes,
                                          KEY_SETTINGS "%s", changing->bucket);
+
     schedule(changing, route);
     return ST_OK;
 }

@@ -40,6 +40,7 @@ static void refilled(void *arg, enum status st)
                   "larder-recovery(7)\"",
                   refill->bucket, status_text(st));
     }
+
     refill->timed.running = false;
     if (!refill->timed.stopped)
         loop_timer_set(refill->timed.timer, st ? TICK_MS : 0);
@@ -56,6 +57,7 @@ static enum status adopt(struct settings_refill *refill)
     uint64_t generation, number = settings_number(json, refill->json.len);
     if (!number)
         return ST_CORRUPT;
+
     if (known && known->number > number)
         json = settings_in_copy(known->copy, &generation);
     buf_addf(&copy, "%" PRIu64 " %s", refill->object.rec.generation, json);
@@ -94,6 +96,7 @@ static void tick(void *arg)
         next = bucket_settings_next(master, refill->bucket);
     while (next && !next->outdated)
         next = bucket_settings_next(master, next->bucket);
+
     if (!next) {
         refill->bucket[0] = '\0';
         loop_timer_set(refill->timed.timer,
@@ -102,6 +105,7 @@ static void tick(void *arg)
                            : beat_delay_ms(idle_now() ? IDLE_TICK_MS : IDLE_MS));
         return;
     }
+
     struct key *key = &refill->object.key;
     memcpy(refill->bucket, next->bucket, sizeof refill->bucket);
     key->len = (size_t)snprintf(key->bytes, sizeof key->bytes, KEY_SETTINGS "%s", next->bucket);

@@ -67,6 +67,7 @@ static void finish(struct shard_request *request, enum status st, const char *te
         text = st == ST_SHARD_UNAVAILABLE && !request->hops
                    ? shards_why(request->worker->master->shards, request->shard, why)
                    : status_text(st);
+
     request->done(request->arg, st, text);
     buf_free(&request->path);
     buf_free(&request->lines);
@@ -84,6 +85,7 @@ static void responded(void *arg, struct http_call *call, enum status st)
             finish(request, (enum status)i, http_call_body(call, &len));
             return;
         }
+
     request->spec.url = from_shard ? http_call_header(call, "Location") : NULL;
     if (http_may_have_arrived(st) && !http_is_harmless_to_repeat(&request->spec))
         finish(request, ST_OUTCOME_UNKNOWN, NULL);
@@ -124,14 +126,18 @@ enum status shard_client_request(struct worker *worker, const char *method, cons
     struct shard_request *request = malloc(sizeof *request);
     if (!request)
         return ST_NO_MEMORY;
+
     *request = (struct shard_request){.worker = worker,
                                       .key = *key,
                                       .message = {.fn = locate, .arg = request},
                                       .done = done,
                                       .arg = arg};
+
+    /* The header lines are joined with CRLF, and passed to the call as one header. */
     for (const char *at = lines, *end; (end = strchr(at, '\n')); at = end + 1)
         buf_addf(&request->lines, "%s%.*s", at == lines ? "" : "\r\n", (int)(end - at), at);
     request->fields[0] = request->lines.data;
+
     request->spec =
         (struct http_call_spec){.method = method,
                                 .url = write_path(&request->path, key),
@@ -180,6 +186,7 @@ static void remote_edit_done(void *arg, enum status st, const char *text)
     bool was_absent = !st && !strncmp(text, SHARD_RPC_ABSENT, strlen(SHARD_RPC_ABSENT));
     if (was_absent)
         text += strlen(SHARD_RPC_ABSENT);
+
     struct version_result result = {
         .was_absent = was_absent,
         .is_marker = !st && !strncmp(text, SHARD_RPC_MARKER, strlen(SHARD_RPC_MARKER))};
@@ -194,6 +201,7 @@ static enum status send_edit(struct shard_edit *edit)
     const struct edit_operation *op = &edit->op;
     SCOPED_BUF lines = BUF_INIT;
     char id[VERSION_ID_TEXT];
+
     if (op->version.kind)
         buf_addf(&lines, HEADER_VERSION ": %s\n", version_id_text(op->version, id));
     if (!op->put)
@@ -206,12 +214,14 @@ static enum status send_edit(struct shard_edit *edit)
         buf_addf(&lines, "If-None-Match: %s\n", op->none_match);
     if (op->unmodified)
         buf_addf(&lines, "If-Unmodified-Since: %s\n", op->unmodified);
+
     if (op->put) {
         meta_add_type(&lines, op->put->type);
         buf_adds(&lines, op->put->headers ? op->put->headers : "");
         if (op->put->tags && *op->put->tags)
             buf_addf(&lines, PROPERTY_TAGS ": %s\n", op->put->tags);
     }
+
     if (!buf_ok(&lines))
         return ST_NO_MEMORY;
     return shard_client_request(edit->worker, op->put ? "PUT" : "DELETE", &edit->key,
@@ -232,6 +242,7 @@ enum status shard_edit_submit(struct worker *worker, const struct key *key,
     struct shard_edit *edit = malloc(sizeof *edit);
     if (!edit)
         return ST_NO_MEMORY;
+
     *edit = (struct shard_edit){worker, *key, *op};
     struct edit_operation local = *op;
     local.done = local_edit_done;

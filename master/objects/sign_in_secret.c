@@ -1,4 +1,4 @@
-/* Implements sign_in_secret.h. */
+/* Creates the stored sign-in secret if it is missing, and replaces it to end all sessions. */
 #include "master/objects/sign_in_secret.h"
 
 #include "common/access/credentials.h"
@@ -35,6 +35,7 @@ enum status sign_in_secret_replace(void *arg, struct account_table *table, struc
                           : "the master has no --oidc-issuer, so it has no such sessions");
         return ST_CONDITION;
     }
+
     /* A provisional table keeps its revision, so that a newer mirror can still replace it. */
     table->follows_mirror = account_table_is_provisional(table) && table->revision;
     if (table->follows_mirror)

@@ -85,6 +85,7 @@ enum status stored_exists(struct worker *worker, const struct key *key)
     struct record_cache_ticket ticket;
     if (!shards_is_here(worker->master->shards, key))
         return ST_WRONG_SHARD;
+
     enum status st =
         index_get_view(worker->master->index, key, &worker->scratch[0], &view, &ticket);
     return unless_moved(worker->master, key, st || view.state == KEY_LIVE ? st : ST_NOT_FOUND);
@@ -105,10 +106,12 @@ static enum status read_record_at(struct index *index, struct stored *object, st
     object->in_history = in_history;
     if (in_history && version_key(&key, &object->key, id))
         return ST_NOT_FOUND;
+
     enum status st = index_get_object(index, in_history ? &key : &object->key, &object->rec,
                                       &object->text, &object->meta);
     if (!has_record(st))
         return st;
+
     bool wanted = !id.kind || version_id_equal(id, stored_version(object));
     return wanted && object->rec.state == stored_state(object) ? st : ST_NOT_FOUND;
 }
@@ -132,6 +135,7 @@ static enum status read_marker(struct index *index, struct stored *object)
     enum status st = index_version_before(index, &object->key, UINT64_MAX, &newest);
     if (!st || st == ST_NOT_FOUND)
         st = read_record_at(index, object, (struct version_id){VERSION_NULL, 0}, true);
+
     if (newest.kind &&
         (st == ST_NOT_FOUND || (has_record(st) && object->rec.generation < newest.generation)))
         st = read_record_at(index, object, newest, true);
@@ -142,6 +146,7 @@ static enum status read_record(const struct master *master, struct stored *objec
 {
     if (object->version.kind)
         return read_version(master, object);
+
     enum status st = read_record_at(master->index, object, object->version, false);
     if (st == ST_NOT_FOUND && object->find_marker && index_has_versions(master->index) &&
         index_may_have_history(master->index, &object->key))
@@ -154,6 +159,7 @@ enum status stored_read(const struct master *master, struct stored *object)
     stored_free(object);
     if (!shards_is_here(master->shards, &object->key))
         return ST_WRONG_SHARD;
+
     enum status st = read_record(master, object);
     if (has_record(st) && naming_is_marker(object->rec.naming)) {
         if (st) /* A marker's generation is the time at which it was written. */
@@ -161,6 +167,7 @@ enum status stored_read(const struct master *master, struct stored *object)
         object->is_marker = true;
         return ST_NOT_FOUND;
     }
+
     if (st) /* The ACL and tags of a record that was rejected must not decide about access. */
         object->meta = (struct meta){.headers = NULL};
     return unless_moved(master, &object->key, st);
@@ -226,6 +233,7 @@ static bool matches_upload(const struct stored *object, const struct http_call *
     size_t len = 0;
     if (!object->meta.headers)
         return true;
+
     const char *ours = stored_headers_find(object->meta.headers, STORED_MULTIPART, &len);
     const char *theirs = http_call_header(call, STORED_MULTIPART);
     if (!theirs) /* A server that reports no MD5 may not store headers either. */
@@ -269,6 +277,7 @@ enum status stored_encode(const struct stored *object, struct buf *out)
         buf_adds(out, IS_ENCRYPTED);
     if (object->in_history)
         buf_adds(out, IN_HISTORY);
+
     if (!record_encode(&object->rec, &object->key, out))
         return ST_INTERNAL;
     buf_addc(out, '\n');
@@ -283,11 +292,13 @@ static enum status decode(struct stored *object, const char *text)
         text += strlen(IS_ENCRYPTED);
     object->in_history = !strncmp(text, IN_HISTORY, strlen(IN_HISTORY));
     text += object->in_history ? strlen(IN_HISTORY) : 0;
+
     const char *end = strchr(text, '\n');
     enum status st =
         end ? record_decode(&object->rec, text, (size_t)(end - text), NULL, 0) : ST_CORRUPT;
     if (st)
         return st;
+
     buf_adds(&object->text, end + 1);
     if (!buf_ok(&object->text))
         return ST_NO_MEMORY;
@@ -295,6 +306,7 @@ static enum status decode(struct stored *object, const char *text)
                              object->rec.md5);
     if (!valid)
         return ST_CORRUPT;
+
     /* A shard of a release without versioning always describes the current version. */
     if (object->version.kind && !version_id_equal(object->version, stored_version(object)))
         return ST_NOT_FOUND;
@@ -324,6 +336,7 @@ static void query_shard(struct lookup *lookup, const struct key *key)
     if (object && object->version.kind)
         (void)snprintf(end, sizeof lines - (size_t)(end - lines), HEADER_VERSION ": %s\n",
                        version_id_text(object->version, id));
+
     if (shard_client_request(lookup->worker, "GET", key, lines, shard_responded, lookup))
         finish(lookup, ST_NO_MEMORY);
 }
@@ -347,6 +360,7 @@ static void save_meta(struct lookup *lookup)
     SCOPED_BUF text = BUF_INIT;
     struct meta meta;
     struct key buffer;
+
     entry->worker = lookup->worker;
     entry->key = *stored_record_key(object, &buffer);
     bool unchanged = master_may_write(master) && !locked_record_open(entry) &&
@@ -369,6 +383,7 @@ static bool read_size(const struct lookup *lookup, const struct http_call *call,
     if (!label_is_fragment(lookup->label))
         return decimal_parse(http_call_header(call, "Content-Length"), size) &&
                stored_matches_response(lookup->object, call);
+
     const struct manifest *manifest = record_manifest(rec, lookup->label.code);
     const char *md5 = http_call_header(call, "Content-MD5");
     if (!manifest)
@@ -412,12 +427,14 @@ static enum status protect(struct lookup *lookup)
     struct stored *object = lookup->object;
     if (object->rec.naming != NAMING_VERSION)
         return ST_OK;
+
     const struct bucket_settings *settings =
         bucket_settings_of(lookup->worker->master, object->key.bytes, object->key.len);
     if (!settings->unknown && !settings->text[SETTING_OBJECT_LOCK])
         return ST_OK;
     if (settings->unknown || lookup->responses < object->rec.location_count)
         return ST_UNAVAILABLE;
+
     log_event(LOG_ERROR, "index",
               "event=lock-unknown bucket=\"%s\" version=%" PRIu64
               "v advice=\"the replicas have lost this version's lock, so it has a legal hold "
@@ -504,11 +521,13 @@ static void head_next_replica(struct lookup *lookup)
     if (file.location && lookup->votes.count &&
         volumes_state(lookup->worker->master->volumes, file.location) == VOLUME_SLOW)
         file.location = NULL;
+
     lookup->label = file.label;
     lookup->on_larder |= file.location && volumes_kind(lookup->worker->master->volumes,
                                                        file.location) == VOLUME_LARDER;
     if (file.location && stored_call(lookup->worker, lookup->object, file, &spec))
         return;
+
     if (lookup->votes.count) {
         count_votes(lookup);
         return;
@@ -543,6 +562,7 @@ static void find_now(struct worker *worker, const struct key *key, struct stored
     struct key buffer;
     if (st == ST_NOT_FOUND)
         st = trust_miss(worker->master);
+
     bool lacks_meta = object && st == ST_NO_METADATA;
     bool must_confirm = (!st || lacks_meta) && trust_must_confirm(worker->master);
     bool needs_request = st == ST_WRONG_SHARD || lacks_meta || must_confirm;
@@ -551,6 +571,7 @@ static void find_now(struct worker *worker, const struct key *key, struct stored
         report(worker, object, needs_request ? ST_NO_MEMORY : st, found, arg);
         return;
     }
+
     *lookup = (struct lookup){
         .worker = worker, .object = object, .lacks_meta = lacks_meta, .found = found, .arg = arg};
     if (st == ST_WRONG_SHARD)
@@ -593,6 +614,7 @@ static void find(struct worker *worker, const struct key *key, struct stored *ob
         find_now(worker, key, object, found, arg);
         return;
     }
+
     *waiting = (struct prefetching){worker, *key, object, found, arg};
     if (!index_prefetch(master->index, &lookup, worker->loop, prefetched, waiting))
         prefetched(waiting);
@@ -640,6 +662,7 @@ static void md5_looked_up(void *arg, enum status st)
         loop_timer_set(lookup->timer, LATE_MD5_POLL_MS);
         return;
     }
+
     lookup->found(lookup->arg, st);
     loop_timer_free(lookup->timer);
     free(lookup);

@@ -21,11 +21,13 @@ static void deliver(void *arg)
     const struct http_body_sink *sink = text->sink;
     if (!sink)
         return;
+
     text->in_sink = true;
     size_t taken = text->left ? sink->data(text->arg, text->rest, text->left) : 0;
     text->in_sink = false;
     text->rest += taken;
     text->left -= taken;
+
     if (text->freed) {
         text_source_free(&text->source);
     } else if (!text->left) {
@@ -52,6 +54,7 @@ struct http_source *text_source_new(struct loop *loop, const char *text, size_t 
     struct text_source *to = malloc(sizeof *to);
     if (!to)
         return NULL;
+
     *to = (struct text_source){.source = {(int64_t)len, start, resume}, .rest = text, .left = len};
     if ((to->timer = loop_timer_new(loop, deliver, to)))
         return &to->source;

@@ -80,6 +80,7 @@ static void unlink_recorded(void *arg, enum status st)
             volumes_kind(volumes, rec->locations[i]) == VOLUME_LARDER)
             items[count++] = (struct fanout_item){rec->locations[i], rec->generation, rec->naming,
                                                   rec->labels[i], NULL};
+
     if (!st)
         st = fanout_start(edit->worker, edit->op.request_id, "UNLINK", &edit->key, items, count,
                           TIMEOUT_MS, unlink_marked, edit);
@@ -101,6 +102,7 @@ static void unlink_marked(void *arg, const struct fanout_response *responses, si
         marked += http == 204;
         markable -= markable && (http == 404 || http == 501);
     }
+
     if (marked == 0)
         log_event(LOG_WARN, "unlink",
                   "request=%s event=not-noted-on-volumes advice=\"a rebuild would show the key\"",

@@ -21,6 +21,7 @@ static void start_more(void *arg)
         else
             window->pending--;
     }
+
     if (window->pending)
         return;
     loop_later_clear(window->worker->loop, &window->later);
@@ -55,6 +56,7 @@ static void looked_up(void *arg, enum status st)
         window->st = st;
         window->failed = lookup->i;
     }
+
     stored_free(&lookup->object);
     free(lookup);
     window_finish(window);
@@ -73,6 +75,7 @@ bool window_find_version(struct window *window, size_t i, const struct key *key,
         window->st = ST_NO_MEMORY;
         return false;
     }
+
     *lookup = (struct lookup){
         window, i, {.key = *key, .version = version, .needs_md5 = window->needs_md5}};
     lookup->object.is_for_listing = window->is_for_listing;

@@ -57,6 +57,7 @@ struct volume_copy *volume_copy_new(const struct volume_copy_spec *spec)
     for (size_t i = 0; i < spec->candidate_count && i < replicas; i++)
         if (!supports_copies(spec, spec->candidates[i]))
             return NULL;
+
     /* Fragments are no source, so an object without replicas passes through the master. */
     uint64_t unusable =
         record_bad_bits(rec) | ~form_files(rec->labels, rec->location_count, NO_CODE);
@@ -65,10 +66,12 @@ struct volume_copy *volume_copy_new(const struct volume_copy_spec *spec)
         unusable |= (uint64_t)!supports_copies(spec, rec->locations[i]) << i;
         usable += !(unusable >> i & 1);
     }
+
     struct volume_copy *copy =
         usable ? calloc(1, sizeof *copy + spec->candidate_count * sizeof *copy->targets) : NULL;
     if (!copy)
         return NULL;
+
     copy->spec = *spec;
     for (size_t i = 0; i < spec->candidate_count; i++)
         copy->targets[i].tried = unusable;
@@ -98,6 +101,7 @@ static const char *next_source(struct volume_copy *copy, size_t candidate)
             *tried |= (uint64_t)1 << i;
             return rec->locations[i];
         }
+
     return stored_next_file(spec->worker, spec->original, false, tried).location;
 }
 
@@ -110,6 +114,7 @@ static void report_source(const struct volume_copy_spec *spec, const char *sourc
     unsigned shard = shards_other(master->shards, key);
     if (!shard && stored_may_be_outdated(master, spec->original))
         return;
+
     log_event(LOG_WARN, "copy", "request=%s source=%s http=%d error=\"cannot read the replica\"",
               spec->request_id, source, http);
     if (shard)
@@ -130,6 +135,7 @@ static enum status add_source_header(const struct volume_copy_spec *spec, const 
         buf_adds(line, url_scheme());
         volumes_add_address(spec->worker->master->volumes, source, line);
     }
+
     enum status st = name_path(line, &original->key, original->rec.generation, original->rec.naming,
                                REPLICA_LABEL);
     return st || buf_ok(line) ? st : ST_NO_MEMORY;
@@ -144,11 +150,13 @@ static struct http_call *send_request(const struct volume_copy_spec *spec, const
     char timeout[sizeof HEADER_COPY_TIMEOUT + 16];
     const char *headers[VOLUME_REQUEST_HEADERS + 1] = {NULL};
     size_t count = 0;
+
     enum status st = add_source_header(spec, location, source, &from);
     (void)snprintf(range, sizeof range, HEADER_COPY_RANGE ": %" PRIu64 "-%" PRIu64, spec->offset,
                    spec->offset + spec->length - 1);
     (void)snprintf(timeout, sizeof timeout, HEADER_COPY_TIMEOUT ": %u",
                    copy_timeout_ms(spec->worker));
+
     headers[count++] = buf_text(&from);
     headers[count++] = timeout;
     headers[count++] = HEADER_COPY_HEADERS ": request";
@@ -156,6 +164,7 @@ static struct http_call *send_request(const struct volume_copy_spec *spec, const
         headers[count++] = range;
     for (const char *const *line = base->headers; *line && count < VOLUME_REQUEST_HEADERS; line++)
         headers[count++] = *line;
+
     const struct http_call_spec request = {
         .method = "PUT", .headers = headers, .done = base->done, .arg = base->arg};
     return st ? NULL : volume_request(spec->worker, location, path, &request);
@@ -174,15 +183,18 @@ struct http_call *volume_copy_call(struct volume_copy *copy, size_t candidate, i
     /* The volume has no space for the object, whoever sends it. A spare takes over. */
     if (failed_http == 413 || failed_http == 507)
         return NULL;
+
     if (is_fault_of_source(failed_http))
         report_source(&copy->spec, target->source, failed_http);
     else if (failed_http || !supports_copies(&copy->spec, location))
         copy->abandoned = true;
+
     const char *source = copy->abandoned ? NULL : next_source(copy, candidate);
     if (!source) {
         copy->abandoned = true;
         return NULL;
     }
+
     target->source = source;
     return send_request(&copy->spec, location, source, path, spec);
 }

@@ -36,9 +36,11 @@ static void destroy(void *arg, enum status st)
         edit_end(edit, st, NULL);
         return;
     }
+
     edit->result = (struct version_result){.id = edit->op.version,
                                            .is_marker = naming_is_marker(edit->named->rec.naming)};
     edit->notification = NOTIFY_DELETE;
+
     if (had_object && !edit->rec.location_count)
         edit_publish(edit, CHANGES_DELETE, NULL, delete_recorded);
     else if (edit->rec.location_count && (!had_object || edit->rec.generation != generation))

@@ -24,15 +24,18 @@ enum status history_before(const struct edit *edit, uint64_t generation, struct 
     record_init(&found->rec);
     if (!index_may_have_history(index, &edit->key))
         return ST_NOT_FOUND;
+
     enum status st = index_version_before(index, &edit->key, generation, &id);
     if (st && st != ST_NOT_FOUND)
         return st;
+
     /* The null version's key does not show its generation, so it is always a candidate. */
     st = read_version(edit, (struct version_id){VERSION_NULL, 0}, found);
     if (st && st != ST_NOT_FOUND)
         return st;
     if (!st && found->rec.generation < generation && found->rec.generation >= id.generation)
         return ST_OK;
+
     record_free(&found->rec);
     return id.kind == VERSION_NONE ? ST_NOT_FOUND : read_version(edit, id, found);
 }
@@ -53,6 +56,7 @@ enum status history_null_generation(const struct edit *edit, uint64_t *generatio
     *generation = edit->rec.generation;
     if (edit->rec.location_count && naming_is_null(edit->rec.naming))
         return ST_OK;
+
     enum status st = read_version(edit, (struct version_id){VERSION_NULL, 0}, &null);
     *generation = null.rec.generation;
     record_free(&null.rec);
@@ -64,6 +68,7 @@ enum status history_mode(struct edit *edit, struct history_mode *mode)
     *mode = (struct history_mode){.versioning = VERSIONING_NEVER};
     if (key_is_internal(edit->key.bytes, edit->key.len))
         return ST_OK;
+
     const struct bucket_settings *settings =
         bucket_settings_of(edit->worker->master, edit->key.bytes, edit->key.len);
     const char *lock = settings->text[SETTING_OBJECT_LOCK];
@@ -71,10 +76,12 @@ enum status history_mode(struct edit *edit, struct history_mode *mode)
         edit->why = SETTINGS_UNKNOWN;
         return ST_LAGGING;
     }
+
     mode->versioning = settings->versioning;
     mode->lock_stamp = lock ? hash_bytes(0, lock, strlen(lock)) : 0;
     if (mode->versioning != VERSIONING_NEVER)
         return ST_OK;
+
     /* A key can have versions although its bucket has no versioning, if the settings were lost or
      * an earlier release's DeleteBucket has cleared them during a write. Those versions must stay,
      * and stay in order. */
@@ -134,8 +141,10 @@ enum status history_next_generation(const struct edit *edit, enum naming naming,
         edit->rec.location_count ? ST_OK : generation_before(edit, UINT64_MAX, &newest);
     if (st && st != ST_NOT_FOUND)
         return st;
+
     uint64_t lowest = record_next_generation(&edit->rec, 0);
     *generation = generation_from(lowest > newest ? lowest : newest + 1, now_ms);
+
     /* Skip the ID of a deleted version whose tombstone is still there. This looks up one key at a
      * time, because a scan of the work would have to pass the entries of all recent writes. */
     for (st = ST_OK; !st && !naming_is_null(naming); ++*generation) {
@@ -157,6 +166,7 @@ static enum status find_named(struct edit *edit)
     const struct record *rec = &edit->rec;
     if (!(edit->named = calloc(1, sizeof *edit->named)))
         return ST_NO_MEMORY;
+
     if (!rec->location_count ||
         !version_id_equal(edit->op.version, version_id_of(rec->generation, rec->naming)))
         return read_version(edit, edit->op.version, edit->named);
@@ -175,6 +185,7 @@ static enum status check_identity(const struct edit *edit, const struct key *key
         return ST_CONDITION;
     if (!seen->time_ms)
         return ST_OK;
+
     enum status st = index_get_meta(edit->worker->master->index, key, rec, &text, &meta);
     if (st == ST_NOT_FOUND)
         return ST_CONDITION;
@@ -249,6 +260,7 @@ static enum status check_seen(const struct edit *edit)
         return st;
     if ((st = check_newer(edit)) || (st = history_is_newest(edit, &newest)))
         return st;
+
     if (seen->noncurrent && newest)
         return ST_CONDITION;
     if (seen->alone && !newest)
@@ -277,11 +289,13 @@ enum status history_prepare(struct edit *edit, const struct edit_flow **flow)
         st = check_sharing(edit, st);
     if (!st && edit->op.seen)
         st = check_seen(edit);
+
     bool removes = *flow == &delete_flow || *flow == &unlink_flow;
     if (st || !removes)
         return st;
     if ((st = history_mode(edit, &mode)))
         return st;
+
     if (edit->named && *flow == &unlink_flow) {
         edit->why = "a version cannot be unlinked. Delete it instead, or unlink the key";
         return ST_BAD_REQUEST;

@@ -81,6 +81,7 @@ static enum status want(struct edit *edit, struct version_id id)
         return ST_OK;
     if (!edit->history && !(edit->history = calloc(1, sizeof *edit->history)))
         return ST_NO_MEMORY;
+
     assert(edit->history->count < SLOTS_MAX);
     struct slot *slot = &edit->history->slots[edit->history->count++];
     slot->id = id;
@@ -96,6 +97,7 @@ static enum status want_existing(struct edit *edit, struct version_id id, uint64
     if (key_is_internal(edit->key.bytes, edit->key.len) ||
         !index_may_have_history(index, &edit->key) || version_key(&found.key, &edit->key, id))
         return ST_NOT_FOUND;
+
     enum status st = index_get(index, &found.key, &found.rec);
     *generation = found.rec.generation;
     record_free(&found.rec);
@@ -118,6 +120,7 @@ static enum status retry_later(struct edit *edit)
         edit->why = "a version of the object is being repaired or moved. Try again later";
         return ST_BUSY;
     }
+
     if (!history->timer && !(history->timer = loop_timer_new(edit->worker->loop, lock_slots, edit)))
         return ST_NO_MEMORY;
     loop_timer_set(history->timer, RETRY_MS);
@@ -135,6 +138,7 @@ static void lock_slots(void *arg)
     if (history_could_repeat(history->destroyed, clock_latest_ms(master)) &&
         !(st = retry_later(edit)))
         return;
+
     while (!st && history->locked < history->count) {
         struct slot *slot = &history->slots[history->locked];
         if (!keylock_try_nested(master->locks, &slot->version.key)) {
@@ -142,6 +146,7 @@ static void lock_slots(void *arg)
                 return;
             break;
         }
+
         history->locked++;
         st = index_get_all(master->index, &slot->version.key, &slot->version.rec);
         if (!st && slot->id.kind == VERSION_SIDECAR && slot->version.rec.location_count)
@@ -156,6 +161,7 @@ static void lock_wanted_eager(struct edit *edit, enum status st, history_locked 
         locked(edit, st);
         return;
     }
+
     edit->history->done = locked;
     edit->history->deadline_ms =
         loop_now_ms() + WAIT_MS + volumes_spin_up_ms(edit->worker->master->volumes, NULL);
@@ -212,6 +218,7 @@ static void flag_for_repair(const struct edit *edit, struct record *rec)
         kept += volumes_keeps(master->volumes, rec->locations[i]);
         rec->suspect |= volumes_in_doubt(master->volumes, rec->locations[i], 0);
     }
+
     unsigned replicas = master->config->replicas;
     const struct file_list files = FILES_OF(rec);
     if (record_has_fragments(rec))
@@ -228,9 +235,11 @@ static enum status move_version(const struct edit *edit, struct record *to, stru
 {
     if (to->location_count || !from->location_count) /* The index violates invariant 1. */
         return ST_CORRUPT;
+
     enum status st = record_copy_files(to, from);
     if (st || (st = move_garbage(to, from, from->generation)))
         return st;
+
     to->state = from->state;
     to->generation = from->generation;
     to->naming = from->naming;
@@ -242,6 +251,7 @@ static enum status move_version(const struct edit *edit, struct record *to, stru
     to->since = from->since;
     to->md5_pending = from->md5_pending;
     to->inherited |= from->inherited;
+
     flag_for_repair(edit, to);
     return clear_version(from);
 }
@@ -309,6 +319,7 @@ void history_lock_for_put_eager(struct edit *edit, bool versioned, uint64_t gene
         st = want(edit, id_of(current));
     else if (current->location_count)
         st = doom_sidecar(edit, current->generation);
+
     if (!st && versioned && naming_is_null(naming)) {
         st = want_existing(edit, null_id, &null_generation);
         if (!st)
@@ -316,6 +327,7 @@ void history_lock_for_put_eager(struct edit *edit, bool versioned, uint64_t gene
         else if (st == ST_NOT_FOUND) /* There is no null version to replace. */
             st = ST_OK;
     }
+
     if (!st && naming_is_marker(naming))
         st = want(edit, version_id_of(generation, naming));
     lock_wanted_eager(edit, st, locked);
@@ -332,12 +344,14 @@ enum status history_displace(struct edit *edit, enum naming naming)
         st = discard_null(edit, &null->version.rec, due);
     if (st || !current->location_count)
         return st;
+
     if (!survives(current, naming)) {
         st = discard_null(edit, current, due);
         if (!st && !naming_is_null(naming))
             st = entomb_nulls(current);
         return st;
     }
+
     struct slot *slot = find_slot(edit, id_of(current));
     st = read_meta(edit, slot, &edit->key, current);
     return st ? st : move_to_history(edit, slot);
@@ -351,6 +365,7 @@ enum status history_file_marker(struct edit *edit, const struct meta *meta)
         buf_addf(&slot->text, IMPORT_STAMP ": %s\n", edit->op.marker_stamp);
     if (!buf_ok(&slot->text))
         return ST_NO_MEMORY;
+
     slot->meta = (struct meta){.time_ms = meta->time_ms, .headers = buf_text(&slot->text)};
     return move_to_history(edit, slot);
 }
@@ -374,9 +389,11 @@ enum status history_entomb_abandoned(struct edit *edit, struct version_id id,
     /* Once the janitor has removed the files, another write may reuse the ID. */
     if (rec->location_count)
         return ST_OK;
+
     enum status st = move_garbage(rec, &edit->rec, id.generation);
     if (st || !rec->garbage.count)
         return st;
+
     st = record_entomb(rec, id.generation);
     settle(rec);
     *version = &slot->version;
@@ -398,6 +415,7 @@ static enum status want_promoted(struct edit *edit)
     enum status st = history_is_newest(edit, &newest);
     if (st || !newest)
         return st;
+
     st = history_before(edit, edit->named->rec.generation, &next);
     if (!st && !naming_is_marker(next.rec.naming) && !(st = want(edit, id_of(&next.rec))))
         edit->history->promoted = id_of(&next.rec);
@@ -425,10 +443,12 @@ static enum status destroy_named(struct edit *edit)
     enum status st = ST_OK;
     if (!rec->location_count)
         return ST_NOT_FOUND;
+
     if (naming_is_null(rec->naming)) {
         st = discard_null(edit, rec, 0);
         return st ? st : entomb_nulls(&edit->rec);
     }
+
     if (names_current(edit))
         st = move_to_history(edit, slot);
     return st ? st : record_mark_deleted(&slot->version.rec);
@@ -441,6 +461,7 @@ enum status history_destroy(struct edit *edit, const struct meta **promoted)
     *promoted = NULL;
     if (st || !next || (st = read_meta(edit, next, &next->version.key, &next->version.rec)))
         return st;
+
     if (next->meta.headers)
         *promoted = &next->meta;
     return move_version(edit, &edit->rec, &next->version.rec);

@@ -29,6 +29,7 @@ static enum status override(struct stored *object, const char *properties)
         buf_free(&lines);
         return ST_NO_MEMORY;
     }
+
     buf_free(&object->text);
     object->text = lines;
     object->meta.headers = buf_text(&object->text);
@@ -93,15 +94,18 @@ static enum status apply_from_index(const struct master *master, struct stored *
     SCOPED_BUF text = BUF_INIT;
     struct record rec;
     struct meta meta;
+
     /* A sidecar that has not arrived may hold a stricter ACL or a longer retention. */
     if (shards_awaits_history(master->shards, &object->key) &&
         (version_sidecar_key(&key, &object->key, object->rec.generation) ||
          !shards_is_here(master->shards, &key)))
         return ST_SHARD_UNAVAILABLE;
+
     if (!index_may_have_history(master->index, &object->key) ||
         key_is_internal(object->key.bytes, object->key.len) ||
         version_sidecar_key(&key, &object->key, object->rec.generation))
         return ST_OK;
+
     /* Unlike index_get(), this consults the key filter, which rules out most sidecars. */
     enum status st = index_get_object(master->index, &key, &rec, &text, &meta);
     if (!st)
@@ -117,6 +121,7 @@ bool sidecar_occupies_generation_0(const struct master *master, const struct key
     if (!index_may_have_history(master->index, key) || key_is_internal(key->bytes, key->len) ||
         version_sidecar_key(&sidecar, key, 0))
         return false;
+
     bool occupied = index_get_all(master->index, &sidecar, &rec) || rec.state != KEY_ABSENT;
     record_free(&rec);
     return occupied;
@@ -198,6 +203,7 @@ void sidecar_apply_eager(struct worker *worker, struct stored *object,
         done(arg, st);
         return;
     }
+
     *loading = (struct loading){.worker = worker, .object = object, .done = done, .arg = arg};
     loading->sidecar.key = key;
     stored_find_eager(worker, &loading->sidecar, sidecar_found, loading);

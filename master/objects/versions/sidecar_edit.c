@@ -91,6 +91,7 @@ static void store_and_end(struct edit *edit, uint64_t generation, struct buf *li
         edit_end(edit, ST_NO_MEMORY, NULL);
         return;
     }
+
     *storing = (struct storing){edit,
                                 *lines,
                                 {.headers = lines->len <= STORED_HEADERS_MAX ? lines->data : NULL,
@@ -102,6 +103,7 @@ static void store_and_end(struct edit *edit, uint64_t generation, struct buf *li
                                       .nested = true,
                                       .done = sidecar_stored,
                                       .arg = storing};
+
     struct key key;
     enum status st = version_sidecar_key(&key, &edit->key, generation);
     if (!st && lines->len &&
@@ -120,6 +122,7 @@ void sidecar_add_and_end(struct edit *edit, const char *headers, const char *tag
         edit_end(edit, ST_OK, NULL);
         return;
     }
+
     properties_replace(&lines, headers, PROPERTY_TAGS, tags);
     store_and_end(edit, edit->rec.generation, &lines, NULL);
 }
@@ -146,10 +149,12 @@ static enum status check_retention(const struct sidecar_edit *sidecar, const cha
         *why = LOCK_UNREADABLE;
         return ST_UNAVAILABLE;
     }
+
     if (retention_may_change(&old.retention, &next.retention,
                              clock_earliest_ms(sidecar->edit.worker->master),
                              sidecar->edit.op.bypass_governance))
         return ST_OK;
+
     *why = old.retention.mode == RETENTION_COMPLIANCE
                ? "the version is locked in compliance mode, so its retention can only be extended"
                : "the version is locked in governance mode, so its retention can only be extended. "
@@ -175,21 +180,25 @@ static enum status choose_stamp(struct sidecar_edit *sidecar, const char **stamp
     const char *old = stored_headers_find(headers, IMPORT_STAMP, &len);
     *stamp = len == IMPORT_STAMP_LENGTH ? old : NULL;
     *is_new = op->import != NULL;
+
     if (!op->import && *stamp && sets_lock(op)) {
         import_stamp_disown(sidecar->stamp, old);
         *is_new = memcmp(sidecar->stamp, old, IMPORT_STAMP_LENGTH) != 0;
         *stamp = sidecar->stamp;
     }
+
     if (!op->import)
         return ST_OK;
     if (!*stamp || strlen(op->import) < IMPORT_STAMP_LENGTH)
         return ST_CONDITION;
+
     const char *value = stored_headers_find(headers, op->name, &len);
     const char *reads_as_unset = strcmp(op->name, PROPERTY_TAGS) ? "OFF" : TAGS_LOST;
     if (!value || text_equals(value, len, reads_as_unset))
         len = 0;
     (void)snprintf(condition, sizeof condition, "%016" PRIx64,
                    import_stamp_condition(old, len ? value : "", len));
+
     *stamp = op->import;
     return strcmp(op->import + IMPORT_STAMP_LENGTH, condition) ? ST_CONDITION : ST_OK;
 }
@@ -202,6 +211,7 @@ static void version_found(void *arg, enum status st)
     bool has_new_stamp = false;
     if (!st)
         st = choose_stamp(sidecar, &stamp, &has_new_stamp);
+
     struct buf old = BUF_INIT, lines = BUF_INIT;
     bool was_lost = !st && sidecar_lock_is_lost(&sidecar->object);
     bool sets_retention = !strcmp(op->name, PROPERTY_RETENTION);
@@ -214,16 +224,19 @@ static void version_found(void *arg, enum status st)
         properties_replace(&lines, buf_text(&old), op->name, op->value);
         st = buf_ok(&old) && buf_ok(&lines) ? ST_OK : ST_NO_MEMORY;
     }
+
     bool changes = was_lost || has_new_stamp || !buf_equal(&old, &lines);
     if (!st && sets_retention)
         st = check_retention(sidecar, buf_text(&old), buf_text(&lines), &why);
     buf_free(&old);
+
     sidecar->edit.result.id = stored_version(&sidecar->object);
     if (!st &&
         (changes || sidecar_has_failed_write(sidecar->edit.worker->master, &sidecar->object))) {
         store_and_end(&sidecar->edit, sidecar->object.rec.generation, &lines, stamp);
         return;
     }
+
     buf_free(&lines);
     edit_end(&sidecar->edit, st, why);
 }
@@ -235,6 +248,7 @@ static void find_version(void *arg, enum status st, const char *why)
         edit_end(&sidecar->edit, st, why);
         return;
     }
+
     sidecar->object.key = sidecar->edit.key;
     sidecar->object.version = sidecar->edit.op.version;
     stored_find_eager(sidecar->edit.worker, &sidecar->object, version_found, sidecar);
@@ -279,6 +293,7 @@ static void lock_found(void *arg, enum status st)
     } else {
         st = ST_OK;
     }
+
     check->done(check->edit, st, why);
     stored_free(&check->object);
     free(check);
@@ -292,11 +307,13 @@ void sidecar_check_lock_eager(struct edit *edit,
         done(edit, ST_OK, NULL);
         return;
     }
+
     struct lock_check *check = malloc(sizeof *check);
     if (!check) {
         done(edit, ST_NO_MEMORY, NULL);
         return;
     }
+
     *check = (struct lock_check){edit, {.key = edit->key, .version = edit->op.version}, done};
     stored_find_eager(edit->worker, &check->object, lock_found, check);
 }
