@@ -76,8 +76,10 @@ static void list_keys(struct worker *worker, struct http_request *req)
         totals_page_list(worker, req);
     else if (http_request_has(req, "lineage"))
         lineage_route_start(worker, req);
+    else if (detailed)
+        list_sizes_start(worker, req);
     else
-        (detailed ? list_sizes_start : list_start)(worker, req);
+        list_start(worker, req);
 }
 
 static void delete_key(struct worker *worker, struct http_request *req, const struct key *key)
@@ -229,9 +231,10 @@ static const struct route *find_admin_route(const struct http_head *head)
     for (const struct route *route = routes; route < routes + sizeof routes / sizeof *routes;
          route++) {
         size_t len = strlen(route->name);
-        if (route->name[0] != '/' || len > head->path_len ||
-            memcmp(route->name, head->path, len) != 0 ||
-            (len < head->path_len && route->name[len - 1] != '/'))
+        bool matches = route->name[0] == '/' && len <= head->path_len &&
+                       memcmp(route->name, head->path, len) == 0 &&
+                       (len == head->path_len || route->name[len - 1] == '/');
+        if (!matches)
             continue;
         if (has_method(head, route->methods))
             return route;
@@ -348,7 +351,9 @@ void router_handle(struct http_request *req, void *arg)
 {
     struct worker *worker = arg;
     activity_note_request(http_request_head(req));
-    if (cors_respond(worker->master->config, req) || welcome_respond(req))
+    if (cors_respond(worker->master->config, req))
+        return;
+    if (welcome_respond(req))
         return;
 
     const struct route *route =

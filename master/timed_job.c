@@ -9,7 +9,11 @@
 void *timed_job_new(size_t size, struct worker *worker, void (*tick)(void *job), uint64_t ms)
 {
     struct timed_job *job = calloc(1, size);
-    if (!job || !(job->timer = loop_timer_new(worker->loop, tick, job))) {
+    if (!job)
+        return NULL;
+
+    job->timer = loop_timer_new(worker->loop, tick, job);
+    if (!job->timer) {
         free(job);
         return NULL;
     }

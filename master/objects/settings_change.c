@@ -57,9 +57,13 @@ enum status settings_change_copy(struct settings_change *to, const struct settin
 {
     enum status st = ST_OK;
     *to = *from;
-    for (enum setting i = 0; i < SETTING_COUNT; i++)
-        if (from->text[i] && !(to->text[i] = strdup(from->text[i])))
+    for (enum setting i = 0; i < SETTING_COUNT; i++) {
+        if (!from->text[i])
+            continue;
+        to->text[i] = strdup(from->text[i]);
+        if (!to->text[i])
             st = ST_NO_MEMORY;
+    }
     return st;
 }
 
@@ -226,7 +230,9 @@ static enum status check(void *arg)
 {
     const struct edit *edit = arg;
     enum status st = merge(edit->op.arg, &edit->rec);
-    return st ? st : put_flow.check(arg);
+    if (st)
+        return st;
+    return put_flow.check(arg);
 }
 
 static void add_copy(void *arg, struct index_change *change)
@@ -263,10 +269,18 @@ static void route(struct changing *changing);
 static void spread(struct changing *changing)
 {
     enum status st = changing->st;
-    if (st == ST_WRONG_SHARD && changing->change.hops++ < SHARD_RPC_HOPS)
-        route(changing);
-    else if ((st && st != ST_EXISTS && !is_overtaken(changing)) ||
-             (st = settings_spread(changing->worker, changing->bucket, spread_ended, changing)))
+    if (st == ST_WRONG_SHARD) {
+        bool may_hop = changing->change.hops < SHARD_RPC_HOPS;
+        changing->change.hops++;
+        if (may_hop) {
+            route(changing);
+            return;
+        }
+    }
+
+    if (!st || st == ST_EXISTS || is_overtaken(changing))
+        st = settings_spread(changing->worker, changing->bucket, spread_ended, changing);
+    if (st)
         finish(changing, st);
 }
 
@@ -317,11 +331,18 @@ static void passed_on(void *arg, struct http_call *call, enum status st)
         (void)setting_refuse(&changing->error, SETTINGS_NO_MARKS, "%s",
                              "The bucket cannot be deleted safely, because a shard with an earlier "
                              "release stores its settings. Upgrade all shards first");
-    finish(changing, status == 204               ? ST_OK
-                     : changing->error.code[0]   ? ST_BAD_REQUEST
-                     : status == 507             ? ST_NO_SPACE
-                     : http_may_have_arrived(st) ? ST_OUTCOME_UNKNOWN
-                                                 : ST_SHARD_UNAVAILABLE);
+
+    if (status == 204)
+        st = ST_OK;
+    else if (changing->error.code[0])
+        st = ST_BAD_REQUEST;
+    else if (status == 507)
+        st = ST_NO_SPACE;
+    else if (http_may_have_arrived(st))
+        st = ST_OUTCOME_UNKNOWN;
+    else
+        st = ST_SHARD_UNAVAILABLE;
+    finish(changing, st);
 }
 
 static enum status pass_on(struct changing *changing, unsigned shard)
@@ -348,10 +369,11 @@ static enum status pass_on(struct changing *changing, unsigned shard)
                                         .done = passed_on,
                                         .arg = changing,
                                         .timeout_ms = RESPONSE_MS};
-    if (buf_ok(&url) && buf_ok(&changing->value) &&
-        shards_call(changing->worker, shard, &spec, &st))
-        st = ST_OK;
-    return st;
+    if (!buf_ok(&url) || !buf_ok(&changing->value))
+        return ST_NO_MEMORY;
+    if (!shards_call(changing->worker, shard, &spec, &st))
+        return st;
+    return ST_OK;
 }
 
 static bool has_failed_write(const struct changing *changing)
@@ -416,7 +438,8 @@ enum status settings_change(struct worker *worker, const char *request_id, const
                                   .done = done,
                                   .arg = arg,
                                   .timer = loop_timer_new(worker->loop, run_step, changing)};
-    if (settings_change_copy(&changing->change, change) || !changing->timer) {
+    enum status st = settings_change_copy(&changing->change, change);
+    if (st || !changing->timer) {
         changing_free(changing);
         return ST_NO_MEMORY;
     }

@@ -62,9 +62,9 @@ static enum status adopt(struct settings_refill *refill)
         json = settings_in_copy(known->copy, &generation);
     buf_addf(&copy, "%" PRIu64 " %s", refill->object.rec.generation, json);
     settings_add_line(&line, refill->bucket, buf_text(&copy));
-    return buf_ok(&copy) && buf_ok(&line)
-               ? settings_adopt(refill->timed.worker, line.data, refilled, refill)
-               : ST_NO_MEMORY;
+    if (!buf_ok(&copy) || !buf_ok(&line))
+        return ST_NO_MEMORY;
+    return settings_adopt(refill->timed.worker, line.data, refilled, refill);
 }
 
 static void ended(void *arg, enum status st)
@@ -72,7 +72,10 @@ static void ended(void *arg, enum status st)
     struct settings_refill *refill = arg;
     reader_free(refill->reader);
     refill->reader = NULL;
-    if (st || (st = adopt(refill)))
+
+    if (!st)
+        st = adopt(refill);
+    if (st)
         refilled(refill, st);
 }
 
@@ -82,9 +85,15 @@ static void found(void *arg, enum status st)
     uint64_t size = refill->object.meta.stored_size;
     if (!st && (!size || size > SETTINGS_WITH_RESERVE_MAX))
         st = ST_CORRUPT;
-    if (st || !(refill->reader = reader_collect(refill->timed.worker, "settings", &refill->object,
-                                                &refill->json, ended, refill)))
-        refilled(refill, st ? st : ST_NO_MEMORY);
+    if (st) {
+        refilled(refill, st);
+        return;
+    }
+
+    refill->reader = reader_collect(refill->timed.worker, "settings", &refill->object,
+                                    &refill->json, ended, refill);
+    if (!refill->reader)
+        refilled(refill, ST_NO_MEMORY);
 }
 
 static void tick(void *arg)
@@ -99,10 +108,10 @@ static void tick(void *arg)
 
     if (!next) {
         refill->bucket[0] = '\0';
-        loop_timer_set(refill->timed.timer,
-                       master->buckets->list->outdated
-                           ? TICK_MS
-                           : beat_delay_ms(idle_now() ? IDLE_TICK_MS : IDLE_MS));
+        if (master->buckets->list->outdated)
+            loop_timer_set(refill->timed.timer, TICK_MS);
+        else
+            loop_timer_set(refill->timed.timer, beat_delay_ms(idle_now() ? IDLE_TICK_MS : IDLE_MS));
         return;
     }
 

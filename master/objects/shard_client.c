@@ -86,12 +86,21 @@ static void responded(void *arg, struct http_call *call, enum status st)
             return;
         }
 
+    /* Without a result, the response may be a redirect to the key's new shard. */
     request->spec.url = from_shard ? http_call_header(call, "Location") : NULL;
-    if (http_may_have_arrived(st) && !http_is_harmless_to_repeat(&request->spec))
+    if (http_may_have_arrived(st) && !http_is_harmless_to_repeat(&request->spec)) {
         finish(request, ST_OUTCOME_UNKNOWN, NULL);
-    else if (!request->spec.url || ++request->hops == SHARD_RPC_HOPS)
+        return;
+    }
+
+    if (request->spec.url)
+        request->hops++;
+    if (!request->spec.url || request->hops == SHARD_RPC_HOPS) {
         finish(request, ST_SHARD_UNAVAILABLE, NULL);
-    else if (!http_call_start(request->worker->client, &request->spec))
+        return;
+    }
+
+    if (!http_call_start(request->worker->client, &request->spec))
         finish(request, ST_NO_MEMORY, NULL);
 }
 
@@ -100,7 +109,12 @@ static void located(void *arg, enum status st, unsigned shard)
 {
     struct shard_request *request = arg;
     request->shard = shard || st ? shard : shards_self(request->worker->master->shards);
-    if (st || !shards_call(request->worker, request->shard, &request->spec, &st))
+    if (st) {
+        finish(request, st, NULL);
+        return;
+    }
+
+    if (!shards_call(request->worker, request->shard, &request->spec, &st))
         finish(request, st, NULL);
 }
 
@@ -247,9 +261,12 @@ enum status shard_edit_submit(struct worker *worker, const struct key *key,
     struct edit_operation local = *op;
     local.done = local_edit_done;
     local.arg = edit;
-    enum status st = shards_other(worker->master->shards, key)
-                         ? send_edit(edit)
-                         : edit_submit(worker, key, op->put ? &put_flow : &delete_flow, &local);
+
+    enum status st;
+    if (shards_other(worker->master->shards, key))
+        st = send_edit(edit);
+    else
+        st = edit_submit(worker, key, op->put ? &put_flow : &delete_flow, &local);
     if (st)
         free(edit);
     return st;

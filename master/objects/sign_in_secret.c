@@ -46,9 +46,9 @@ enum status sign_in_secret_replace(void *arg, struct account_table *table, struc
 static enum status create(void *arg, struct account_table *table, struct buf *why)
 {
     struct sign_in_secret_job *job = arg;
-    return account_table_line(table, WEB_SECRET_ENTRY)
-               ? ST_OK
-               : sign_in_secret_replace(&job->change, table, why);
+    if (account_table_line(table, WEB_SECRET_ENTRY))
+        return ST_OK;
+    return sign_in_secret_replace(&job->change, table, why);
 }
 
 static void set_timer(struct sign_in_secret_job *job)
@@ -74,10 +74,13 @@ static void tick(void *arg)
     struct sign_in_secret_job *job = arg;
     struct master *master = job->timed.worker->master;
     accounts_refresh(master);
-    job->timed.running = master_may_write(master) && !master->config->founding &&
-                         !credentials_why_incomplete(master->credentials) &&
-                         !web_session_has_secret(master->credentials) &&
-                         !accounts_change(&job->change);
+
+    bool is_needed = master_may_write(master) && !master->config->founding &&
+                     !credentials_why_incomplete(master->credentials) &&
+                     !web_session_has_secret(master->credentials);
+    job->timed.running = false;
+    if (is_needed)
+        job->timed.running = accounts_change(&job->change) == ST_OK;
     if (!job->timed.running)
         set_timer(job);
 }

@@ -294,8 +294,9 @@ static enum status decode(struct stored *object, const char *text)
     text += object->in_history ? strlen(IN_HISTORY) : 0;
 
     const char *end = strchr(text, '\n');
-    enum status st =
-        end ? record_decode(&object->rec, text, (size_t)(end - text), NULL, 0) : ST_CORRUPT;
+    if (!end)
+        return ST_CORRUPT;
+    enum status st = record_decode(&object->rec, text, (size_t)(end - text), NULL, 0);
     if (st)
         return st;
 
@@ -317,12 +318,13 @@ static enum status decode(struct stored *object, const char *text)
 static void shard_responded(void *arg, enum status st, const char *text)
 {
     struct lookup *lookup = arg;
-    if (lookup->object)
-        finish(lookup, st ? st : decode(lookup->object, text));
-    else
-        /* ST_UNAVAILABLE means that the other shard's index lists the object, but its volumes could
-         * not supply the metadata or confirm the object. */
-        finish(lookup, st == ST_UNAVAILABLE ? ST_OK : st);
+    if (lookup->object && !st)
+        st = decode(lookup->object, text);
+    /* ST_UNAVAILABLE means that the other shard's index lists the object, but its volumes could not
+     * supply the metadata or confirm the object. */
+    if (!lookup->object && st == ST_UNAVAILABLE)
+        st = ST_OK;
+    finish(lookup, st);
 }
 
 static void query_shard(struct lookup *lookup, const struct key *key)
@@ -363,8 +365,12 @@ static void save_meta(struct lookup *lookup)
 
     entry->worker = lookup->worker;
     entry->key = *stored_record_key(object, &buffer);
-    bool unchanged = master_may_write(master) && !locked_record_open(entry) &&
-                     stored_is_current(object, &entry->rec);
+    bool unchanged = false;
+    if (master_may_write(master)) {
+        enum status st = locked_record_open(entry);
+        unchanged = !st && stored_is_current(object, &entry->rec);
+    }
+
     if (unchanged &&
         index_get_meta(master->index, &entry->key, &entry->rec, &text, &meta) == ST_NOT_FOUND) {
         index_change_begin(&entry->change, entry->worker->loop, meta_saved, lookup);
@@ -525,8 +531,11 @@ static void head_next_replica(struct lookup *lookup)
     lookup->label = file.label;
     lookup->on_larder |= file.location && volumes_kind(lookup->worker->master->volumes,
                                                        file.location) == VOLUME_LARDER;
-    if (file.location && stored_call(lookup->worker, lookup->object, file, &spec))
-        return;
+    if (file.location) {
+        struct http_call *call = stored_call(lookup->worker, lookup->object, file, &spec);
+        if (call)
+            return;
+    }
 
     if (lookup->votes.count) {
         count_votes(lookup);
@@ -566,9 +575,14 @@ static void find_now(struct worker *worker, const struct key *key, struct stored
     bool lacks_meta = object && st == ST_NO_METADATA;
     bool must_confirm = (!st || lacks_meta) && trust_must_confirm(worker->master);
     bool needs_request = st == ST_WRONG_SHARD || lacks_meta || must_confirm;
-    struct lookup *lookup = needs_request ? malloc(sizeof *lookup) : NULL;
+    if (!needs_request) {
+        report(worker, object, st, found, arg);
+        return;
+    }
+
+    struct lookup *lookup = malloc(sizeof *lookup);
     if (!lookup) {
-        report(worker, object, needs_request ? ST_NO_MEMORY : st, found, arg);
+        report(worker, object, ST_NO_MEMORY, found, arg);
         return;
     }
 
@@ -609,7 +623,9 @@ static void find(struct worker *worker, const struct key *key, struct stored *ob
                                                           : (struct version_id){VERSION_NONE, 0}};
     bool slow =
         index_should_prefetch(master->index, &lookup) && shards_is_here(master->shards, key);
-    struct prefetching *waiting = slow ? malloc(sizeof *waiting) : NULL;
+    struct prefetching *waiting = NULL;
+    if (slow)
+        waiting = malloc(sizeof *waiting);
     if (!waiting) {
         find_now(worker, key, object, found, arg);
         return;
@@ -641,11 +657,14 @@ struct md5_lookup {
 bool stored_awaits_md5(struct master *master, const struct stored *object)
 {
     struct key buffer;
-    /* The second check notices an MD5 that has arrived since the lookup. */
-    return !object->rec.md5[0] && object->meta.stored_size >= LATE_MD5_SIZE_MIN &&
-           shards_is_here(master->shards, &object->key) &&
-           (late_md5_demand(master, stored_record_key(object, &buffer)) ||
-            stored_may_be_outdated(master, object));
+    bool may_be_pending = !object->rec.md5[0] && object->meta.stored_size >= LATE_MD5_SIZE_MIN;
+    if (!may_be_pending || !shards_is_here(master->shards, &object->key))
+        return false;
+
+    if (late_md5_demand(master, stored_record_key(object, &buffer)))
+        return true;
+    /* The MD5 may have arrived since the lookup. */
+    return stored_may_be_outdated(master, object);
 }
 
 static void find_md5(void *arg);
@@ -656,9 +675,11 @@ static void md5_looked_up(void *arg, enum status st)
     struct md5_lookup *lookup = arg;
     if (!st && stored_awaits_md5(lookup->worker->master, lookup->object))
         st = ST_BUSY;
-    if (st == ST_BUSY && loop_now_ms() - lookup->started_ms < LATE_MD5_WAIT_MS &&
-        (lookup->timer ||
-         (lookup->timer = loop_timer_new(lookup->worker->loop, find_md5, lookup)))) {
+
+    bool waits = st == ST_BUSY && loop_now_ms() - lookup->started_ms < LATE_MD5_WAIT_MS;
+    if (waits && !lookup->timer)
+        lookup->timer = loop_timer_new(lookup->worker->loop, find_md5, lookup);
+    if (waits && lookup->timer) {
         loop_timer_set(lookup->timer, LATE_MD5_POLL_MS);
         return;
     }
@@ -677,13 +698,17 @@ static void find_md5(void *arg)
 void stored_find_eager(struct worker *worker, struct stored *object,
                        void (*found)(void *arg, enum status st), void *arg)
 {
-    struct md5_lookup *lookup = object->needs_md5 ? malloc(sizeof *lookup) : NULL;
-    if (lookup) {
-        *lookup = (struct md5_lookup){worker, object, NULL, loop_now_ms(), found, arg};
-        find_md5(lookup);
-    } else if (object->needs_md5) {
-        found(arg, ST_NO_MEMORY);
-    } else {
+    if (!object->needs_md5) {
         find(worker, &object->key, object, found, arg);
+        return;
     }
+
+    struct md5_lookup *lookup = malloc(sizeof *lookup);
+    if (!lookup) {
+        found(arg, ST_NO_MEMORY);
+        return;
+    }
+
+    *lookup = (struct md5_lookup){worker, object, NULL, loop_now_ms(), found, arg};
+    find_md5(lookup);
 }

@@ -23,7 +23,9 @@ static void deliver(void *arg)
         return;
 
     text->in_sink = true;
-    size_t taken = text->left ? sink->data(text->arg, text->rest, text->left) : 0;
+    size_t taken = 0;
+    if (text->left)
+        taken = sink->data(text->arg, text->rest, text->left);
     text->in_sink = false;
     text->rest += taken;
     text->left -= taken;
@@ -56,10 +58,12 @@ struct http_source *text_source_new(struct loop *loop, const char *text, size_t 
         return NULL;
 
     *to = (struct text_source){.source = {(int64_t)len, start, resume}, .rest = text, .left = len};
-    if ((to->timer = loop_timer_new(loop, deliver, to)))
-        return &to->source;
-    free(to);
-    return NULL;
+    to->timer = loop_timer_new(loop, deliver, to);
+    if (!to->timer) {
+        free(to);
+        return NULL;
+    }
+    return &to->source;
 }
 
 void text_source_free(struct http_source *source)

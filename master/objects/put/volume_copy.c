@@ -67,8 +67,11 @@ struct volume_copy *volume_copy_new(const struct volume_copy_spec *spec)
         usable += !(unusable >> i & 1);
     }
 
+    if (!usable)
+        return NULL;
+
     struct volume_copy *copy =
-        usable ? calloc(1, sizeof *copy + spec->candidate_count * sizeof *copy->targets) : NULL;
+        calloc(1, sizeof *copy + spec->candidate_count * sizeof *copy->targets);
     if (!copy)
         return NULL;
 
@@ -167,7 +170,9 @@ static struct http_call *send_request(const struct volume_copy_spec *spec, const
 
     const struct http_call_spec request = {
         .method = "PUT", .headers = headers, .done = base->done, .arg = base->arg};
-    return st ? NULL : volume_request(spec->worker, location, path, &request);
+    if (st)
+        return NULL;
+    return volume_request(spec->worker, location, path, &request);
 }
 
 static bool is_fault_of_source(int http)
@@ -189,7 +194,10 @@ struct http_call *volume_copy_call(struct volume_copy *copy, size_t candidate, i
     else if (failed_http || !supports_copies(&copy->spec, location))
         copy->abandoned = true;
 
-    const char *source = copy->abandoned ? NULL : next_source(copy, candidate);
+    if (copy->abandoned)
+        return NULL;
+
+    const char *source = next_source(copy, candidate);
     if (!source) {
         copy->abandoned = true;
         return NULL;

@@ -28,11 +28,14 @@ static enum status check_protection(void *arg)
 static void destroy(void *arg, enum status st)
 {
     struct edit *edit = arg;
-    const struct meta *promoted;
+    const struct meta *promoted = NULL;
     bool was_live = edit->rec.state == KEY_LIVE;
     bool had_object = edit->rec.location_count > 0;
     uint64_t generation = edit->rec.generation;
-    if (st || (st = history_destroy(edit, &promoted))) {
+
+    if (!st)
+        st = history_destroy(edit, &promoted);
+    if (st) {
         edit_end(edit, st, NULL);
         return;
     }

@@ -137,8 +137,9 @@ enum status history_next_generation(const struct edit *edit, enum naming naming,
                                     uint64_t *generation)
 {
     uint64_t newest = 0;
-    enum status st =
-        edit->rec.location_count ? ST_OK : generation_before(edit, UINT64_MAX, &newest);
+    enum status st = ST_OK;
+    if (!edit->rec.location_count)
+        st = generation_before(edit, UINT64_MAX, &newest);
     if (st && st != ST_NOT_FOUND)
         return st;
 
@@ -164,7 +165,8 @@ enum status history_next_generation(const struct edit *edit, enum naming naming,
 static enum status find_named(struct edit *edit)
 {
     const struct record *rec = &edit->rec;
-    if (!(edit->named = calloc(1, sizeof *edit->named)))
+    edit->named = calloc(1, sizeof *edit->named);
+    if (!edit->named)
         return ST_NO_MEMORY;
 
     if (!rec->location_count ||
@@ -253,12 +255,20 @@ static enum status check_seen(const struct edit *edit)
 {
     const struct version_seen *seen = edit->op.seen;
     const struct edit_version *named = edit->named;
-    bool newest;
     enum status st = named ? check_identity(edit, &named->key, &named->rec)
                            : check_identity(edit, &edit->key, &edit->rec);
-    if (st || (st = check_properties(edit)) || !named)
+    if (!st)
+        st = check_properties(edit);
+    if (st || !named)
         return st;
-    if ((st = check_newer(edit)) || (st = history_is_newest(edit, &newest)))
+
+    st = check_newer(edit);
+    if (st)
+        return st;
+
+    bool newest;
+    st = history_is_newest(edit, &newest);
+    if (st)
         return st;
 
     if (seen->noncurrent && newest)
@@ -284,7 +294,9 @@ static enum status check_sharing(const struct edit *edit, enum status found)
 enum status history_prepare(struct edit *edit, const struct edit_flow **flow)
 {
     struct history_mode mode;
-    enum status st = edit->op.version.kind == VERSION_NONE ? ST_OK : find_named(edit);
+    enum status st = ST_OK;
+    if (edit->op.version.kind != VERSION_NONE)
+        st = find_named(edit);
     if (edit->op.shares_lock)
         st = check_sharing(edit, st);
     if (!st && edit->op.seen)
@@ -293,7 +305,8 @@ enum status history_prepare(struct edit *edit, const struct edit_flow **flow)
     bool removes = *flow == &delete_flow || *flow == &unlink_flow;
     if (st || !removes)
         return st;
-    if ((st = history_mode(edit, &mode)))
+    st = history_mode(edit, &mode);
+    if (st)
         return st;
 
     if (edit->named && *flow == &unlink_flow) {

@@ -79,7 +79,10 @@ static enum status want(struct edit *edit, struct version_id id)
 {
     if (find_slot(edit, id))
         return ST_OK;
-    if (!edit->history && !(edit->history = calloc(1, sizeof *edit->history)))
+
+    if (!edit->history)
+        edit->history = calloc(1, sizeof *edit->history);
+    if (!edit->history)
         return ST_NO_MEMORY;
 
     assert(edit->history->count < SLOTS_MAX);
@@ -101,7 +104,9 @@ static enum status want_existing(struct edit *edit, struct version_id id, uint64
     enum status st = index_get(index, &found.key, &found.rec);
     *generation = found.rec.generation;
     record_free(&found.rec);
-    return st ? st : want(edit, id);
+    if (st)
+        return st;
+    return want(edit, id);
 }
 
 static enum status doom_sidecar(struct edit *edit, uint64_t generation)
@@ -121,7 +126,9 @@ static enum status retry_later(struct edit *edit)
         return ST_BUSY;
     }
 
-    if (!history->timer && !(history->timer = loop_timer_new(edit->worker->loop, lock_slots, edit)))
+    if (!history->timer)
+        history->timer = loop_timer_new(edit->worker->loop, lock_slots, edit);
+    if (!history->timer)
         return ST_NO_MEMORY;
     loop_timer_set(history->timer, RETRY_MS);
     return ST_OK;
@@ -135,14 +142,19 @@ static void lock_slots(void *arg)
     struct master *master = edit->worker->master;
     struct history_change *history = edit->history;
     enum status st = ST_OK;
-    if (history_could_repeat(history->destroyed, clock_latest_ms(master)) &&
-        !(st = retry_later(edit)))
-        return;
+
+    /* Wait while the key's next version could get the ID of the version that is destroyed. */
+    if (history_could_repeat(history->destroyed, clock_latest_ms(master))) {
+        st = retry_later(edit);
+        if (!st)
+            return;
+    }
 
     while (!st && history->locked < history->count) {
         struct slot *slot = &history->slots[history->locked];
         if (!keylock_try_nested(master->locks, &slot->version.key)) {
-            if (!(st = retry_later(edit)))
+            st = retry_later(edit);
+            if (!st)
                 return;
             break;
         }
@@ -200,9 +212,12 @@ static enum status move_garbage(struct record *to, struct record *from, uint64_t
     enum status st = ST_OK;
     for (size_t i = from->garbage.count; i-- > 0 && !st;) {
         const struct garbage_entry *file = &from->garbage.list[i];
-        if (file->generation == generation &&
-            !(st = record_add_late_garbage(to, file->generation, file->naming, garbage_file(file),
-                                           file->due)))
+        if (file->generation != generation)
+            continue;
+
+        st = record_add_late_garbage(to, file->generation, file->naming, garbage_file(file),
+                                     file->due);
+        if (!st)
             record_drop_file(from, file);
     }
     return st;
@@ -237,7 +252,9 @@ static enum status move_version(const struct edit *edit, struct record *to, stru
         return ST_CORRUPT;
 
     enum status st = record_copy_files(to, from);
-    if (st || (st = move_garbage(to, from, from->generation)))
+    if (!st)
+        st = move_garbage(to, from, from->generation);
+    if (st)
         return st;
 
     to->state = from->state;
@@ -278,11 +295,15 @@ static enum status move_to_history(struct edit *edit, struct slot *slot)
  */
 static enum status discard_null(struct edit *edit, struct record *from, uint64_t due)
 {
-    enum status st = from == &edit->rec ? ST_OK : move_garbage(&edit->rec, from, from->generation);
+    enum status st = ST_OK;
+    if (from != &edit->rec)
+        st = move_garbage(&edit->rec, from, from->generation);
     for (size_t i = 0; i < from->location_count && !st; i++)
         st = record_add_late_garbage(&edit->rec, from->generation, from->naming,
                                      record_file(from, i), due);
-    return st ? st : clear_version(from);
+    if (st)
+        return st;
+    return clear_version(from);
 }
 
 /* Covers the files of all null versions with the key's tombstone, and lets them go at once. */
@@ -354,7 +375,9 @@ enum status history_displace(struct edit *edit, enum naming naming)
 
     struct slot *slot = find_slot(edit, id_of(current));
     st = read_meta(edit, slot, &edit->key, current);
-    return st ? st : move_to_history(edit, slot);
+    if (st)
+        return st;
+    return move_to_history(edit, slot);
 }
 
 enum status history_file_marker(struct edit *edit, const struct meta *meta)
@@ -417,8 +440,11 @@ static enum status want_promoted(struct edit *edit)
         return st;
 
     st = history_before(edit, edit->named->rec.generation, &next);
-    if (!st && !naming_is_marker(next.rec.naming) && !(st = want(edit, id_of(&next.rec))))
-        edit->history->promoted = id_of(&next.rec);
+    if (!st && !naming_is_marker(next.rec.naming)) {
+        st = want(edit, id_of(&next.rec));
+        if (!st)
+            edit->history->promoted = id_of(&next.rec);
+    }
     record_free(&next.rec);
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
@@ -446,12 +472,16 @@ static enum status destroy_named(struct edit *edit)
 
     if (naming_is_null(rec->naming)) {
         st = discard_null(edit, rec, 0);
-        return st ? st : entomb_nulls(&edit->rec);
+        if (st)
+            return st;
+        return entomb_nulls(&edit->rec);
     }
 
     if (names_current(edit))
         st = move_to_history(edit, slot);
-    return st ? st : record_mark_deleted(&slot->version.rec);
+    if (st)
+        return st;
+    return record_mark_deleted(&slot->version.rec);
 }
 
 enum status history_destroy(struct edit *edit, const struct meta **promoted)
@@ -459,7 +489,11 @@ enum status history_destroy(struct edit *edit, const struct meta **promoted)
     struct slot *next = edit->history ? find_slot(edit, edit->history->promoted) : NULL;
     enum status st = destroy_named(edit);
     *promoted = NULL;
-    if (st || !next || (st = read_meta(edit, next, &next->version.key, &next->version.rec)))
+    if (st || !next)
+        return st;
+
+    st = read_meta(edit, next, &next->version.key, &next->version.rec);
+    if (st)
         return st;
 
     if (next->meta.headers)

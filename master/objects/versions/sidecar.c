@@ -84,7 +84,9 @@ static enum status override_if_lost(const struct master *master, struct stored *
         buf_addf(&lines, PROPERTY_RETENTION ": %.*s\n", (int)len, retention);
     buf_adds(&lines, PROPERTY_LEGAL_HOLD ": " SIDECAR_LOST "\n");
     buf_adds(&lines, PROPERTY_TAGS ": " TAGS_LOST "\n");
-    return buf_ok(&lines) ? override(object, buf_text(&lines)) : ST_NO_MEMORY;
+    if (!buf_ok(&lines))
+        return ST_NO_MEMORY;
+    return override(object, buf_text(&lines));
 }
 
 /* Reads only the local index. Returns ST_NO_METADATA if that does not suffice. */
@@ -165,28 +167,46 @@ static void finish(struct loading *loading, enum status st)
 static void body_ended(void *arg, enum status st)
 {
     struct loading *loading = arg;
-    if (st && ++loading->tries < TRIES &&
-        stored_may_be_outdated(loading->worker->master, &loading->sidecar)) {
-        reader_free(loading->reader);
-        loading->reader = NULL;
-        stored_find_eager(loading->worker, &loading->sidecar, sidecar_found, loading);
-    } else {
-        finish(loading, st ? st : override(loading->object, buf_text(&loading->body)));
+    if (!st) {
+        finish(loading, override(loading->object, buf_text(&loading->body)));
+        return;
     }
+
+    loading->tries++;
+    if (loading->tries >= TRIES ||
+        !stored_may_be_outdated(loading->worker->master, &loading->sidecar)) {
+        finish(loading, st);
+        return;
+    }
+
+    reader_free(loading->reader);
+    loading->reader = NULL;
+    stored_find_eager(loading->worker, &loading->sidecar, sidecar_found, loading);
 }
 
 static void sidecar_found(void *arg, enum status st)
 {
     struct loading *loading = arg;
-    if (st) /* The sidecar was there a moment ago, so it would be wrong to report a missing key. */
+    if (st) {
+        /* The sidecar was there a moment ago, so it would be wrong to report a missing key. */
         finish(loading, st == ST_NOT_FOUND ? ST_UNAVAILABLE : st);
-    else if ((st = override_from_headers(loading->object, &loading->sidecar.meta)) !=
-             ST_NO_METADATA)
+        return;
+    }
+
+    st = override_from_headers(loading->object, &loading->sidecar.meta);
+    if (st != ST_NO_METADATA) {
         finish(loading, st);
-    else if (loading->sidecar.meta.stored_size > BODY_MAX)
+        return;
+    }
+
+    /* The headers do not suffice, so read the sidecar's body. */
+    if (loading->sidecar.meta.stored_size > BODY_MAX) {
         finish(loading, ST_CORRUPT);
-    else if (!(loading->reader = reader_collect(loading->worker, "-", &loading->sidecar,
-                                                &loading->body, body_ended, loading)))
+        return;
+    }
+    loading->reader = reader_collect(loading->worker, "-", &loading->sidecar, &loading->body,
+                                     body_ended, loading);
+    if (!loading->reader)
         finish(loading, ST_NO_MEMORY);
 }
 
@@ -195,10 +215,15 @@ void sidecar_apply_eager(struct worker *worker, struct stored *object,
 {
     struct key key;
     enum status st = apply_from_index(worker->master, object);
-    if (st == ST_NO_METADATA &&
-        !(st = version_sidecar_key(&key, &object->key, object->rec.generation)))
-        st = override_if_lost(worker->master, object, &key);
-    struct loading *loading = st == ST_NO_METADATA ? malloc(sizeof *loading) : NULL;
+    if (st == ST_NO_METADATA) {
+        st = version_sidecar_key(&key, &object->key, object->rec.generation);
+        if (!st)
+            st = override_if_lost(worker->master, object, &key);
+    }
+
+    struct loading *loading = NULL;
+    if (st == ST_NO_METADATA)
+        loading = malloc(sizeof *loading);
     if (!loading) {
         done(arg, st);
         return;

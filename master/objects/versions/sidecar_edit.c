@@ -85,7 +85,9 @@ static void add_index_headers(void *arg, struct buf *lines)
 static void store_and_end(struct edit *edit, uint64_t generation, struct buf *lines,
                           const char *stamp)
 {
-    struct storing *storing = buf_ok(lines) ? malloc(sizeof *storing) : NULL;
+    struct storing *storing = NULL;
+    if (buf_ok(lines))
+        storing = malloc(sizeof *storing);
     if (!storing) {
         buf_free(lines);
         edit_end(edit, ST_NO_MEMORY, NULL);
@@ -106,10 +108,14 @@ static void store_and_end(struct edit *edit, uint64_t generation, struct buf *li
 
     struct key key;
     enum status st = version_sidecar_key(&key, &edit->key, generation);
-    if (!st && lines->len &&
-        !(storing->put.source = text_source_new(edit->worker->loop, lines->data, lines->len)))
-        st = ST_NO_MEMORY;
-    if (st || (st = edit_submit(edit->worker, &key, &put_flow, &op)))
+    if (!st && lines->len) {
+        storing->put.source = text_source_new(edit->worker->loop, lines->data, lines->len);
+        if (!storing->put.source)
+            st = ST_NO_MEMORY;
+    }
+    if (!st)
+        st = edit_submit(edit->worker, &key, &put_flow, &op);
+    if (st)
         sidecar_stored(storing, st, NULL, NULL);
 }
 
@@ -216,8 +222,10 @@ static void version_found(void *arg, enum status st)
     bool was_lost = !st && sidecar_lock_is_lost(&sidecar->object);
     bool sets_retention = !strcmp(op->name, PROPERTY_RETENTION);
     if (!st) {
-        if (was_lost &&
-            (sets_retention || !may_have_locks(&sidecar->edit, stored_version(&sidecar->object))))
+        bool lifts_hold =
+            was_lost &&
+            (sets_retention || !may_have_locks(&sidecar->edit, stored_version(&sidecar->object)));
+        if (lifts_hold)
             properties_replace(&old, sidecar->object.meta.headers, PROPERTY_LEGAL_HOLD, NULL);
         else
             properties_select(&old, sidecar->object.meta.headers);
