@@ -202,10 +202,10 @@ bool fragments_need_repair(struct volumes *volumes, struct file_list files)
 
 bool fragments_are_placed(struct volumes *volumes, const struct key *key, const struct record *rec)
 {
-    struct ranked *wanted;
     if (fragments_need_repair(volumes, FILES_OF(rec)))
         return false;
 
+    struct ranked *wanted;
     size_t count, found = 0;
     if (volumes_wanted(volumes, key, rec->location_count, &wanted, &count))
         return false;
