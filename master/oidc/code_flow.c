@@ -1,4 +1,4 @@
-/* Implements code_flow.h. */
+/* Calls the issuer's token and userinfo endpoints during a sign-in to the console. */
 #include "master/oidc/code_flow.h"
 
 #include "common/base/json.h"
@@ -23,6 +23,7 @@ static void add_basic(struct buf *header, const char *client_id, const char *sec
     key_encode(&pair, client_id, strlen(client_id));
     buf_addc(&pair, ':');
     key_encode(&pair, secret, strlen(secret));
+
     buf_adds(header, "Authorization: Basic ");
     base64_add(header, buf_text(&pair), pair.len);
     header->failed |= !buf_ok(&pair);
@@ -37,22 +38,27 @@ static struct json *request_tokens(struct exchange *exchange, const struct disco
     SCOPED_BUF secret = BUF_INIT, form = BUF_INIT, header = BUF_INIT, why = BUF_INIT;
     if (!oidc_options_read_secret(options, &secret, &exchange->why))
         return NULL;
+
     buf_adds(&form, "grant_type=authorization_code");
     add_field(&form, "code", exchange->code->code);
     add_field(&form, "code_verifier", exchange->code->code_verifier);
     add_field(&form, "redirect_uri", exchange->code->redirect_uri);
+
+    /* A client with a secret uses Basic authentication, unless the issuer accepts only the form. */
     if (secret.len && !discovery->posts_secret)
         add_basic(&header, options->client_id, secret.data);
     else
         add_field(&form, "client_id", options->client_id);
     if (secret.len && discovery->posts_secret)
         add_field(&form, "client_secret", secret.data);
+
     struct issuer_request request = {discovery->token_url, header.data, &form, 0};
     struct json *tokens =
         buf_ok(&secret) && buf_ok(&form) && buf_ok(&header)
             ? issuer_client_call(issuer_code_client(master->issuer), &request, &why)
             : NULL;
     *status = request.status;
+
     if (!tokens)
         buf_addf(&exchange->why, "the issuer did not redeem the code: %s%s", buf_text(&why),
                  *status == 401 ? ". Check --oidc-client-id and the client secret, and let the "
@@ -61,11 +67,12 @@ static struct json *request_tokens(struct exchange *exchange, const struct disco
     return tokens;
 }
 
-/* Uses up the exchange's tokens. Returns NULL on failure. */
+/* Requests userinfo with the access token, and frees exchange->tokens. Returns NULL on failure. */
 static struct json *request_userinfo(struct exchange *exchange, const char *url, struct buf *why)
 {
     SCOPED_JSON *tokens = exchange->tokens;
     exchange->tokens = NULL;
+
     const char *access_token = string_member(tokens, "access_token");
     SCOPED_BUF header = BUF_INIT;
     buf_addf(&header, "Authorization: Bearer %s", access_token);
@@ -84,6 +91,7 @@ static enum exchange_result read_userinfo(struct exchange *exchange, const char 
     exchange->userinfo = request_userinfo(exchange, url, &why);
     if (exchange->userinfo)
         return EXCHANGE_OK;
+
     buf_addf(&exchange->why, "the ID token lacks the claim, and userinfo cannot be read: %s",
              buf_text(&why));
     return EXCHANGE_NO_ISSUER;
@@ -95,9 +103,11 @@ void code_flow_read_profile(struct exchange *exchange)
     SCOPED_BUF why = BUF_INIT;
     if (issuer_discovery(exchange->worker->master->issuer, &discovery) && *discovery.userinfo_url)
         exchange->profile = request_userinfo(exchange, discovery.userinfo_url, &why);
+
     issuer_clean_text(&why);
     if (why.len)
         log_event(LOG_WARN, "oidc", "event=userinfo-unavailable error=\"%s\"", why.data);
+
     json_free(exchange->tokens);
     exchange->tokens = NULL;
 }
@@ -108,16 +118,20 @@ enum exchange_result code_flow_redeem(struct exchange *exchange)
     const struct oidc_options *options = &master->config->oidc;
     struct discovery discovery;
     int status = 0;
+
     if (!issuer_discovery(master->issuer, &discovery) || !*discovery.token_url) {
         buf_adds(&exchange->why, "the issuer's token endpoint is not known; see 'larder status'");
         return EXCHANGE_NO_ISSUER;
     }
+
     const struct json *tokens = exchange->tokens = request_tokens(exchange, &discovery, &status);
     exchange->is_bad_code = status == 400;
     if (!tokens)
         return status / 100 == 4 ? EXCHANGE_REFUSED : EXCHANGE_NO_ISSUER;
     if (!token_parse(&exchange->parsed, string_member(tokens, "id_token"), &exchange->why))
         return EXCHANGE_INVALID;
+
+    /* If the claim decides about access but is not in the ID token, userinfo may have it. */
     if (!*discovery.userinfo_url || (!options->policies.count && !options->admin) ||
         claims_find(exchange->parsed.claims, oidc_options_claim(options)))
         return EXCHANGE_OK;

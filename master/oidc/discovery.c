@@ -1,4 +1,4 @@
-/* Implements discovery.h. */
+/* Validates an issuer's discovery document, and builds the URLs that depend on it. */
 #include "master/oidc/discovery.h"
 
 #include <string.h>
@@ -19,12 +19,13 @@ static bool read_url(char to[OIDC_URL_SIZE], const struct json *document, const 
     if (json_copy_text(document, name, to, OIDC_URL_SIZE) &&
         (*to ? oidc_options_allow_url(options, to) : !is_required))
         return true;
+
     buf_addf(why, "its discovery document has no https:// URL in '%s'", name);
     return false;
 }
 
-/* The issuer may differ from the option by a final slash, which the URL of the document does not
- * show. */
+/* The issuer in the document may differ from --oidc-issuer by a final slash, because the document
+ * has the same URL in both cases. */
 bool discovery_read(struct discovery *discovery, const struct json *document,
                     const struct oidc_options *options, struct buf *why)
 {
@@ -34,6 +35,7 @@ bool discovery_read(struct discovery *discovery, const struct json *document,
                                            !json_has_text(methods, "client_secret_basic"),
                            .offers_claim = json_has_text(json_member(document, "scopes_supported"),
                                                          oidc_options_claim(options))};
+
     if (!read_url(discovery->issuer, document, "issuer", true, options, why))
         return false;
     if (!options->other_address && !oidc_is_same_issuer(discovery->issuer, options->issuer)) {
@@ -43,6 +45,7 @@ bool discovery_read(struct discovery *discovery, const struct json *document,
                  discovery->issuer);
         return false;
     }
+
     return read_url(discovery->keys_url, document, "jwks_uri", true, options, why) &&
            (!options->client_id ||
             (read_url(discovery->authorization_url, document, "authorization_endpoint", false,
@@ -63,6 +66,7 @@ void discovery_add_authorization_url(struct buf *url, const struct discovery *di
     for (size_t i = 0; i < options->scopes.count; i++)
         if (strcmp(options->scopes.items[i], "openid") != 0)
             buf_addf(&scopes, " %s", options->scopes.items[i]);
+
     buf_adds(url, discovery->authorization_url);
     url_put_text(url, "response_type", "code");
     url_put_text(url, "client_id", options->client_id);

@@ -1,5 +1,5 @@
 /*
- * An exchange takes these steps:
+ * Exchanges an issuer's token for a temporary access key, in these steps:
  *
  * 1. exchange_start_eager() parses the token. For the console, a thread first redeems the code.
  * 2. verify() checks the issuer and the signature. If no cached key fits, it fetches the keys once.
@@ -32,11 +32,13 @@ static void fail(struct exchange *exchange, enum exchange_result result, const c
     const char *claim = oidc_options_claim(exchange->options);
     bool blames_token = result == EXCHANGE_INVALID || result == EXCHANGE_EXPIRED;
     struct buf text = BUF_INIT;
+
     if (blames_token)
         buf_adds(&text, "The token is not valid: ");
     else if (!exchange->code) /* The console itself says that the sign-in failed. */
         buf_adds(&text, "The sign-in failed: ");
     buf_addf(&text, "%s%s", buf_text(&exchange->why), cause);
+
     if (exchange->userinfo && result == EXCHANGE_REFUSED) {
         buf_adds(&text, ". Claims from userinfo: ");
         claims_describe(&text, exchange->userinfo, claim);
@@ -45,6 +47,7 @@ static void fail(struct exchange *exchange, enum exchange_result result, const c
         buf_adds(&text, ". Claims in the token: ");
         claims_describe(&text, exchange->parsed.claims, claim);
     }
+
     issuer_clean_text(&text);
     buf_free(&exchange->why);
     exchange->why = text;
@@ -65,6 +68,7 @@ static void grant(void *arg)
     enum exchange_result result = grant_keys(exchange);
     exchange->wait.job = (struct pool_job){
         .run = read_profile, .done = grant, .arg = exchange, .loop = worker->loop};
+
     if (result)
         fail(exchange, result, "");
     else if (!exchange->tokens || !exchange->lacks_claims ||
@@ -102,6 +106,7 @@ static void check(struct exchange *exchange)
     exchange->audience =
         token_check_claims(token, exchange->options, exchange->code ? exchange->code->nonce : NULL,
                            now_ms, &exchange->why);
+
     if (!exchange->audience)
         fail(exchange, EXCHANGE_INVALID, "");
     else if (!token_check_expiry(token, now_ms, &exchange->why))
@@ -121,6 +126,7 @@ static void verify(void *arg)
     struct issuer *issuer = issuer_find(exchange->worker->master->issuer, exchange->options);
     struct discovery discovery;
     bool is_known = issuer_discovery(issuer, &discovery);
+
     exchange->issuer = string_member(exchange->parsed.claims, "iss");
     if (is_known &&
         !oidc_options_name_issuer(exchange->options, discovery.issuer, exchange->issuer)) {
@@ -131,10 +137,12 @@ static void verify(void *arg)
         fail(exchange, EXCHANGE_INVALID, "");
         return;
     }
+
     enum jws_result result = is_known ? issuer_verify(issuer, &exchange->parsed.jws) : JWS_NO_KEY;
     if (result == JWS_VALID) {
         check(exchange);
     } else if (!exchange->has_refreshed) {
+        /* The issuer may have a new key, so fetch its keys and verify again. */
         exchange->has_refreshed = true;
         exchange->wait = (struct issuer_wait){
             .job.loop = exchange->worker->loop, .done = verify, .arg = exchange};
@@ -175,6 +183,7 @@ void exchange_start_eager(struct exchange *exchange)
 {
     struct worker *worker = exchange->worker;
     exchange->options = &worker->master->config->oidc;
+
     if (exchange->code) {
         exchange->wait.job = (struct pool_job){
             .run = redeem, .done = redeemed, .arg = exchange, .loop = worker->loop};

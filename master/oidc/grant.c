@@ -1,4 +1,4 @@
-/* Implements grant.h. */
+/* Finds the policies that a verified token's claim names, and issues the temporary access keys. */
 #include "master/oidc/grant.h"
 
 #include "common/access/credentials.h"
@@ -24,12 +24,15 @@ static void claim_policy(struct claimed *claimed, const struct exchange *exchang
     char alias[POLICY_ALIAS_SIZE];
     bool is_path = *name == '/' && options_list_has(&exchange->options->policies, OIDC_GROUP_PATHS);
     name = web_session_policy_name(name + is_path, alias);
+
     /* As on MinIO, a group's path never names a built-in policy. */
     if (is_path && !credentials_have_own_policy(exchange->worker->master->credentials, name))
         return;
+
     if (claimed->count > POLICIES_ATTACHED_MAX || !web_session_may_claim(name) ||
         policy_list_has(buf_text(&claimed->policies), name))
         return;
+
     if (credentials_have_policy(exchange->worker->master->credentials, name))
         buf_addf(&claimed->policies, "%s%s", claimed->count++ ? "," : "", name);
     else if (options_list_has(&exchange->options->policies, name) &&
@@ -37,18 +40,21 @@ static void claim_policy(struct claimed *claimed, const struct exchange *exchang
         (void)snprintf(claimed->missing, sizeof claimed->missing, "%s", name);
 }
 
-/* MinIO's users list several policies in one string. Other groups may have commas in their names,
- * and a part of such a name must not count. */
+/* Splits each value at its commas only if any policy may be claimed, because MinIO's users list
+ * several policies in one string. Otherwise, a group may have commas in its name, and a part of
+ * such a name must not count. */
 static void claim_policies(struct claimed *claimed, const struct exchange *exchange,
                            const struct json *claim)
 {
     SCOPED_BUF names = BUF_INIT;
     bool splits = options_list_has(&exchange->options->policies, OIDC_ANY_POLICY);
+
     for (size_t i = 0; i < (json_is_list(claim) ? json_count(claim) : 1); i++) {
         const char *value = json_text(json_is_list(claim) ? json_item(claim, i) : claim);
         buf_clear(&names);
         buf_adds(&names, value ? value : "");
         claimed->policies.failed |= !buf_ok(&names);
+
         for (char *rest = names.len ? names.data : NULL; rest;)
             claim_policy(claimed, exchange,
                          splits ? text_trim(strsep(&rest, ",")) : strsep(&rest, ""));
@@ -71,6 +77,7 @@ static enum exchange_result refuse_without_policy(struct exchange *exchange, boo
     const char *mapped = web_session_missing_policy(exchange->worker->master->credentials, options,
                                                     exchange->subject, exchange->audience);
     struct buf *why = &exchange->why;
+
     if (mapped || *listed)
         buf_addf(why,
                  "%s grants the policy '%s', which does not exist. An admin can create it with "
@@ -106,6 +113,7 @@ static bool check_role(struct exchange *exchange)
     if (exchange->code || !web_session_has_role(exchange->options, exchange->audience) ||
         role_is_of_client(exchange->role, exchange->audience, arn))
         return true;
+
     buf_addf(&exchange->why,
              "the request does not name the role of the token's client. Set RoleArn, or "
              "AWS_ROLE_ARN, to %s",
@@ -132,6 +140,7 @@ static void add_claims(struct buf *description, const struct exchange *exchange,
                          spare ? spare - strlen("?") : 0);
     if (!claims.len || !buf_ok(&claims))
         return;
+
     parts.claims = claims.data;
     buf_clear(description);
     web_session_describe(description, &parts);
@@ -159,22 +168,26 @@ static enum status issue(struct exchange *exchange, enum web_kind kind, const ch
     web_session_describe(&description, &parts);
     if (!buf_ok(&description))
         return ST_NO_MEMORY;
+
     account_release(*identity);
     if (!(*identity = web_session_open(exchange->worker->master->credentials, description.data)))
         return ST_NO_ACCOUNT;
     if (kind != WEB_ADMIN && !account_policy(*identity, 0))
         return ST_DENIED;
+
     exchange->lacks_claims |= session_claims_are_missing(*identity, exchange->parsed.claims);
     add_claims(&description, exchange, *identity, parts);
     return buf_ok(&description) ? session_issue(*identity, description.data, exchange->policy, key)
                                 : ST_NO_MEMORY;
 }
 
-/* An admin can sign in even without such a key. */
+/* Issues the S3 access key that the console offers for other tools. A failure leaves that key
+ * empty, because an admin can sign in even without it. */
 static void issue_for_tools(struct exchange *exchange, const struct claimed *claimed)
 {
     struct account *identity = NULL;
     exchange->tools_key.expires_s = exchange->key.expires_s;
+
     if (claimed->count > POLICIES_ATTACHED_MAX ||
         issue(exchange, WEB_S3, buf_text(&claimed->policies), &identity, &exchange->tools_key))
         clear_key(&exchange->tools_key);
@@ -190,12 +203,14 @@ static enum exchange_result issue_keys(struct exchange *exchange, const struct j
     if (!is_admin && claimed->count > POLICIES_ATTACHED_MAX)
         return refuse(exchange, EXCHANGE_TOO_LARGE,
                       "the claim names more than 32 policies. Combine them");
+
     enum web_kind kind = is_admin ? WEB_ADMIN : exchange->code ? WEB_CONSOLE : WEB_S3;
     exchange->key.expires_s = clock_latest_ms(master) / 1000 + exchange->seconds;
     enum status st = !buf_ok(&claimed->policies)
                          ? ST_NO_MEMORY
                          : issue(exchange, kind, is_admin ? "" : buf_text(&claimed->policies),
                                  &exchange->identity, &exchange->key);
+
     switch (st) {
     case ST_OK:
         if (exchange->code)
@@ -226,12 +241,15 @@ enum exchange_result grant_keys(struct exchange *exchange)
                                            oidc_options_claim(exchange->options));
     const char *incomplete = credentials_why_incomplete(exchange->worker->master->credentials);
     struct claimed claimed = {0};
+
     clear_key(&exchange->key);
     clear_key(&exchange->tools_key);
+
     if (incomplete)
         return refuse(exchange, EXCHANGE_NOT_READY, incomplete);
     if (!check_role(exchange))
         return EXCHANGE_REFUSED;
+
     exchange->name = name_in(*name_in(claims) ? claims : exchange->userinfo);
     if (exchange->options->policies.count)
         claim_policies(&claimed, exchange, claim);

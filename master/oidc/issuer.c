@@ -1,4 +1,4 @@
-/* Implements issuer.h. */
+/* Fetches each issuer's discovery document and keys in the background, and caches them. */
 #include "master/oidc/issuer.h"
 
 #include <pthread.h>
@@ -51,7 +51,8 @@ void issuer_clean_text(struct buf *text)
 
 /* --- Fetching --- */
 
-/* Returns the key set, or NULL. A set without a usable key is a problem, but still counts. */
+/* Returns the key set, or NULL. A set without a usable key is reported in `why`, but is still
+ * returned. */
 static struct json *fetch(struct issuer *issuer, struct discovery *discovery, struct buf *why)
 {
     SCOPED_BUF url = BUF_INIT;
@@ -60,11 +61,13 @@ static struct json *fetch(struct issuer *issuer, struct discovery *discovery, st
         &issuer->key_client, &(struct issuer_request){.url = buf_text(&url)}, why);
     if (!document || !discovery_read(discovery, document, issuer->options, why))
         return NULL;
+
     struct json *keys = issuer_client_call(
         &issuer->key_client, &(struct issuer_request){.url = discovery->keys_url}, why);
     if (keys && !jws_has_usable_key(keys))
         buf_addf(why, "%s has no key for " JWS_ALGORITHMS ", or only RSA keys below 2,048 bits",
                  discovery->keys_url);
+
     if (json_is_list(json_member(keys, "keys")))
         return keys;
     json_free(keys);
@@ -78,13 +81,17 @@ static void run_refresh(void *arg)
     struct buf problem = BUF_INIT;
     if (issuer->tried_ms && clock_boot_ms() < issuer->tried_ms + PAUSE_MS)
         return;
+
     struct json *keys = fetch(issuer, &discovery, &problem);
     issuer_clean_text(&problem);
+
+    /* Log only a change, because a failed fetch is repeated every few seconds. */
     if (problem.len && !buf_equal(&problem, &issuer->problem) && !issuer->timed.stopped)
         log_event(LOG_WARN, "oidc", "event=issuer-unavailable error=\"%s\" issuer=%s", problem.data,
                   issuer->options->issuer);
     else if (!problem.len && (issuer->problem.len || !issuer->tried_ms))
         log_event(LOG_INFO, "oidc", "event=issuer-read issuer=%s", issuer->options->issuer);
+
     (void)pthread_rwlock_wrlock(&issuer->lock);
     issuer->tried_ms = clock_boot_ms();
     buf_free(&issuer->problem);
@@ -126,11 +133,13 @@ static void set_timer(void *arg)
 static void tick(void *arg)
 {
     struct issuer *issuer = arg;
+
     (void)pthread_rwlock_rdlock(&issuer->lock);
     bool is_due =
         !issuer->tried_ms ||
         clock_boot_ms() >= issuer->tried_ms + (issuer->problem.len ? PAUSE_MS : REFRESH_MS);
     (void)pthread_rwlock_unlock(&issuer->lock);
+
     issuer->timed.running = is_due && issuer_refresh(issuer, &issuer->regular);
     if (!issuer->timed.running)
         set_timer(issuer);
@@ -153,15 +162,18 @@ static struct issuer *new_issuers(struct worker *worker, const struct oidc_optio
     struct issuer *issuer = timed_job_new(sizeof *issuer, worker, tick, 0);
     if (!issuer)
         return NULL;
+
     /* A flood of tokens must not keep the thread from replacing the keys. */
     issuer->lock = (pthread_rwlock_t)PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP;
     issuer->options = options;
+
     if (options_list_has(&options->audiences, "account"))
         log_event(
             LOG_WARN, "oidc",
             "event=shared-audience issuer=%s advice=\"Keycloak gives the audience 'account' to the "
             "tokens of every application. Name your clients in --oidc-party instead\"",
             options->issuer);
+
     issuer->regular =
         (struct issuer_wait){.job.loop = worker->loop, .done = set_timer, .arg = issuer};
     if (issuer_client_open(&issuer->key_client, options, WAITING_MAX) &&

@@ -1,4 +1,4 @@
-/* Implements issuer_choice.h. */
+/* Chooses the issuer that fits a workload's token best, and derives the ARN of a client's role. */
 #include "master/oidc/issuer_choice.h"
 
 #include <string.h>
@@ -14,6 +14,7 @@ enum { SHA1_BYTES = 20 };
 
 bool role_is_of_client(const char *role, const char *client_id, char arn[ROLE_ARN_SIZE])
 {
+    /* The role's ID is the SHA-1 of the client ID, in base64url without padding. */
     unsigned char digest[SHA1_BYTES];
     char *id = stpcpy(arn, ARN_START "::role/");
     if (!crypto_digest(CRYPTO_SHA1, client_id, strlen(client_id), digest))
@@ -21,13 +22,16 @@ bool role_is_of_client(const char *role, const char *client_id, char arn[ROLE_AR
     id[base64_encode(id, digest, sizeof digest) - strlen("=")] = 0;
     for (; *id; id++)
         *id = (char)(*id == '+' ? '-' : *id == '/' ? '_' : *id);
+
+    /* Compare the two ARNs, except for the region. */
     if (!role || strncmp(role, ARN_START, strlen(ARN_START)) != 0)
         return false;
     const char *region = role + strlen(ARN_START);
     return !strcmp(region + strcspn(region, ":"), arn + strlen(ARN_START));
 }
 
-/* The role counts most, then the issuer's URL, and then the audience. */
+/* Rates how well an issuer fits the token. The role counts most, then the issuer's URL, and then
+ * the audience. */
 static unsigned fitness(struct issuer *first, const struct oidc_options *options,
                         const struct token *token, const char *role)
 {
@@ -35,12 +39,14 @@ static unsigned fitness(struct issuer *first, const struct oidc_options *options
     SCOPED_BUF unused = BUF_INIT;
     bool has_role =
         options->role_policies.count && role_is_of_client(role, options->client_id, arn);
+
     const char *iss = string_member(token->claims, "iss");
     struct discovery discovery;
     const char *url = issuer_discovery(issuer_find(first, options), &discovery) ? discovery.issuer
                                                                                 : options->issuer;
     bool has_url = oidc_options_name_issuer(options, url, iss),
          is_exact = oidc_is_same_issuer(url, iss);
+
     bool has_audience = token_find_audience(token, options, false, &unused);
     return 8U * has_role + 4U * (has_url || is_exact) + 2U * has_audience + is_exact;
 }

@@ -1,4 +1,4 @@
-/* Implements issuer_client.h. */
+/* Sends blocking HTTP requests to an issuer, parses its JSON responses, and explains failures. */
 #include "master/oidc/issuer_client.h"
 
 #include "common/access/oidc_options.h"
@@ -69,6 +69,7 @@ static void add_refusal(struct buf *why, const struct http_fetcher *fetcher)
     SCOPED_JSON *json = json_parse(body, len, NULL);
     const char *code = string_member(json, "error");
     int status = http_fetch_status(fetcher);
+
     buf_addf(why, "it responded with HTTP %d", status);
     if (text_is_one_of(ERROR_CODES, code))
         buf_addf(why, " (%s)", code);
@@ -84,6 +85,7 @@ struct json *issuer_client_call(struct issuer_client *client, struct issuer_requ
                                    "Accept: application/json, */*", "User-Agent: larder",
                                    request->authorization, NULL};
     SCOPED_BUF body = BUF_INIT;
+
     /* A code must not be lost on an idle connection that the issuer is just closing. */
     const struct http_call_spec spec = {.method = form ? "POST" : "GET",
                                         .url = request->url,
@@ -100,12 +102,14 @@ struct json *issuer_client_call(struct issuer_client *client, struct issuer_requ
                                         .name_timeout_ms = TIMEOUT_MS,
                                         .connect_timeout_ms = TIMEOUT_MS,
                                         .timeout_ms = TIMEOUT_MS};
+
     enum status st = http_fetch(client->fetcher, &spec);
     request->status = st ? 0 : http_fetch_status(client->fetcher);
     struct json *json = request->status == 200 ? json_parse(buf_text(&body), body.len, NULL) : NULL;
     if (json_is_map(json))
         return json;
     json_free(json);
+
     buf_addf(why, "%s: ", request->url);
     if (body.len > RESPONSE_MAX)
         buf_adds(why, "its response is larger than 512 KiB");

@@ -1,4 +1,6 @@
 /*
+ * Verifies the signature of a token with libjose.
+ *
  * libjose is loaded on demand, because it initializes OpenSSL as soon as it is loaded. If it were
  * linked, every program would start more slowly, and http_tls_init() would come too late.
  *
@@ -94,18 +96,21 @@ static bool is_signed_by(const struct jws *jws, const struct json *key)
 {
     static const char *const public_members[] = {"kty", "n", "e", "crv", "x", "y"};
     SCOPED_BUF text = BUF_INIT;
+
     json_begin(&text);
     json_open_object(&text, "jws");
     json_put_text(&text, "protected", jws->header);
     json_put_text(&text, "payload", jws->payload);
     json_put_text(&text, "signature", jws->signature);
     json_close_object(&text);
+
     json_open_object(&text, "key");
     for (size_t i = 0; i < sizeof public_members / sizeof *public_members; i++)
         if (*string_member(key, public_members[i]))
             json_put_text(&text, public_members[i], string_member(key, public_members[i]));
     json_close_object(&text);
     json_close_object(&text);
+
     SCOPED_JSON *both = buf_ok(&text) ? json_parse(text.data, text.len, NULL) : NULL;
     /* A struct json is jansson's json_t, which libjose uses too. */
     return both && verify(quiet, (const json_t *)json_member(both, "jws"), NULL,
@@ -117,6 +122,7 @@ enum jws_result jws_verify(const struct jws *jws, const struct json *key_set)
     const struct algorithm *algorithm = find_algorithm(jws->algorithm);
     const struct json *keys = json_member(key_set, "keys");
     size_t tries = 0;
+
     for (size_t i = 0; algorithm && i < json_count(keys) && tries < TRIES_MAX; i++) {
         const struct json *key = json_item(keys, i);
         if (!suits(key, algorithm) || (jws->key_id && !lacks_or_has(key, "kid", jws->key_id)))

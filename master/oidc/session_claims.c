@@ -1,4 +1,4 @@
-/* Implements session_claims.h. */
+/* Copies the claims that a session's policies use from its token, or from userinfo. */
 #include "master/oidc/session_claims.h"
 
 #include <string.h>
@@ -45,6 +45,7 @@ static void add_groups(struct buf *values, const struct account *identity, const
         const char *group = text_of(json_item(list, i));
         buf_add(names_group(identity, group) ? values : &others, group, strlen(group) + 1);
     }
+
     buf_add(values, buf_text(&others), others.len);
     values->failed |= !buf_ok(&others);
 }
@@ -55,11 +56,13 @@ void session_claims_write(struct buf *text, const struct account *identity,
     for (enum claim claim = 0; claim < CLAIM_COUNT; claim++) {
         if (!uses(identity, claim))
             continue;
+
         SCOPED_BUF values = BUF_INIT;
         const struct json *value = json_member(token, claim_names[claim]);
         if (json_is_absent(value) &&
             !strcmp(string_member(userinfo, "sub"), string_member(token, "sub")))
             value = json_member(userinfo, claim_names[claim]);
+
         if (claim == CLAIM_GROUPS && json_is_list(value))
             add_groups(&values, identity, value);
         else

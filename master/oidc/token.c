@@ -1,4 +1,5 @@
-/* The checks follow section 3.1.3.7 of OpenID Connect Core, and RFC 8725. */
+/* Parses a token and checks its claims. The checks follow section 3.1.3.7 of OpenID Connect Core,
+ * and RFC 8725. */
 #include "master/oidc/token.h"
 
 #include "common/access/oidc_options.h"
@@ -28,6 +29,8 @@ static bool is_base64url(const char *part)
 static struct json *decode_object(const char *part)
 {
     SCOPED_BUF padded = BUF_INIT, text = BUF_INIT;
+
+    /* Convert base64url to padded base64. */
     for (const char *at = part; *at; at++)
         buf_addc(&padded, (char)(*at == '-' ? '+' : *at == '_' ? '/' : *at));
     buf_add(&padded, "===", (4 - padded.len % 4) % 4);
@@ -46,6 +49,7 @@ static bool check_header(struct token *token, struct buf *why)
     const struct json *type = json_member(token->header, "typ");
     token->jws.algorithm = string_member(token->header, "alg");
     token->jws.key_id = json_text(json_member(token->header, "kid"));
+
     if (!jws_accepts(token->jws.algorithm)) {
         buf_addf(why, "its algorithm is '%.16s', but must be " JWS_ALGORITHMS,
                  token->jws.algorithm);
@@ -63,6 +67,7 @@ bool token_parse(struct token *token, const char *text, struct buf *why)
     struct jws *jws = &token->jws;
     if (strlen(text) > TOKEN_MAX)
         return fail(why, "it is longer than 20,000 bytes. Let the issuer put fewer claims into it");
+
     char *rest = *text && text_decode(&token->text, text, strlen(text)) && token->text.len
                      ? text_trim(token->text.data)
                      : NULL;
@@ -76,6 +81,7 @@ bool token_parse(struct token *token, const char *text, struct buf *why)
         return fail(why,
                     "it is not a signed JSON Web Token. Send the token on one line, without quotes "
                     "or 'Bearer'. If it is opaque or encrypted, send the ID token instead");
+
     return check_header(token, why);
 }
 
@@ -116,6 +122,7 @@ static bool check_start(const struct token *token, uint64_t now_ms, struct buf *
     uint64_t issued_ms = read_time(token, "iat"), start_ms = read_time(token, "nbf");
     if (!issued_ms || !read_time(token, "exp") || (not_before && json_double(not_before) < 0))
         return fail(why, "it lacks 'iat' or 'exp', or one of its times is not a number");
+
     if (start_ms < issued_ms)
         start_ms = issued_ms;
     return start_ms <= now_ms + (uint64_t)AHEAD_MAX_S * 1000 ||
@@ -153,16 +160,20 @@ const char *token_find_audience(const struct token *token, const struct oidc_opt
     bool suggests_party =
         !is_console && *party && (json_text(audiences) || json_is_list(audiences));
     bool has_party = suggests_party && options_list_has(&options->parties, party);
+
     /* A further audience must not exempt a token from its role, whose policies may have a Deny. */
     if (client && options->role_policies.count && !is_console &&
         (is_for_client || (has_client && options_list_has(&options->audiences, client)) ||
          (has_party && !strcmp(party, client))))
         return client;
+
     for (size_t i = 0; !is_console && i < options->audiences.count; i++)
         if (json_has_text(audiences, options->audiences.items[i]))
             return options->audiences.items[i];
     if (is_for_client || has_party)
         return is_for_client ? client : party;
+
+    /* No audience fits, so explain why. */
     if (!has_client && *options->id)
         buf_adds(why, "its audience ('aud') is not that of --oidc-extra-issuer");
     else if (!has_client)
@@ -220,6 +231,7 @@ void claims_describe(struct buf *out, const struct json *claims, const char *pol
     SCOPED_BUF text = BUF_INIT;
     json_each(claims, add_name, &text);
     add_shortened(out, &text, NAMES_SHOWN);
+
     for (size_t i = 0; i < sizeof deciding / sizeof *deciding; i++) {
         const struct json *value = claims_find(claims, deciding[i]);
         if (!value)

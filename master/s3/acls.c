@@ -80,11 +80,13 @@ static void send_acl(struct s3 *s3, struct acl acl)
     const char *owner = owner_of(s3, acl, buffer);
     bool groups = !public_access_has(s3_settings(s3), IGNORE_PUBLIC_ACLS);
     struct acl_grant grant;
+
     s3_xml_begin(s3, "AccessControlPolicy");
     buf_adds(&s3->xml, "<Owner>");
     s3_xml(s3, "ID", owner);
     s3_xml(s3, "DisplayName", owner);
     buf_adds(&s3->xml, "</Owner><AccessControlList>");
+
     if (!acl.len)
         add_grant(s3, ACL_FULL_CONTROL, ACL_ACCOUNT, owner);
     for (size_t at = 0; acl_next(acl, &at, &grant);)
@@ -155,21 +157,25 @@ static bool parse_acl(const struct s3 *s3, const struct xml *document, struct ac
     const char *canned = s3_nonempty_header(s3, "x-amz-acl");
     int forms = (canned != NULL) + has_grant_header(s3) + (document != NULL);
     bool valid = true;
+
     if (forms != 1)
         return setting_refuse(error, "InvalidRequest",
                               "send exactly one of these: x-amz-acl, x-amz-grant- headers, or an "
                               "<AccessControlPolicy>");
+
     acl_begin(out, owner);
     if (canned) {
         bool has_owner = acl_owner(bucket_acl(s3_settings(s3)), buffers[1]);
         return acl_add_canned(out, canned, owner, has_owner ? buffers[1] : owner, error);
     }
+
     if (document)
         valid = acl_add_document(out, document, owner, error);
     for (size_t i = 0; valid && i < sizeof grant_headers / sizeof grant_headers[0]; i++)
         if (s3_nonempty_header(s3, grant_headers[i].name))
             valid = acl_add_header(out, grant_headers[i].permission,
                                    s3_nonempty_header(s3, grant_headers[i].name), error);
+
     if (valid && !acl_is_valid(acl_in(out)))
         return setting_refuse(error, "InvalidArgument", "an ACL can have at most 100 grants");
     return valid && grantees_exist(s3, acl_in(out), owner, error);
@@ -182,6 +188,7 @@ static bool read_acl(struct s3 *s3, const struct xml *document, struct acl previ
 {
     const struct bucket_settings *settings = s3_settings(s3);
     struct setting_error error;
+
     if (!parse_acl(s3, document, previous, out, &error))
         s3_refuse_setting(s3, &error);
     else if (!buf_ok(out))
@@ -218,14 +225,18 @@ bool s3_collect_acl(struct s3 *s3, struct buf *lines)
 {
     if (!has_acl_header(s3))
         return true;
+
     const struct bucket_settings *settings = s3_settings(s3);
     enum acl_use use = bucket_acl_use(settings);
     bool ignored = use == ACLS_UNDECIDED && !has_grant_header(s3);
     SCOPED_BUF acl = BUF_INIT;
+
+    /* An ignored ACL is still read if the bucket must refuse a public one. */
     if (ignored && !public_access_has(settings, BLOCK_PUBLIC_ACLS))
         return true;
     if (!read_acl(s3, NULL, (struct acl){0}, &acl))
         return false;
+
     if (!ignored && use != ACLS_OFF && !s3_may_share(s3, ACTION_PutObjectAcl, NULL)) {
         ignored = true;
         if (!acl_is_private(acl_in(&acl)))
@@ -233,6 +244,7 @@ bool s3_collect_acl(struct s3 *s3, struct buf *lines)
     }
     if (ignored || is_default(acl_in(&acl)))
         return true;
+
     if (use == ACLS_OFF)
         s3_refuse(s3, S3_AccessControlListNotSupported, NULL);
     else if (!s3_allows_with_upload(s3, ACTION_PutObjectAcl))
@@ -269,6 +281,7 @@ bool s3_collect_bucket_access(struct s3 *s3, struct settings_change *change, str
         return false;
     }
     change->text[SETTING_OWNERSHIP] = document;
+
     bool by_policy = account_has_policies(s3->signer.account) &&
                      s3_may_share(s3, ACTION_PutBucketAcl, NULL) &&
                      s3_allows(s3, ACTION_PutBucketAcl, s3->key.bytes, s3->key.len) &&
@@ -283,10 +296,12 @@ bool s3_collect_bucket_access(struct s3 *s3, struct settings_change *change, str
         warn_of_ignored_acl(s3);
         return true;
     }
+
     const char *canned = s3_nonempty_header(s3, "x-amz-acl");
     /* Earlier releases accepted any value, so an unknown one leaves the bucket private. */
     if (!has_grant_header(s3) && !(canned && acl_is_canned(canned)))
         return true;
+
     if (!read_acl(s3, NULL, (struct acl){0}, acl))
         return false;
     if (!is_default(acl_in(acl)))
@@ -333,6 +348,7 @@ static bool is_write_only(const struct s3 *s3, const struct stored *object)
     if ((account_policy_text(s3->signer.account) || account_has_policies(s3->signer.account)) &&
         !s3_allows_object(s3, ACTION_GetObject, object))
         return true;
+
     enum right reading = s3_version(s3).kind ? RIGHT_READ : RIGHT_DOWNLOAD;
     return s3_may(s3, RIGHT_WRITE, &s3->key) && !s3_may(s3, reading, &s3->key);
 }
@@ -350,6 +366,7 @@ static void change_object_acl(struct s3 *s3, const struct stored *object)
     const struct buf *body = &s3->document;
     SCOPED_XML *document = NULL;
     SCOPED_BUF acl = BUF_INIT;
+
     if (body->len && xml_parse(&document, body->data, body->len)) {
         s3_refuse(s3, S3_MalformedACLError, NULL);
     } else if (read_acl(s3, document, object_acl(s3, object), &acl) &&

@@ -36,10 +36,12 @@ static bool apply_rules(struct s3 *s3, const struct xml *rules, const char *orig
         rules, origin, method ? method : s3->head->method_name, headers, &any_origin);
     if (!rule)
         return false;
+
     http_reply_header(s3->req, "Access-Control-Allow-Origin", any_origin ? "*" : origin);
     /* Every sandboxed page has the origin "null", so that origin identifies nobody. */
     if (!any_origin && strcmp(origin, "null") != 0)
         http_reply_header(s3->req, "Access-Control-Allow-Credentials", "true");
+
     if (headers && *headers)
         http_reply_header(s3->req, "Access-Control-Allow-Headers", headers);
     add_list(s3, "Access-Control-Allow-Methods", rule, "AllowedMethod");
@@ -52,6 +54,7 @@ static void respond_to_preflight(struct s3 *s3, const struct bucket_settings *se
 {
     const struct xml *rules = settings->parsed[SETTING_CORS];
     const char *origin = s3_header(s3, "Origin");
+
     if (!origin || !s3_header(s3, REQUEST_METHOD))
         s3_refuse(s3, S3_BadRequest,
                   "A preflight request needs the headers Origin and " REQUEST_METHOD);
@@ -82,12 +85,14 @@ bool s3_cors_respond(struct s3 *s3)
     const struct bucket_settings *settings = s3_settings(s3);
     const struct xml *rules = settings->parsed[SETTING_CORS];
     s3->has_cors_rules = rules != NULL;
+
     if (rules) {
         http_reply_header(s3->req, "Vary", "Origin, " REQUEST_HEADERS ", " REQUEST_METHOD);
     } else if (!settings->unknown && cors_respond(master->config, s3->req)) {
         s3_free(s3);
         return true;
     }
+
     if (s3->head->method == HTTP_OPTIONS) {
         respond_to_preflight(s3, settings);
         return true;
@@ -106,6 +111,7 @@ bool s3_cors_respond(struct s3 *s3)
     const char *origin = rules ? s3_header(s3, "Origin") : NULL;
     if (!origin)
         return false;
+
     /* Whoever sets a bucket's rules must not gain the use of passwords that browsers remember. Only
      * the operator can allow that. */
     if (master->credentials && sandbox_has_foreign_password(master, s3->req)) {
