@@ -53,10 +53,9 @@ static struct json *request_tokens(struct exchange *exchange, const struct disco
         add_field(&form, "client_secret", secret.data);
 
     struct issuer_request request = {discovery->token_url, header.data, &form, 0};
-    struct json *tokens =
-        buf_ok(&secret) && buf_ok(&form) && buf_ok(&header)
-            ? issuer_client_call(issuer_code_client(master->issuer), &request, &why)
-            : NULL;
+    struct json *tokens = NULL;
+    if (buf_ok(&secret) && buf_ok(&form) && buf_ok(&header))
+        tokens = issuer_client_call(issuer_code_client(master->issuer), &request, &why);
     *status = request.status;
 
     if (!tokens)
@@ -76,12 +75,15 @@ static struct json *request_userinfo(struct exchange *exchange, const char *url,
     const char *access_token = string_member(tokens, "access_token");
     SCOPED_BUF header = BUF_INIT;
     buf_addf(&header, "Authorization: Bearer %s", access_token);
-    struct issuer_request request = {.url = url, .authorization = header.data};
-    if (!*access_token || !text_is_one_of("Bearer", string_member(tokens, "token_type")) ||
-        strpbrk(access_token, "\r\n") || !buf_ok(&header)) {
+    bool is_valid_bearer = *access_token &&
+                           text_is_one_of("Bearer", string_member(tokens, "token_type")) &&
+                           !strpbrk(access_token, "\r\n");
+    if (!is_valid_bearer || !buf_ok(&header)) {
         buf_adds(why, "the issuer sent no valid bearer token");
         return NULL;
     }
+
+    struct issuer_request request = {.url = url, .authorization = header.data};
     return issuer_client_call(issuer_code_client(exchange->worker->master->issuer), &request, why);
 }
 
@@ -124,15 +126,17 @@ enum exchange_result code_flow_redeem(struct exchange *exchange)
         return EXCHANGE_NO_ISSUER;
     }
 
-    const struct json *tokens = exchange->tokens = request_tokens(exchange, &discovery, &status);
+    exchange->tokens = request_tokens(exchange, &discovery, &status);
     exchange->is_bad_code = status == 400;
-    if (!tokens)
+    if (!exchange->tokens)
         return status / 100 == 4 ? EXCHANGE_REFUSED : EXCHANGE_NO_ISSUER;
-    if (!token_parse(&exchange->parsed, string_member(tokens, "id_token"), &exchange->why))
+    if (!token_parse(&exchange->parsed, string_member(exchange->tokens, "id_token"),
+                     &exchange->why))
         return EXCHANGE_INVALID;
 
     /* If the claim decides about access but is not in the ID token, userinfo may have it. */
-    if (!*discovery.userinfo_url || (!options->policies.count && !options->admin) ||
+    bool uses_claim = options->policies.count || options->admin;
+    if (!*discovery.userinfo_url || !uses_claim ||
         claims_find(exchange->parsed.claims, oidc_options_claim(options)))
         return EXCHANGE_OK;
     return read_userinfo(exchange, discovery.userinfo_url);

@@ -46,13 +46,16 @@ bool discovery_read(struct discovery *discovery, const struct json *document,
         return false;
     }
 
-    return read_url(discovery->keys_url, document, "jwks_uri", true, options, why) &&
-           (!options->client_id ||
-            (read_url(discovery->authorization_url, document, "authorization_endpoint", false,
-                      options, why) &&
-             read_url(discovery->token_url, document, "token_endpoint", false, options, why) &&
-             read_url(discovery->userinfo_url, document, "userinfo_endpoint", false, options,
-                      why)));
+    if (!read_url(discovery->keys_url, document, "jwks_uri", true, options, why))
+        return false;
+
+    /* Only the console, which has a client ID, needs the other endpoints. */
+    if (!options->client_id)
+        return true;
+    return read_url(discovery->authorization_url, document, "authorization_endpoint", false,
+                    options, why) &&
+           read_url(discovery->token_url, document, "token_endpoint", false, options, why) &&
+           read_url(discovery->userinfo_url, document, "userinfo_endpoint", false, options, why);
 }
 
 void discovery_add_authorization_url(struct buf *url, const struct discovery *discovery,

@@ -69,11 +69,18 @@ static void grant(void *arg)
     exchange->wait.job = (struct pool_job){
         .run = read_profile, .done = grant, .arg = exchange, .loop = worker->loop};
 
-    if (result)
+    if (result) {
         fail(exchange, result, "");
-    else if (!exchange->tokens || !exchange->lacks_claims ||
-             !pool_submit(issuer_code_client(worker->master->issuer)->pool, &exchange->wait.job))
-        exchange->done(exchange->arg, EXCHANGE_OK);
+        return;
+    }
+
+    /* If userinfo may have a missing claim, a thread reads it, and this function runs again. */
+    bool needs_profile = exchange->tokens && exchange->lacks_claims;
+    if (needs_profile &&
+        pool_submit(issuer_code_client(worker->master->issuer)->pool, &exchange->wait.job))
+        return;
+
+    exchange->done(exchange->arg, EXCHANGE_OK);
 }
 
 /* --- 3. Checking the claims --- */
@@ -130,10 +137,10 @@ static void verify(void *arg)
     exchange->issuer = string_member(exchange->parsed.claims, "iss");
     if (is_known &&
         !oidc_options_name_issuer(exchange->options, discovery.issuer, exchange->issuer)) {
+        bool mentions_extras =
+            exchange->options->next && !*exchange->options->id && !exchange->code;
         buf_addf(&exchange->why, "its issuer ('iss') is not %s%s", discovery.issuer,
-                 exchange->options->next && !*exchange->options->id && !exchange->code
-                     ? ", or that of an --oidc-extra-issuer"
-                     : "");
+                 mentions_extras ? ", or that of an --oidc-extra-issuer" : "");
         fail(exchange, EXCHANGE_INVALID, "");
         return;
     }

@@ -33,11 +33,13 @@ static void claim_policy(struct claimed *claimed, const struct exchange *exchang
         policy_list_has(buf_text(&claimed->policies), name))
         return;
 
-    if (credentials_have_policy(exchange->worker->master->credentials, name))
-        buf_addf(&claimed->policies, "%s%s", claimed->count++ ? "," : "", name);
-    else if (options_list_has(&exchange->options->policies, name) &&
-             strcmp(name, OIDC_ANY_POLICY) != 0)
+    if (credentials_have_policy(exchange->worker->master->credentials, name)) {
+        buf_addf(&claimed->policies, "%s%s", claimed->count ? "," : "", name);
+        claimed->count++;
+    } else if (options_list_has(&exchange->options->policies, name) &&
+               strcmp(name, OIDC_ANY_POLICY) != 0) {
         (void)snprintf(claimed->missing, sizeof claimed->missing, "%s", name);
+    }
 }
 
 /* Splits each value at its commas only if any policy may be claimed, because MinIO's users list
@@ -55,9 +57,10 @@ static void claim_policies(struct claimed *claimed, const struct exchange *excha
         buf_adds(&names, value ? value : "");
         claimed->policies.failed |= !buf_ok(&names);
 
-        for (char *rest = names.len ? names.data : NULL; rest;)
-            claim_policy(claimed, exchange,
-                         splits ? text_trim(strsep(&rest, ",")) : strsep(&rest, ""));
+        for (char *rest = names.len ? names.data : NULL; rest;) {
+            char *name = strsep(&rest, splits ? "," : "");
+            claim_policy(claimed, exchange, splits ? text_trim(name) : name);
+        }
     }
 }
 
@@ -68,6 +71,19 @@ static enum exchange_result refuse(struct exchange *exchange, enum exchange_resu
 {
     buf_adds(&exchange->why, why);
     return result;
+}
+
+/* Returns the option that grants a missing policy. `mapped` is that policy's name, or NULL if the
+ * name has come from the claim. */
+static const char *granting_option(const struct oidc_options *options, const char *mapped)
+{
+    if (*options->id)
+        return "--oidc-extra-issuer";
+    if (!mapped)
+        return "--oidc-policies";
+    if (options_list_has(&options->role_policies, mapped))
+        return "--oidc-role-policies";
+    return "--oidc-subject";
 }
 
 static enum exchange_result refuse_without_policy(struct exchange *exchange, bool has_claim,
@@ -82,11 +98,7 @@ static enum exchange_result refuse_without_policy(struct exchange *exchange, boo
         buf_addf(why,
                  "%s grants the policy '%s', which does not exist. An admin can create it with "
                  "'larder key policy set'",
-                 *options->id                                        ? "--oidc-extra-issuer"
-                 : !mapped                                           ? "--oidc-policies"
-                 : options_list_has(&options->role_policies, mapped) ? "--oidc-role-policies"
-                                                                     : "--oidc-subject",
-                 mapped ? mapped : listed);
+                 granting_option(options, mapped), mapped ? mapped : listed);
     else if (*options->id)
         buf_adds(why, "the subject has no valid policy. An admin can add subject=SUBJECT=POLICY to "
                       "--oidc-extra-issuer");
@@ -170,15 +182,17 @@ static enum status issue(struct exchange *exchange, enum web_kind kind, const ch
         return ST_NO_MEMORY;
 
     account_release(*identity);
-    if (!(*identity = web_session_open(exchange->worker->master->credentials, description.data)))
+    *identity = web_session_open(exchange->worker->master->credentials, description.data);
+    if (!*identity)
         return ST_NO_ACCOUNT;
     if (kind != WEB_ADMIN && !account_policy(*identity, 0))
         return ST_DENIED;
 
     exchange->lacks_claims |= session_claims_are_missing(*identity, exchange->parsed.claims);
     add_claims(&description, exchange, *identity, parts);
-    return buf_ok(&description) ? session_issue(*identity, description.data, exchange->policy, key)
-                                : ST_NO_MEMORY;
+    if (!buf_ok(&description))
+        return ST_NO_MEMORY;
+    return session_issue(*identity, description.data, exchange->policy, key);
 }
 
 /* Issues the S3 access key that the console offers for other tools. A failure leaves that key
@@ -188,8 +202,11 @@ static void issue_for_tools(struct exchange *exchange, const struct claimed *cla
     struct account *identity = NULL;
     exchange->tools_key.expires_s = exchange->key.expires_s;
 
-    if (claimed->count > POLICIES_ATTACHED_MAX ||
-        issue(exchange, WEB_S3, buf_text(&claimed->policies), &identity, &exchange->tools_key))
+    bool issued = false;
+    if (claimed->count <= POLICIES_ATTACHED_MAX)
+        issued = issue(exchange, WEB_S3, buf_text(&claimed->policies), &identity,
+                       &exchange->tools_key) == ST_OK;
+    if (!issued)
         clear_key(&exchange->tools_key);
     account_release(identity);
 }
@@ -204,12 +221,17 @@ static enum exchange_result issue_keys(struct exchange *exchange, const struct j
         return refuse(exchange, EXCHANGE_TOO_LARGE,
                       "the claim names more than 32 policies. Combine them");
 
-    enum web_kind kind = is_admin ? WEB_ADMIN : exchange->code ? WEB_CONSOLE : WEB_S3;
+    enum web_kind kind = WEB_S3;
+    if (is_admin)
+        kind = WEB_ADMIN;
+    else if (exchange->code)
+        kind = WEB_CONSOLE;
+
     exchange->key.expires_s = clock_latest_ms(master) / 1000 + exchange->seconds;
-    enum status st = !buf_ok(&claimed->policies)
-                         ? ST_NO_MEMORY
-                         : issue(exchange, kind, is_admin ? "" : buf_text(&claimed->policies),
-                                 &exchange->identity, &exchange->key);
+    enum status st = ST_NO_MEMORY;
+    if (buf_ok(&claimed->policies))
+        st = issue(exchange, kind, is_admin ? "" : buf_text(&claimed->policies),
+                   &exchange->identity, &exchange->key);
 
     switch (st) {
     case ST_OK:

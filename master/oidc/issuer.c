@@ -140,7 +140,9 @@ static void tick(void *arg)
         clock_boot_ms() >= issuer->tried_ms + (issuer->problem.len ? PAUSE_MS : REFRESH_MS);
     (void)pthread_rwlock_unlock(&issuer->lock);
 
-    issuer->timed.running = is_due && issuer_refresh(issuer, &issuer->regular);
+    issuer->timed.running = false;
+    if (is_due)
+        issuer->timed.running = issuer_refresh(issuer, &issuer->regular);
     if (!issuer->timed.running)
         set_timer(issuer);
 }
@@ -176,13 +178,23 @@ static struct issuer *new_issuers(struct worker *worker, const struct oidc_optio
 
     issuer->regular =
         (struct issuer_wait){.job.loop = worker->loop, .done = set_timer, .arg = issuer};
-    if (issuer_client_open(&issuer->key_client, options, WAITING_MAX) &&
-        (*options->id || issuer_client_open(&issuer->code_client, options, CODES_MAX)) &&
-        (options->ca || http_tls_load_system_cas()) &&
-        (!options->next || (issuer->next = new_issuers(worker, options->next))))
-        return issuer;
-    issuer_free(issuer);
-    return NULL;
+
+    /* Only the main issuer, which has no ID, redeems the console's codes. */
+    bool ok = issuer_client_open(&issuer->key_client, options, WAITING_MAX);
+    if (ok && !*options->id)
+        ok = issuer_client_open(&issuer->code_client, options, CODES_MAX);
+    if (ok && !options->ca)
+        ok = http_tls_load_system_cas();
+    if (ok && options->next) {
+        issuer->next = new_issuers(worker, options->next);
+        ok = issuer->next != NULL;
+    }
+
+    if (!ok) {
+        issuer_free(issuer);
+        return NULL;
+    }
+    return issuer;
 }
 
 struct issuer *issuer_new(struct worker *worker)

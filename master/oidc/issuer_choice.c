@@ -20,8 +20,12 @@ bool role_is_of_client(const char *role, const char *client_id, char arn[ROLE_AR
     if (!crypto_digest(CRYPTO_SHA1, client_id, strlen(client_id), digest))
         return false;
     id[base64_encode(id, digest, sizeof digest) - strlen("=")] = 0;
-    for (; *id; id++)
-        *id = (char)(*id == '+' ? '-' : *id == '/' ? '_' : *id);
+    for (; *id; id++) {
+        if (*id == '+')
+            *id = '-';
+        else if (*id == '/')
+            *id = '_';
+    }
 
     /* Compare the two ARNs, except for the region. */
     if (!role || strncmp(role, ARN_START, strlen(ARN_START)) != 0)
@@ -42,10 +46,10 @@ static unsigned fitness(struct issuer *first, const struct oidc_options *options
 
     const char *iss = string_member(token->claims, "iss");
     struct discovery discovery;
-    const char *url = issuer_discovery(issuer_find(first, options), &discovery) ? discovery.issuer
-                                                                                : options->issuer;
-    bool has_url = oidc_options_name_issuer(options, url, iss),
-         is_exact = oidc_is_same_issuer(url, iss);
+    bool is_known = issuer_discovery(issuer_find(first, options), &discovery);
+    const char *url = is_known ? discovery.issuer : options->issuer;
+    bool has_url = oidc_options_name_issuer(options, url, iss);
+    bool is_exact = oidc_is_same_issuer(url, iss);
 
     bool has_audience = token_find_audience(token, options, false, &unused);
     return 8U * has_role + 4U * (has_url || is_exact) + 2U * has_audience + is_exact;

@@ -42,15 +42,29 @@ static void ignore_error(void *arg UNUSED, const char *file UNUSED, int line UNU
 
 #define FIND(library, name) ((__typeof__(&(name)))dlsym(library, #name))
 
+static bool load_library(void)
+{
+    void *library = dlopen(LIBRARY, RTLD_NOW);
+    if (!library)
+        return false;
+
+    verify = FIND(library, jose_jws_ver);
+    if (!verify || !FIND(library, jose_cfg) || !FIND(library, jose_cfg_set_err_func))
+        return false;
+
+    quiet = FIND(library, jose_cfg)();
+    if (!quiet)
+        return false;
+    FIND(library, jose_cfg_set_err_func)(quiet, ignore_error, NULL);
+    return true;
+}
+
 bool jws_setup(struct buf *why)
 {
     http_tls_init();
-    void *library = dlopen(LIBRARY, RTLD_NOW);
-    if (library && (verify = FIND(library, jose_jws_ver)) && FIND(library, jose_cfg) &&
-        FIND(library, jose_cfg_set_err_func) && (quiet = FIND(library, jose_cfg)())) {
-        FIND(library, jose_cfg_set_err_func)(quiet, ignore_error, NULL);
+    if (load_library())
         return true;
-    }
+
     buf_adds(why,
              "cannot load " LIBRARY ", which verifies the tokens. Install the package libjose0");
     return false;
@@ -76,11 +90,13 @@ static bool lacks_or_has(const struct json *key, const char *name, const char *v
 
 static bool suits(const struct json *key, const struct algorithm *algorithm)
 {
-    return !strcmp(string_member(key, "kty"), algorithm->key_type) &&
-           (*algorithm->curve ? !strcmp(string_member(key, "crv"), algorithm->curve)
-                              : strlen(string_member(key, "n")) >= MODULUS_MIN) &&
-           lacks_or_has(key, "alg", algorithm->name) && lacks_or_has(key, "use", "sig") &&
-           lacks_or_has(key, "key_ops", "verify");
+    if (strcmp(string_member(key, "kty"), algorithm->key_type) != 0)
+        return false;
+
+    bool has_right_size = *algorithm->curve ? !strcmp(string_member(key, "crv"), algorithm->curve)
+                                            : strlen(string_member(key, "n")) >= MODULUS_MIN;
+    return has_right_size && lacks_or_has(key, "alg", algorithm->name) &&
+           lacks_or_has(key, "use", "sig") && lacks_or_has(key, "key_ops", "verify");
 }
 
 bool jws_has_usable_key(const struct json *key_set)

@@ -31,11 +31,23 @@ static struct json *decode_object(const char *part)
     SCOPED_BUF padded = BUF_INIT, text = BUF_INIT;
 
     /* Convert base64url to padded base64. */
-    for (const char *at = part; *at; at++)
-        buf_addc(&padded, (char)(*at == '-' ? '+' : *at == '_' ? '/' : *at));
+    for (const char *at = part; *at; at++) {
+        if (*at == '-')
+            buf_addc(&padded, '+');
+        else if (*at == '_')
+            buf_addc(&padded, '/');
+        else
+            buf_addc(&padded, *at);
+    }
     buf_add(&padded, "===", (4 - padded.len % 4) % 4);
-    char *to = padded.len && buf_ok(&padded) ? buf_extend(&text, padded.len) : NULL;
-    long len = to ? base64_decode(to, text.len, padded.data, padded.len) : -1;
+    if (!padded.len || !buf_ok(&padded))
+        return NULL;
+
+    char *to = buf_extend(&text, padded.len);
+    if (!to)
+        return NULL;
+    long len = base64_decode(to, text.len, padded.data, padded.len);
+
     struct json *json = len > 0 ? json_parse(to, (size_t)len, NULL) : NULL;
     if (json_is_map(json))
         return json;
@@ -68,16 +80,19 @@ bool token_parse(struct token *token, const char *text, struct buf *why)
     if (strlen(text) > TOKEN_MAX)
         return fail(why, "it is longer than 20,000 bytes. Let the issuer put fewer claims into it");
 
-    char *rest = *text && text_decode(&token->text, text, strlen(text)) && token->text.len
-                     ? text_trim(token->text.data)
-                     : NULL;
+    char *rest = NULL;
+    if (*text && text_decode(&token->text, text, strlen(text)) && token->text.len)
+        rest = text_trim(token->text.data);
     jws->header = strsep(&rest, ".");
     jws->payload = strsep(&rest, ".");
     jws->signature = rest;
-    if (!jws->header || !jws->payload || !rest || !is_base64url(jws->header) ||
-        !is_base64url(jws->payload) || !is_base64url(rest) ||
-        !(token->header = decode_object(jws->header)) ||
-        !(token->claims = decode_object(jws->payload)))
+
+    bool is_well_formed = jws->header && jws->payload && jws->signature &&
+                          is_base64url(jws->header) && is_base64url(jws->payload) &&
+                          is_base64url(jws->signature);
+    token->header = is_well_formed ? decode_object(jws->header) : NULL;
+    token->claims = token->header ? decode_object(jws->payload) : NULL;
+    if (!token->claims)
         return fail(why,
                     "it is not a signed JSON Web Token. Send the token on one line, without quotes "
                     "or 'Bearer'. If it is opaque or encrypted, send the ID token instead");
@@ -113,7 +128,9 @@ static bool fail_time(struct buf *why, const char *problem, uint64_t ms, uint64_
 bool token_check_expiry(const struct token *token, uint64_t now_ms, struct buf *why)
 {
     uint64_t ms = read_time(token, "exp");
-    return now_ms < ms || fail_time(why, "it expired at", ms, now_ms);
+    if (now_ms >= ms)
+        return fail_time(why, "it expired at", ms, now_ms);
+    return true;
 }
 
 static bool check_start(const struct token *token, uint64_t now_ms, struct buf *why)
@@ -125,8 +142,9 @@ static bool check_start(const struct token *token, uint64_t now_ms, struct buf *
 
     if (start_ms < issued_ms)
         start_ms = issued_ms;
-    return start_ms <= now_ms + (uint64_t)AHEAD_MAX_S * 1000 ||
-           fail_time(why, "it is not valid before", start_ms, now_ms);
+    if (start_ms > now_ms + (uint64_t)AHEAD_MAX_S * 1000)
+        return fail_time(why, "it is not valid before", start_ms, now_ms);
+    return true;
 }
 
 /* The advice names the client instead of the token's audience, which many applications may share.
@@ -162,7 +180,8 @@ const char *token_find_audience(const struct token *token, const struct oidc_opt
     bool has_party = suggests_party && options_list_has(&options->parties, party);
 
     /* A further audience must not exempt a token from its role, whose policies may have a Deny. */
-    if (client && options->role_policies.count && !is_console &&
+    bool has_role = client && options->role_policies.count && !is_console;
+    if (has_role &&
         (is_for_client || (has_client && options_list_has(&options->audiences, client)) ||
          (has_party && !strcmp(party, client))))
         return client;
@@ -190,13 +209,18 @@ const char *token_check_claims(const struct token *token, const struct oidc_opti
                                const char *nonce, uint64_t now_ms, struct buf *why)
 {
     size_t subject_len = strlen(string_member(token->claims, "sub"));
-    if (!subject_len || subject_len > OIDC_SUBJECT_MAX)
+    if (!subject_len || subject_len > OIDC_SUBJECT_MAX) {
         buf_adds(why, "its subject ('sub') must be a text of 1 to 255 bytes");
-    else if (nonce && (!*nonce || strcmp(nonce, string_member(token->claims, "nonce")) != 0))
+        return NULL;
+    }
+    if (nonce && (!*nonce || strcmp(nonce, string_member(token->claims, "nonce")) != 0)) {
         buf_adds(why, "its nonce is not that of this sign-in");
-    else if (check_start(token, now_ms, why))
-        return token_find_audience(token, options, nonce != NULL, why);
-    return NULL;
+        return NULL;
+    }
+    if (!check_start(token, now_ms, why))
+        return NULL;
+
+    return token_find_audience(token, options, nonce != NULL, why);
 }
 
 /* --- Claims --- */

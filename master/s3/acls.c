@@ -138,8 +138,9 @@ static bool grantees_exist(const struct s3 *s3, struct acl acl, const char *owne
     for (size_t at = 0; acl_next(acl, &at, &grant);) {
         if (grant.grantee != ACL_ACCOUNT || !strcmp(grant.name, owner))
             continue;
-        if (!credentials || !strcmp(grant.name, ANONYMOUS) ||
-            !credentials_find(credentials, grant.name, &account))
+        bool is_access_key = credentials && strcmp(grant.name, ANONYMOUS) != 0 &&
+                             credentials_find(credentials, grant.name, &account);
+        if (!is_access_key)
             return setting_refuse(error, "InvalidArgument",
                                   "the ID of a grantee must be an access key of this store");
         account_release(account);
@@ -176,9 +177,11 @@ static bool parse_acl(const struct s3 *s3, const struct xml *document, struct ac
             valid = acl_add_header(out, grant_headers[i].permission,
                                    s3_nonempty_header(s3, grant_headers[i].name), error);
 
-    if (valid && !acl_is_valid(acl_in(out)))
+    if (!valid)
+        return false;
+    if (!acl_is_valid(acl_in(out)))
         return setting_refuse(error, "InvalidArgument", "an ACL can have at most 100 grants");
-    return valid && grantees_exist(s3, acl_in(out), owner, error);
+    return grantees_exist(s3, acl_in(out), owner, error);
 }
 
 /* Works like parse_acl(), and also applies the bucket's settings. Returns false if it has refused
@@ -328,17 +331,19 @@ static void change_bucket_acl(struct s3 *s3, const struct xml *document)
 {
     struct acl previous = bucket_acl(s3_settings(s3));
     SCOPED_BUF acl = BUF_INIT;
-    if (read_acl(s3, document, previous, &acl) && check_effect(s3, acl_in(&acl))) {
-        if (!acl_is_private(acl_in(&acl)) && !s3_may_share(s3, ACTION_PutBucketAcl, NULL))
-            s3_fail(s3, ST_DENIED, NEEDS_POLICY_ACTION);
-        else if (s3_may_replace_lost_settings(s3) ||
-                 s3_allows(s3, ACTION_PutBucketAcl, s3->key.bytes, s3->key.len))
-            s3_change_settings(s3, &(struct settings_change){.text[SETTING_ACL] = acl.data}, 200);
-        else if (!previous.len && acl_is_private(acl_in(&acl)))
-            s3_respond(s3, 200);
-        else
-            s3_fail(s3, ST_DENIED, NULL);
-    }
+    if (!read_acl(s3, document, previous, &acl) || !check_effect(s3, acl_in(&acl)))
+        return;
+
+    bool is_private = acl_is_private(acl_in(&acl));
+    if (!is_private && !s3_may_share(s3, ACTION_PutBucketAcl, NULL))
+        s3_fail(s3, ST_DENIED, NEEDS_POLICY_ACTION);
+    else if (s3_may_replace_lost_settings(s3) ||
+             s3_allows(s3, ACTION_PutBucketAcl, s3->key.bytes, s3->key.len))
+        s3_change_settings(s3, &(struct settings_change){.text[SETTING_ACL] = acl.data}, 200);
+    else if (!previous.len && is_private)
+        s3_respond(s3, 200);
+    else
+        s3_fail(s3, ST_DENIED, NULL);
 }
 
 /* An account that may write objects but not read them must not be able to make them readable. The
@@ -369,15 +374,18 @@ static void change_object_acl(struct s3 *s3, const struct stored *object)
 
     if (body->len && xml_parse(&document, body->data, body->len)) {
         s3_refuse(s3, S3_MalformedACLError, NULL);
-    } else if (read_acl(s3, document, object_acl(s3, object), &acl) &&
-               check_effect(s3, acl_in(&acl))) {
-        if (!acl_is_private(acl_in(&acl)) && is_write_only(s3, object))
-            s3_fail(s3, ST_DENIED, why_not_shared(s3));
-        else if (!acl_is_private(acl_in(&acl)) && !s3_may_share(s3, ACTION_PutObjectAcl, object))
-            s3_fail(s3, ST_DENIED, NEEDS_POLICY_ACTION);
-        else
-            s3_change_property(s3, PROPERTY_ACL, is_default(acl_in(&acl)) ? "" : acl.data, 200);
+        return;
     }
+    if (!read_acl(s3, document, object_acl(s3, object), &acl) || !check_effect(s3, acl_in(&acl)))
+        return;
+
+    bool shares = !acl_is_private(acl_in(&acl));
+    if (shares && is_write_only(s3, object))
+        s3_fail(s3, ST_DENIED, why_not_shared(s3));
+    else if (shares && !s3_may_share(s3, ACTION_PutObjectAcl, object))
+        s3_fail(s3, ST_DENIED, NEEDS_POLICY_ACTION);
+    else
+        s3_change_property(s3, PROPERTY_ACL, is_default(acl_in(&acl)) ? "" : acl.data, 200);
 }
 
 /* The document is parsed again from s3->document once the object's present owner is known. */
