@@ -43,6 +43,7 @@ static bool open_payload(struct s3 *s3, bool of_body)
         s3_refuse(s3, S3_InvalidDigest, NULL);
         return false;
     }
+
     enum status st = payload_new(&s3->payload, s3->req, s3->head, &s3->signer, of_body, &why);
     if (!st && s3->post)
         payload_read_from(s3->payload, post_object_source(s3->post));
@@ -139,6 +140,7 @@ enum status s3_compute_checksum(const struct reader_spec *spec, enum checksum_al
         reader_free(source);
         return ST_NO_MEMORY;
     }
+
     *computation = (struct computation){source, computation->sum, result, done, arg};
     source->read(source, &sink, computation);
     return ST_OK;

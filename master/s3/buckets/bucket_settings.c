@@ -47,6 +47,7 @@ void s3_refuse_setting(struct s3 *s3, const struct setting_error *error)
         "", S3_ERRORS(S3_CODE)
 #undef S3_CODE
     };
+
     enum s3_error found = S3_InvalidArgument;
     for (size_t i = 1; i < sizeof codes / sizeof codes[0]; i++)
         if (!strcmp(codes[i], error->code))
@@ -95,6 +96,7 @@ const char *s3_quota_denial(const struct s3 *s3, const struct settings_change *c
     if (account_is_restore_key(s3->signer.account) &&
         restore_policy_closes(s3_settings(s3)->text[SETTING_POLICY]))
         return NULL;
+
     return cleared ? "deleting a bucket that has a quota needs the admin permission for the whole "
                      "store"
                    : "changing a quota needs the admin permission for the whole store";
@@ -111,11 +113,13 @@ void s3_change_settings_then(struct s3 *s3, const struct settings_change *change
 {
     if (!s3_check_quota_change(s3, change))
         return;
+
     struct pending *pending = malloc(sizeof *pending);
     if (!pending) {
         s3_fail(s3, ST_NO_MEMORY, NULL);
         return;
     }
+
     *pending = (struct pending){s3, then};
     if (!s3_start_settings_change(s3, change, changed, pending))
         free(pending);
@@ -167,6 +171,7 @@ static bool check_size(const struct reading *reading, uint64_t bytes)
     char why[64];
     if (bytes <= kib_max(reading->setting) * 1024)
         return true;
+
     (void)snprintf(why, sizeof why, "The document is larger than %zu KiB",
                    kib_max(reading->setting));
     s3_refuse(reading->s3,
@@ -200,6 +205,7 @@ static enum status normalize(const struct reading *reading, struct buf *text)
     enum status st = ST_OK;
     if (reading->setting == SETTING_NOTIFICATION && !body->len)
         return buf_ok(body) ? ST_OK : ST_NO_MEMORY; /* An empty body removes the rules. */
+
     if (reading->setting != SETTING_POLICY)
         st = xml_parse(&root, buf_text(body), body->len);
     else if (!text_decode(text, buf_text(body), body->len) || !is_utf8_text(text))
@@ -215,10 +221,12 @@ static void body_ended(void *arg, enum status st)
     struct s3 *s3 = reading->s3;
     SCOPED_BUF text = BUF_INIT;
     unsigned char digest[MD5_SIZE];
+
     if (!st)
         st = md5_pair(buf_text(&reading->body), reading->body.len, NULL, 0, digest);
     if (!s3_check(s3, st, NULL) || !s3_verify_md5(s3, digest))
         return;
+
     st = normalize(reading, &text);
     if (st == ST_BAD_REQUEST && reading->setting == SETTING_POLICY)
         s3_refuse(s3, S3_MalformedPolicy, "The policy must be JSON text in UTF-8");
@@ -236,6 +244,7 @@ void s3_read_setting(struct s3 *s3, enum setting setting,
     struct reading *reading = s3_state(s3, sizeof *reading, reading_clear);
     if (!reading || !s3_open_payload(s3, true))
         return;
+
     struct http_source *source = payload_source(s3->payload);
     reading->setting = setting;
     reading->read = read;
@@ -280,14 +289,18 @@ void s3_send_setting(struct s3 *s3, enum setting setting)
     const char *text = s3_settings(s3)->text[setting];
     SCOPED_BUF body = BUF_INIT;
     int root = (int)strcspn(text, " />");
+
+    /* An XML document is stored without its declaration and namespace, so add them. */
     if (setting == SETTING_POLICY)
         buf_adds(&body, text);
     else
         buf_addf(&body, S3_DECLARATION "%.*s xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"%s",
                  root, text, text + root);
+
     char etag[POLICY_ETAG_SIZE];
     if (setting == SETTING_POLICY && !policy_etag(text, etag))
         http_reply_header(s3->req, "ETag", etag);
+
     if (s3_check(s3, buf_ok(&body) ? ST_OK : ST_NO_MEMORY, NULL)) {
         http_reply_header(s3->req, "Content-Type",
                           setting == SETTING_POLICY ? "application/json" : "application/xml");

@@ -75,19 +75,23 @@ static void write_figures(const struct summary *summary, const struct row *row, 
 {
     const uint64_t *figures = row->figures;
     uint64_t unsized = 0;
+
     if (allows(summary, ACTION_ListBucket, row)) {
         json_put_uint(out, "objects", figures[TOTAL_OBJECTS]);
         json_put_uint(out, "bytes", figures[TOTAL_BYTES]);
         unsized += figures[TOTAL_UNSIZED];
     }
+
     if (allows(summary, ACTION_ListBucketVersions, row)) {
         json_put_uint(out, "version_bytes", figures[TOTAL_VERSION_BYTES]);
         unsized += figures[TOTAL_UNSIZED_VERSIONS];
     }
+
     if (allows(summary, ACTION_ListBucketMultipartUploads, row)) {
         json_put_uint(out, "upload_bytes", figures[TOTAL_PART_BYTES]);
         unsized += figures[TOTAL_UNSIZED_PARTS];
     }
+
     if (unsized)
         json_put_uint(out, "unsized", unsized);
 }
@@ -99,6 +103,7 @@ static bool write_anonymous(struct credentials *credentials, const char *prefix,
     size_t len = strlen(prefix);
     if (!credentials_find(credentials, NULL, &anonymous))
         return false;
+
     bool sees = account_may_see(anonymous, prefix, len);
     bool covers = account_may(anonymous, RIGHT_DOWNLOAD, prefix, len) ||
                   account_may(anonymous, RIGHT_WRITE, prefix, len);
@@ -117,18 +122,22 @@ static void write_public(struct credentials *credentials, const struct bucket_se
     bool restricted = public_access_has(settings, RESTRICT_PUBLIC_BUCKETS);
     bool writes = !credentials;
     json_open_array(out, "public");
+
     if (!restricted && policy_is_public(policy)) {
         json_put_text(out, NULL, "policy");
         writes |= policy_lets_everyone_write(policy);
     }
+
     if (!public_access_has(settings, IGNORE_PUBLIC_ACLS) && acl_is_public(bucket_acl(settings))) {
         json_put_text(out, NULL, "acl");
         writes |= (acl_granted(bucket_acl(settings), "", true) & (ACL_WRITE | ACL_WRITE_ACP)) != 0;
     }
+
     if (!credentials)
         json_put_text(out, NULL, "open");
     else if (!restricted)
         writes |= write_anonymous(credentials, prefix, out);
+
     json_close_array(out);
     json_put_bool(out, "public_writes", writes);
 }
@@ -143,6 +152,7 @@ static void write_settings(const struct summary *summary, const struct row *row,
         bucket_settings_of(master, row->prefix, strlen(row->prefix));
     if (settings->unknown)
         return;
+
     if (allows(summary, ACTION_GetBucketVersioning, row))
         json_put_text(out, "versioning", states[settings->versioning]);
     if (allows(summary, ACTION_GetBucketQuota, row))
@@ -159,6 +169,7 @@ static void respond(const struct summary *summary)
     json_put_bool(&out, "current", summary->complete && summary->current);
     json_put_uint(&out, "age_seconds", summary->age_ms / 1000);
     json_put_bool(&out, "truncated", summary->truncated);
+
     json_open_array(&out, "buckets");
     for (const struct row *row = summary->rows; row < summary->rows + summary->count; row++) {
         json_break(&out);
@@ -172,6 +183,7 @@ static void respond(const struct summary *summary)
     json_close_array(&out);
     json_close_object(&out);
     json_break(&out);
+
     http_text_reply(summary->s3->req, 200, HTTP_TEXT_JSON, &out);
     s3_free(summary->s3);
 }
@@ -183,7 +195,7 @@ static int compare_prefixes(const void *prefix, const void *row)
     return strcmp(prefix, ((const struct totals_row *)row)->prefix);
 }
 
-/* Takes the figures from a page of totals. Returns whether a later page may have more. */
+/* Copies the figures from a page of totals. Returns whether a later page may have more. */
 static bool add_totals(struct summary *summary)
 {
     const struct totals_page *page = &summary->page;
@@ -194,6 +206,7 @@ static bool add_totals(struct summary *summary)
             memcpy(row->figures, found->figures, sizeof row->figures);
         row->is_in_totals |= found != NULL;
     }
+
     summary->complete &= page->complete;
     summary->listed &= page->listed;
     summary->current &= page->current;
@@ -253,6 +266,7 @@ static void buckets_found(struct s3 *s3, const struct listed_bucket *buckets, si
                             .complete = true,
                             .listed = true,
                             .current = true};
+
     for (size_t i = 0; first.rows && i < count; i++) {
         struct row *row = &first.rows[i];
         row->bucket = buckets[i];
@@ -261,6 +275,7 @@ static void buckets_found(struct s3 *s3, const struct listed_bucket *buckets, si
             first.last_prefix = row->prefix;
     }
     (void)snprintf(first.start, sizeof first.start, "/%s", count ? buckets[0].name : "");
+
     struct summary *summary =
         s3_check(s3, first.rows && first.page.rows ? ST_OK : ST_NO_MEMORY, NULL)
             ? s3_state(s3, sizeof *summary, summary_clear)
@@ -269,6 +284,7 @@ static void buckets_found(struct s3 *s3, const struct listed_bucket *buckets, si
         summary_clear(&first);
         return;
     }
+
     *summary = first;
     read_totals(summary);
 }
@@ -284,6 +300,7 @@ static void start(struct s3 *s3)
             return;
         }
     }
+
     /* A bucket is the first of those whose names start with its name. */
     s3_find_buckets_eager(s3, "name", "after", s3_has_parameter(s3, "name") ? 1 : PAGE,
                           buckets_found);

@@ -72,6 +72,7 @@ static void search_end(struct search *search, enum status st)
         deletion_mark_of(bucket_settings_of(search->s3->worker->master, search->bucket.bytes,
                                             search->bucket.len)))
         st = ST_OK;
+
     search->found(search->s3, st);
     catalog_free(&search->page);
     free(search);
@@ -85,6 +86,7 @@ static void searched(void *arg, enum status st)
     struct catalog *page = &search->page;
     const struct bucket_settings *settings =
         bucket_settings_of(search->s3->worker->master, buf_text(&page->prefix), page->prefix.len);
+
     if (!st && !page->next.len && !page->internal && (settings->number || settings->unknown)) {
         struct buf prefix = BUF_INIT;
         buf_addf(&prefix, KEY_HISTORY "%s", buf_text(&page->prefix));
@@ -93,6 +95,7 @@ static void searched(void *arg, enum status st)
         catalog_start(page, search->s3->worker, searched, search);
         return;
     }
+
     if (!st && search->page.next.len && search->will_mark)
         search->s3->bucket_unmarked = true;
     search_end(search, st || search->page.next.len ? st : trust_miss(search->s3->worker->master));
@@ -114,6 +117,7 @@ static struct search *search_new(struct s3 *s3, const struct key *key, bool will
         found(s3, ST_NO_MEMORY);
         return NULL;
     }
+
     *search =
         (struct search){.s3 = s3, .page.names_only = true, .will_mark = will_mark, .found = found};
     buf_add(&search->page.prefix, key->bytes, prefix_len(key->bytes));
@@ -176,9 +180,11 @@ static void find_bucket(struct s3 *s3, const struct key *key, const struct key *
                         bool will_mark, void (*found)(struct s3 *s3, enum status st))
 {
     enum status st = stored_exists(s3->worker, marker);
+
     /* Without a marker in this index, the result depends on the bucket's other keys. */
     if ((st == ST_NOT_FOUND || st == ST_WRONG_SHARD) && s3_start_over_if_partial(s3))
         return;
+
     /* A cached witness replaces the lookup of the marker on another shard. The exception is a
      * change that is addressed to the bucket itself, such as CreateBucket, which must make sure
      * that the marker exists. */
@@ -189,6 +195,7 @@ static void find_bucket(struct s3 *s3, const struct key *key, const struct key *
         found(s3, st);
         return;
     }
+
     struct search *search = search_new(s3, key, will_mark, found);
     if (!search)
         return;
@@ -220,6 +227,7 @@ void s3_find_bucket_eager(struct s3 *s3, const struct key *key, bool will_mark,
     struct index *index = s3->worker->master->index;
     struct key marker;
     names_bucket_marker(&marker, key);
+
     const struct index_lookup lookup = {.key = &marker, .kind = INDEX_LOOKUP_RECORD};
     struct prefetching *waiting =
         index_should_prefetch(index, &lookup) ? malloc(sizeof *waiting) : NULL;
@@ -227,6 +235,7 @@ void s3_find_bucket_eager(struct s3 *s3, const struct key *key, bool will_mark,
         find_bucket(s3, key, &marker, will_mark, found);
         return;
     }
+
     *waiting = (struct prefetching){s3, *key, marker, will_mark, found};
     if (!index_prefetch(index, &lookup, s3->worker->loop, marker_prefetched, waiting))
         marker_prefetched(waiting);
@@ -379,11 +388,13 @@ static void create_unless_in_host(struct s3 *s3, enum status st)
 static void create_missing(struct s3 *s3, enum status st)
 {
     struct creation *creation = s3->state;
+
     /* Clients send these two with every CreateBucket, and must not change an existing bucket. */
     if (!st)
         creation->settings.text[SETTING_ACL] = creation->settings.text[SETTING_OWNERSHIP] = NULL;
     bool has_settings = !settings_change_is_void(&creation->settings, s3_settings(s3));
     struct key in_host;
+
     /* ST_LAGGING means that the master cannot confirm that the bucket is missing, for example in a
      * new store. Writing the marker is safe whether or not the bucket exists. If the index accepts
      * no writes, that write simply fails. */
@@ -428,6 +439,7 @@ static void configuration_read(void *state)
         buf_adds(&creation->tags, "</TagSet></Tagging>");
         creation->settings.text[SETTING_TAGS] = creation->tags.data;
     }
+
     if (creation->unsupported)
         s3_refuse(s3, S3_NotImplemented,
                   "larder has no directory buckets; leave out <Location> and <Bucket>");
@@ -458,6 +470,7 @@ void s3_create_bucket(struct s3 *s3)
         .checksums = true,
         .element = configuration_element,
         .done = configuration_read};
+
     struct creation *creation = s3_state(s3, sizeof *creation, creation_clear);
     if (creation && !s3_collect_bucket_access(s3, &creation->settings, &creation->acl))
         return;

@@ -76,6 +76,7 @@ static void open_missing(struct s3 *s3, enum status st)
     const struct bucket_settings *settings = s3_settings(s3);
     const char *stored = settings->text[SETTING_POLICY];
     char why[SHARDS_WHY];
+
     if (!st && stored && !strcmp(stored, opening->policy))
         s3_respond(s3, 200);
     else if (!st)
@@ -102,6 +103,7 @@ static bool check_policy_syntax(struct s3 *s3, const char *text)
     bool valid = policy_kind.parse(bucket, text, strlen(text), &parsed, &error);
     if (parsed)
         policy_kind.free(parsed);
+
     if (!valid)
         s3_refuse_setting(s3, &error);
     return valid;
@@ -111,9 +113,11 @@ static void opening_read(struct s3 *s3, const char *text)
 {
     if (!check_policy_syntax(s3, text))
         return;
+
     struct opening *opening = s3_state(s3, sizeof *opening, opening_clear);
     if (!opening)
         return;
+
     opening->leftovers.needs_number = true;
     opening->policy = strdup(text);
     if (s3_check(s3, opening->policy ? ST_OK : ST_NO_MEMORY, NULL))

@@ -77,6 +77,7 @@ static void refuse(void *arg, enum status st UNUSED, const struct setting_error 
     struct s3 *s3 = deletion->s3;
     if (!s3_check(s3, deletion->st, deletion->why.len ? buf_text(&deletion->why) : NULL))
         return;
+
     bool is_versioned = s3_is_versioned(s3, &s3->key);
     http_reply_header(
         s3->req, HEADER_ERROR,
@@ -97,11 +98,13 @@ static void give_up(struct deletion *deletion, enum status st, const char *why)
     uint64_t from = deletion->mark, to = DELETION_MARK_NONE;
     deletion->st = st;
     buf_adds(&deletion->why, why ? why : "");
+
     if (deletion->touched_marker) {
         to = DELETION_MARK_CANCELLED;
         if (has_settings(s3) && !deletion_mark_of(s3_settings(s3)))
             from = DELETION_MARK_NONE;
     }
+
     if (!deletion->mark || replace_mark(deletion, from, to, refuse))
         refuse(deletion, st, NULL);
 }
@@ -130,6 +133,7 @@ static void marker_deleted(void *arg, enum status st, const char *why, const cha
     struct deletion *deletion = s3->state;
     const struct settings_change change = {
         .clear = true, .text[SETTING_DELETING] = "", .if_number = deletion->mark};
+
     if (st && st != ST_NOT_FOUND)
         give_up(deletion, st, why);
     else if (!deletion->mark)
@@ -146,11 +150,13 @@ static bool needs_mark(const struct deletion *deletion)
     return !deletion->mark && !deletion->cannot_mark && has_settings(deletion->s3);
 }
 
-/* The settings may have changed since the request began. */
+/* Deletes the bucket marker. The checks are repeated first, because the settings may have changed
+ * since the request began. */
 static void delete_marker(struct s3 *s3, enum status searched)
 {
     struct deletion *deletion = s3->state;
     const char *denial = s3_quota_denial(s3, &clear_all);
+
     if (searched != ST_NOT_FOUND) {
         give_up(deletion, searched, NULL);
     } else if (denial) {
@@ -185,6 +191,7 @@ static void uploads_listed(void *arg, enum status st)
         give_up(deletion, st, catalog_why(&deletion->uploads));
         return;
     }
+
     for (size_t i = 0; i < deletion->uploads.count; i++)
         removal_add(&deletion->removal, deletion->uploads.entries[i].key, "");
     removal_start(&deletion->removal);
@@ -236,6 +243,7 @@ static void mark_stored(void *arg, enum status st, const struct setting_error *e
     deletion->cannot_mark = !strcmp(error->code, SETTINGS_NO_MARKS);
     if (error->code[0])
         deletion->mark = DELETION_MARK_NONE;
+
     if (!strcmp(error->code, SETTINGS_OVERTAKEN))
         give_up(deletion, ST_BUSY, DELETION_IN_PROGRESS);
     else if (deletion->cannot_mark && s3_settings(deletion->s3)->text[SETTING_OBJECT_LOCK])
@@ -262,6 +270,7 @@ void s3_delete_bucket(struct s3 *s3)
     struct deletion *deletion = s3_state(s3, sizeof *deletion, deletion_clear);
     if (!deletion)
         return;
+
     s3_bucket_name(s3, deletion->bucket);
     deletion->removal = (struct removal){.worker = s3->worker,
                                          .request = http_request_id(s3->req),
@@ -271,6 +280,7 @@ void s3_delete_bucket(struct s3 *s3)
     deletion->uploads =
         (struct catalog){.limit = UPLOADS_PAGE, .names_only = true, .internal = true};
     buf_addf(&deletion->uploads.prefix, NAMES_UPLOADS "%s", s3->key.bytes);
+
     s3_search_contents(s3, delete_if_empty);
 }
 

@@ -85,10 +85,12 @@ static bool start_step(struct deletion_undo *undo, const struct bucket_settings 
         .clear = true, .text[SETTING_DELETING] = settings->text[SETTING_DELETING]};
     uint64_t mark = deletion_mark_of(settings);
     struct worker *worker = undo->timed.worker;
+
     struct key key;
     key.len = (size_t)snprintf(key.bytes, sizeof key.bytes, KEY_SETTINGS "%s", undo->bucket);
     if (shards_other(worker->master->shards, &key))
         return false;
+
     if (mark == DELETION_MARK_CANCELLED)
         return !(settings_change_is_void(&only_mark, settings) ? remove_mark : write_marker)(undo);
     return deletion_mark_is_stale(mark, undo->leading_ms, loop_wall_ms()) &&
@@ -101,9 +103,12 @@ static void tick(void *arg)
     struct deletion_undo *undo = arg;
     const struct master *master = undo->timed.worker->master;
     uint64_t changes = master->buckets->changes;
+
     bool leads = master_may_write(master);
     if (!leads || !undo->leading_ms)
         undo->leading_ms = leads ? loop_wall_ms() : 0;
+
+    /* Continue the pass after the last bucket. A step that ends calls this function again. */
     if (leads && changes != undo->unmarked) {
         for (const struct bucket_settings *settings = bucket_settings_next(master, undo->bucket);
              settings; settings = bucket_settings_next(master, settings->bucket)) {
@@ -113,9 +118,12 @@ static void tick(void *arg)
             if ((undo->timed.running = start_step(undo, settings)))
                 return;
         }
+
+        /* This pass has found no mark, so skip the search until the settings change. */
         if (!undo->bucket[0])
             undo->unmarked = changes;
     }
+
     undo->bucket[0] = '\0';
     loop_timer_set(undo->timed.timer, beat_delay_ms(TICK_MS));
 }

@@ -22,20 +22,24 @@ static void guarded_clear(void *state)
     settings_change_free(&((struct guarded *)state)->change);
 }
 
-/* Returns false if it has refused the request. */
+/* Checks If-Match and If-None-Match if the change concerns the policy. Returns false if it has
+ * refused the request. */
 static bool check_conditions(struct s3 *s3)
 {
     if (!((const struct guarded *)s3->state)->change.text[SETTING_POLICY])
         return true;
+
     const char *policy = s3_settings(s3)->text[SETTING_POLICY];
     const char *match = s3_quoted(s3_header(s3, "If-Match"), s3->match);
     const char *none_match = s3_quoted(s3_header(s3, "If-None-Match"), s3->none_match);
     char etag[POLICY_ETAG_SIZE];
     if (policy && !s3_check(s3, policy_etag(policy, etag), NULL))
         return false;
+
     if ((!match || (policy && conditions_match(match, etag, false))) &&
         !(none_match && policy && conditions_match(none_match, etag, true)))
         return true;
+
     s3_refuse(s3, S3_PreconditionFailed,
               "The bucket's policy is not the one that the request expects. Read the policy again");
     return false;
@@ -44,10 +48,12 @@ static bool check_conditions(struct s3 *s3)
 static void end_if_found(struct s3 *s3, enum status st)
 {
     const struct guarded *guarded = s3->state;
+
     /* A DeleteBucket may have deleted the marker before this request wrote it. */
     bool lacks_setting = guarded->required && s3_settings(s3)->text[SETTING_DELETING];
     for (enum setting i = 0; i < SETTING_COUNT; i++)
         lacks_setting |= guarded->required >> i & 1 && !s3_settings(s3)->text[i];
+
     if (st == ST_NOT_FOUND)
         s3_refuse(s3, S3_NoSuchBucket, NULL);
     else if (lacks_setting)
@@ -109,12 +115,14 @@ static void start(struct s3 *s3, const struct settings_change *change, unsigned 
     struct guarded *guarded = NULL;
     if (!s3_check_quota_change(s3, change))
         return;
+
     if (s3_check(s3, settings_change_copy(&copy, change), NULL))
         guarded = s3_state(s3, sizeof *guarded, guarded_clear);
     if (!guarded) {
         settings_change_free(&copy);
         return;
     }
+
     guarded->change = copy;
     guarded->required = required;
     guarded->then = then;
@@ -122,6 +130,7 @@ static void start(struct s3 *s3, const struct settings_change *change, unsigned 
         (void)s3_start_settings_change(s3, &copy, stored, guarded);
         return;
     }
+
     guarded->may_repeat = guarded->change.is_conditional = true;
     guarded->change.may_drop_condition = !s3_is_conditional(s3);
     if (!settings->unknown && settings_change_stores(&copy))

@@ -11,6 +11,7 @@ static void removed(void *arg, enum status st, const struct setting_error *error
     struct leftovers *leftovers = arg;
     if (leftovers->only_advances && (st == ST_NO_SPACE || st == ST_UNAVAILABLE))
         st = ST_OK; /* Deletes still work on a full store. */
+
     if (strcmp(error->code, SETTINGS_OVERTAKEN) != 0) {
         if (s3_check_settings_change(leftovers->s3, st, error))
             leftovers->done(leftovers->s3, ST_NOT_FOUND);
@@ -33,6 +34,7 @@ static void remove_if_missing(struct s3 *s3, enum status st)
             change.text[i] = "";
             change.clear = leftovers->ends_deletion;
         }
+
     leftovers->only_advances = leftovers->ends_deletion && !change.clear;
     if (st == ST_NOT_FOUND)
         (void)s3_start_settings_change(s3, &change, removed, leftovers);

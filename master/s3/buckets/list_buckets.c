@@ -79,11 +79,13 @@ static void add_bucket(struct listing *listing, const char *name, uint64_t creat
     size_t len = strcspn(name, "/");
     if (!len || len > KEY_BUCKET_MAX || strspn(name, BUCKET_NAME_LISTED) != len)
         return;
+
     memcpy(bucket.name, name, len);
     (void)snprintf(keys, sizeof keys, "/%s/", bucket.name);
     if (!account_may_discover(listing->s3->signer.account, keys, len + 2) ||
         !s3_policies_show(listing->s3, keys, len + 2) || !matches_request(listing, bucket.name))
         return;
+
     buf_add(&listing->found, &bucket, sizeof bucket);
     if (listing->bucket_count++ == listing->max_buckets && listing->phase == MARKERS)
         memcpy(listing->last, bucket.name, sizeof listing->last);
@@ -111,6 +113,8 @@ static void add_kept_buckets(struct listing *listing)
 static void finish(struct listing *listing)
 {
     add_kept_buckets(listing);
+
+    /* Sort the buckets, and remove the duplicates. */
     struct listed_bucket *all = (void *)listing->found.data;
     size_t count = listing->found.len / sizeof *all, distinct = 0;
     if (count)
@@ -118,6 +122,7 @@ static void finish(struct listing *listing)
     for (size_t i = 0; i < count; i++)
         if (!distinct || strcmp(all[distinct - 1].name, all[i].name) != 0)
             all[distinct++] = all[i];
+
     bool truncated = distinct > listing->max_buckets;
     if (s3_check(listing->s3, buf_ok(&listing->found) ? ST_OK : ST_NO_MEMORY, NULL))
         listing->done(listing->s3, all, truncated ? (size_t)listing->max_buckets : distinct,
@@ -130,20 +135,24 @@ static void read_first_page(struct listing *listing, const char *prefix, const c
 {
     struct catalog *page = &listing->page;
     bool markers = listing->phase == MARKERS;
+
     /* Read two extra entries: the bucket that the token names, and one that shows whether the
      * response is truncated. */
     size_t limit = listing->max_buckets < PAGE - 2 ? (size_t)listing->max_buckets + 2 : PAGE;
+
     catalog_free(page);
     *page = (struct catalog){.limit = limit, .internal = markers, .names_only = !markers};
     listing->root = markers ? NAMES_BUCKETS "/" : "/";
     listing->pages = 0;
     listing->bucket_count = 0;
+
     buf_addf(&page->prefix, "%s%s", listing->root, prefix);
     buf_addf(&page->start, "%s%s", listing->root, from);
     if (!markers)
         buf_addc(&page->delimiter, '/');
     if (listing->phase == SHORTER_NAMES)
         page->limit = 1;
+
     catalog_start(page, listing->s3->worker, page_read, listing);
 }
 
@@ -189,10 +198,12 @@ static void page_read(void *arg, enum status st)
         s3_fail(listing->s3, st, catalog_why(page));
         return;
     }
+
     for (size_t i = 0; i < page->count; i++)
         if (page->entries[i].kind != CATALOG_NAME)
             add_bucket(listing, page->entries[i].key + strlen(listing->root),
                        page->entries[i].time_ms);
+
     if (needs_next_page(listing)) {
         buf_clear(&page->start);
         buf_add(&page->start, page->next.data, page->next.len);
@@ -216,6 +227,7 @@ void s3_find_buckets_eager(struct s3 *s3, const char *prefix, const char *after,
         return;
     listing->max_buckets = max;
     listing->done = found;
+
     if (!s3_parameter(s3, prefix, &listing->prefix) || !s3_parameter(s3, after, &listing->after))
         s3_refuse(s3, S3_InvalidArgument, NULL);
     else if (listing->prefix.len > KEY_BUCKET_MAX || strchr(buf_text(&listing->prefix), '/'))
@@ -244,8 +256,10 @@ static void send_buckets(struct s3 *s3, const struct listed_bucket *buckets, siz
                 "bucket");
         return;
     }
+
     s3_xml_begin(s3, "ListAllMyBucketsResult");
     s3_xml_account(s3, "Owner");
+
     buf_adds(&s3->xml, "<Buckets>");
     for (size_t i = 0; i < count; i++) {
         buf_adds(&s3->xml, "<Bucket>");
@@ -258,6 +272,7 @@ static void send_buckets(struct s3 *s3, const struct listed_bucket *buckets, siz
         buf_adds(&s3->xml, "</Bucket>");
     }
     buf_adds(&s3->xml, "</Buckets>");
+
     if (truncated)
         s3_xml(s3, "ContinuationToken", buckets[count - 1].name);
     if (s3_has_parameter(s3, "prefix") && !s3_xml_forbids(buf_text(prefix), prefix->len))

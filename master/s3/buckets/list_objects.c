@@ -84,6 +84,7 @@ static void add_entry(const struct list *list, const struct catalog_entry *entry
         add_version_id(list, "VersionId", entry);
         s3_xml(s3, "IsLatest", entry->latest || !list->page.versions ? "true" : "false");
     }
+
     if (list->kind == UPLOADS) {
         s3_xml(s3, "UploadId", entry->key + entry->len - UPLOAD_ID);
         s3_xml_time(s3, "Initiated", names_time(entry->key + entry->len - UPLOAD_ID));
@@ -91,6 +92,7 @@ static void add_entry(const struct list *list, const struct catalog_entry *entry
     } else {
         s3_xml_time(s3, "LastModified", entry->time_ms);
     }
+
     if (list->kind != UPLOADS && !entry->marker) {
         s3_xml(s3, "ETag", entry->etag);
         /* Backup programs recognize a folder's marker only if its size is 0. */
@@ -103,6 +105,7 @@ static void add_entry(const struct list *list, const struct catalog_entry *entry
         s3_xml(s3, "ChecksumAlgorithm", checksum_name(entry->algorithm));
         s3_xml(s3, "ChecksumType", checksum_type_name(entry->checksum_type));
     }
+
     if (list->with_owners)
         s3_xml_account(s3, "Owner");
     buf_adds(&s3->xml, entry->marker ? "</" : "<StorageClass>STANDARD</StorageClass></");
@@ -121,6 +124,7 @@ static void add_request(const struct list *list)
                  page->prefix.len - list->name_offset,
                  list->url_encode &&
                      (list->kind != V1 || s3_xml_forbids(page->prefix.data, page->prefix.len)));
+
     if (list->kind != V2 || list->marker.len)
         s3_xml_bytes(s3, format->marker_element, buf_text(&list->marker), list->marker.len,
                      list->url_encode);
@@ -129,6 +133,7 @@ static void add_request(const struct list *list)
     if (list->kind >= VERSIONS)
         s3_xml(s3, list->kind == UPLOADS ? "UploadIdMarker" : "VersionIdMarker",
                buf_text(&list->token));
+
     s3_xml_number(s3, format->max_element, list->max_entries);
     if (page->delimiter.len)
         s3_xml_bytes(s3, "Delimiter", page->delimiter.data, page->delimiter.len, list->url_encode);
@@ -147,6 +152,7 @@ static void add_continuation(const struct list *list, const struct catalog_entry
     } else if (list->kind != V1 || list->page.delimiter.len || last->kind == CATALOG_NAME) {
         add_name(list, list->kind == V1 ? "NextMarker" : "NextKeyMarker", last);
     }
+
     if (list->kind == VERSIONS && (last->kind != CATALOG_FOLDER || !list->page.versions))
         add_version_id(list, "NextVersionIdMarker", last);
     if (list->kind == UPLOADS && last->kind != CATALOG_FOLDER)
@@ -162,6 +168,7 @@ static void send_page(void *arg, enum status st)
         s3_fail(s3, st, catalog_why(page));
         return;
     }
+
     const struct catalog_entry *end = page->entries + page->count;
     bool truncated = page->count && page->next.len;
     size_t count = 0;
@@ -170,17 +177,20 @@ static void send_page(void *arg, enum status st)
     s3_xml(s3, "IsTruncated", truncated ? "true" : "false");
     if (truncated)
         add_continuation(list, end - 1);
+
     for (const struct catalog_entry *entry = page->entries; entry < end; entry++) {
         count += entry->kind != CATALOG_NAME;
         if (entry->kind == CATALOG_OBJECT)
             add_entry(list, entry);
     }
+
     for (const struct catalog_entry *entry = page->entries; entry < end; entry++)
         if (entry->kind == CATALOG_FOLDER) {
             buf_adds(&s3->xml, "<CommonPrefixes>");
             add_name(list, "Prefix", entry);
             buf_adds(&s3->xml, "</CommonPrefixes>");
         }
+
     if (list->kind == V2)
         s3_xml_number(s3, "KeyCount", count);
     s3_respond(s3, 200);
@@ -199,6 +209,7 @@ static bool set_start(struct list *list)
 {
     struct buf *start = &list->page.start;
     char name[KEY_MAX];
+
     buf_add(start, list->page.prefix.data, list->name_offset);
     if (list->kind == V2 && list->token.len) {
         long len = base64_decode(name, sizeof name, list->token.data, list->token.len);
@@ -208,12 +219,14 @@ static bool set_start(struct list *list)
     } else {
         buf_adds(start, buf_text(&list->marker));
     }
+
     if (list->page.versions && list->marker.len)
         return true; /* start_versions() continues. */
     if (list->kind == UPLOADS && list->marker.len)
         /* Without an upload-id-marker, skip all uploads of the key that key-marker names. Appending
          * "g" does that, because "g" sorts after every hexadecimal upload ID. */
         buf_addf(start, "\1%s", list->token.len ? list->token.data : "g");
+
     if (list->page.versions)
         catalog_start_after(&list->page, 0);
     else
@@ -228,6 +241,7 @@ static bool parse_request(struct list *list)
     list->max_entries = ENTRIES_MAX;
     list->url_encode = parameter_is(s3, "encoding-type", "url");
     list->with_owners = list->kind != V2 || parameter_is(s3, "fetch-owner", "true");
+
     bool valid = s3_parameter(s3, "prefix", &page->prefix) &&
                  s3_parameter(s3, "delimiter", &page->delimiter) &&
                  s3_parameter(s3, formats[list->kind].marker_param, &list->marker) &&
@@ -270,6 +284,7 @@ static void list_begin(struct s3 *s3, enum kind kind)
     struct list *list = s3_state(s3, sizeof *list, list_clear);
     if (!list)
         return;
+
     struct catalog *page = &list->page;
     list->kind = kind;
     if (kind == UPLOADS) {
@@ -280,8 +295,10 @@ static void list_begin(struct s3 *s3, enum kind kind)
     size_t internal_len = page->prefix.len;
     buf_adds(&page->prefix, s3->key.bytes);
     list->name_offset = page->prefix.len;
+
     /* Without versioning the ordinary listing is the same, and older shards can supply it too. */
     page->versions = kind == VERSIONS && s3_is_versioned(s3, &s3->key);
+
     if (!parse_request(list)) {
         s3_refuse(s3, S3_InvalidArgument, NULL);
     } else if (!s3_allows(s3, formats[kind].action, page->prefix.data + internal_len,

@@ -47,9 +47,11 @@ static bool check_rules(struct s3 *s3, const char *text)
     const struct notification_rules *rules = parsed;
     if (!valid)
         s3_refuse_setting(s3, &error);
+
     for (size_t i = 0; valid && i < rules->count; i++)
         if (!(valid = is_known(s3, rules->list[i].target)))
             refuse_target(s3, rules->list[i].target);
+
     if (parsed)
         notification_kind.free(parsed);
     return valid;
@@ -69,6 +71,7 @@ static void document_read(struct s3 *s3, const char *text)
     SCOPED_BUF rules = BUF_INIT;
     if (!has_no_rules(text))
         notification_drop_repeats(&rules, text);
+
     const struct settings_change change = {.text[SETTING_NOTIFICATION] = buf_text(&rules)};
     if (!buf_ok(&rules)) {
         s3_fail(s3, ST_NO_MEMORY, NULL);

@@ -112,6 +112,7 @@ static void send_configured(struct s3 *s3)
         s3_fail(s3, ST_DENIED, NULL);
         return;
     }
+
     if (setting == SETTING_LIFECYCLE)
         s3_transition_header(s3);
     if (setting == SETTING_PUBLIC_ACCESS)
@@ -123,16 +124,20 @@ static void send_configured(struct s3 *s3)
 void s3_get_setting(struct s3 *s3)
 {
     const struct unset_setting *setting = find(s3);
+
+    /* An encryption setting is hidden while it promises encrypted disks that the store lacks. */
     bool no_longer_true = s3_setting_of(s3) == SETTING_ENCRYPTION && !s3_is_encrypted(s3) &&
                           encryption_needs_disks(s3_settings(s3)->text[SETTING_ENCRYPTION]);
     if (is_configured(s3) && !no_longer_true) {
         send_configured(s3);
         return;
     }
+
     if (!setting->root || (setting->error && s3->key.len == s3->bucket_len)) {
         s3_refuse(s3, setting->error, NULL);
         return;
     }
+
     s3_xml_begin(s3, setting->root);
     if (setting->content)
         buf_adds(&s3->xml, setting->content);
@@ -154,6 +159,7 @@ void s3_delete_setting(struct s3 *s3)
     struct settings_change change = {0};
     if (setting != SETTING_COUNT)
         change.text[setting] = "";
+
     if (!unset || unset == S3_ObjectLockConfigurationNotFoundError)
         s3_refuse(s3, S3_NotImplemented, NULL);
     else if (is_configured(s3) && !s3_allows_fully(s3))
@@ -208,6 +214,7 @@ bool s3_check_policy(struct s3 *s3, const char *text)
     char bucket[KEY_BUCKET_MAX + 1], why[POLICY_WHY], too_old[OLD_SERVERS_WHY];
     s3_bucket_name(s3, bucket);
     struct policy *policy = policy_parse(bucket, text, strlen(text), why);
+
     if (!s3->worker->master->credentials && policy_has_deny(policy))
         s3_refuse(s3, S3_NotImplemented,
                   "A Deny would have no effect, because this store is open to everyone. Start the "
@@ -218,6 +225,7 @@ bool s3_check_policy(struct s3 *s3, const char *text)
         s3_refuse(s3, S3_NotImplemented, too_old);
     else
         ok = repeats_policy(s3, text) || s3_check_policy_encryption(s3, policy);
+
     policy_free(policy);
     return ok;
 }
