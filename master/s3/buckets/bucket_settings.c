@@ -32,12 +32,15 @@ bool s3_settings_keep_bucket(const struct s3 *s3)
 
 enum setting s3_setting_of(const struct s3 *s3)
 {
-    enum setting setting = s3->key.len == s3->bucket_len ? 0 : SETTING_COUNT;
-    while (setting < SETTING_COUNT &&
-           !(setting != SETTING_DELETING && setting != SETTING_ACCOUNTS && setting_kind(setting) &&
-             s3_has_parameter(s3, setting_name(setting))))
-        setting++;
-    return setting;
+    if (s3->key.len != s3->bucket_len)
+        return SETTING_COUNT;
+
+    for (enum setting setting = 0; setting < SETTING_COUNT; setting++) {
+        bool is_internal = setting == SETTING_DELETING || setting == SETTING_ACCOUNTS;
+        if (!is_internal && setting_kind(setting) && s3_has_parameter(s3, setting_name(setting)))
+            return setting;
+    }
+    return SETTING_COUNT;
 }
 
 void s3_refuse_setting(struct s3 *s3, const struct setting_error *error)
@@ -62,8 +65,9 @@ bool s3_start_settings_change(struct s3 *s3, const struct settings_change *chang
 {
     char bucket[KEY_BUCKET_MAX + 1];
     s3_bucket_name(s3, bucket);
-    return s3_check(
-        s3, settings_change(s3->worker, http_request_id(s3->req), bucket, change, done, arg), NULL);
+    enum status st =
+        settings_change(s3->worker, http_request_id(s3->req), bucket, change, done, arg);
+    return s3_check(s3, st, NULL);
 }
 
 bool s3_check_settings_change(struct s3 *s3, enum status st, const struct setting_error *error)
@@ -158,11 +162,18 @@ static void reading_clear(void *state)
  * rules instead of their size. */
 static size_t kib_max(enum setting setting)
 {
-    return setting == SETTING_POLICY         ? 20
-           : setting == SETTING_TAGS         ? 128
-           : setting == SETTING_NOTIFICATION ? 256
-           : setting == SETTING_LIFECYCLE    ? 1024
-                                             : 64;
+    switch (setting) {
+    case SETTING_POLICY:
+        return 20;
+    case SETTING_TAGS:
+        return 128;
+    case SETTING_NOTIFICATION:
+        return 256;
+    case SETTING_LIFECYCLE:
+        return 1024;
+    default:
+        return 64;
+    }
 }
 
 /* Returns false if it has refused the request. */
@@ -191,9 +202,12 @@ static size_t body_received(void *arg, const char *data, size_t len)
 static bool is_utf8_text(const struct buf *text)
 {
     size_t at = 0;
-    for (size_t len;
-         at < text->len && text->data[at] && (len = text_utf8(text->data + at, text->len - at));)
+    while (at < text->len && text->data[at]) {
+        size_t len = text_utf8(text->data + at, text->len - at);
+        if (!len)
+            break;
         at += len;
+    }
     return at && at == text->len;
 }
 

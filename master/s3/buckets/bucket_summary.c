@@ -276,10 +276,11 @@ static void buckets_found(struct s3 *s3, const struct listed_bucket *buckets, si
     }
     (void)snprintf(first.start, sizeof first.start, "/%s", count ? buckets[0].name : "");
 
-    struct summary *summary =
-        s3_check(s3, first.rows && first.page.rows ? ST_OK : ST_NO_MEMORY, NULL)
-            ? s3_state(s3, sizeof *summary, summary_clear)
-            : NULL;
+    struct summary *summary = NULL;
+    if (first.rows && first.page.rows)
+        summary = s3_state(s3, sizeof *summary, summary_clear);
+    else
+        s3_fail(s3, ST_NO_MEMORY, NULL);
     if (!summary) {
         summary_clear(&first);
         return;

@@ -153,10 +153,12 @@ static void witness_searched(void *arg, enum status st)
     const struct buf *first = &search->page.next;
     struct key key;
     bool found = !st && first->len && !key_from_bytes(&key, first->data, first->len);
-    struct key *witness =
-        found && !search->marker ? witness_of(search->s3->worker, key.bytes) : NULL;
-    if (witness)
-        *witness = key;
+    if (found && !search->marker) {
+        struct key *witness = witness_of(search->s3->worker, key.bytes);
+        if (witness)
+            *witness = key;
+    }
+
     search_end(search, found ? ST_OK : search->marker);
 }
 
@@ -229,8 +231,9 @@ void s3_find_bucket_eager(struct s3 *s3, const struct key *key, bool will_mark,
     names_bucket_marker(&marker, key);
 
     const struct index_lookup lookup = {.key = &marker, .kind = INDEX_LOOKUP_RECORD};
-    struct prefetching *waiting =
-        index_should_prefetch(index, &lookup) ? malloc(sizeof *waiting) : NULL;
+    struct prefetching *waiting = NULL;
+    if (index_should_prefetch(index, &lookup))
+        waiting = malloc(sizeof *waiting);
     if (!waiting) {
         find_bucket(s3, key, &marker, will_mark, found);
         return;
@@ -472,12 +475,15 @@ void s3_create_bucket(struct s3 *s3)
         .done = configuration_read};
 
     struct creation *creation = s3_state(s3, sizeof *creation, creation_clear);
-    if (creation && !s3_collect_bucket_access(s3, &creation->settings, &creation->acl))
+    if (!creation)
         return;
-    if (creation && !s3_initial_lock(s3, &creation->settings))
+    if (!s3_collect_bucket_access(s3, &creation->settings, &creation->acl))
         return;
-    if (creation && http_request_has_body(s3->req))
+    if (!s3_initial_lock(s3, &creation->settings))
+        return;
+
+    if (http_request_has_body(s3->req))
         s3_read_document(s3, &document);
-    else if (creation)
+    else
         configuration_read(creation);
 }

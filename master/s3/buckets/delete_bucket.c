@@ -105,7 +105,10 @@ static void give_up(struct deletion *deletion, enum status st, const char *why)
             from = DELETION_MARK_NONE;
     }
 
-    if (!deletion->mark || replace_mark(deletion, from, to, refuse))
+    bool is_withdrawing = false;
+    if (deletion->mark)
+        is_withdrawing = replace_mark(deletion, from, to, refuse) == ST_OK;
+    if (!is_withdrawing)
         refuse(deletion, st, NULL);
 }
 
@@ -134,12 +137,18 @@ static void marker_deleted(void *arg, enum status st, const char *why, const cha
     const struct settings_change change = {
         .clear = true, .text[SETTING_DELETING] = "", .if_number = deletion->mark};
 
-    if (st && st != ST_NOT_FOUND)
+    if (st && st != ST_NOT_FOUND) {
         give_up(deletion, st, why);
-    else if (!deletion->mark)
+        return;
+    }
+    if (!deletion->mark) {
         s3_end_without_leftovers(s3, deletion_ended);
-    else if ((st = settings_change(s3->worker, http_request_id(s3->req), deletion->bucket, &change,
-                                   settings_cleared, deletion)))
+        return;
+    }
+
+    st = settings_change(s3->worker, http_request_id(s3->req), deletion->bucket, &change,
+                         settings_cleared, deletion);
+    if (st)
         give_up(deletion, st, NULL);
 }
 

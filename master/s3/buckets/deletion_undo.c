@@ -91,11 +91,17 @@ static bool start_step(struct deletion_undo *undo, const struct bucket_settings 
     if (shards_other(worker->master->shards, &key))
         return false;
 
-    if (mark == DELETION_MARK_CANCELLED)
-        return !(settings_change_is_void(&only_mark, settings) ? remove_mark : write_marker)(undo);
-    return deletion_mark_is_stale(mark, undo->leading_ms, loop_wall_ms()) &&
-           !settings_replace_mark(worker, REQUEST_ID, undo->bucket, mark, DELETION_MARK_CANCELLED,
-                                  step_ended, undo);
+    enum status st;
+    if (mark == DELETION_MARK_CANCELLED && settings_change_is_void(&only_mark, settings))
+        st = remove_mark(undo);
+    else if (mark == DELETION_MARK_CANCELLED)
+        st = write_marker(undo);
+    else if (deletion_mark_is_stale(mark, undo->leading_ms, loop_wall_ms()))
+        st = settings_replace_mark(worker, REQUEST_ID, undo->bucket, mark, DELETION_MARK_CANCELLED,
+                                   step_ended, undo);
+    else
+        return false;
+    return st == ST_OK;
 }
 
 static void tick(void *arg)
@@ -105,8 +111,10 @@ static void tick(void *arg)
     uint64_t changes = master->buckets->changes;
 
     bool leads = master_may_write(master);
-    if (!leads || !undo->leading_ms)
-        undo->leading_ms = leads ? loop_wall_ms() : 0;
+    if (!leads)
+        undo->leading_ms = 0;
+    else if (!undo->leading_ms)
+        undo->leading_ms = loop_wall_ms();
 
     /* Continue the pass after the last bucket. A step that ends calls this function again. */
     if (leads && changes != undo->unmarked) {
@@ -115,7 +123,8 @@ static void tick(void *arg)
             if (!deletion_mark_of(settings))
                 continue;
             memcpy(undo->bucket, settings->bucket, sizeof undo->bucket);
-            if ((undo->timed.running = start_step(undo, settings)))
+            undo->timed.running = start_step(undo, settings);
+            if (undo->timed.running)
                 return;
         }
 

@@ -36,8 +36,9 @@ static bool check_conditions(struct s3 *s3)
     if (policy && !s3_check(s3, policy_etag(policy, etag), NULL))
         return false;
 
-    if ((!match || (policy && conditions_match(match, etag, false))) &&
-        !(none_match && policy && conditions_match(none_match, etag, true)))
+    bool match_holds = !match || (policy && conditions_match(match, etag, false));
+    bool none_match_holds = !none_match || !policy || !conditions_match(none_match, etag, true);
+    if (match_holds && none_match_holds)
         return true;
 
     s3_refuse(s3, S3_PreconditionFailed,
@@ -131,7 +132,8 @@ static void start(struct s3 *s3, const struct settings_change *change, unsigned 
         return;
     }
 
-    guarded->may_repeat = guarded->change.is_conditional = true;
+    guarded->may_repeat = true;
+    guarded->change.is_conditional = true;
     guarded->change.may_drop_condition = !s3_is_conditional(s3);
     if (!settings->unknown && settings_change_stores(&copy))
         (void)s3_start_settings_change(s3, &nothing, numbered, guarded);

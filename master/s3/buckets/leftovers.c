@@ -47,8 +47,8 @@ void s3_remove_leftovers(struct s3 *s3, leftovers_done *done)
     struct leftovers *leftovers = s3->state;
     leftovers->number = s3_settings(s3)->number;
     leftovers->done = done;
-    if (s3_settings_keep_bucket(s3) ||
-        (leftovers->number ? leftovers->ends_deletion : leftovers->needs_number))
+    bool changes_number = leftovers->number ? leftovers->ends_deletion : leftovers->needs_number;
+    if (s3_settings_keep_bucket(s3) || changes_number)
         s3_find_bucket_eager(s3, &s3->key, false, remove_if_missing);
     else
         done(s3, ST_OK);

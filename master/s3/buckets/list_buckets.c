@@ -87,7 +87,10 @@ static void add_bucket(struct listing *listing, const char *name, uint64_t creat
         return;
 
     buf_add(&listing->found, &bucket, sizeof bucket);
-    if (listing->bucket_count++ == listing->max_buckets && listing->phase == MARKERS)
+    listing->bucket_count++;
+
+    /* Once the markers alone overflow the response, no later name can matter. */
+    if (listing->phase == MARKERS && listing->bucket_count - 1 == listing->max_buckets)
         memcpy(listing->last, bucket.name, sizeof listing->last);
 }
 
@@ -179,15 +182,20 @@ static void read_shorter_name(struct listing *listing)
     finish(listing);
 }
 
-static bool needs_next_page(struct listing *listing)
+/* Returns whether this phase needs another page. It also counts the pages of the FOLDERS phase. */
+static bool advance_page(struct listing *listing)
 {
     const struct buf *next = &listing->page.next;
     if (!next->len || listing->bucket_count > listing->max_buckets ||
         listing->phase == SHORTER_NAMES)
         return false;
-    return listing->phase == MARKERS ||
-           (++listing->pages < FOLDER_PAGES_MAX &&
-            (!listing->last[0] || strcmp(next->data + strlen(listing->root), listing->last) <= 0));
+    if (listing->phase == MARKERS)
+        return true;
+
+    listing->pages++;
+    if (listing->pages >= FOLDER_PAGES_MAX)
+        return false;
+    return !listing->last[0] || strcmp(next->data + strlen(listing->root), listing->last) <= 0;
 }
 
 static void page_read(void *arg, enum status st)
@@ -204,7 +212,7 @@ static void page_read(void *arg, enum status st)
             add_bucket(listing, page->entries[i].key + strlen(listing->root),
                        page->entries[i].time_ms);
 
-    if (needs_next_page(listing)) {
+    if (advance_page(listing)) {
         buf_clear(&page->start);
         buf_add(&page->start, page->next.data, page->next.len);
         page->limit = page->limit < PAGE / 2 ? 2 * page->limit : PAGE;

@@ -120,10 +120,10 @@ static void add_request(const struct list *list)
     const struct format *format = &formats[list->kind];
     const struct catalog *page = &list->page;
     s3_xml_bucket(s3, format->bucket);
+    bool encodes_prefix = list->url_encode &&
+                          (list->kind != V1 || s3_xml_forbids(page->prefix.data, page->prefix.len));
     s3_xml_bytes(s3, "Prefix", page->prefix.data + list->name_offset,
-                 page->prefix.len - list->name_offset,
-                 list->url_encode &&
-                     (list->kind != V1 || s3_xml_forbids(page->prefix.data, page->prefix.len)));
+                 page->prefix.len - list->name_offset, encodes_prefix);
 
     if (list->kind != V2 || list->marker.len)
         s3_xml_bytes(s3, format->marker_element, buf_text(&list->marker), list->marker.len,
@@ -242,13 +242,15 @@ static bool parse_request(struct list *list)
     list->url_encode = parameter_is(s3, "encoding-type", "url");
     list->with_owners = list->kind != V2 || parameter_is(s3, "fetch-owner", "true");
 
+    const struct format *format = &formats[list->kind];
     bool valid = s3_parameter(s3, "prefix", &page->prefix) &&
                  s3_parameter(s3, "delimiter", &page->delimiter) &&
-                 s3_parameter(s3, formats[list->kind].marker_param, &list->marker) &&
-                 (!formats[list->kind].token_param ||
-                  s3_parameter(s3, formats[list->kind].token_param, &list->token)) &&
-                 input_number(s3->req, formats[list->kind].max_param, &list->max_entries) &&
-                 set_start(list);
+                 s3_parameter(s3, format->marker_param, &list->marker) &&
+                 (!format->token_param || s3_parameter(s3, format->token_param, &list->token)) &&
+                 input_number(s3->req, format->max_param, &list->max_entries);
+    if (valid)
+        valid = set_start(list);
+
     page->limit = list->max_entries < ENTRIES_MAX ? (size_t)list->max_entries : ENTRIES_MAX;
     return valid;
 }

@@ -48,9 +48,11 @@ static bool check_rules(struct s3 *s3, const char *text)
     if (!valid)
         s3_refuse_setting(s3, &error);
 
-    for (size_t i = 0; valid && i < rules->count; i++)
-        if (!(valid = is_known(s3, rules->list[i].target)))
+    for (size_t i = 0; valid && i < rules->count; i++) {
+        valid = is_known(s3, rules->list[i].target);
+        if (!valid)
             refuse_target(s3, rules->list[i].target);
+    }
 
     if (parsed)
         notification_kind.free(parsed);

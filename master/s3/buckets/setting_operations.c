@@ -223,8 +223,10 @@ bool s3_check_policy(struct s3 *s3, const char *text)
         s3_refuse(s3, S3_AccessDenied, BLOCKED_POLICY);
     else if (!old_servers_allow_policy(s3->worker->master, policy_needs(policy), too_old))
         s3_refuse(s3, S3_NotImplemented, too_old);
+    else if (repeats_policy(s3, text))
+        ok = true;
     else
-        ok = repeats_policy(s3, text) || s3_check_policy_encryption(s3, policy);
+        ok = s3_check_policy_encryption(s3, policy);
 
     policy_free(policy);
     return ok;
