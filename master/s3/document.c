@@ -33,10 +33,12 @@ static bool element_started(void *arg, const char *name, const char *type UNUSED
     const char *const *allowed = doc->kind->elements;
     if (!doc->depth++)
         return !doc->kind->root || !strcmp(name, doc->kind->root);
+
     buf_addc(&doc->path, '/');
     buf_adds(&doc->path, name);
     if (!buf_ok(&doc->path))
         return false;
+
     while (allowed && *allowed && strcmp(*allowed, doc->path.data + 1) != 0)
         allowed++;
     return !allowed || *allowed;
@@ -82,6 +84,7 @@ static size_t body_received(void *arg, const char *data, size_t len)
     md5_update(doc->md5, data, len);
     if (doc->kind->keep_body)
         buf_add(&doc->s3->document, data, len);
+
     doc->bytes += len;
     if (doc->bytes > doc->bytes_max || !xml_stream_add_eager(doc->stream, data, len, false)) {
         doc->malformed = true;
@@ -95,6 +98,7 @@ void s3_read_document(struct s3 *s3, const struct s3_document *kind)
     static const struct http_body_sink sink = {body_received, body_ended};
     static const struct xml_events events = {element_started, element_ended};
     size_t bytes_max = kind->bytes_max ? kind->bytes_max : BYTES_DEFAULT;
+
     if (!s3_open_payload(s3, kind->checksums))
         return;
     struct http_source *source = payload_source(s3->payload);
@@ -102,12 +106,14 @@ void s3_read_document(struct s3 *s3, const struct s3_document *kind)
         s3_refuse(s3, S3_MalformedXML, kind->expected);
         return;
     }
+
     struct document *doc = calloc(1, sizeof *doc);
     if (!doc || !(doc->stream = xml_stream_new(&events, doc)) || !(doc->md5 = md5_new())) {
         document_free(doc);
         s3_fail(s3, ST_NO_MEMORY, NULL);
         return;
     }
+
     doc->s3 = s3;
     doc->kind = kind;
     doc->bytes_max = bytes_max;

@@ -35,6 +35,7 @@ enum s3_error s3_error_of(enum status st)
         [ST_QUOTA] = S3_QuotaExceeded,
         [ST_NO_SPACE] = S3_InsufficientStorage,
     };
+
     int http = status_http(st);
     if (st < sizeof errors / sizeof errors[0] && errors[st])
         return errors[st];

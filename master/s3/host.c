@@ -28,10 +28,12 @@ void s3_bucket_of_host(const char *domain, const struct http_head *head,
     bucket[0] = 0;
     if (!host)
         return;
+
     size_t len = name_length(host), tail = strlen(domain) + 1;
     if (len <= tail || len - tail > KEY_BUCKET_MAX || host[len - tail] != '.' ||
         strncasecmp(host + len - tail + 1, domain, tail - 1) != 0)
         return;
+
     for (size_t i = 0; i < len - tail; i++)
         bucket[i] = (char)tolower((unsigned char)host[i]);
     bucket[len - tail] = 0;
@@ -45,6 +47,8 @@ bool s3_host_may_name_bucket(const struct s3 *s3)
     if (!len || s3->host_bucket[0] ||
         (domain && strlen(domain) == len && !strncasecmp(host, domain, len)))
         return false;
+
+    /* An IP address, or a name without a dot, contains no bucket. */
     return host[0] != '[' && memchr(host, '.', len) && strspn(host, "0123456789.") < len;
 }
 
@@ -85,6 +89,7 @@ static bool has_object_header(const struct http_head *head)
     static const char without_body[] = "x-amz-checksum-crc* x-amz-checksum-sha* Content-Encoding ";
     const char *type = http_head_header(head, "Content-Type");
     bool empty = !http_head_has_body(head);
+
     for (const struct http_header *at = head->headers; at < head->headers + head->header_count;
          at++)
         if (allow_list_has_header(always, at) || (empty && allow_list_has_header(without_body, at)))
@@ -97,9 +102,11 @@ bool s3_bucket_suspected_in_host(const struct s3 *s3, struct key *bucket)
     const char *host = s3_header(s3, "Host");
     if (!s3_host_may_name_bucket(s3) || http_head_has_body(s3->head) || !strchr(s3->key.bytes, '.'))
         return false;
+
     int len = (int)strcspn(host, ".");
     if (!len || len > KEY_BUCKET_MAX)
         return false;
+
     bucket->len = (size_t)snprintf(bucket->bytes, sizeof bucket->bytes, "/%.*s/", len, host);
     for (char *c = bucket->bytes; *c; c++)
         *c = (char)tolower((unsigned char)*c);

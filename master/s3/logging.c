@@ -1,4 +1,5 @@
-/* Operations have the names that S3 gives them. */
+/* Counts S3 requests, and writes their entries in the access log. Operations have the names that S3
+ * gives them. */
 #include "master/s3/logging.h"
 
 #include <ctype.h>
@@ -52,6 +53,7 @@ static const char *irregular_name(const struct s3 *s3)
                  {s3_create_bucket, "CreateBucket"},
                  {s3_create_with_policy, "CreateBucket"},
                  {s3_delete_objects, "DeleteObjects"}};
+
     const struct s3_operation *operation = s3->operation;
     if (operation->needs & MC_COMMAND)
         return operation->selector;
@@ -63,6 +65,7 @@ static const char *irregular_name(const struct s3 *s3)
         return request_log_name_deletion(s3->head);
     if (operation->target == ON_STORE)
         return "ListBuckets";
+
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (names[i].start == operation->start)
             return names[i].name;
@@ -83,6 +86,8 @@ static const char *name_s3_operation(const struct s3 *s3, char text[REQUEST_LOG_
         (void)snprintf(text, REQUEST_LOG_OPERATION, "%s", s3->head->method_name);
         return text;
     }
+
+    /* For example, a GET of a bucket with "?object-lock" becomes "GetBucketObjectLock". */
     const char *selector =
         operation->action == S3_NO_ACTION ? s3_named_setting(s3) : operation->selector;
     char *end = stpcpy(stpcpy(text, verb), operation->target == ON_OBJECT ? "Object" : "Bucket");
@@ -123,6 +128,7 @@ static void add_entry(const struct s3 *s3, const struct http_trace *trace,
         access_log_add(entry);
         return;
     }
+
     char claim[CLAIM_SIZE];
     const char *in_form = s3->post ? post_object_credential(s3) : NULL;
     if (in_form)
@@ -136,6 +142,7 @@ static void log_request(const struct s3 *s3, const struct http_trace *trace)
 {
     struct access_entry entry = request_log_begin(s3->req);
     char operation[REQUEST_LOG_OPERATION], version[VERSION_ID_TEXT];
+
     describe_s3_sender(&entry, s3);
     entry.operation = name_s3_operation(s3, operation);
     entry.detail = trace->detail;
@@ -145,11 +152,13 @@ static void log_request(const struct s3 *s3, const struct http_trace *trace)
     entry.key_len = s3->bucket_len ? s3->key.len : 0;
     entry.version = request_log_version(s3->req, "x-amz-version-id", version);
     entry.was_absent = s3->changed.was_absent;
+
     /* DeleteObjects responds with 200 even if it has refused every key. */
     if (!request_log_is_read(s3->head) && s3->operation &&
         s3->operation->start != s3_delete_objects)
         entry.stream =
             request_log_stream(s3->worker->master, &entry, s3->head->method == HTTP_DELETE);
+
     add_entry(s3, trace, &entry);
 }
 
@@ -189,6 +198,7 @@ void s3_log_deletion(const struct s3 *s3, const char *key, struct version_id nam
         trace.failure = ST_DENIED;
         trace.denial = http_request_trace(s3->req)->denial;
     }
+
     struct access_entry entry = {
         .operation = named.kind ? "DeleteObjectVersion" : "DeleteObject",
         .key = key,
@@ -196,6 +206,7 @@ void s3_log_deletion(const struct s3 *s3, const char *key, struct version_id nam
         .version = version_id_text(named.kind || !result ? named : result->id, version),
         .status = trace.status,
         .was_absent = result && result->was_absent};
+
     describe_s3_sender(&entry, s3);
     entry.stream = request_log_stream(s3->worker->master, &entry, true);
     add_entry(s3, &trace, &entry);

@@ -83,10 +83,13 @@ static bool update_buckets(struct lifecycle_job *job, bool all_due)
     size_t count = 0, old = 0;
     if (!buckets)
         return false;
+
+    /* Both lists are sorted by name, so they can be merged. */
     for (size_t i = 0; i < list->count; i++) {
         const struct bucket_settings *settings = list->entries[i];
         if (settings->unknown || !settings->parsed[SETTING_LIFECYCLE])
             continue;
+
         struct bucket *bucket = &buckets[count++];
         while (old < job->count && strcmp(job->buckets[old].name, settings->bucket) < 0)
             old++;
@@ -95,10 +98,12 @@ static bool update_buckets(struct lifecycle_job *job, bool all_due)
             *bucket = job->buckets[old];
             job->buckets[old].bookmark = NULL;
         }
+
         memcpy(bucket->name, settings->bucket, sizeof bucket->name);
         bucket->due |= all_due || !known || bucket->number != settings->number;
         bucket->number = settings->number;
     }
+
     forget_buckets(job);
     job->buckets = buckets;
     job->count = count;
@@ -121,17 +126,20 @@ static bool prepare_page(struct lifecycle_page *page, const struct bucket *bucke
     bool uploads = bucket->stage == STAGE_UPLOADS;
     struct catalog *catalog = &page->catalog;
     size_t len = 0;
+
     memcpy(page->bucket, bucket->name, sizeof page->bucket);
     const struct lifecycle *rules = lifecycle_page_rules(page);
     const char *prefix = rules ? lifecycle_common_prefix(rules, uploads, &len) : NULL;
     if (!prefix)
         return false;
+
     catalog->versions = !uploads;
     catalog->internal = uploads;
     buf_clear(&catalog->prefix);
     buf_addf(&catalog->prefix, "%s/%s/", uploads ? NAMES_UPLOADS : "", page->bucket);
     page->name_offset = catalog->prefix.len;
     buf_add(&catalog->prefix, prefix, len);
+
     buf_clear(&catalog->start);
     page->before.key.len = 0;
     if (bucket->bookmark) {
@@ -173,6 +181,7 @@ static bool start_page(struct lifecycle_job *job)
         job->turn = (job->turn + 1) % job->count;
         if (!take_turn(&job->page, &job->buckets[job->turn]))
             continue;
+
         job->timed.running = true;
         job->page_began_ms = loop_now_ms();
         job->removed_before = removed(&job->page.counts);
@@ -192,6 +201,7 @@ static void set_bookmark(struct lifecycle_page *page, struct bucket *bucket)
         next_stage(bucket);
         return;
     }
+
     bookmark->history = page->after;
     bookmark->len = next->len;
     memcpy(bookmark->start, next->data, next->len);
@@ -207,6 +217,7 @@ static void page_done(void *arg)
     uint64_t pause_ms = loop_now_ms() - job->page_began_ms;
     if (removed(&job->page.counts) != job->removed_before)
         pause_ms /= 8;
+
     job->timed.running = false;
     set_bookmark(&job->page, &job->buckets[job->turn]);
     if (!job->page.stopped)
@@ -227,6 +238,7 @@ static void end_pass(struct lifecycle_job *job, const char *event)
                    counts->removed[LIFECYCLE_NONCURRENT], counts->removed[LIFECYCLE_LONE_MARKER],
                    counts->removed[LIFECYCLE_UPLOAD], counts->locked, counts->protected_objects,
                    counts->failed, loop_now_ms() - job->pass_began_ms);
+
     job->in_pass = false;
     job->page.counts = (struct lifecycle_counts){0};
     for (size_t i = 0; i < job->count; i++)
@@ -241,10 +253,12 @@ static void plan(struct lifecycle_job *job)
     bool all_due = now >= job->due_ms;
     if ((!all_due && job->changes == master->buckets->changes) || !update_buckets(job, all_due))
         return;
+
     if (all_due) {
         end_pass(job, "pass");
         job->due_ms = now + master->config->lifecycle_day_ms / PASSES_PER_DAY;
     }
+
     if (!job->in_pass)
         job->pass_began_ms = now;
     job->in_pass = true;
@@ -264,6 +278,7 @@ static void tick(void *arg)
         if (job->in_pass)
             end_pass(job, "pass");
     }
+
     loop_timer_set(job->timed.timer, beat_delay_ms(TICK_MS));
 }
 

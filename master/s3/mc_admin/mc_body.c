@@ -1,5 +1,5 @@
-/* Implements mc_body.h. One table maps the JSON members of every kind of body to fields, because
- * the kinds use different names for the same fields. */
+/* Parses the JSON bodies of MinIO's admin API. One table maps the members of every kind of body to
+ * fields, because the kinds use different names for the same fields. */
 #include "master/s3/mc_admin/mc_body.h"
 
 #include <string.h>
@@ -138,6 +138,7 @@ static bool read_field(struct mc_body *body, enum field field, const struct json
                               [NAME] = &body->name,
                               [DESCRIPTION] = &body->description};
     const char *text = json_text(value);
+
     switch (field) {
     case STATUS:
         return text && (body->status = mc_status(text));
@@ -175,6 +176,7 @@ static void read_member(void *arg, const char *name, const struct json *value)
     struct parser *parser = arg;
     if (is_blank(value))
         return;
+
     for (const struct member *at = members; at < members + sizeof members / sizeof *members; at++)
         if (at->kind == parser->kind && !strcmp(at->name, name) &&
             read_field(parser->body, at->field, value))
@@ -191,6 +193,7 @@ bool mc_body_parse(struct mc_body *body, enum mc_body_kind kind, const struct bu
         buf_adds(why, "The body must be a JSON object");
         return false;
     }
+
     json_each(body->json, read_member, &parser);
     if (parser.bad_member)
         buf_addf(why,
