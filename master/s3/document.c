@@ -31,7 +31,8 @@ static bool element_started(void *arg, const char *name, const char *type UNUSED
 {
     struct document *doc = arg;
     const char *const *allowed = doc->kind->elements;
-    if (!doc->depth++)
+    doc->depth++;
+    if (doc->depth == 1)
         return !doc->kind->root || !strcmp(name, doc->kind->root);
 
     buf_addc(&doc->path, '/');
@@ -69,9 +70,15 @@ static void body_ended(void *arg, enum status st)
     struct document *doc = arg;
     unsigned char digest[MD5_SIZE];
     bool absent = !doc->bytes && doc->kind->may_be_empty;
-    if (!st && (doc->malformed || (!absent && !xml_stream_add_eager(doc->stream, "", 0, true))))
+    bool malformed = !st && doc->malformed;
+    if (!st && !malformed && !absent)
+        malformed = !xml_stream_add_eager(doc->stream, "", 0, true);
+    if (!st && !malformed)
+        st = md5_finish(doc->md5, digest);
+
+    if (malformed)
         s3_refuse(doc->s3, S3_MalformedXML, doc->kind->expected);
-    else if (st || (st = md5_finish(doc->md5, digest)))
+    else if (st)
         s3_fail(doc->s3, st, NULL);
     else if (s3_verify_md5(doc->s3, digest))
         doc->kind->done(doc->s3->state);
@@ -108,7 +115,11 @@ void s3_read_document(struct s3 *s3, const struct s3_document *kind)
     }
 
     struct document *doc = calloc(1, sizeof *doc);
-    if (!doc || !(doc->stream = xml_stream_new(&events, doc)) || !(doc->md5 = md5_new())) {
+    if (doc)
+        doc->stream = xml_stream_new(&events, doc);
+    if (doc && doc->stream)
+        doc->md5 = md5_new();
+    if (!doc || !doc->md5) {
         document_free(doc);
         s3_fail(s3, ST_NO_MEMORY, NULL);
         return;

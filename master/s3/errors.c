@@ -41,7 +41,9 @@ enum s3_error s3_error_of(enum status st)
         return errors[st];
     if (http == 401 || http == 403)
         return S3_AccessDenied;
-    return http < 500 ? S3_InvalidRequest : http == 500 ? S3_InternalError : S3_ServiceUnavailable;
+    if (http < 500)
+        return S3_InvalidRequest;
+    return http == 500 ? S3_InternalError : S3_ServiceUnavailable;
 }
 
 const char *s3_status_text(enum status st)

@@ -120,9 +120,13 @@ bool s3_is_misaddressed(const struct s3 *s3)
         return false;
     if (names_object_operation(s3->head))
         return true;
-    return s3_host_may_name_bucket(s3) &&
-           (s3_has_parameter(s3, "uploadId") ||
-            (s3->head->method == HTTP_POST && s3_has_parameter(s3, "uploads")) ||
-            (s3->head->method == HTTP_PUT && !s3_has_parameter(s3, "acl") &&
-             has_object_header(s3->head)));
+    if (!s3_host_may_name_bucket(s3))
+        return false;
+
+    if (s3_has_parameter(s3, "uploadId"))
+        return true;
+    if (s3->head->method == HTTP_POST)
+        return s3_has_parameter(s3, "uploads");
+    return s3->head->method == HTTP_PUT && !s3_has_parameter(s3, "acl") &&
+           has_object_header(s3->head);
 }

@@ -78,8 +78,8 @@ static const char *name_s3_operation(const struct s3 *s3, char text[REQUEST_LOG_
     static const char *const verbs[HTTP_OTHER + 1] = {
         [HTTP_GET] = "Get", [HTTP_HEAD] = "Head", [HTTP_PUT] = "Put", [HTTP_DELETE] = "Delete"};
     const struct s3_operation *operation = s3->operation;
-    const char *name = operation ? irregular_name(s3) : s3->sts_action,
-               *verb = verbs[s3->head->method];
+    const char *name = operation ? irregular_name(s3) : s3->sts_action;
+    const char *verb = verbs[s3->head->method];
     if (name)
         return name;
     if (!operation || !verb) {
@@ -90,10 +90,13 @@ static const char *name_s3_operation(const struct s3 *s3, char text[REQUEST_LOG_
     /* For example, a GET of a bucket with "?object-lock" becomes "GetBucketObjectLock". */
     const char *selector =
         operation->action == S3_NO_ACTION ? s3_named_setting(s3) : operation->selector;
-    char *end = stpcpy(stpcpy(text, verb), operation->target == ON_OBJECT ? "Object" : "Bucket");
-    for (const char *at = selector; at && *at; at++)
+    char *end = stpcpy(text, verb);
+    end = stpcpy(end, operation->target == ON_OBJECT ? "Object" : "Bucket");
+    for (const char *at = selector; at && *at; at++) {
+        bool starts_word = at == selector || at[-1] == '-';
         if (*at != '-')
-            *end++ = (char)(at == selector || at[-1] == '-' ? toupper((unsigned char)*at) : *at);
+            *end++ = (char)(starts_word ? toupper((unsigned char)*at) : *at);
+    }
     *end = 0;
     return text;
 }

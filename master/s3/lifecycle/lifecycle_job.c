@@ -195,9 +195,14 @@ static bool start_page(struct lifecycle_job *job)
 static void set_bookmark(struct lifecycle_page *page, struct bucket *bucket)
 {
     const struct buf *next = &page->catalog.next;
-    struct bookmark *bookmark = next->len ? malloc(sizeof *bookmark + next->len) : NULL;
+    if (!next->len) {
+        next_stage(bucket);
+        return;
+    }
+
+    struct bookmark *bookmark = malloc(sizeof *bookmark + next->len);
     if (!bookmark) {
-        page->counts.failed += next->len != 0;
+        page->counts.failed++;
         next_stage(bucket);
         return;
     }
@@ -251,7 +256,9 @@ static void plan(struct lifecycle_job *job)
     const struct master *master = job->page.worker->master;
     uint64_t now = loop_now_ms();
     bool all_due = now >= job->due_ms;
-    if ((!all_due && job->changes == master->buckets->changes) || !update_buckets(job, all_due))
+    if (!all_due && job->changes == master->buckets->changes)
+        return;
+    if (!update_buckets(job, all_due))
         return;
 
     if (all_due) {

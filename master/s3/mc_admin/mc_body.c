@@ -141,7 +141,10 @@ static bool read_field(struct mc_body *body, enum field field, const struct json
 
     switch (field) {
     case STATUS:
-        return text && (body->status = mc_status(text));
+        if (!text)
+            return false;
+        body->status = mc_status(text);
+        return body->status != NULL;
     case POLICIES:
         return read_policies(&body->policies, value);
     case DOCUMENT:
@@ -161,7 +164,8 @@ static bool read_field(struct mc_body *body, enum field field, const struct json
         body->removes = json_bool(value, false);
         return body->removes || !json_bool(value, true);
     default:
-        return (*strings[field] = text) != NULL;
+        *strings[field] = text;
+        return text != NULL;
     }
 }
 
