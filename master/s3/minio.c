@@ -116,9 +116,11 @@ const char *s3_minio_extension(const struct s3 *s3)
     if (uploads && has_header(s3, "x-amz-meta-snowball-auto-extract? "))
         return "Nothing was stored, because larder does not unpack archives. Upload the files "
                "separately, or leave out x-amz-meta-snowball-auto-extract to store the archive";
+
     /* DeleteBucket accepts this header, because it succeeds only if nothing is left. */
     if (op->start == s3_delete_object && s3_minio_purges(s3) && s3_is_versioned(s3, &s3->key))
         return S3_NO_PURGE;
+
     if (s3_reads(s3) && has_header(s3, "x-minio-extract? ") && points_into_zip(s3))
         return "larder does not read the files in a ZIP archive (x-minio-extract). Download the "
                "archive and unpack it";
@@ -137,6 +139,7 @@ const char *s3_minio_advice(const struct s3 *s3)
                           memcmp(head->query, "replication", strlen("replication")) == 0;
         return replicates ? NO_REPLICATION : NULL;
     }
+
     if (mc_is_command(head)) /* The command exists, and has its own reason. */
         return NULL;
     for (size_t i = 0; i < sizeof replacements / sizeof replacements[0]; i++)

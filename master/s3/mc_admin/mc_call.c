@@ -75,9 +75,11 @@ static void respond(struct run *run, enum status st, const char *why)
     struct s3 *s3 = run->call.s3;
     bool encrypts = run->command->flags & MC_ENCRYPTS;
     const struct buf *body = encrypts ? &run->encrypted : &run->call.out;
+
     buf_clear(&run->encrypted);
     if (!st && encrypts && !mc_encrypt(&run->key, &run->call.out, &run->encrypted))
         st = ST_NO_MEMORY;
+
     if (st == ST_BAD_REQUEST && run->error) {
         s3_refuse(s3, run->error, run->call.why);
     } else if (st == ST_BAD_REQUEST || st == ST_CONDITION) {
@@ -96,7 +98,9 @@ static enum status translate(struct run *run, struct buf *why)
     struct mc_call *call = &run->call;
     struct master *master = call->s3->worker->master;
     forget_result(call);
+
     const char *unavailable = is_on_accounts(run) ? accounts_read_all(master, &call->table) : NULL;
+
     /* Check the sender's access key again, because it may have been removed while the request
      * waited. */
     accounts_refresh(master);
@@ -107,6 +111,7 @@ static enum status translate(struct run *run, struct buf *why)
         buf_adds(why, unavailable);
         return ST_LAGGING;
     }
+
     run->error = run->command->translate(call);
     if (!buf_ok(&call->out) || !buf_ok(&call->change.name) ||
         !account_text_ok(&call->change.wanted))
@@ -124,8 +129,10 @@ static enum status edit(void *arg, struct account_table *table, struct buf *why)
     table->changed = true;
     if (st == ST_BAD_REQUEST && run->error == S3_XMinioAdminPolicyChangeAlreadyApplied)
         return ST_OK;
+
     if (st || !run->call.change.name.len)
         return st;
+
     const struct master *master = run->storing.worker->master;
     if (run->call.group_change.name)
         return accounts_apply_group(master, table, &run->call.group_change, why);
@@ -159,6 +166,7 @@ static void stored(void *arg, enum status st, const char *why,
         request_log_note_change(s3->req, event, change->name.data);
         warn_of_policy(change);
     }
+
     respond(run, !st && run->error ? ST_BAD_REQUEST : st, why);
 }
 
@@ -168,6 +176,7 @@ static void perform(struct run *run)
     struct s3 *s3 = call->s3;
     SCOPED_BUF why = BUF_INIT;
     enum status st;
+
     if (run->command->body && !mc_body_parse(&call->body, run->command->body, &call->text, &why)) {
         respond(run, ST_BAD_REQUEST, why.data);
     } else if (is_on_accounts(run) && !s3_reads(s3)) {
@@ -229,6 +238,7 @@ static void body_ended(void *arg, enum status st)
     struct run *run = arg;
     const struct worker *worker = run->call.s3->worker;
     run->job = (struct pool_job){.run = derive, .done = derived, .arg = run, .loop = worker->loop};
+
     if (st || !buf_ok(received(run)))
         respond(run, st ? st : ST_NO_MEMORY, NULL);
     else if (!(run->command->flags & (MC_DECRYPTS | MC_ENCRYPTS)))
@@ -281,9 +291,11 @@ static void begin(struct s3 *s3)
     struct run *run = s3_state(s3, sizeof *run, run_clear);
     if (!run)
         return;
+
     run->command = (const struct mc_command *)s3->operation;
     if (s3->operation->target == ON_STORE && !check_sender(s3, run->command->flags & MC_STATUS))
         return;
+
     if (!read_query(&run->call)) {
         s3_refuse(s3, S3_InvalidArgument, NULL);
     } else if (s3_open_payload(s3, true)) {

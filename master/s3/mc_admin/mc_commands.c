@@ -83,6 +83,7 @@ static bool matches(const struct mc_command *command, const struct http_head *he
         head->path_len != strlen(PREFIX) + strlen(command->path) ||
         memcmp(head->path + strlen(PREFIX), command->path, strlen(command->path)) != 0)
         return false;
+
     for (size_t at = 0; query_next(head->query, head->query_len, &at, &parameter);)
         if (!allow_list_has(command->operation.parameters, &parameter))
             return false;

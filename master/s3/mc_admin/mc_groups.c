@@ -60,6 +60,7 @@ enum s3_error mc_change_members(struct mc_call *call)
     struct group_change *change = &call->group_change;
     if (!body->group)
         return mc_refusal(call, S3_XMinioAdminInvalidArgument, "Name a group");
+
     for (size_t i = 0; i < json_count(body->members); i++) {
         const char *user = json_text(json_item(body->members, i));
         enum s3_error error = mc_find_user(call, user);
@@ -69,6 +70,7 @@ enum s3_error mc_change_members(struct mc_call *call)
     }
     if (!body->removes)
         return change_group(call, GROUP_ADD, body->group);
+
     const struct group *group = group_list_find(mc_read_groups(call), body->group);
     if (!group)
         return S3_XMinioAdminNoSuchGroup;
@@ -82,6 +84,7 @@ enum s3_error mc_set_group_status(struct mc_call *call)
     const char *name = buf_text(&call->subject);
     if (!(call->group_change.status = mc_status(buf_text(&call->value))))
         return mc_refusal(call, S3_XMinioAdminInvalidArgument, MC_BAD_STATUS);
+
     enum s3_error error = mc_find_group(call, name);
     return error ? error : change_group(call, GROUP_UPDATE, name);
 }
@@ -93,6 +96,7 @@ enum s3_error mc_show_group(struct mc_call *call)
     const struct group *group = group_list_find(mc_read_groups(call), buf_text(&call->subject));
     if (!group || mc_find_group(call, group->name))
         return S3_XMinioAdminNoSuchGroup;
+
     json_begin(&call->out);
     json_put_text(&call->out, "name", group->name);
     json_put_text(&call->out, "status", group->is_disabled ? "disabled" : "enabled");

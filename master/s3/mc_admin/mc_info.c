@@ -17,9 +17,11 @@ enum s3_error mc_show_server(struct mc_call *call)
         return mc_refusal(
             call, S3_ServiceUnavailable,
             "The store is not ready. Try again, or run 'larder status' for the cause");
+
     json_begin(out);
     json_put_text(out, "mode", "online");
     json_put_raw(out, "backend", "{\"backendType\":\"FS\"}"); /* mc then expects no drives. */
+
     json_open_array(out, "servers");
     json_open_object(out, NULL);
     json_put_text(out, "state", "online");

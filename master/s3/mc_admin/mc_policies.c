@@ -28,6 +28,7 @@ static const char *find_policy(struct mc_call *call, const char *name)
     char alias[POLICY_ALIAS_SIZE];
     buf_addf(&entry, POLICY_ENTRY "%s", stored_name(name, alias));
     call->out.failed |= !buf_ok(&entry);
+
     bool exists = strcmp(buf_text(&entry), WEB_SECRET_ENTRY) != 0 &&
                   !group_entry_name(buf_text(&entry)) && mc_find_entry(call, buf_text(&entry));
     return exists ? call->found.details[DETAIL_DOCUMENT] : NULL;
@@ -62,10 +63,12 @@ enum s3_error mc_show_policy(struct mc_call *call)
     const char *name = buf_text(&call->subject), *document = find_policy(call, name);
     if (!document)
         return S3_XMinioAdminNoSuchPolicy;
+
     if (!s3_has_parameter(call->s3, "v")) {
         buf_adds(&call->out, document);
         return S3_OK;
     }
+
     json_begin(&call->out);
     json_put_text(&call->out, "PolicyName", name);
     json_put_raw(&call->out, "Policy", document);
@@ -118,6 +121,7 @@ static void add_statements(struct mc_call *call, const char *name, struct buf *o
     const struct json *statements = json_member(policy, "Statement");
     bool is_single = json_is_map(statements);
     out->failed |= document && !policy;
+
     for (size_t i = 0; i < (is_single ? 1 : json_count(statements)); i++) {
         json_put_raw(out, NULL, ""); /* This adds the comma. */
         json_add_value(out, is_single ? statements : json_item(statements, i));
@@ -204,9 +208,11 @@ static enum s3_error assign_from_query(struct mc_call *call, bool is_group, bool
     enum s3_error error = find_holder(call, holder);
     if (error)
         return error;
+
     if (keeps_old)
         each_name(call, call->found.details[DETAIL_POLICIES], add_name, &list);
     each_name(call, buf_text(&call->value), add_name, &list);
+
     if (all_exist(call, buf_text(&call->value)))
         return assign(call, holder, &list);
     buf_free(&list);
@@ -254,15 +260,20 @@ static enum s3_error change_attachments(struct mc_call *call, bool attaches)
     if (!holder.name || (body->user && body->group) || !body->policies.len)
         return mc_refusal(call, S3_XMinioAdminInvalidArgument,
                           "Name a policy, and either a user or a group");
+
+    /* Replace the policies' names with those under which they are stored. */
     struct buf stored_names = BUF_INIT;
     each_name(call, body->policies.data, append_name, &stored_names);
     buf_free(&body->policies);
     body->policies = stored_names;
+
     if (attaches && !all_exist(call, buf_text(&body->policies)))
         return S3_XMinioAdminNoSuchPolicy;
     enum s3_error error = find_holder(call, holder);
     if (error)
         return error;
+
+    /* Build the new list of policies, together with the response. */
     const char *old = mc_detail(call, DETAIL_POLICIES);
     struct buf list = BUF_INIT;
     char now[ISO_TIME_TEXT];
@@ -274,6 +285,7 @@ static enum s3_error change_attachments(struct mc_call *call, bool attaches)
         each_name(call, buf_text(&body->policies), attach, &list);
     json_close_array(&call->out);
     json_close_object(&call->out);
+
     if (strcmp(old, buf_text(&list)) != 0)
         return assign(call, holder, &list);
     buf_free(&list);

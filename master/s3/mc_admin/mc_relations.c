@@ -23,6 +23,7 @@ static void add_pair(struct buf *pairs, const char *owner, const char *member, s
     buf_add(pairs, &(struct pair){0}, sizeof(struct pair));
     if (!buf_ok(pairs))
         return;
+
     struct pair *pair = (void *)(pairs->data + pairs->len - sizeof *pair);
     *pair = (struct pair){strdup(owner), strdup(member), rest.expires_ms, rest.is_group};
     pairs->failed = !pair->owner || !pair->member;
@@ -44,11 +45,13 @@ static void put_owners(struct mc_call *call, struct buf *pairs, owner_writer *pu
     size_t count = pairs->len / sizeof *all;
     if (count && buf_ok(pairs))
         qsort(all, count, sizeof *all, by_names);
+
     for (size_t first = 0, end = 1; buf_ok(pairs) && end <= count; end++)
         if (end == count || strcmp(all[first].owner, all[end].owner) != 0) {
             put(call, all + first, end - first);
             first = end;
         }
+
     for (size_t i = 0; i < count; i++) {
         free(all[i].owner);
         free(all[i].member);
@@ -65,6 +68,7 @@ static bool asks_for(const struct mc_call *call, const char *name, const char *v
     struct parameter parameter;
     char given[HTTP_URI_MAX], alias[POLICY_ALIAS_SIZE];
     bool is_policy = !strcmp(name, "policy");
+
     for (size_t at = 0; query_next(head->query, head->query_len, &at, &parameter);) {
         size_t len = (size_t)(parameter.value + parameter.value_len - parameter.name);
         long given_len = key_query(parameter.name, len, name, given, sizeof given);
@@ -110,6 +114,7 @@ enum s3_error mc_list_access_keys(struct mc_call *call)
     struct buf pairs = BUF_INIT;
     bool with_users = !asks_for(call, "listType", "svcacc-only");
     bool with_services = !asks_for(call, "listType", "users-only");
+
     for (const struct account_entry *entry = call->table.first; entry; entry = entry->next) {
         enum mc_kind kind = mc_find_key(call, entry->name);
         const char *user = kind == MC_SERVICE ? call->found.details[DETAIL_PARENT] : entry->name;
@@ -118,6 +123,7 @@ enum s3_error mc_list_access_keys(struct mc_call *call)
             add_pair(&pairs, user, kind == MC_SERVICE ? entry->name : "",
                      (struct pair){.expires_ms = call->found.expires_ms});
     }
+
     json_begin(&call->out);
     put_owners(call, &pairs, put_access_keys);
     json_close_object(&call->out);
@@ -165,6 +171,7 @@ static void put_user(struct mc_call *call, const struct pair *pairs, size_t coun
     for (size_t i = 0; i < count; i++)
         if (pairs[i].is_group)
             add_policies(&groups, group_list_find(&call->groups, pairs[i].member));
+
     json_open_object(&call->out, NULL);
     json_put_text(&call->out, "user", pairs->owner);
     put_members(&call->out, "policies", false, pairs, count);
@@ -223,11 +230,13 @@ enum s3_error mc_list_entities(struct mc_call *call)
     const struct group_list *list = mc_read_groups(call);
     struct entities entities = {0};
     char now[ISO_TIME_TEXT];
+
     for (const struct account_entry *entry = call->table.first; entry; entry = entry->next)
         if (mc_find_key(call, entry->name) == MC_USER)
             collect_user(call, entry->name, &entities);
     for (size_t i = 0; i < list->count; i++)
         collect_group(call, &list->groups[i], &entities);
+
     json_begin(&call->out);
     json_put_text(&call->out, "timestamp", iso_time_text(loop_wall_ms(), now));
     put_mappings(call, "userMappings", &entities.users, put_user);

@@ -44,15 +44,18 @@ enum s3_error mc_add_service(struct mc_call *call)
     if (durable_new_identity(random_key) || durable_new_identity(random_secret))
         return mc_refusal(call, S3_InternalError, "The kernel provides no random bytes");
     random_key[GENERATED_KEY_LEN] = 0;
+
     const char *name = body->access_key ? body->access_key : random_key;
     const char *parent = user_or_sender(call, body->user);
     if (mc_find_key(call, parent) == MC_MISSING)
         return S3_XMinioAdminNoSuchUser;
     if (mc_find_key(call, name) != MC_MISSING)
         return S3_XMinioIAMServiceAccountNotAllowed;
+
     account_text_set(&call->change.wanted, DETAIL_PARENT, parent);
     if (!body->secret_key)
         buf_adds(&call->change.wanted.secret, random_secret);
+
     json_begin(&call->out);
     json_open_object(&call->out, "credentials");
     json_put_text(&call->out, "accessKey", name);
@@ -60,6 +63,7 @@ enum s3_error mc_add_service(struct mc_call *call)
     mc_put_expiry(&call->out, body->expires_ms);
     json_close_object(&call->out);
     json_close_object(&call->out);
+
     return change_service(call, ACCOUNT_ADD, name);
 }
 
@@ -96,12 +100,15 @@ enum s3_error mc_show_service(struct mc_call *call)
     enum s3_error error = find_service(call);
     if (error)
         return error;
+
     json_begin(&call->out);
     json_put_text(&call->out, "userType", "Service Account");
     json_put_text(&call->out, "userProvider", "builtin");
     describe(&call->out, &call->found);
     if (call->found.expires_ms)
         mc_put_expiry(&call->out, call->found.expires_ms);
+
+    /* A service account without an inline policy has the policies of its parent. */
     if (call->found.details[DETAIL_DOCUMENT])
         buf_adds(&policy, call->found.details[DETAIL_DOCUMENT]);
     else
@@ -117,6 +124,7 @@ enum s3_error mc_list_services(struct mc_call *call)
     const char *parent = user_or_sender(call, call->subject.data);
     json_begin(&call->out);
     json_open_array(&call->out, "accounts");
+
     for (const struct account_entry *entry = call->table.first; entry; entry = entry->next) {
         if (mc_find_key(call, entry->name) != MC_SERVICE ||
             strcmp(call->found.details[DETAIL_PARENT], parent) != 0)
@@ -127,6 +135,7 @@ enum s3_error mc_list_services(struct mc_call *call)
         mc_put_expiry(&call->out, call->found.expires_ms);
         json_close_object(&call->out);
     }
+
     json_close_array(&call->out);
     json_close_object(&call->out);
     return S3_OK;

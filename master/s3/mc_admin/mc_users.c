@@ -46,6 +46,7 @@ enum s3_error mc_change_key(struct mc_call *call, enum account_action action, co
         return mc_refusal(call, S3_XMinioAdminInvalidAccessKey, account_text_check_name(name));
     if (secret && strlen(secret) < SECRET_KEY_MIN)
         return S3_XMinioAdminInvalidSecretKey;
+
     call->change.action = action;
     buf_adds(&call->change.name, name);
     if (secret)
@@ -61,9 +62,11 @@ enum s3_error mc_add_user(struct mc_call *call)
     const char *name = buf_text(&call->subject);
     if (!call->body.secret_key)
         return S3_XMinioAdminInvalidSecretKey;
+
     enum s3_error error = mc_find_user(call, name);
     if (error != S3_XMinioAdminNoSuchUser)
         return error ? error : mc_change_key(call, ACCOUNT_UPDATE, name);
+
     account_text_set(&call->change.wanted, DETAIL_POLICIES, "");
     return mc_change_key(call, ACCOUNT_ADD, name);
 }
@@ -80,6 +83,7 @@ enum s3_error mc_set_user_status(struct mc_call *call)
     const char *name = buf_text(&call->subject);
     if (!(call->body.status = mc_status(buf_text(&call->value))))
         return mc_refusal(call, S3_XMinioAdminInvalidArgument, MC_BAD_STATUS);
+
     enum s3_error error = mc_find_user(call, name);
     return error ? error : mc_change_key(call, ACCOUNT_UPDATE, name);
 }

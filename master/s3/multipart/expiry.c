@@ -82,20 +82,26 @@ static void process_page(struct expiry *expiry)
         struct key upload;
         bool known = names_upload_of(&upload, entry->key, entry->len);
         bool abandoned = known && is_abandoned(expiry, &upload);
+
+        /* Look up each new upload's marker. marker_checked() then returns to this entry. */
         if (known && !abandoned && strcmp(upload.bytes, expiry->upload.bytes) != 0) {
             expiry->upload = upload;
             stored_check_eager(expiry->timed.worker, &upload, marker_checked, expiry);
             return;
         }
+
         bool open = known && !abandoned && expiry->open;
         if (known && !open)
             removal_add(&expiry->removal, entry->key, "");
+
         /* Start the next page at this entry's key with '0' appended. If the upload is open, first
          * cut the "/NUMBER" off the end of a part's key. Since '0' sorts right after '/', the next
          * page then skips the remaining parts of that upload. */
         if (expiry->next + 1 == page->count && page->next.len)
             buf_addf(&page->start, "%.*s0", (int)(open ? upload.len : entry->len), entry->key);
     }
+
+    /* Collect the parts of several ended uploads, and then delete them together. */
     if (!page->start.len && expiry->taken_at < expiry->taken.len && !expiry->timed.stopped &&
         ++expiry->batched < UPLOADS_AT_ONCE) {
         read_next_page(expiry, ST_OK);
@@ -129,6 +135,7 @@ static void begin_next_upload(struct expiry *expiry)
     expiry->taken_at += strlen(marker) + 1;
     if (key_from_bytes(&upload, marker, strlen(marker)))
         return;
+
     names_part(&parts, &upload, 0);
     parts.bytes[upload.len + 1] = 0;
     begin_scan(&expiry->page, parts.bytes, parts.bytes);
@@ -150,12 +157,14 @@ static bool take_ended(struct expiry *expiry)
 {
     buf_free(&expiry->taken);
     expiry->taken_at = 0;
+
     (void)pthread_mutex_lock(&expiry->lock);
     bool complete = !expiry->overflowed && buf_ok(&expiry->ended);
     expiry->taken = expiry->ended;
     expiry->ended = (struct buf)BUF_INIT;
     expiry->overflowed = false;
     (void)pthread_mutex_unlock(&expiry->lock);
+
     if (!complete)
         buf_free(&expiry->taken);
     return complete;
@@ -167,14 +176,17 @@ static void tick(void *arg)
     const struct master *master = expiry->timed.worker->master;
     unsigned max_age_ms = master->config->abandon_after_ms;
     loop_timer_set(expiry->timed.timer, beat_delay_ms(TICK_MS));
+
     if (expiry->timed.running || (!master->config->s3 && !shards_active(master->shards)) ||
         !master_may_write(master) || !trust_may_maintain(master))
         return;
+
+    /* Do not scan until a volume server has accepted this index. An outdated index may lack the
+     * marker of an open upload, and the scan would then delete that upload's parts on other
+     * shards. */
     if (shards_active(master->shards) && !trust_is_accepted(master))
-        /* Do not scan until a volume server has accepted this index. An outdated index may lack the
-         * marker of an open upload, and the scan would then delete that upload's parts on other
-         * shards. */
         return;
+
     buf_clear(&expiry->page.start);
     /* Two periodic scans never run in a row. With a short --abandon-after, a periodic scan could
      * otherwise be due at every tick, and the list of ended uploads would never be processed. */
@@ -183,6 +195,7 @@ static void tick(void *arg)
         expiry->due_ms = loop_now_ms() + (max_age_ms < ROUND_MS ? max_age_ms : ROUND_MS);
     if (expiry->page.local || !take_ended(expiry))
         begin_scan(&expiry->page, KEY_INTERNAL, NAMES_PARTS);
+
     read_next_page(expiry, ST_OK);
 }
 
@@ -191,6 +204,7 @@ struct expiry *expiry_new(struct worker *worker)
     struct expiry *expiry = timed_job_new(sizeof *expiry, worker, tick, TICK_MS);
     if (!expiry)
         return NULL;
+
     expiry->page = (struct catalog){.limit = PAGE, .names_only = true, .internal = true};
     expiry->removal = (struct removal){.worker = worker,
                                        .request = "expiry",

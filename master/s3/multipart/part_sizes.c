@@ -16,6 +16,7 @@ struct part_cursor part_cursor_begin(const struct meta *meta)
     const char *dash = text ? memchr(text, '-', len) : NULL;
     if (!dash)
         return (struct part_cursor){.runs = ""};
+
     uint64_t count = strtoull(dash + 1, &end, 10);
     return (struct part_cursor){.count = count <= PARTS_MAX ? count : 0,
                                 .runs = end + strnlen(end, 1 + UPLOAD_ID)};
@@ -27,6 +28,7 @@ static bool read_run(struct part_cursor *parts)
     if (*parts->runs != ' ' || !(parts->run_remaining = strtoull(parts->runs, &end, 10)) ||
         *end != 'x')
         return false;
+
     parts->size = strtoull(end + 1, &end, 10);
     parts->runs = end;
     return true;

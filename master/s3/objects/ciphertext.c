@@ -1,4 +1,5 @@
-/* Implements ciphertext.h. */
+/* Converts the stored headers of an encrypted object when a backup reads its ciphertext, and checks
+ * the upload that restores such an object. */
 #include "master/s3/objects/ciphertext.h"
 
 #include <stdio.h>
@@ -45,6 +46,7 @@ const char *ciphertext_why_withheld(const struct s3 *s3, const struct meta *meta
     if (!cipher_label_parse(&label, find(meta->headers, STORED_ENCRYPTED)) ||
         !cipher_label_segments(&label, meta->stored_size, &unused))
         return status_text(ST_ALTERED);
+
     if (s3_header(s3, HEADER_DROPS_METADATA))
         return "The object is encrypted, and cannot be restored from a TARGET that drops user "
                "metadata. Choose a TARGET that keeps it, such as S3";
@@ -78,7 +80,8 @@ static struct restore refusal(enum s3_error error, const char *why)
     return result;
 }
 
-/* No line grows, so the lines stay within their limit. */
+/* Gives the headers of a restored object their original names, and drops the ciphertext's digests.
+ * No line grows, so the lines stay within their limit. */
 static void restore_lines(struct buf *lines)
 {
     struct buf restored = BUF_INIT;
@@ -88,6 +91,7 @@ static void restore_lines(struct buf *lines)
             buf_addf(&restored, STORED_ENCRYPTED ": %s\n", value);
         else if (strcmp(name, RCLONE_MD5) != 0 && strcmp(name, STORED_CHECKSUM) != 0)
             buf_addf(&restored, "%s: %s\n", strcmp(name, PLAIN_MD5) ? name : RCLONE_MD5, value);
+
     restored.failed |= !buf_ok(lines);
     buf_free(lines);
     *lines = restored;
@@ -102,8 +106,10 @@ struct restore ciphertext_restore(const struct s3 *s3, struct buf *lines, const 
     bool is_valid = text && cipher_label_parse(&label, text);
     bool has_name = is_valid && cipher_label_has_name(&label, &s3->key);
     bool is_permitted = text && s3_sees_ciphertext(s3, s3->key.bytes, s3->key.len);
+
     if (!has_name && !is_permitted)
         return (struct restore){0};
+
     if (find(buf_text(lines), STORED_ENCRYPTED))
         return refusal(S3_InvalidRequest, "it would be encrypted twice. Send no encryption key");
     if (!is_permitted)
