@@ -98,9 +98,12 @@ static bool would_mislead_mc(const struct s3 *s3)
     bool is_mc = header_has(s3, "User-Agent", " mc/") || header_has(s3, "User-Agent", " mc.exe/") ||
                  header_has(s3, "User-Agent", " mcli/") ||
                  header_has(s3, "User-Agent", " minio-client/");
-    return is_mc && (s3->operation->start == s3_get_object
-                         ? memmem(s3->key.bytes, s3->key.len, "/../", strlen("/../")) != NULL
-                         : header_has(s3, "x-amz-copy-source", "/../"));
+    if (!is_mc)
+        return false;
+
+    if (s3->operation->start == s3_get_object)
+        return memmem(s3->key.bytes, s3->key.len, "/../", strlen("/../")) != NULL;
+    return header_has(s3, "x-amz-copy-source", "/../");
 }
 
 bool s3_minio_purges(const struct s3 *s3)

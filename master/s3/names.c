@@ -38,7 +38,8 @@ bool names_new_id(uint64_t now_ms, char id[UPLOAD_ID + 1])
 uint64_t names_time(const char *id)
 {
     char digits[TIME_DIGITS + 1] = "";
-    return strtoull(memcpy(digits, id, TIME_DIGITS), NULL, 16);
+    memcpy(digits, id, TIME_DIGITS);
+    return strtoull(digits, NULL, 16);
 }
 
 bool names_upload(struct key *to, const struct key *key, const char *id)
@@ -59,8 +60,11 @@ void names_part(struct key *to, const struct key *upload, unsigned number)
 
 bool names_upload_of(struct key *to, const char *internal, size_t len)
 {
-    if (len <= KIND + UPLOAD_TAIL + 1 ||
-        key_from_bytes(to, internal, internal[KIND] == NAMES_PARTS[KIND] ? len - PART_TAIL : len))
+    if (len <= KIND + UPLOAD_TAIL + 1)
+        return false;
+
+    bool is_part = internal[KIND] == NAMES_PARTS[KIND];
+    if (key_from_bytes(to, internal, is_part ? len - PART_TAIL : len))
         return false;
     to->bytes[KIND] = NAMES_UPLOADS[KIND];
     return to->bytes[to->len - UPLOAD_TAIL] == '\1';

@@ -175,24 +175,33 @@ static void perform(struct run *run)
     struct mc_call *call = &run->call;
     struct s3 *s3 = call->s3;
     SCOPED_BUF why = BUF_INIT;
-    enum status st;
 
     if (run->command->body && !mc_body_parse(&call->body, run->command->body, &call->text, &why)) {
         respond(run, ST_BAD_REQUEST, why.data);
-    } else if (is_on_accounts(run) && !s3_reads(s3)) {
+        return;
+    }
+
+    if (is_on_accounts(run) && !s3_reads(s3)) {
         run->storing = (struct accounts_change){.worker = s3->worker,
                                                 .request_id = http_request_id(s3->req),
                                                 .edit = edit,
                                                 .done = stored,
                                                 .arg = run};
-        if ((st = accounts_change(&run->storing)))
+        enum status st = accounts_change(&run->storing);
+        if (st)
             respond(run, st, NULL);
-    } else if ((st = translate(run, &why)) || s3_reads(s3)) {
-        respond(run, st, why.data);
-    } else {
-        const struct settings_change change = {.text[SETTING_QUOTA] = buf_text(&call->out)};
-        s3_change_settings(s3, &change, 200);
+        return;
     }
+
+    enum status st = translate(run, &why);
+    if (st || s3_reads(s3)) {
+        respond(run, st, why.data);
+        return;
+    }
+
+    /* The only other command that changes something sets a bucket's quota. */
+    const struct settings_change change = {.text[SETTING_QUOTA] = buf_text(&call->out)};
+    s3_change_settings(s3, &change, 200);
 }
 
 /* --- 2. The encryption key --- */
@@ -200,8 +209,10 @@ static void perform(struct run *run)
 static void derive(void *arg)
 {
     struct run *run = arg;
-    run->has_key = (run->command->flags & MC_DECRYPTS || mc_key_choose(&run->key)) &&
-                   mc_key_derive(&run->key, account_secret(run->call.s3->signer.account));
+    run->has_key = false;
+    if (!(run->command->flags & MC_DECRYPTS) && !mc_key_choose(&run->key))
+        return;
+    run->has_key = mc_key_derive(&run->key, account_secret(run->call.s3->signer.account));
 }
 
 static void derived(void *arg)
@@ -255,20 +266,23 @@ static void body_ended(void *arg, enum status st)
 static bool check_sender(struct s3 *s3, bool for_status)
 {
     const struct signer *signer = &s3->signer;
+    if (!signer->account && for_status)
+        return true;
     if (!signer->account)
-        return for_status ||
-               s3_check(s3, ST_NOT_IMPLEMENTED,
+        return s3_check(s3, ST_NOT_IMPLEMENTED,
                         "This store has no users, because it is open to everyone. Give it a root "
                         "access key; see larder-security(7)");
+
     if (!signer->has_key || signer->in_url)
         return s3_check(s3, ST_DENIED, "Sign this request with Signature Version 4");
+
+    if (account_may(signer->account, for_status ? RIGHT_ADMIN : RIGHT_KEYS, "/", 1))
+        return true;
     if (for_status)
-        return account_may(signer->account, RIGHT_ADMIN, "/", 1) ||
-               s3_check(s3, ST_DENIED,
+        return s3_check(s3, ST_DENIED,
                         "The store's state needs the admin permission. To wait for the store with "
                         "any access key, use 'mc ready'");
-    return account_may(signer->account, RIGHT_KEYS, "/", 1) ||
-           s3_check(s3, ST_DENIED,
+    return s3_check(s3, ST_DENIED,
                     "Managing users and policies needs the keys permission, which no policy "
                     "grants. Use the root access key");
 }

@@ -116,7 +116,8 @@ static enum s3_error choose(struct s3 *s3)
 {
     if (!text_begins_with(s3->head->path, s3->head->path_len, PREFIX))
         return S3_XMinioAdminVersionMismatch;
-    if (!(s3->operation = find_operation(s3->head)))
+    s3->operation = find_operation(s3->head);
+    if (!s3->operation)
         return S3_NotImplemented;
     return s3->operation->target == ON_BUCKET ? read_bucket(s3) : S3_OK;
 }

@@ -46,9 +46,12 @@ static void add_to(struct mc_call *call, struct group_names *list, const char *n
 enum s3_error mc_change_group_policies(struct mc_call *call, const char *group)
 {
     call->group_change.has_policies = true;
-    for (char *rest = call->change.wanted.details[DETAIL_POLICIES], *name;
-         (name = strsep(&rest, ",")) && *name;)
+    for (char *rest = call->change.wanted.details[DETAIL_POLICIES]; rest;) {
+        const char *name = strsep(&rest, ",");
+        if (!*name)
+            break;
         add_to(call, &call->group_change.policies, name);
+    }
     return change_group(call, GROUP_UPDATE, group);
 }
 
@@ -82,11 +85,14 @@ enum s3_error mc_change_members(struct mc_call *call)
 enum s3_error mc_set_group_status(struct mc_call *call)
 {
     const char *name = buf_text(&call->subject);
-    if (!(call->group_change.status = mc_status(buf_text(&call->value))))
+    call->group_change.status = mc_status(buf_text(&call->value));
+    if (!call->group_change.status)
         return mc_refusal(call, S3_XMinioAdminInvalidArgument, MC_BAD_STATUS);
 
     enum s3_error error = mc_find_group(call, name);
-    return error ? error : change_group(call, GROUP_UPDATE, name);
+    if (error)
+        return error;
+    return change_group(call, GROUP_UPDATE, name);
 }
 
 /* --- Listings --- */

@@ -54,8 +54,9 @@ enum s3_error mc_create_policy(struct mc_call *call)
 /* As on MinIO, a missing policy is not an error. */
 enum s3_error mc_remove_policy(struct mc_call *call)
 {
-    return find_policy(call, buf_text(&call->subject)) ? change_policy(call, ACCOUNT_REMOVE)
-                                                       : S3_OK;
+    if (!find_policy(call, buf_text(&call->subject)))
+        return S3_OK;
+    return change_policy(call, ACCOUNT_REMOVE);
 }
 
 enum s3_error mc_show_policy(struct mc_call *call)
@@ -108,9 +109,11 @@ static void each_name(struct mc_call *call, const char *list,
     SCOPED_BUF copy = BUF_INIT;
     char alias[POLICY_ALIAS_SIZE];
     buf_adds(&copy, list);
-    for (char *rest = copy.data, *name; (name = strsep(&rest, ","));)
+    for (char *rest = copy.data; rest;) {
+        const char *name = strsep(&rest, ",");
         if (*name)
             visit(call, stored_name(name, alias), result);
+    }
     call->out.failed |= !buf_ok(&copy) || !buf_ok(result);
 }
 
@@ -197,8 +200,9 @@ static enum s3_error assign(struct mc_call *call, struct holder holder, struct b
     account_text_set(&call->change.wanted, DETAIL_POLICIES, buf_text(list));
     call->change.wanted.failed |= !buf_ok(list);
     buf_free(list);
-    return holder.is_group ? mc_change_group_policies(call, holder.name)
-                           : mc_change_key(call, ACCOUNT_UPDATE, holder.name);
+    if (holder.is_group)
+        return mc_change_group_policies(call, holder.name);
+    return mc_change_key(call, ACCOUNT_UPDATE, holder.name);
 }
 
 static enum s3_error assign_from_query(struct mc_call *call, bool is_group, bool keeps_old)

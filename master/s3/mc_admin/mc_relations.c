@@ -118,8 +118,8 @@ enum s3_error mc_list_access_keys(struct mc_call *call)
     for (const struct account_entry *entry = call->table.first; entry; entry = entry->next) {
         enum mc_kind kind = mc_find_key(call, entry->name);
         const char *user = kind == MC_SERVICE ? call->found.details[DETAIL_PARENT] : entry->name;
-        if (kind != MC_MISSING && (kind == MC_SERVICE ? with_services : with_users) &&
-            lists_user(call, user))
+        bool is_wanted_kind = kind == MC_SERVICE ? with_services : with_users;
+        if (kind != MC_MISSING && is_wanted_kind && lists_user(call, user))
             add_pair(&pairs, user, kind == MC_SERVICE ? entry->name : "",
                      (struct pair){.expires_ms = call->found.expires_ms});
     }
@@ -203,7 +203,8 @@ struct entities {
 
 static void collect_user(struct mc_call *call, const char *user, struct entities *entities)
 {
-    for (char *rest = call->found.details[DETAIL_POLICIES], *name; (name = strsep(&rest, ","));) {
+    for (char *rest = call->found.details[DETAIL_POLICIES]; rest;) {
+        const char *name = strsep(&rest, ",");
         if (*name && asks_for(call, "user", user))
             add_pair(&entities->users, user, name, (struct pair){0});
         if (*name && lists_policy(call, name))

@@ -76,13 +76,17 @@ static enum s3_error find_service(struct mc_call *call)
 enum s3_error mc_edit_service(struct mc_call *call)
 {
     enum s3_error error = find_service(call);
-    return error ? error : change_service(call, ACCOUNT_UPDATE, call->subject.data);
+    if (error)
+        return error;
+    return change_service(call, ACCOUNT_UPDATE, call->subject.data);
 }
 
 enum s3_error mc_remove_service(struct mc_call *call)
 {
     enum s3_error error = find_service(call);
-    return error ? error : mc_change_key(call, ACCOUNT_REMOVE, call->subject.data);
+    if (error)
+        return error;
+    return mc_change_key(call, ACCOUNT_REMOVE, call->subject.data);
 }
 
 static void describe(struct buf *out, const struct account_text *service)

@@ -64,8 +64,10 @@ enum s3_error mc_add_user(struct mc_call *call)
         return S3_XMinioAdminInvalidSecretKey;
 
     enum s3_error error = mc_find_user(call, name);
+    if (!error)
+        return mc_change_key(call, ACCOUNT_UPDATE, name);
     if (error != S3_XMinioAdminNoSuchUser)
-        return error ? error : mc_change_key(call, ACCOUNT_UPDATE, name);
+        return error;
 
     account_text_set(&call->change.wanted, DETAIL_POLICIES, "");
     return mc_change_key(call, ACCOUNT_ADD, name);
@@ -75,17 +77,22 @@ enum s3_error mc_remove_user(struct mc_call *call)
 {
     const char *name = buf_text(&call->subject);
     enum s3_error error = mc_find_user(call, name);
-    return error ? error : mc_change_key(call, ACCOUNT_REMOVE, name);
+    if (error)
+        return error;
+    return mc_change_key(call, ACCOUNT_REMOVE, name);
 }
 
 enum s3_error mc_set_user_status(struct mc_call *call)
 {
     const char *name = buf_text(&call->subject);
-    if (!(call->body.status = mc_status(buf_text(&call->value))))
+    call->body.status = mc_status(buf_text(&call->value));
+    if (!call->body.status)
         return mc_refusal(call, S3_XMinioAdminInvalidArgument, MC_BAD_STATUS);
 
     enum s3_error error = mc_find_user(call, name);
-    return error ? error : mc_change_key(call, ACCOUNT_UPDATE, name);
+    if (error)
+        return error;
+    return mc_change_key(call, ACCOUNT_UPDATE, name);
 }
 
 /* Splits the user's list of groups in place. */

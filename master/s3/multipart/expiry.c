@@ -102,8 +102,11 @@ static void process_page(struct expiry *expiry)
     }
 
     /* Collect the parts of several ended uploads, and then delete them together. */
-    if (!page->start.len && expiry->taken_at < expiry->taken.len && !expiry->timed.stopped &&
-        ++expiry->batched < UPLOADS_AT_ONCE) {
+    bool has_next_upload =
+        !page->start.len && expiry->taken_at < expiry->taken.len && !expiry->timed.stopped;
+    if (has_next_upload)
+        expiry->batched++;
+    if (has_next_upload && expiry->batched < UPLOADS_AT_ONCE) {
         read_next_page(expiry, ST_OK);
     } else {
         expiry->batched = 0;
@@ -191,10 +194,12 @@ static void tick(void *arg)
     /* Two periodic scans never run in a row. With a short --abandon-after, a periodic scan could
      * otherwise be due at every tick, and the list of ended uploads would never be processed. */
     expiry->page.local = !expiry->page.local && loop_now_ms() >= expiry->due_ms;
-    if (expiry->page.local)
+    if (expiry->page.local) {
         expiry->due_ms = loop_now_ms() + (max_age_ms < ROUND_MS ? max_age_ms : ROUND_MS);
-    if (expiry->page.local || !take_ended(expiry))
         begin_scan(&expiry->page, KEY_INTERNAL, NAMES_PARTS);
+    } else if (!take_ended(expiry)) {
+        begin_scan(&expiry->page, KEY_INTERNAL, NAMES_PARTS);
+    }
 
     read_next_page(expiry, ST_OK);
 }

@@ -25,8 +25,10 @@ struct part_cursor part_cursor_begin(const struct meta *meta)
 static bool read_run(struct part_cursor *parts)
 {
     char *end;
-    if (*parts->runs != ' ' || !(parts->run_remaining = strtoull(parts->runs, &end, 10)) ||
-        *end != 'x')
+    if (*parts->runs != ' ')
+        return false;
+    parts->run_remaining = strtoull(parts->runs, &end, 10);
+    if (!parts->run_remaining || *end != 'x')
         return false;
 
     parts->size = strtoull(end + 1, &end, 10);
@@ -36,11 +38,12 @@ static bool read_run(struct part_cursor *parts)
 
 bool part_cursor_seek(struct part_cursor *parts, uint64_t number)
 {
-    for (; parts->number < number && number <= parts->count;
-         parts->number++, parts->run_remaining--) {
+    while (parts->number < number && number <= parts->count) {
         parts->offset += parts->size;
         if (!parts->run_remaining && !read_run(parts))
             return false;
+        parts->number++;
+        parts->run_remaining--;
     }
     return number && parts->number == number;
 }

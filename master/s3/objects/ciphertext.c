@@ -129,8 +129,9 @@ struct restore ciphertext_restore(const struct s3 *s3, struct buf *lines, const 
         return refusal(S3_InvalidArgument, "its size is not declared, or does not match " LABEL);
     if (size)
         restore_lines(lines);
-    return buf_ok(lines) ? (struct restore){.is_restore = true}
-                         : refusal(S3_InternalError, status_text(ST_NO_MEMORY));
+    if (!buf_ok(lines))
+        return refusal(S3_InternalError, status_text(ST_NO_MEMORY));
+    return (struct restore){.is_restore = true};
 }
 
 /* --- Comparing a body with its label --- */
