@@ -47,6 +47,7 @@ static void object_deleted(void *arg, enum status st, const char *why, const cha
         s3_fail_writing(s3, st, st == ST_NOT_FOUND ? NULL : why);
         return;
     }
+
     if (st == ST_NOT_FOUND || s3->changed.was_absent)
         s3_log_as_absent(s3);
     s3_respond_to_change(s3, 204);
@@ -117,23 +118,27 @@ static bool add_object(struct deleting *deleting)
     struct s3 *s3 = deleting->s3;
     struct buf *key = &deleting->key;
     struct version_id id = {VERSION_NONE, 0};
+
     if (deleting->has_size && !size_tag_add(&deleting->match, deleting->size))
         deleting->error = S3_PreconditionFailed;
     if (key->len <= s3->bucket_len || !buf_ok(key) || !buf_ok(&deleting->match) ||
         !buf_ok(&deleting->version) || ++deleting->count > OBJECTS_MAX)
         return false;
+
     /* An empty version counts as none, unless that would destroy the null version of a bucket whose
      * versioning is suspended. The client may have meant another version. */
     if (!deleting->version.len && s3_settings(s3)->versioning != VERSIONING_SUSPENDED)
         deleting->has_version = false;
     if (deleting->has_version && !read_version(deleting, &id))
         deleting->error = S3_NoSuchVersion;
+
     enum action action = deleting->has_version ? ACTION_DeleteObjectVersion : ACTION_DeleteObject;
     const char *why = NULL;
     if (!s3_allows(s3, action, key->data, key->len)) {
         deleting->error = S3_AccessDenied;
         why = s3_why_denied(s3, action, key->data, key->len);
     }
+
     if (deleting->error) {
         add_error(s3, key->data, buf_text(&deleting->version), deleting->error, why);
         if (deleting->error == S3_NoSuchVersion)
@@ -143,6 +148,8 @@ static bool add_object(struct deleting *deleting)
         removal_add_version(&deleting->removal, key->data, buf_text(&deleting->match), id,
                             s3_bypasses_governance(s3, key->data, key->len));
     }
+
+    /* Prepare for the next <Object>. */
     buf_clear(key);
     buf_clear(&deleting->match);
     buf_clear(&deleting->version);
@@ -157,6 +164,7 @@ static bool parse_element(void *state, const char *name, const char *text)
     struct s3 *s3 = deleting->s3;
     if (!strcmp(name, "Object"))
         return add_object(deleting);
+
     if (!strcmp(name, "Key")) {
         if (deleting->key.len || strlen(text) > NAME_MAX_ECHOED)
             return false;
@@ -194,6 +202,7 @@ static void each_deleted(void *arg, const char *key, enum status st, const char 
     (void)version_id_text(deleting->removal.version, id);
     s3_log_deletion(s3, key, deleting->removal.version, result, st ? s3_error_of(st) : S3_OK,
                     why ? why : s3_status_text(st));
+
     if (st) {
         add_error(s3, key, id, s3_error_of(st), why ? why : s3_status_text(st));
     } else if (!deleting->quiet) {
@@ -250,14 +259,17 @@ void s3_delete_objects(struct s3 *s3)
         .checksums = true,
         .element = parse_element,
         .done = document_read};
+
     struct deleting *deleting = s3_state(s3, sizeof *deleting, deleting_clear);
     if (!deleting)
         return;
+
     deleting->removal = (struct removal){.worker = s3->worker,
                                          .request = http_request_id(s3->req),
                                          .each = each_deleted,
                                          .done = all_deleted,
                                          .arg = deleting};
+
     s3_xml_begin(s3, "DeleteResult");
     s3_read_document(s3, &document);
 }

@@ -1,4 +1,5 @@
-/* Implements encrypting.h. */
+/* Encrypts an upload or a copy with the client's key (SSE-C). It makes the label, wraps the source
+ * of the bytes, and hides the checksums that would identify the plain text. */
 #include "master/s3/objects/encrypting.h"
 
 #include <string.h>
@@ -33,11 +34,14 @@ bool encrypting_begin(struct encrypting *encrypting, struct s3 *s3, const struct
         if (!add_label(&encrypting->label, s3,
                        receipt && !encrypting->part ? receipt->object_id : NULL, false, headers))
             return false;
+
+        /* The frames of a part carry the ID of its upload. */
         struct cipher_label of_frames = encrypting->label;
         if (encrypting->part && !cipher_label_read(&of_frames, upload))
             return s3_check(s3, ST_ALTERED, NULL);
         memcpy(encrypting->id, of_frames.id, OBJECT_ID_SIZE);
     }
+
     return !receipt ||
            (receipt->is_encrypted == s3->client_key.is_set &&
             !memcmp(receipt->object_id, encrypting->id, OBJECT_ID_SIZE)) ||
@@ -48,6 +52,7 @@ enum status encrypting_wrap(struct encrypting *encrypting, struct s3 *s3, struct
 {
     if (!s3->client_key.is_set || !put->source || put->adopts)
         return ST_OK;
+
     const struct encryption_spec spec = {.worker = s3->worker,
                                          .plain = put->source,
                                          .key = &s3->client_key,
@@ -56,6 +61,7 @@ enum status encrypting_wrap(struct encrypting *encrypting, struct s3 *s3, struct
                                          .part = encrypting->part,
                                          .md5 = put->md5,
                                          .arrived = &encrypting->arrived};
+
     put->arrived = &encrypting->arrived;
     put->source = encrypting->source = cipher_source_encrypting(&spec);
     put->md5[0] = 0;
@@ -86,6 +92,7 @@ struct checksum_value s3_part_checksum(const struct s3 *s3, const struct meta *p
     struct cipher_label label;
     if (!meta_is_encrypted(part))
         return value;
+
     bool has_key = s3->client_key.is_set && cipher_label_read(&label, part) &&
                    cipher_label_verify(&label, &s3->client_key, &s3->key) == CIPHER_VALID;
     return has_key ? toggle_mask(&label, s3, value) : (struct checksum_value){0};

@@ -1,5 +1,6 @@
-/* The sink's `end` reports success only after the whole body has arrived and the file's size is in
- * range. Until then, a PUT holds back its last byte and commits nothing. */
+/* Extracts the file from the body of an upload form, and passes it to a sink. The sink's `end`
+ * reports success only after the whole body has arrived and the file's size is in range. Until
+ * then, a PUT holds back its last byte and commits nothing. */
 #include "master/s3/objects/post_file.h"
 
 #include <inttypes.h>
@@ -11,6 +12,7 @@ void post_file_explain(struct post_file *file, enum multipart_result result)
                       "its Content-Type, end its lines with CRLF, name each field, and have a "
                       "closing boundary. Only the field 'file' may contain binary data";
     file->error = S3_MalformedPOSTRequest;
+
     if (result == MULTIPART_TOO_LARGE) {
         file->error = S3_MaxPostPreDataLengthExceededError;
         why = "The form's fields exceed 20 KiB. The file must be in the field named 'file'";
@@ -21,6 +23,7 @@ void post_file_explain(struct post_file *file, enum multipart_result result)
         file->error = S3_InternalError;
         why = status_text(ST_NO_MEMORY);
     }
+
     (void)snprintf(file->why, sizeof file->why, "%s", why);
 }
 
@@ -62,8 +65,11 @@ static void body_ended(void *arg, enum status st)
 static size_t body_received(void *arg, const char *data, size_t len)
 {
     struct post_file *file = arg;
+
+    /* The body was paused one byte before the file, so the first call skips that byte. */
     size_t at = file->begun ? 0 : 1;
     file->begun = true;
+
     while (at < len && file->sink) {
         const char *piece = NULL;
         size_t piece_len = 0;
@@ -74,12 +80,15 @@ static size_t body_received(void *arg, const char *data, size_t len)
         }
         if (!piece_len)
             continue;
+
+        /* The sink may end the request, which frees `file`. */
         bool freed = false;
         file->freed = &freed;
         size_t taken = file->sink->data(file->arg, piece, piece_len);
         if (freed)
             return len;
         file->freed = NULL;
+
         file->size += taken;
         at += multipart_take(&file->parser, taken);
         if (taken < piece_len)

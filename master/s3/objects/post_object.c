@@ -100,6 +100,7 @@ static bool expand_fields(struct s3 *s3)
     const struct multipart *parser = &post->file.parser;
     const char *name, *value;
     add_field(&post->fields, "bucket", s3->key.bytes + 1, s3->bucket_len - 2);
+
     for (size_t at = 0; multipart_next_field(&parser->fields, &at, &name, &value);) {
         if (!strncasecmp(name, "x-ignore-", strlen("x-ignore-")))
             continue;
@@ -111,12 +112,14 @@ static bool expand_fields(struct s3 *s3)
             return refuse_field(s3, S3_AccessDenied, name, "differs from the bucket in the URL");
         if (field(s3, name))
             continue;
+
         buf_add(&post->fields, name, strlen(name) + 1);
         add_expanded(&post->fields, value, &parser->filename);
         if (post->fields.len > EXPANDED_MAX)
             return refuse_field(s3, S3_MaxPostPreDataLengthExceededError, name,
                                 "is too long with the file's name in it");
     }
+
     if (!check_memory(s3, &post->fields))
         return false;
     const char *key = field(s3, "key");
@@ -138,11 +141,13 @@ static bool check_signature(struct s3 *s3)
     bool is_v4 = field(s3, v4[0]) || field(s3, v4[1]);
     if (!is_v4 && !field(s3, v2[0]) && !field(s3, v2[1]))
         return true;
+
     const char *const *names = is_v4 ? v4 : v2;
     for (const char *const *name = names; *name; name++)
         if (!field(s3, *name))
             return refuse_field(s3, S3_InvalidArgument, *name,
                                 "is missing. A signed form needs it, before the file");
+
     const struct post_signature signature = {.policy = field(s3, "policy"),
                                              .signature = field(s3, names[0]),
                                              .credential = field(s3, names[1]),
@@ -150,6 +155,7 @@ static bool check_signature(struct s3 *s3)
                                              .date = field(s3, v4[3]),
                                              .token = field(s3, "x-amz-security-token")};
     enum status st = signature_check_post(s3->worker->master->credentials, &signature, &s3->signer);
+
     if (st == ST_AUTHORIZATION)
         return refuse_field(s3, S3_InvalidArgument, v4[1],
                             "must be KEY/DAY/REGION/s3/aws4_request, with the day of x-amz-date, "
@@ -174,14 +180,17 @@ static bool check_policy(struct s3 *s3)
     const char *policy = field(s3, "policy");
     if (!policy)
         return true;
+
     enum status st = post_policy_check(policy, &s3->post->fields, loop_wall_ms(), &verdict);
     if (st) {
         s3_refuse(s3, st == ST_BAD_REQUEST ? S3_InvalidPolicyDocument : s3_error_of(st),
                   verdict.why);
         return false;
     }
+
     file->min_size = verdict.min_size;
     file->max_size = verdict.max_size;
+
     /* The length of the body gives a lower bound for the size of the file. */
     int64_t least = http_request_body_length(s3->req) - 3 * (int64_t)MULTIPART_FIELDS_MAX;
     if (least <= 0 || !post_file_exceeds(file, (uint64_t)least))
@@ -211,6 +220,7 @@ static bool add_tagging(struct s3 *s3, const char *document)
     const struct xml *set = xml_child(root, "TagSet");
     bool good = !st && !strcmp(root->name, "Tagging") && xml_has_shape(root, "TagSet/") &&
                 xml_has_shape(set, "Tag/*");
+
     buf_add(headers, "x-amz-tagging", sizeof "x-amz-tagging");
     for (const struct xml *tag = xml_child(set, "Tag");
          good && tag && (good = xml_has_shape(tag, "Key Value")); tag = tag->next) {
@@ -220,6 +230,7 @@ static bool add_tagging(struct s3 *s3, const char *document)
         buf_adds(headers, tag->next ? "&" : "");
     }
     buf_addc(headers, 0);
+
     if (st == ST_NO_MEMORY)
         return s3_check(s3, st, NULL);
     return good || refuse_field(s3, S3_MalformedXML, "tagging",
@@ -233,10 +244,12 @@ static bool add_header(struct s3 *s3, const char *name, const char *value)
     size_t len = strlen(value);
     while (len && strchr(" \t\r\n", value[len - 1]))
         len--;
+
     for (const char *at = name; *at; at++)
         good = good && http_is_token_char(*at);
     for (size_t i = 0; i < len; i++)
         good = good && http_is_value_char(value[i]);
+
     add_field(&s3->post->headers, name, value, len);
     return good || refuse_field(s3, S3_InvalidArgument, name,
                                 "cannot be stored as a header. Remove line breaks and control "
@@ -251,6 +264,7 @@ static bool translate_field(struct s3 *s3, const struct http_header *given)
     if ((is_acl && field(s3, "x-amz-acl")) || (is_tagging && field(s3, "x-amz-tagging")))
         return refuse_field(s3, S3_InvalidArgument, given->name,
                             "is also given with the prefix x-amz-. Send only one of the two");
+
     if (is_acl)
         return add_header(s3, "x-amz-acl", given->value);
     if (is_tagging)
@@ -275,6 +289,7 @@ static bool build_put(struct s3 *s3)
 {
     struct post_object *post = s3->post;
     struct http_header header;
+
     for (size_t i = 0; i < s3->sent->header_count; i++) {
         header = s3->sent->headers[i];
         if (allow_list_has_header(client_headers, &header))
@@ -283,11 +298,13 @@ static bool build_put(struct s3 *s3)
     for (size_t at = 0; multipart_next_field(&post->fields, &at, &header.name, &header.value);)
         if (!translate_field(s3, &header))
             return false;
+
     const char *key = field(s3, "key");
     key_encode(&post->path, s3->key.bytes, s3->host_bucket[0] ? 1 : s3->bucket_len);
     key_encode(&post->path, key, strlen(key));
     if (!check_memory(s3, &post->headers) || !check_memory(s3, &post->path))
         return false;
+
     post->head = (struct http_head){.method = HTTP_PUT,
                                     .method_name = s3->sent->method_name,
                                     .path = post->path.data,
@@ -328,6 +345,7 @@ static size_t fields_received(void *arg, const char *data, size_t len)
     struct buf *body = &s3->document;
     size_t before = body->len, file_at = 0;
     buf_add(body, data, len < MULTIPART_FIELDS_MAX ? len : MULTIPART_FIELDS_MAX);
+
     enum multipart_result result =
         buf_ok(body)
             ? multipart_read_fields(&s3->post->file.parser, body->data, body->len, &file_at)
@@ -337,6 +355,7 @@ static size_t fields_received(void *arg, const char *data, size_t len)
             refuse_body(s3, result);
         return len;
     }
+
     buf_truncate(body, file_at - 1);
     s3->post->paused = true;
     s3->message = (struct loop_message){.fn = fields_complete, .arg = s3};
@@ -366,6 +385,7 @@ bool s3_may_be_post_object(const struct s3 *s3)
     struct parameter parameter;
     if (head->method != HTTP_POST || !has_form_type(head))
         return false;
+
     for (size_t at = 0; query_next(head->query, head->query_len, &at, &parameter);)
         if (!allow_parameter("", &parameter))
             return false;
@@ -434,6 +454,7 @@ static const char *redirect_of(const struct s3 *s3)
     if (!url || (strncasecmp(url, "http://", strlen("http://")) != 0 &&
                  strncasecmp(url, "https://", strlen("https://")) != 0))
         return NULL;
+
     for (const char *at = url; *at; at++)
         if (!http_is_value_char(*at))
             return NULL;
@@ -457,6 +478,7 @@ int s3_post_result(struct s3 *s3, const char *md5)
     const char *host = s3_header(s3, "Host");
     SCOPED_BUF location = BUF_INIT;
     int status = 204;
+
     if (redirect) {
         add_redirect(s3, &location, redirect, md5);
         status = 303;
@@ -465,6 +487,7 @@ int s3_post_result(struct s3 *s3, const char *md5)
         if (wanted && (!strcmp(wanted, "200") || !strcmp(wanted, "201")))
             status = wanted[2] == '0' ? 200 : 201;
     }
+
     if (status == 201) {
         s3->root = "PostResponse"; /* Unlike other responses, it has no namespace. */
         buf_adds(&s3->xml, "<PostResponse>");
@@ -473,6 +496,7 @@ int s3_post_result(struct s3 *s3, const char *md5)
         s3_xml(s3, "Key", field(s3, "key"));
         buf_addf(&s3->xml, "<ETag>\"%s\"</ETag>", md5);
     }
+
     if (buf_ok(&location))
         http_reply_header(s3->req, "Location", location.data);
     return status;

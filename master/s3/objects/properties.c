@@ -129,11 +129,13 @@ void s3_change_property(struct s3 *s3, const char *name, const char *value, int 
         buf_free(&copy);
         return;
     }
+
     request->value = copy;
     request->change = (struct sidecar_operation){name, buf_text(&request->value),
                                                  s3_nonempty_header(s3, IMPORT_HEADER)};
     request->status = status;
     request->found = submit_change;
+
     if (request->change.import && !s3_may_import(s3))
         s3_fail(s3, ST_DENIED, NULL);
     else if (s3_check(s3, buf_ok(&copy) ? ST_OK : ST_NO_MEMORY, NULL))
@@ -161,6 +163,7 @@ static void document_read(void *state)
     enum status st = buf_ok(&s3->document) ? ST_OK : ST_NO_MEMORY;
     if (!st && s3->document.len)
         st = xml_parse(&root, s3->document.data, s3->document.len);
+
     if (st == ST_BAD_REQUEST)
         s3_refuse(s3, S3_MalformedXML, NULL);
     else if (s3_check(s3, st, NULL))
@@ -173,6 +176,7 @@ static void read_property(struct s3 *s3, const char *root, bool may_be_empty,
     struct property_document *document = s3_state(s3, sizeof *document, NULL);
     if (!document)
         return;
+
     document->parsed = parsed;
     document->kind = (struct s3_document){.root = root,
                                           .may_be_empty = may_be_empty,
@@ -209,12 +213,14 @@ void s3_property_headers(const struct s3 *s3, const char *lines)
     const struct key *key = &s3->key;
     struct object_lock lock;
     char until[ISO_TIME_TEXT];
+
     size_t tags = tags_count(lines);
     if (tags &&
         s3_allows(s3,
                   s3_version(s3).kind ? ACTION_GetObjectVersionTagging : ACTION_GetObjectTagging,
                   key->bytes, key->len))
         http_reply_headerf(s3->req, "x-amz-tagging-count", "%zu", tags);
+
     if (!object_lock_read(&lock, lines))
         return;
     if (lock.retention.mode && s3_allows(s3, ACTION_GetObjectRetention, key->bytes, key->len)) {
