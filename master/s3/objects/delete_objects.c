@@ -122,7 +122,10 @@ static bool add_object(struct deleting *deleting)
     if (deleting->has_size && !size_tag_add(&deleting->match, deleting->size))
         deleting->error = S3_PreconditionFailed;
     if (key->len <= s3->bucket_len || !buf_ok(key) || !buf_ok(&deleting->match) ||
-        !buf_ok(&deleting->version) || ++deleting->count > OBJECTS_MAX)
+        !buf_ok(&deleting->version))
+        return false;
+    deleting->count++;
+    if (deleting->count > OBJECTS_MAX)
         return false;
 
     /* An empty version counts as none, unless that would destroy the null version of a bucket whose

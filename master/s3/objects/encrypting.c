@@ -22,7 +22,9 @@ static bool add_label(struct cipher_label *label, struct s3 *s3, const unsigned 
 bool encrypting_begin_upload(struct s3 *s3, struct buf *headers)
 {
     struct cipher_label label;
-    return !s3->client_key.is_set || add_label(&label, s3, NULL, true, headers);
+    if (!s3->client_key.is_set)
+        return true;
+    return add_label(&label, s3, NULL, true, headers);
 }
 
 /* A follower has encrypted its deposit already, so the receipt supplies the object's ID. */
@@ -31,8 +33,8 @@ bool encrypting_begin(struct encrypting *encrypting, struct s3 *s3, const struct
 {
     const struct receipt *receipt = s3->receipt;
     if (s3->client_key.is_set) {
-        if (!add_label(&encrypting->label, s3,
-                       receipt && !encrypting->part ? receipt->object_id : NULL, false, headers))
+        const unsigned char *id = receipt && !encrypting->part ? receipt->object_id : NULL;
+        if (!add_label(&encrypting->label, s3, id, false, headers))
             return false;
 
         /* The frames of a part carry the ID of its upload. */
@@ -42,10 +44,13 @@ bool encrypting_begin(struct encrypting *encrypting, struct s3 *s3, const struct
         memcpy(encrypting->id, of_frames.id, OBJECT_ID_SIZE);
     }
 
-    return !receipt ||
-           (receipt->is_encrypted == s3->client_key.is_set &&
-            !memcmp(receipt->object_id, encrypting->id, OBJECT_ID_SIZE)) ||
-           s3_check(s3, ST_BAD_REQUEST, "the deposit is not encrypted for this upload");
+    if (!receipt)
+        return true;
+    bool receipt_matches = receipt->is_encrypted == s3->client_key.is_set &&
+                           !memcmp(receipt->object_id, encrypting->id, OBJECT_ID_SIZE);
+    if (!receipt_matches)
+        return s3_check(s3, ST_BAD_REQUEST, "the deposit is not encrypted for this upload");
+    return true;
 }
 
 enum status encrypting_wrap(struct encrypting *encrypting, struct s3 *s3, struct put_operation *put)
@@ -71,10 +76,11 @@ enum status encrypting_wrap(struct encrypting *encrypting, struct s3 *s3, struct
 static struct checksum_value toggle_mask(const struct cipher_label *label, const struct s3 *s3,
                                          struct checksum_value value)
 {
-    return value.base64[0] && cipher_label_mask(label, &s3->client_key,
-                                                checksum_name(value.algorithm), value.base64)
-               ? value
-               : (struct checksum_value){0};
+    if (!value.base64[0])
+        return (struct checksum_value){0};
+    if (!cipher_label_mask(label, &s3->client_key, checksum_name(value.algorithm), value.base64))
+        return (struct checksum_value){0};
+    return value;
 }
 
 struct checksum_value encrypting_hide_checksum(const struct encrypting *encrypting,

@@ -58,8 +58,12 @@ static void body_ended(void *arg, enum status st)
     struct post_file *file = arg;
     const struct http_body_sink *sink = file->sink;
     file->sink = NULL;
-    if (sink)
-        sink->end(file->arg, st ? st : check_end(file));
+    if (!sink)
+        return;
+
+    if (!st)
+        st = check_end(file);
+    sink->end(file->arg, st);
 }
 
 static size_t body_received(void *arg, const char *data, size_t len)

@@ -84,7 +84,10 @@ static void add_field(struct buf *list, const char *name, const char *value, siz
 
 static void add_expanded(struct buf *out, const char *value, const struct buf *filename)
 {
-    for (const char *at; out->len <= EXPANDED_MAX && (at = strstr(value, FILENAME));) {
+    while (out->len <= EXPANDED_MAX) {
+        const char *at = strstr(value, FILENAME);
+        if (!at)
+            break;
         buf_add(out, value, (size_t)(at - value));
         buf_adds(out, buf_text(filename));
         value = at + strlen(FILENAME);
@@ -123,8 +126,10 @@ static bool expand_fields(struct s3 *s3)
     if (!check_memory(s3, &post->fields))
         return false;
     const char *key = field(s3, "key");
-    return (key && *key) || refuse_field(s3, S3_InvalidArgument, "key",
-                                         "is missing or empty. It must come before the file");
+    if (!key || !*key)
+        return refuse_field(s3, S3_InvalidArgument, "key",
+                            "is missing or empty. It must come before the file");
+    return true;
 }
 
 const char *post_object_credential(const struct s3 *s3)
@@ -204,10 +209,14 @@ static bool check_policy(struct s3 *s3)
 /* Unlike key_encode(), this leaves nothing but unreserved characters. */
 static void add_query_value(struct buf *out, const char *text)
 {
-    for (size_t len; *text; text += len + (text[len] != 0)) {
-        len = strcspn(text, "/");
+    while (*text) {
+        size_t len = strcspn(text, "/");
         key_encode(out, text, len);
-        buf_adds(out, text[len] ? "%2F" : "");
+        text += len;
+        if (*text) {
+            buf_adds(out, "%2F");
+            text++;
+        }
     }
 }
 
@@ -222,8 +231,10 @@ static bool add_tagging(struct s3 *s3, const char *document)
                 xml_has_shape(set, "Tag/*");
 
     buf_add(headers, "x-amz-tagging", sizeof "x-amz-tagging");
-    for (const struct xml *tag = xml_child(set, "Tag");
-         good && tag && (good = xml_has_shape(tag, "Key Value")); tag = tag->next) {
+    for (const struct xml *tag = xml_child(set, "Tag"); good && tag; tag = tag->next) {
+        good = xml_has_shape(tag, "Key Value");
+        if (!good)
+            break;
         add_query_value(headers, xml_text(tag, "Key"));
         buf_addc(headers, '=');
         add_query_value(headers, xml_text(tag, "Value"));
@@ -233,8 +244,10 @@ static bool add_tagging(struct s3 *s3, const char *document)
 
     if (st == ST_NO_MEMORY)
         return s3_check(s3, st, NULL);
-    return good || refuse_field(s3, S3_MalformedXML, "tagging",
-                                "must be a <Tagging> document with a <TagSet> of <Tag> elements");
+    if (!good)
+        return refuse_field(s3, S3_MalformedXML, "tagging",
+                            "must be a <Tagging> document with a <TagSet> of <Tag> elements");
+    return true;
 }
 
 static bool add_header(struct s3 *s3, const char *name, const char *value)
@@ -251,9 +264,11 @@ static bool add_header(struct s3 *s3, const char *name, const char *value)
         good = good && http_is_value_char(value[i]);
 
     add_field(&s3->post->headers, name, value, len);
-    return good || refuse_field(s3, S3_InvalidArgument, name,
-                                "cannot be stored as a header. Remove line breaks and control "
-                                "characters from it, and spaces from its name");
+    if (!good)
+        return refuse_field(s3, S3_InvalidArgument, name,
+                            "cannot be stored as a header. Remove line breaks and control "
+                            "characters from it, and spaces from its name");
+    return true;
 }
 
 static bool translate_field(struct s3 *s3, const struct http_header *given)
@@ -267,22 +282,28 @@ static bool translate_field(struct s3 *s3, const struct http_header *given)
 
     if (is_acl)
         return add_header(s3, "x-amz-acl", given->value);
+    if (is_tagging && !*given->value)
+        return true;
     if (is_tagging)
-        return !*given->value || add_tagging(s3, given->value);
-    return !allow_list_has_header(header_fields, given) ||
-           allow_list_has_header(signature_fields, given) ||
-           (!*given->value && !allow_is_amz(given->name, strlen(given->name))) ||
-           add_header(s3, given->name, given->value);
+        return add_tagging(s3, given->value);
+
+    bool is_ignored = !allow_list_has_header(header_fields, given) ||
+                      allow_list_has_header(signature_fields, given) ||
+                      (!*given->value && !allow_is_amz(given->name, strlen(given->name)));
+    if (is_ignored)
+        return true;
+    return add_header(s3, given->name, given->value);
 }
 
 /* A key in a header would be ignored, and the file would be stored as plain text. */
 static bool check_place_of_key(struct s3 *s3)
 {
     const char *name = S3_CLIENT_KEY "key", *in_form = field(s3, name);
-    return (in_form && *in_form) || !s3_nonempty_header(s3, name) ||
-           refuse_field(
-               s3, S3_InvalidArgument, name,
-               "is missing. Send the encryption key as a field before the file, not in a header");
+    if ((in_form && *in_form) || !s3_nonempty_header(s3, name))
+        return true;
+    return refuse_field(
+        s3, S3_InvalidArgument, name,
+        "is missing. Send the encryption key as a field before the file, not in a header");
 }
 
 static bool build_put(struct s3 *s3)
@@ -346,10 +367,9 @@ static size_t fields_received(void *arg, const char *data, size_t len)
     size_t before = body->len, file_at = 0;
     buf_add(body, data, len < MULTIPART_FIELDS_MAX ? len : MULTIPART_FIELDS_MAX);
 
-    enum multipart_result result =
-        buf_ok(body)
-            ? multipart_read_fields(&s3->post->file.parser, body->data, body->len, &file_at)
-            : MULTIPART_NO_MEMORY;
+    enum multipart_result result = MULTIPART_NO_MEMORY;
+    if (buf_ok(body))
+        result = multipart_read_fields(&s3->post->file.parser, body->data, body->len, &file_at);
     if (result) {
         if (result != MULTIPART_MORE)
             refuse_body(s3, result);
@@ -399,16 +419,23 @@ void s3_read_post_object(struct s3 *s3, void (*ready)(void *s3))
     if (!multipart_is_form(type)) {
         s3_refuse(s3, S3_PreconditionFailed,
                   "A POST to a bucket must be a form with enctype=\"multipart/form-data\"");
-    } else if (!(s3->post = calloc(1, sizeof *s3->post))) {
+        return;
+    }
+
+    s3->post = calloc(1, sizeof *s3->post);
+    if (!s3->post) {
         s3_fail(s3, ST_NO_MEMORY, NULL);
-    } else if (!multipart_begin(&s3->post->file.parser, type)) {
+        return;
+    }
+    if (!multipart_begin(&s3->post->file.parser, type)) {
         s3_refuse(s3, S3_MalformedPOSTRequest,
                   "The Content-Type has no valid boundary. Let the HTTP client set that header");
-    } else {
-        s3->post->ready = ready;
-        post_file_open(&s3->post->file, s3->req);
-        http_request_read_body(s3->req, &sink, s3);
+        return;
     }
+
+    s3->post->ready = ready;
+    post_file_open(&s3->post->file, s3->req);
+    http_request_read_body(s3->req, &sink, s3);
 }
 
 struct http_source *post_object_source(struct post_object *post)

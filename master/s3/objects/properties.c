@@ -86,7 +86,7 @@ static void changed(void *arg, enum status st, const char *why, const char *md5 
 /* An older master would delete an object without its sidecar, which the next object of that key
  * would then inherit. A server that is down is no obstacle, because tags must keep working then.
  * Returns false if the request was refused. */
-static bool may_store_sidecars(struct s3 *s3)
+static bool check_sidecar_support(struct s3 *s3)
 {
     struct master *master = s3->worker->master;
     char why[OLD_SERVERS_WHY];
@@ -107,16 +107,28 @@ static void submit_change(struct s3 *s3, const struct stored *object)
                                       .result = &request->result,
                                       .done = changed,
                                       .arg = request};
-    size_t len;
     request->result.id = stored_version(object);
-    if (sidecar_lock_is_lost(object) && !s3_may(s3, RIGHT_ADMIN, &s3->key))
+
+    if (sidecar_lock_is_lost(object) && !s3_may(s3, RIGHT_ADMIN, &s3->key)) {
         s3_fail(s3, ST_UNAVAILABLE,
                 "the version's tags, lock and ACL were lost, and only an admin can set them again");
-    else if (!request->value.len && !request->change.import &&
-             !stored_headers_find(object->meta.headers, request->change.name, &len) &&
-             !sidecar_lock_is_lost(object) && !sidecar_has_failed_write(s3->worker->master, object))
+        return;
+    }
+
+    /* Removing a property that the object does not have usually needs no edit. */
+    size_t len;
+    bool changes_nothing = !request->value.len && !request->change.import &&
+                           !stored_headers_find(object->meta.headers, request->change.name, &len) &&
+                           !sidecar_lock_is_lost(object) &&
+                           !sidecar_has_failed_write(s3->worker->master, object);
+    if (changes_nothing) {
         changed(request, ST_OK, NULL, NULL);
-    else if (may_store_sidecars(s3) && edit_submit(s3->worker, &s3->key, &sidecar_flow, &op))
+        return;
+    }
+
+    if (!check_sidecar_support(s3))
+        return;
+    if (edit_submit(s3->worker, &s3->key, &sidecar_flow, &op))
         s3_fail(s3, ST_NO_MEMORY, NULL);
 }
 
