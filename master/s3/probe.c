@@ -48,6 +48,7 @@ void s3_probe_respond(struct s3 *s3)
     /* The larder command shows this port to a user who has pointed it at the S3 port. */
     http_reply_headerf(s3->req, HEADER_NATIVE_PORT, "%u",
                        (unsigned)http_server_port(s3->worker->server));
+
     if (s3->probe->needs == PROBE_RUNNING ||
         (s3->probe->needs == PROBE_SERVES_READS && readiness_can_serve(s3->worker->master)))
         http_reply_status(s3->req, ST_OK, NULL);

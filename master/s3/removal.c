@@ -59,6 +59,7 @@ static void report(void *arg, const struct batch_item *item, enum status st, con
         removal->result.was_absent = true;
         st = ST_OK;
     }
+
     if (removal->each)
         removal->each(removal->arg, run->name, st, why);
 }
@@ -90,6 +91,7 @@ static bool start_run(void *arg, size_t i UNUSED)
     struct entry entry;
     if (removal->offset == removal->list.len)
         return false;
+
     (void)read_entry(removal, removal->offset, &entry);
     size_t count = count_entries(removal, entry.key);
     struct run *run = calloc(1, sizeof *run + count * sizeof *run->items);
@@ -97,6 +99,7 @@ static bool start_run(void *arg, size_t i UNUSED)
         removal->window.st = ST_NO_MEMORY;
         return false;
     }
+
     run->removal = removal;
     run->name = entry.key;
     run->key_status = key_from_bytes(&run->key, entry.key, strlen(entry.key));
@@ -107,6 +110,7 @@ static bool start_run(void *arg, size_t i UNUSED)
                                            .version = entry.options.version,
                                            .bypass_governance = entry.options.bypass_governance};
     }
+
     run->batch = (struct delete_batch){.worker = removal->worker,
                                        .key = run->key_status ? NULL : &run->key,
                                        .items = run->items,

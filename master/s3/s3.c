@@ -34,6 +34,7 @@ struct s3 *s3_new(struct worker *worker, struct http_request *req)
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return NULL;
     }
+
     s3->worker = worker;
     s3->req = req;
     http_request_trace(req)->context = s3; /* The access log reads it when the response ends. */
@@ -57,6 +58,7 @@ void *s3_state(struct s3 *s3, size_t size, void (*clear)(void *state))
         s3_fail(s3, ST_NO_MEMORY, NULL);
         return NULL;
     }
+
     drop_state(s3);
     *state = s3;
     s3->state = state;
@@ -69,6 +71,7 @@ void s3_free(struct s3 *s3)
 {
     if (!s3->probe)
         idle_note_work();
+
     drop_state(s3);
     deposit_free(s3->deposit);
     receipt_free(s3->receipt);
@@ -92,9 +95,11 @@ enum s3_error s3_read_path(struct key *key, size_t *bucket_len, const char *path
     enum status st = key_from_path(key, path, len);
     if (st)
         return st == ST_URI_TOO_LONG ? S3_KeyTooLongError : S3_InvalidURI;
+
     size_t name = strcspn(key->bytes + 1, "/");
     if (!name || name > KEY_BUCKET_MAX)
         return S3_InvalidBucketName;
+
     *bucket_len = name + 2;
     if (key->len < *bucket_len)
         memcpy(key->bytes + key->len++, "/", 2);
@@ -200,6 +205,7 @@ void s3_xml_time(struct s3 *s3, const char *name, uint64_t ms)
     struct tm tm = {0};
     char text[] = "0000-00-00T00:00:00.000Z";
     (void)gmtime_r(&when, &tm);
+
     const int parts[] = {tm.tm_year + 1900, tm.tm_mon + 1, tm.tm_mday,
                          tm.tm_hour,        tm.tm_min,     tm.tm_sec};
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
@@ -247,6 +253,7 @@ static void send_blank(void *arg)
         http_reply_header(s3->req, "Content-Type", "application/xml");
         http_reply_start(s3->req, 200);
     }
+
     s3->started = s3->sending = true;
     http_reply_piece(s3->req, text, strlen(text), blank_sent, s3);
 }
@@ -271,9 +278,11 @@ void s3_respond(struct s3 *s3, int status)
     struct buf *xml = &s3->xml;
     s3->finished = true;
     if (s3->sending && status == 200)
-        return;
+        return; /* blank_sent() calls this function again. */
+
     if (s3->root)
         add_tag(xml, "</", s3->root);
+
     if (s3->started) {
         bool wrong_id = s3->announced.kind && !version_id_equal(s3->announced, s3->changed.id);
         bool complete = buf_ok(xml) && status == 200 && !wrong_id;
@@ -291,5 +300,6 @@ void s3_respond(struct s3 *s3, int status)
     } else {
         http_reply(s3->req, buf_ok(xml) ? status : 500, NULL, 0);
     }
+
     s3_free(s3);
 }

@@ -14,6 +14,7 @@ void receipt_encode(struct buf *out, const struct receipt *receipt)
     json_put_text(out, "id", receipt->id);
     json_put_uint(out, "age_ms", receipt->age_ms);
     json_put_int(out, "length", receipt->body.length);
+
     if (receipt->checksum.algorithm) {
         json_put_text(out, "algorithm", checksum_name(receipt->checksum.algorithm));
         json_put_text(out, "checksum", receipt->checksum.base64);
@@ -23,6 +24,7 @@ void receipt_encode(struct buf *out, const struct receipt *receipt)
         hex_encode(hex, receipt->object_id, OBJECT_ID_SIZE);
         json_put_text(out, "object_id", hex);
     }
+
     json_open_array(out, "locations");
     for (size_t i = 0; i < receipt->at.location_count; i++)
         json_put_text(out, NULL, receipt->at.locations[i]);
@@ -45,11 +47,13 @@ static bool read_members(struct receipt *receipt, const struct json *json)
         if (!location || record_add_file(&receipt->at, replica_at(location)))
             return false;
     }
+
     const char *object_id = string_member(json, "object_id");
     receipt->is_encrypted = *object_id;
     if (*object_id && (strlen(object_id) != 2 * sizeof receipt->object_id ||
                        !hex_decode(receipt->object_id, object_id, OBJECT_ID_SIZE)))
         return false;
+
     receipt->age_ms = json_unsigned(json, "age_ms");
     receipt->body.length = json_int(json_member(json, "length"), 0);
     return receipt->body.length > 0 && read_checksum(&receipt->checksum, json) &&

@@ -51,12 +51,14 @@ static bool read_retention(struct s3 *s3, const char *mode, const char *until,
         return refuse(s3, malformed, "a retention needs both a mode and a retain-until date");
     if (mode && !(retention.mode = retention_mode_of(mode)))
         return refuse(s3, malformed, "the retention mode must be GOVERNANCE or COMPLIANCE");
+
     if (until && !iso_time_parse(until, &retention.until_ms))
         return refuse(s3, malformed,
                       "the retain-until date must be in ISO 8601, such as 2040-01-31T12:00:00Z");
     if (until &&
         retention.until_ms + receipt_age_ms(s3->receipt) <= clock_earliest_ms(s3->worker->master))
         return refuse(s3, S3_InvalidArgument, "the retain-until date must be in the future");
+
     (void)retention_encode(&retention, text);
     return true;
 }
@@ -80,13 +82,16 @@ bool s3_collect_lock(struct s3 *s3, struct buf *lines)
     const char *until = s3_nonempty_header(s3, S3_LOCK_UNTIL);
     const char *hold = s3_nonempty_header(s3, S3_LOCK_LEGAL_HOLD);
     char retention[RETENTION_TEXT];
+
     /* Some clients turn the legal hold off for every object, whatever the bucket. */
     if (!mode && !until && (!hold || (!strcasecmp(hold, "OFF") && !bucket_has_lock(s3))))
         return true;
+
     if (!check_bucket(s3) || !read_retention(s3, mode, until, S3_InvalidArgument, retention))
         return false;
     if (hold && !is_hold_status(hold))
         return refuse(s3, S3_InvalidArgument, S3_LOCK_LEGAL_HOLD " must be ON or OFF");
+
     enum status st = stored_headers_add(lines, PROPERTY_RETENTION, retention);
     return s3_check(s3, st ? st : stored_headers_add(lines, PROPERTY_LEGAL_HOLD, hold), NULL);
 }
@@ -125,6 +130,7 @@ bool s3_initial_lock(struct s3 *s3, struct settings_change *settings)
     char why[OLD_SERVERS_WHY];
     if (!wanted || strcasecmp(wanted, "true") != 0)
         return true;
+
     if (!s3_allows(s3, ACTION_PutBucketObjectLockConfiguration, s3->key.bytes, s3->key.len)) {
         s3_deny_extra(s3, ACTION_PutBucketObjectLockConfiguration,
                       "creating a bucket with object lock takes the admin permission");
@@ -133,6 +139,7 @@ bool s3_initial_lock(struct s3 *s3, struct settings_change *settings)
     enum status st = old_servers_check(s3->worker->master, why);
     if (st)
         return refuse(s3, st == ST_CONFLICT ? S3_InvalidBucketState : s3_error_of(st), why);
+
     settings->text[SETTING_VERSIONING] = VERSIONING_ENABLED_DOCUMENT;
     settings->text[SETTING_OBJECT_LOCK] = OBJECT_LOCK_ENABLED;
     return true;
@@ -150,6 +157,7 @@ static void send_retention(struct s3 *s3, const struct stored *object)
         s3_refuse(s3, S3_NoSuchObjectLockConfiguration, NULL);
         return;
     }
+
     s3_xml_begin(s3, "Retention");
     s3_xml(s3, "Mode", retention_mode_name(lock.retention.mode));
     s3_xml(s3, "RetainUntilDate", iso_time_text(lock.retention.until_ms, until));
@@ -189,6 +197,7 @@ static void send_legal_hold(struct s3 *s3, const struct stored *object)
         s3_refuse(s3, S3_NoSuchObjectLockConfiguration, NULL);
         return;
     }
+
     s3_xml_begin(s3, "LegalHold");
     s3_xml(s3, "Status", lock.hold == LEGAL_HOLD_ON ? "ON" : "OFF");
     s3_respond(s3, 200);

@@ -18,6 +18,7 @@ static void send_tags(struct s3 *s3, const struct stored *object)
     size_t len = 0;
     const char *tags = stored_headers_find(object->meta.headers, PROPERTY_TAGS, &len);
     struct tag tag;
+
     s3_version_header(s3, stored_version(object));
     s3_xml_begin(s3, "Tagging");
     buf_adds(&s3->xml, "<TagSet>");
@@ -46,6 +47,7 @@ static void tagging_parsed(struct s3 *s3, const struct xml *root)
          tag = xml_next(tag))
         if ((well_formed = xml_has_shape(tag, "Key Value")))
             why = tags_add(&tags, xml_text(tag, "Key"), xml_text(tag, "Value"), TAGS_PER_OBJECT);
+
     if (!well_formed)
         s3_refuse(s3, S3_MalformedXML,
                   "the body must have a TagSet, in which each Tag has a Key and a Value");
@@ -71,6 +73,7 @@ bool s3_collect_tags(struct s3 *s3, const struct stored *original, struct buf *t
     const char *directive = original ? s3_header(s3, "x-amz-tagging-directive") : "REPLACE";
     const char *why = NULL, *text;
     size_t len;
+
     if (!directive || !*directive || !strcasecmp(directive, "COPY")) {
         if (!s3_check_inherited_tags(s3, original))
             return false;
@@ -86,6 +89,7 @@ bool s3_collect_tags(struct s3 *s3, const struct stored *original, struct buf *t
         else
             why = tags_add_header(tags, text);
     }
+
     if (why) {
         s3_refuse(s3, S3_InvalidTag, why);
         return false;

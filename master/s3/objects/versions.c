@@ -65,6 +65,7 @@ static void refuse_marker(struct s3 *s3, const struct stored *marker)
         s3_refuse(s3, S3_NoSuchKey, NULL);
         return;
     }
+
     date_format((time_t)(marker->meta.time_ms / 1000), date);
     http_reply_header(s3->req, "Last-Modified", date);
     http_reply_header(s3->req, "Allow", "DELETE");
@@ -79,6 +80,7 @@ void s3_fail_lookup(struct s3 *s3, const struct stored *object, enum status st)
                             : NULL;
     if (stamp && s3_may_import(s3))
         http_reply_headerf(s3->req, IMPORT_STAMP, "%.*s", (int)len, stamp);
+
     if (st == ST_NOT_FOUND && object->is_marker)
         refuse_marker(s3, object);
     else if (st == ST_NOT_FOUND && object->version.kind)
