@@ -45,8 +45,9 @@ static size_t read_entry(const struct removal *removal, size_t offset, struct en
 static enum status submit(void *arg, const struct edit_operation *op)
 {
     const struct run *run = arg;
-    return run->key_status ? run->key_status
-                           : shard_edit_submit(run->removal->worker, &run->key, op);
+    if (run->key_status)
+        return run->key_status;
+    return shard_edit_submit(run->removal->worker, &run->key, op);
 }
 
 static void report(void *arg, const struct batch_item *item, enum status st, const char *why)

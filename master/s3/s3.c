@@ -101,8 +101,10 @@ enum s3_error s3_read_path(struct key *key, size_t *bucket_len, const char *path
         return S3_InvalidBucketName;
 
     *bucket_len = name + 2;
-    if (key->len < *bucket_len)
-        memcpy(key->bytes + key->len++, "/", 2);
+    if (key->len < *bucket_len) {
+        memcpy(key->bytes + key->len, "/", 2);
+        key->len++;
+    }
     return key_is_admin(key->bytes, key->len) ? S3_InvalidBucketName : S3_OK;
 }
 
@@ -260,7 +262,11 @@ static void send_blank(void *arg)
 
 void s3_may_take_long(struct s3 *s3)
 {
-    if (!s3->timer && (s3->timer = loop_timer_new(s3->worker->loop, send_blank, s3)))
+    if (s3->timer)
+        return;
+
+    s3->timer = loop_timer_new(s3->worker->loop, send_blank, s3);
+    if (s3->timer)
         loop_timer_set(s3->timer, SILENCE_MS);
 }
 

@@ -36,8 +36,9 @@ static bool bucket_has_lock(const struct s3 *s3)
 /* Returns false if it has refused the request. The next two functions do the same. */
 static bool check_bucket(struct s3 *s3)
 {
-    return bucket_has_lock(s3) ||
-           refuse(s3, S3_InvalidRequest,
+    if (bucket_has_lock(s3))
+        return true;
+    return refuse(s3, S3_InvalidRequest,
                   "Bucket is missing Object Lock Configuration. Enable versioning, and then call "
                   "PutObjectLockConfiguration");
 }
@@ -49,7 +50,10 @@ static bool read_retention(struct s3 *s3, const char *mode, const char *until,
     struct retention retention = {RETENTION_NONE, 0};
     if (!mode != !until)
         return refuse(s3, malformed, "a retention needs both a mode and a retain-until date");
-    if (mode && !(retention.mode = retention_mode_of(mode)))
+
+    if (mode)
+        retention.mode = retention_mode_of(mode);
+    if (mode && !retention.mode)
         return refuse(s3, malformed, "the retention mode must be GOVERNANCE or COMPLIANCE");
 
     if (until && !iso_time_parse(until, &retention.until_ms))
@@ -65,8 +69,9 @@ static bool read_retention(struct s3 *s3, const char *mode, const char *until,
 
 static bool read_lock(struct s3 *s3, const struct stored *object, struct object_lock *lock)
 {
-    return object_lock_read(lock, object->meta.headers) ||
-           refuse(s3, S3_ServiceUnavailable,
+    if (object_lock_read(lock, object->meta.headers))
+        return true;
+    return refuse(s3, S3_ServiceUnavailable,
                   "the version's object lock cannot be read. If a later release has written it, "
                   "upgrade this master");
 }
@@ -93,7 +98,9 @@ bool s3_collect_lock(struct s3 *s3, struct buf *lines)
         return refuse(s3, S3_InvalidArgument, S3_LOCK_LEGAL_HOLD " must be ON or OFF");
 
     enum status st = stored_headers_add(lines, PROPERTY_RETENTION, retention);
-    return s3_check(s3, st ? st : stored_headers_add(lines, PROPERTY_LEGAL_HOLD, hold), NULL);
+    if (!st)
+        st = stored_headers_add(lines, PROPERTY_LEGAL_HOLD, hold);
+    return s3_check(s3, st, NULL);
 }
 
 static bool retention_covers(const struct retention *retention, const char *mode, const char *until)

@@ -44,9 +44,11 @@ static void tagging_parsed(struct s3 *s3, const struct xml *root)
     const char *why = NULL;
     bool well_formed = xml_has_shape(root, "TagSet/") && xml_has_shape(set, "Tag/*");
     for (const struct xml *tag = xml_child(set, "Tag"); tag && well_formed && !why;
-         tag = xml_next(tag))
-        if ((well_formed = xml_has_shape(tag, "Key Value")))
+         tag = xml_next(tag)) {
+        well_formed = xml_has_shape(tag, "Key Value");
+        if (well_formed)
             why = tags_add(&tags, xml_text(tag, "Key"), xml_text(tag, "Value"), TAGS_PER_OBJECT);
+    }
 
     if (!well_formed)
         s3_refuse(s3, S3_MalformedXML,
@@ -71,22 +73,24 @@ void s3_delete_object_tagging(struct s3 *s3)
 bool s3_collect_tags(struct s3 *s3, const struct stored *original, struct buf *tags)
 {
     const char *directive = original ? s3_header(s3, "x-amz-tagging-directive") : "REPLACE";
-    const char *why = NULL, *text;
-    size_t len;
+    const char *why = NULL;
 
     if (!directive || !*directive || !strcasecmp(directive, "COPY")) {
         if (!s3_check_inherited_tags(s3, original))
             return false;
-        if ((text = stored_headers_find(original->meta.headers, PROPERTY_TAGS, &len)))
+        size_t len;
+        const char *text = stored_headers_find(original->meta.headers, PROPERTY_TAGS, &len);
+        if (text)
             buf_add(tags, text, len);
     } else if (strcasecmp(directive, "REPLACE") != 0) {
         s3_refuse(s3, S3_InvalidArgument, "x-amz-tagging-directive must be COPY or REPLACE");
         return false;
-    } else if ((text = s3_header(s3, "x-amz-tagging"))) {
+    } else {
         /* An import marks the tags as lost if it must send them in a second request. */
-        if (!strcmp(text, TAGS_LOST) && s3_nonempty_header(s3, IMPORT_HEADER))
+        const char *text = s3_header(s3, "x-amz-tagging");
+        if (text && !strcmp(text, TAGS_LOST) && s3_nonempty_header(s3, IMPORT_HEADER))
             buf_adds(tags, TAGS_LOST);
-        else
+        else if (text)
             why = tags_add_header(tags, text);
     }
 

@@ -75,9 +75,9 @@ static void refuse_marker(struct s3 *s3, const struct stored *marker)
 void s3_fail_lookup(struct s3 *s3, const struct stored *object, enum status st)
 {
     size_t len;
-    const char *stamp = st == ST_NOT_FOUND && object->is_marker && object->meta.headers
-                            ? stored_headers_find(object->meta.headers, IMPORT_STAMP, &len)
-                            : NULL;
+    const char *stamp = NULL;
+    if (st == ST_NOT_FOUND && object->is_marker && object->meta.headers)
+        stamp = stored_headers_find(object->meta.headers, IMPORT_STAMP, &len);
     if (stamp && s3_may_import(s3))
         http_reply_headerf(s3->req, IMPORT_STAMP, "%.*s", (int)len, stamp);
 
@@ -123,8 +123,10 @@ bool s3_bypasses_governance(const struct s3 *s3, const char *key, size_t len)
 static void versioning_read(struct s3 *s3, const char *text)
 {
     char why[OLD_SERVERS_WHY];
-    enum status st =
-        s3_is_versioned(s3, &s3->key) ? ST_OK : old_servers_check(s3->worker->master, why);
+    enum status st = ST_OK;
+    if (!s3_is_versioned(s3, &s3->key))
+        st = old_servers_check(s3->worker->master, why);
+
     if (st)
         s3_refuse(s3, st == ST_CONFLICT ? S3_InvalidBucketState : s3_error_of(st), why);
     else
