@@ -70,6 +70,7 @@ static void body_ended(void *arg, enum status st)
     struct document *doc = arg;
     unsigned char digest[MD5_SIZE];
     bool absent = !doc->bytes && doc->kind->may_be_empty;
+
     bool malformed = !st && doc->malformed;
     if (!st && !malformed && !absent)
         malformed = !xml_stream_add_eager(doc->stream, "", 0, true);

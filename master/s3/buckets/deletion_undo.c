@@ -116,7 +116,7 @@ static void tick(void *arg)
     else if (!undo->leading_ms)
         undo->leading_ms = loop_wall_ms();
 
-    /* Continue the pass after the last bucket. A step that ends calls this function again. */
+    /* Continue the pass after the last bucket. When a step ends, this function runs again. */
     if (leads && changes != undo->unmarked) {
         for (const struct bucket_settings *settings = bucket_settings_next(master, undo->bucket);
              settings; settings = bucket_settings_next(master, settings->bucket)) {

@@ -1,3 +1,5 @@
+/* Changes a bucket's settings only while the bucket exists, and repeats a change that another one
+ * has overtaken. guarded_change.h lists the steps. */
 #include "master/s3/buckets/guarded_change.h"
 
 #include <string.h>

@@ -1,3 +1,5 @@
+/* Removes the settings that remain of a bucket that no longer exists. leftovers.h explains how they
+ * arise. */
 #include "master/s3/buckets/leftovers.h"
 
 #include <string.h>

@@ -141,6 +141,7 @@ static void check_ended(void *arg, enum status st)
     struct label_check *check = arg;
     struct frame_head head;
     bool has_head = check->len == FRAME_HEAD && frame_read_head(&head, check->head);
+
     if (!st && check->has_label && (!has_head || memcmp(head.id, check->id, OBJECT_ID_SIZE) != 0))
         check->why = "Cannot restore the encrypted object: " LABEL " belongs to other content";
     else if (!st && !check->has_label && has_head &&
@@ -148,6 +149,7 @@ static void check_ended(void *arg, enum status st)
         check->why = "Cannot restore the encrypted object: " LABEL " is missing. Copy it with its "
                      "metadata (rclone --metadata). To store these bytes as a plain object, use an "
                      "access key without the permission 'ciphertext'";
+
     check->sink->end(check->arg, check->why ? ST_BAD_REQUEST : st);
 }
 
@@ -157,6 +159,8 @@ static size_t check_data(void *arg, const char *data, size_t len)
     size_t wanted = MIN(len, FRAME_HEAD - check->len);
     bool is_gone = false;
     memcpy(check->head + check->len, data, wanted);
+
+    /* The sink may end the request, which frees `check`. */
     check->is_gone = &is_gone;
     size_t taken = check->sink->data(check->arg, data, len);
     if (!is_gone) {
