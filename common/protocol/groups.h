@@ -1,4 +1,4 @@
-/* The messages about groups of users; see larder-api(7), 'Groups'. */
+/* The messages about groups of users; see larder-api-details(7), 'Groups'. */
 #ifndef LARDER_COMMON_PROTOCOL_GROUPS_H
 #define LARDER_COMMON_PROTOCOL_GROUPS_H
 

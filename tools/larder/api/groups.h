@@ -1,4 +1,4 @@
-/* Sends changes of groups to a master (larder-api(7), 'Groups'). */
+/* Sends changes of groups to a master (larder-api-details(7), 'Groups'). */
 #ifndef LARDER_TOOLS_API_GROUPS_H
 #define LARDER_TOOLS_API_GROUPS_H
 
