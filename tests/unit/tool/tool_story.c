@@ -31,7 +31,7 @@ struct store {
     const char *volumes[6]; /* "silent" has been down since before the master started. */
     const char *zone;       /* The zone of the first machine. */
     const char *etcd;       /* Replaces "down" as the state of a member of etcd. */
-    bool restored, coded;
+    bool restored, coded, sole_master;
 };
 
 static struct json *parse(struct buf *text)
@@ -55,10 +55,12 @@ static struct json *status_of(const struct store *store)
     buf_addf(&text,
              "{'ready':true,'restored':%s,'problems':[%s],'survives':{'supervised':true,%s},"
              "'census':{'whole':"
-             "true,'counted':9,'copies':[2,0,7]},'cluster':{'address':'10.0.0.1:3000'},'"
-             "availability':{'mode':'cluster','machines':[",
+             "true,'counted':9,'copies':[2,0,7]},%s,'machines':[",
              store->restored ? "true" : "false", store->problems,
-             store->survives ? store->survives : "'known':true,'volumes':1,'disks':1");
+             store->survives ? store->survives : "'known':true,'volumes':1,'disks':1",
+             store->sole_master
+                 ? "'availability':{'mode':'single'"
+                 : "'cluster':{'address':'10.0.0.1:3000'},'availability':{'mode':'cluster'");
     for (int i = 0; i < 3; i++) {
         const char *master = store->masters[i], *etcd = store->etcd ? store->etcd : "down";
         buf_addf(
@@ -137,6 +139,17 @@ START_TEST(a_dead_machine)
                  "object has a replica; the store is serving, but it cannot lose another machine.|"
                  "Start 10.0.0.2, or see step 2 of 'Continue after losing two machines' in "
                  "larder-failover(7).");
+}
+END_TEST
+
+START_TEST(two_dead_machines_after_a_takeover)
+{
+    struct store store = {VOLUMES, .masters = {NULL, "down", "down"},
+                          .volumes = {[2] = "down", "down", "down", "down"}, .sole_master = true};
+    check(store, "store2 and store3 have been down since 10:41 UTC.|" SAFE
+                 ", but it stops if store1 fails.|Start store2 and store3, or run 'larder join' on "
+                 "a replacement; see 'Replace a machine' in larder-disks(7). To continue without "
+                 "them, see step 3 of 'Continue after losing two machines' in larder-failover(7).");
 }
 END_TEST
 
@@ -301,6 +314,7 @@ int main(void)
                                   a_full_disk,
                                   a_sick_leader,
                                   a_lost_quorum,
+                                  two_dead_machines_after_a_takeover,
                                   independent_problems_remain,
                                   coded_objects_may_need_the_old_disks,
                                   data_is_called_safe_only_if_it_is,

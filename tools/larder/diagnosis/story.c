@@ -257,6 +257,14 @@ static void tell_machine_down(struct story_item *item, const struct writer *writ
                                 "'Replace a machine' in larder-disks(7)");
     else
         buf_adds(&item->advice, ", or see 'Replace a machine' in larder-disks(7)");
+
+    /* A reconciled sole master without two of its machines has usually just taken over. */
+    const struct store_status *status = writer->outage.status;
+    bool is_reconciled_sole_master =
+        writer->supervised && !status->has_cluster && !status->restored;
+    if (is_reconciled_sole_master && outage_count(&writer->outage, CAUSE_MACHINE_DOWN) > 1)
+        buf_adds(&item->advice, ". To continue without them, see step 3 of 'Continue after losing "
+                                "two machines' in larder-failover(7)");
 }
 
 static void tell_server_down(struct story_item *item, const struct writer *writer)
