@@ -782,7 +782,7 @@ void client_why(const struct client *client, enum status st, struct buf *out)
             buf_adds(out, "; try again in a moment");
         else if (http == 503 && !client_refused(client, REFUSAL_SHARD_UNAVAILABLE) &&
                  !strstr(buf_text(&reason), "'larder status'"))
-            buf_adds(out, "; check the volumes with 'larder status'");
+            buf_adds(out, "; 'larder status' shows the cause");
     }
     const char *unknown = status_text(ST_OUTCOME_UNKNOWN);
     if (client->outcome_unknown && !strstr(buf_text(&reason), unknown))
