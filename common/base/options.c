@@ -404,6 +404,10 @@ static bool config_line(const struct option_program *program, char *line, const 
             return apply(program, option, where, "false", origin, number);
         option = NULL;
     }
+    if (!option && value && !subset && find_option(program, "store"))
+        return fail(program, where,
+                    "unknown option (see --help). If this file configures 'larder server', give "
+                    "--store DIR instead of --config");
     if (!option)
         return subset ||
                fail(program, where,

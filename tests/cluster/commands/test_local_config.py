@@ -51,6 +51,10 @@ class LocalConfig(ClusterTest):
         self.tool(*options, "put", key, **env)
         self.assertIn("there", self.tool("stat", key, *options, **env))
 
+    def test_the_file_of_a_server_is_refused_with_advice(self):
+        said = self.tool("status", "--master", self.cluster.url, "--config", "server.conf", status=2)
+        self.assertRegex(said, r"dir: unknown option .* give --store DIR instead of --config")
+
     @no_stalls  # After two seconds, the command tries the address on which the master listens.
     def test_master_conf(self):
         self.edit_master()
