@@ -45,6 +45,7 @@ void entry_add_op(struct buf *ops, const char *prefix, const char *key, size_t k
     size_t prefix_len = strlen(prefix);
     put_number(head, prefix_len + key_len, 4);
     put_number(head + 4, value ? value_len : OP_REMOVE, 4);
+
     buf_add(ops, head, sizeof head);
     buf_add(ops, prefix, prefix_len);
     buf_add(ops, key, key_len);
@@ -57,14 +58,17 @@ bool entry_next_op(const char **at, const char *end, struct entry_op *op)
     size_t left = (size_t)(end - *at);
     if (left < OP_HEAD)
         return false;
+
     op->key_len = get_number(*at, 4);
     op->value_len = get_number(*at + 4, 4);
     bool removes = op->value_len == OP_REMOVE;
     if (removes)
         op->value_len = 0;
+
     left -= OP_HEAD;
     if (op->key_len > left || op->value_len > left - op->key_len)
         return false;
+
     op->key = *at + OP_HEAD;
     op->value = removes ? NULL : op->key + op->key_len;
     *at = op->key + op->key_len + op->value_len;
@@ -76,16 +80,19 @@ static bool contains(const char *bytes, size_t len, const char *text)
     return memmem(bytes, len, text, strlen(text)) != NULL;
 }
 
-/* A record has spaces only around its words, and quotes inside a setting are escaped, so neither
- * text can occur by chance. */
+/* Searches the value for the setting of a versioned bucket, or for the version in a record. A
+ * record has spaces only around its words, and quotes inside a setting are escaped, so neither text
+ * can occur by chance. */
 bool entry_op_uses_versions(const struct entry_op *op)
 {
     struct version_parts parts;
     if (!op->value || op->key_len < 2)
         return false;
+
     if (op->key[0] != '/')
         return memcmp(op->key, INDEX_BUCKET, 2) == 0 &&
                contains(op->value, op->value_len, ",\"versioning\":");
+
     if (version_key_split(op->key, op->key_len, &parts))
         return parts.id.kind != VERSION_SIDECAR;
     return op->value_len && op->value[0] == 'L' && contains(op->value, op->value_len, " version ");
@@ -127,15 +134,19 @@ uint64_t entry_long_skip(const struct entry *entry)
     return decimal_parse_bytes(op.value, op.value_len, &last) && last > entry->first ? last : 0;
 }
 
+/* Returns the digit that follows the magic string. It depends on the features that the entry uses.
+ */
 static char format_of(const struct entry *entry)
 {
     if (entry_long_skip(entry))
         return '3';
+
     const char *at = entry->ops;
     struct entry_op op;
     unsigned marks = 0;
     while (entry->ops_len && entry_next_op(&at, entry->ops + entry->ops_len, &op))
         marks |= entry_op_marks(&op);
+
     if (marks & FORMAT_CLIENT_KEYS)
         return '5';
     if (marks & FORMAT_FRAGMENTS)
@@ -149,6 +160,7 @@ enum status entry_encode(struct buf *out, const struct entry *entry)
     unsigned char digest[MD5_SIZE];
     if (entry->ops_len > ENTRY_OPS_MAX)
         return ST_TOO_LARGE;
+
     memcpy(head + MAGIC, magic, sizeof magic);
     head[MAGIC + sizeof magic] = format_of(entry);
     put_number(head + FIRST, entry->first, 8);
@@ -156,10 +168,12 @@ enum status entry_encode(struct buf *out, const struct entry *entry)
     put_number(head + LENGTH, entry->ops_len, 4);
     put_number(head + TERM, entry->term, 8);
     memcpy(head + TOKEN, entry->token, ENTRY_TOKEN);
+
     enum status st = md5_pair(head, DIGEST, entry->ops, entry->ops_len, digest);
     if (st)
         return st;
     memcpy(head + DIGEST, digest, sizeof digest);
+
     buf_add(out, head, sizeof head);
     buf_add(out, entry->ops, entry->ops_len);
     return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
@@ -182,15 +196,22 @@ enum status entry_decode(struct entry *entry, const char *bytes, size_t len)
     if (len < ENTRY_HEADER || len > ENTRY_MAX || memcmp(bytes, magic, sizeof magic) != 0 ||
         get_number(bytes + LENGTH, 4) != len - ENTRY_HEADER)
         return ST_CORRUPT;
+
     entry->first = get_number(bytes + FIRST, 8);
     entry->count = (uint32_t)get_number(bytes + COUNT, 4);
     entry->term = get_number(bytes + TERM, 8);
     memcpy(entry->token, bytes + TOKEN, ENTRY_TOKEN);
     entry->ops = bytes + ENTRY_HEADER;
     entry->ops_len = len - ENTRY_HEADER;
+
     enum status st = md5_pair(bytes, DIGEST, entry->ops, entry->ops_len, digest);
     if (st)
         return st;
+
+    /*
+     * The digest must match, the sequence numbers must be valid, and the format's digit must be the
+     * one that the operations require.
+     */
     bool valid = memcmp(digest, bytes + DIGEST, sizeof digest) == 0 && entry->count &&
                  entry->first && entry->first <= UINT64_MAX - entry->count &&
                  operations_are_valid(entry) && bytes[MAGIC + sizeof magic] == format_of(entry);

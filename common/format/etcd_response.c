@@ -19,6 +19,7 @@ static bool parse_number(const struct json *object, const char *name, int64_t *t
         *to = json_int(value, 0);
         return !value || json_int(value, -1) == *to;
     }
+
     errno = 0;
     *to = strtoll(text, &end, 10);
     return *text && !*end && errno == 0;
@@ -34,9 +35,11 @@ static enum status parse_bytes(const struct json *object, const char *name, char
     *len = 0;
     if (value && !text)
         return ST_PEER;
+
     *to = malloc(text_len / 4 * 3 + 1);
     if (!*to)
         return ST_NO_MEMORY;
+
     long n = text_len ? base64_decode(*to, text_len / 4 * 3, text, text_len) : 0;
     *len = n > 0 ? (size_t)n : 0;
     (*to)[*len] = 0;
@@ -52,6 +55,7 @@ static enum status parse_kv(struct etcd_kv *kv, const struct json *json)
         st = parse_bytes(json, "value", &kv->value, &kv->value_len);
     if (st)
         return st;
+
     bool valid = kv->key_len && parse_number(json, "create_revision", &kv->create_revision) &&
                  parse_number(json, "mod_revision", &kv->mod_revision) &&
                  parse_number(json, "lease", &kv->lease);
@@ -66,10 +70,12 @@ static enum status parse_range(struct etcd_response *response, const struct json
     response->more = response->more || json_bool(json_member(range, "more"), false);
     if (!count)
         return ST_OK;
+
     struct etcd_kv *all = realloc(response->kvs, (response->count + count) * sizeof *all);
     if (!all)
         return ST_NO_MEMORY;
     response->kvs = all;
+
     for (size_t i = 0; i < count; i++) {
         struct etcd_kv *kv = &all[response->count++];
         memset(kv, 0, sizeof *kv);
@@ -97,6 +103,7 @@ static void parse_error(struct etcd_response *response, const struct json *json)
     const char *text = json_text(json_member(from, "message"));
     if (!text)
         text = json_text(error);
+
     int64_t code = json_int(json_member(from, "code"), json_int(json_member(from, "grpc_code"), 0));
     response->code = code > 0 && code <= ETCD_CODE_MAX ? (int)code : ETCD_UNKNOWN;
     (void)snprintf(response->message, sizeof response->message, "%s",
@@ -114,6 +121,7 @@ static enum status parse_result(struct etcd_response *response, const struct jso
         st = parse_range(response, json_member(json_item(responses, i), "response_range"));
     if (st)
         return st;
+
     response->cluster_id = strtoull(string_member(header, "cluster_id"), NULL, 10);
     response->succeeded = json_bool(json_member(json, "succeeded"), false);
     bool valid = header && parse_number(header, "revision", &response->revision) &&
@@ -126,6 +134,7 @@ enum status etcd_response_parse(struct etcd_response *response, const char *text
 {
     memset(response, 0, sizeof *response);
     SCOPED_JSON *json = json_parse(text, len, NULL);
+
     /* The gateway wraps the responses of gRPC streams in "result". */
     const struct json *inner = json_member(json, "result");
     if (!is_error(json))

@@ -17,6 +17,7 @@ static bool read_field(const char **at, size_t digits, const char *separators, i
     if (!decimal_parse_bytes(*at, digits, &number) || number > (uint64_t)max ||
         (*separators && !strspn(*at + digits, separators)))
         return false;
+
     *at += digits + (*separators != 0);
     *to = (int)number;
     return true;
@@ -30,11 +31,13 @@ static bool read_zone(const char *at, int64_t *seconds)
         return true;
     if (sign == 'Z' || sign == 'z')
         return !*at;
+
     if ((sign != '+' && sign != '-') || !read_field(&at, 2, "", 23, &hours))
         return false;
     at += *at == ':';
     if (!read_field(&at, 2, "", 59, &minutes))
         return false;
+
     *seconds = (int64_t)(hours * 60 + minutes) * (sign == '-' ? -60 : 60);
     return !*at;
 }
@@ -43,12 +46,15 @@ bool iso_time_parse(const char *text, uint64_t *ms)
 {
     struct tm tm = {0};
     int64_t fraction = 0, offset = 0;
+
     if (!read_field(&text, 4, "-", 9999, &tm.tm_year) ||
         !read_field(&text, 2, "-", 12, &tm.tm_mon) ||
         !read_field(&text, 2, "Tt", 31, &tm.tm_mday) ||
         !read_field(&text, 2, ":", 23, &tm.tm_hour) || !read_field(&text, 2, ":", 59, &tm.tm_min) ||
         !read_field(&text, 2, "", 59, &tm.tm_sec))
         return false;
+
+    /* Only the first three digits of a fraction count, which give the milliseconds. */
     if (*text == '.') {
         size_t digits = strspn(++text, "0123456789");
         if (!digits)
@@ -57,8 +63,10 @@ bool iso_time_parse(const char *text, uint64_t *ms)
             fraction = fraction * 10 + (i < digits ? text[i] - '0' : 0);
         text += digits;
     }
+
     if (!tm.tm_mon || !read_zone(text, &offset))
         return false;
+
     int day = tm.tm_mday;
     tm.tm_year -= 1900;
     tm.tm_mon--;
@@ -66,6 +74,7 @@ bool iso_time_parse(const char *text, uint64_t *ms)
     /* timegm() changes the day if the month does not have it. */
     if (tm.tm_mday != day || when < 0 || when > END_OF_YEAR_9999_MS)
         return false;
+
     *ms = (uint64_t)when;
     return true;
 }
@@ -75,6 +84,7 @@ const char *iso_time_text(uint64_t ms, char text[ISO_TIME_TEXT])
     struct tm tm = {0};
     time_t when = (time_t)((ms < END_OF_YEAR_9999_MS ? ms : END_OF_YEAR_9999_MS) / 1000);
     (void)gmtime_r(&when, &tm);
+
     size_t len = strftime(text, ISO_TIME_TEXT, "%Y-%m-%dT%H:%M:%S", &tm);
     (void)snprintf(text + len, ISO_TIME_TEXT - len, ".%03uZ", (unsigned)(ms % 1000));
     return text;

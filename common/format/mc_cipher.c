@@ -1,8 +1,9 @@
 /*
- * Implements mc_cipher.h. The fragments of a message are numbered from 1. The IV of a fragment is
- * the nonce, followed by its number in little-endian order. Its associated data is a byte that
- * marks the last fragment, followed by the tag of an empty fragment 0, which has no associated data
- * and is not sent.
+ * Encrypts and decrypts the bodies in MinIO's admin API (mc_cipher.h).
+ *
+ * The fragments of a message are numbered from 1. The IV of a fragment is the nonce, followed by
+ * its number in little-endian order. Its associated data is a byte that marks the last fragment,
+ * followed by the tag of an empty fragment 0, which has no associated data and is not sent.
  */
 #include "common/format/mc_cipher.h"
 
@@ -35,6 +36,7 @@ bool mc_key_derive(struct mc_key *key, const char *password)
     if (key->suite == MC_PBKDF2_AES)
         return PKCS5_PBKDF2_HMAC(password, -1, key->salt, MC_SALT_SIZE, PBKDF2_ROUNDS, EVP_sha256(),
                                  MC_KEY_SIZE, key->bytes) == 1;
+
     /* Use argon2id_ctx(), because argon2id_hash_raw() would start a thread for each lane. */
     argon2_context context = {.out = key->bytes,
                               .outlen = MC_KEY_SIZE,
@@ -92,15 +94,18 @@ bool mc_encrypt(const struct mc_key *key, const struct buf *text, struct buf *ou
     unsigned char nonce[NONCE_SIZE];
     if (RAND_bytes(nonce, NONCE_SIZE) != 1 || !begin(&stream, key, nonce))
         return false;
+
     buf_add(out, key->salt, MC_SALT_SIZE);
     buf_addc(out, (char)key->suite);
     buf_add(out, nonce, NONCE_SIZE);
+
     for (size_t at = 0; stream.associated[0] != LAST_MARK; at += MC_FRAGMENT) {
         size_t len = text->len - at;
         if (len > MC_FRAGMENT)
             len = MC_FRAGMENT;
         else
             stream.associated[0] = LAST_MARK;
+
         char *to = buf_extend(out, len + TAG_SIZE);
         if (!to || !convert(&stream, true, buf_text(text) + at, len, to, to + len))
             return false;
@@ -113,6 +118,7 @@ bool mc_decrypt(const struct mc_key *key, const struct buf *message, struct buf 
     struct stream stream;
     if (message->len < HEADER_SIZE || !begin(&stream, key, message->data + NONCE_AT))
         return false;
+
     for (size_t at = HEADER_SIZE; stream.associated[0] != LAST_MARK; at += MC_FRAGMENT + TAG_SIZE) {
         if (message->len - at < TAG_SIZE)
             return false;
@@ -121,6 +127,7 @@ bool mc_decrypt(const struct mc_key *key, const struct buf *message, struct buf 
             len = MC_FRAGMENT;
         else
             stream.associated[0] = LAST_MARK;
+
         char *from = message->data + at, *to = buf_extend(out, len);
         if (!to || !convert(&stream, false, from, len, to, from + len))
             return false;
@@ -128,6 +135,7 @@ bool mc_decrypt(const struct mc_key *key, const struct buf *message, struct buf 
     return true;
 }
 
+/* Decrypts the fragment that has been collected, and passes its text to `write`. */
 static bool pass_fragment(struct mc_download *download, unsigned char mark)
 {
     const size_t header_size = 1 + MC_KEY_SIZE;
@@ -138,6 +146,7 @@ static bool pass_fragment(struct mc_download *download, unsigned char mark)
     if (download->len < header_size + TAG_SIZE || download->bytes[0] != 1 ||
         download->fragments == UINT32_MAX || !begin(&stream, &key, nonce))
         return false;
+
     char *text = download->bytes + header_size;
     size_t len = download->len - header_size - TAG_SIZE;
     stream.number = ++download->fragments;
@@ -152,6 +161,7 @@ bool mc_download_add(struct mc_download *download, const char *data, size_t len)
     for (size_t taken; len; data += taken, len -= taken) {
         if (download->len == sizeof download->bytes && !pass_fragment(download, 0))
             return false;
+
         size_t room = sizeof download->bytes - download->len;
         taken = len < room ? len : room;
         memcpy(download->bytes + download->len, data, taken);

@@ -37,6 +37,7 @@ void notification_entry_encode(struct buf *out, const struct notification_entry 
     buf_addc(out, ' ');
     key_encode(out, entry->key, strlen(entry->key));
     buf_addc(out, '\n');
+
     if (entry->least_sequencer)
         buf_addf(out, SEQUENCER "%" PRIu64 "\n", entry->least_sequencer);
     for (const char *line = entry->headers, *end; (end = strchr(line, '\n')); line = end + 1)
@@ -51,10 +52,12 @@ bool notification_entry_decode(struct notification_entry *entry, char *text)
     for (size_t i = 0; i < FIELDS; i++)
         if (!(fields[i] = strsep(&line, " ")))
             return false;
+
     uint64_t least_sequencer = 0;
     if (text && !strncmp(text, SEQUENCER, strlen(SEQUENCER)) &&
         !decimal_parse(strsep(&text, "\n") + strlen(SEQUENCER), &least_sequencer))
         return false;
+
     *entry = (struct notification_entry){.event = fields[EVENT],
                                          .etag = fields[ETAG],
                                          .version = fields[VERSION],
@@ -96,6 +99,7 @@ static void put_metadata(struct buf *out, const char *headers)
     SCOPED_BUF copy = BUF_INIT;
     const char *name, *value, *type = META_TYPE_DEFAULT;
     buf_adds(&copy, headers);
+
     json_open_object(out, "userMetadata");
     for (char *lines = copy.data; lines && stored_headers_next(&lines, &name, &value);) {
         if (!strcmp(name, TYPE_HEADER)) {
@@ -105,6 +109,7 @@ static void put_metadata(struct buf *out, const char *headers)
             json_put_text(out, name, value);
         }
     }
+
     json_put_text(out, "content-type", type);
     json_close_object(out);
     json_put_text(out, "contentType", type);
@@ -140,18 +145,21 @@ static void put_request(struct buf *out, uint64_t time_ms, const char *sequencer
 {
     char id[2 * HEX_DIGITS + 1];
     (void)snprintf(id, sizeof id, "%" PRIX64 "%s", time_ms, sequencer);
+
     put_identity(out, "userIdentity");
     json_open_object(out, "requestParameters");
     json_put_text(out, "principalId", "");
     json_put_text(out, "region", "");
     json_put_text(out, "sourceIPAddress", NO_ADDRESS);
     json_close_object(out);
+
     json_open_object(out, "responseElements");
     json_put_text(out, "x-amz-request-id", id);
     json_put_text(out, "x-amz-id-2", "");
     json_put_text(out, "x-minio-deployment-id", "");
     json_put_text(out, "x-minio-origin-endpoint", "");
     json_close_object(out);
+
     json_open_object(out, "source");
     json_put_text(out, "host", NO_ADDRESS);
     json_put_text(out, "port", "");
@@ -164,6 +172,7 @@ static void put_bucket(struct buf *out, const char *name, size_t len)
     SCOPED_BUF arn = BUF_INIT;
     buf_adds(&arn, "arn:aws:s3:::");
     buf_add(&arn, name, len);
+
     json_open_object(out, "bucket");
     json_put_bytes(out, "name", name, len);
     put_identity(out, "ownerIdentity");
@@ -180,9 +189,11 @@ void notification_entry_json(struct buf *out, const struct notification_entry *e
     char time[ISO_TIME_TEXT], sequencer[HEX_DIGITS + 1];
     (void)snprintf(sequencer, sizeof sequencer, "%016" PRIX64,
                    number > entry->least_sequencer ? number : entry->least_sequencer);
+
     json_begin(out);
     json_put_text(out, "EventName", entry->event);
     json_put_text(out, "Key", bucket);
+
     json_open_array(out, "Records");
     json_open_object(out, NULL);
     json_put_text(out, "eventVersion", "2.0");
@@ -191,12 +202,14 @@ void notification_entry_json(struct buf *out, const struct notification_entry *e
     json_put_text(out, "eventTime", iso_time_text(entry->time_ms, time));
     json_put_text(out, "eventName", entry->event);
     put_request(out, entry->time_ms, sequencer);
+
     json_open_object(out, "s3");
     json_put_text(out, "s3SchemaVersion", "1.0");
     json_put_text(out, "configurationId", entry->rule);
     put_bucket(out, bucket, bucket_len);
     put_object(out, entry, bucket + bucket_len + 1, sequencer);
     json_close_object(out);
+
     json_close_object(out);
     json_close_array(out);
     json_close_object(out);

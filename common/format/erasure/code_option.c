@@ -31,16 +31,19 @@ const char *code_option_parse(const char *text, struct code *code)
         *code = NO_CODE;
         return NULL;
     }
+
     if (!strncasecmp(text, "EC:", 3))
         return "MinIO's notation does not give the number of data fragments";
     if (!next_number(&text, &data) || *text++ != '+' || !next_number(&text, &parity) || *text)
         return "it must be two numbers with a '+' between them";
+
     if (data < CODE_DATA_MIN || data > CODE_DATA_MAX)
         return "the number of data fragments must be from 2 to 8";
     if (parity < 1 || parity > CODE_PARITY_MAX)
         return "the number of parity fragments must be from 1 to 4";
     if (parity > data)
         return "there cannot be more parity fragments than data fragments";
+
     *code = (struct code){(uint8_t)data, (uint8_t)parity};
     return NULL;
 }

@@ -17,6 +17,7 @@ uint64_t form_next(const struct label *labels, size_t count, uint64_t *files, st
     size_t first = *files ? (size_t)__builtin_ctzll(*files) : count;
     if (first >= count)
         return 0;
+
     *code = labels[first].code;
     uint64_t form = *files & form_files(labels, count, *code);
     *files &= ~form;
@@ -29,6 +30,8 @@ unsigned form_count(const struct label *labels, size_t count, uint64_t files, st
     files &= form_files(labels, count, code);
     for (size_t i = 0; i < count; i++)
         numbers |= (files >> i & 1) << labels[i].number;
+
+    /* Every replica counts, but fragments with the same number count only once. */
     return (unsigned)__builtin_popcountll(code.data ? numbers : files);
 }
 

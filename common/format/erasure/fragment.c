@@ -44,6 +44,8 @@ bool label_parse(const char *text, size_t len, struct label *label)
         *label = REPLICA_LABEL;
         return true;
     }
+
+    /* A fragment's label is its number, "of" and its code, as in "3of4+2". */
     if (len <= 2 + CODE_LEN)
         return false;
     size_t digits = len - 2 - CODE_LEN;
@@ -52,6 +54,7 @@ bool label_parse(const char *text, size_t len, struct label *label)
     if (!parse_number(text, digits, &number) || memcmp(text + digits, "of", 2) != 0 ||
         !code_parse(text + digits + 2, CODE_LEN, &code) || !number || number > code_fragments(code))
         return false;
+
     *label = (struct label){code, (uint8_t)number};
     return true;
 }
@@ -61,6 +64,7 @@ const char *label_text(struct label label, char text[LABEL_TEXT])
     assert(label.number <= code_fragments(label.code));
     if (!label_is_fragment(label))
         return memcpy(text, replica_word, LABEL_TEXT);
+
     int len = snprintf(text, LABEL_TEXT, "%uof", label.number);
     code_text(label.code, text + len);
     return text;
@@ -76,9 +80,12 @@ uint64_t label_file_size(struct label label, uint64_t object_size)
 {
     if (!label_is_fragment(label))
         return object_size;
+
     uint64_t width = fragment_width(label.code, object_size);
     if (label.number > label.code.data)
         return width;
+
+    /* The object may end inside a data fragment, or before it. */
     uint64_t start = (label.number - 1U) * width;
     uint64_t rest = object_size > start ? object_size - start : 0;
     return rest < width ? rest : width;
@@ -95,6 +102,8 @@ bool manifest_parse(const char *text, size_t len, struct manifest *manifest)
     *manifest = (struct manifest){0};
     if (len <= CODE_LEN || !code_parse(text, CODE_LEN, &manifest->code) || text[CODE_LEN] != ':')
         return false;
+
+    /* The text ends with the MD5s of the object and of each fragment. The size precedes them. */
     size_t count = code_fragments(manifest->code), md5s_len = (1 + count) * (1 + MD5_HEX);
     if (len <= CODE_LEN + 1 + md5s_len)
         return false;

@@ -26,12 +26,15 @@ bool gather_describe_replicas(const char md5[MD5_HEX + 1], uint64_t size, struct
 void gather_plan_add(struct gather_plan *plan, unsigned number, const char *address, size_t len)
 {
     assert(number >= 1 && number <= FRAGMENTS_MAX);
+
+    /* Sources that repeat a fragment must leave space for one source of every fragment. */
     unsigned numbers = 1U << number;
     for (size_t i = 0; i < plan->count; i++)
         numbers |= 1U << plan->sources[i].number;
     size_t repeats = plan->count + 1 - (size_t)__builtin_popcount(numbers);
     if (len >= GATHER_ADDRESS_SIZE || repeats > GATHER_SOURCES_MAX - FRAGMENTS_MAX)
         return;
+
     struct gather_source *source = &plan->sources[plan->count++];
     source->number = number;
     memcpy(source->address, address, len);
@@ -44,12 +47,14 @@ void gather_plan_put(struct buf *url, const struct gather_plan *plan)
     url_put_uint(url, GATHER_PARAMETER, manifest->code.data);
     buf_addf(url, "-%u-%" PRIu64, manifest->code.parity, manifest->size);
     url_put_text(url, "md5", manifest->md5);
+
     for (size_t i = 0; i < plan->count; i++) {
         const struct gather_source *source = &plan->sources[i];
         url_put_uint(url, "from", source->number);
         buf_addf(url, "-%s-", manifest->fragments[source->number - 1]);
         key_encode(url, source->address, strlen(source->address));
     }
+
     if (plan->goal == GATHER_FRAGMENT)
         url_put_uint(url, "fragment", plan->fragment);
     else if (plan->goal == GATHER_PROOF)
@@ -66,6 +71,8 @@ static bool parse_object(const char *query, size_t len, struct manifest *manifes
     if (key_query(query, len, GATHER_PARAMETER, text, sizeof text) < (long)sizeof "K-M-" ||
         text[1] != '-' || text[3] != '-')
         return false;
+
+    /* Turn "K-M" into the usual spelling of a code. "1+0" stands for replicas. */
     text[1] = '+';
     manifest->code = REPLICAS_AS_CODE;
     return (!memcmp(text, "1+0", 3) || code_parse(text, 3, &manifest->code)) &&
@@ -85,6 +92,7 @@ static bool is_address(const char *text, size_t len)
     return len > 0 && len < GATHER_ADDRESS_SIZE && text[0] != '/';
 }
 
+/* Parses "NUMBER-MD5-ADDRESS", and adds that source to the plan. */
 static bool parse_source(const struct parameter *from, struct gather_plan *plan)
 {
     char text[sizeof "12--" + MD5_HEX + GATHER_ADDRESS_SIZE] = "", md5[MD5_HEX + 1];
@@ -95,11 +103,13 @@ static bool parse_source(const struct parameter *from, struct gather_plan *plan)
         number > code_fragments(plan->manifest.code) || text + len - at < MD5_HEX + 2 ||
         at[0] != '-' || !hex_copy(md5, at + 1, MD5_HEX) || at[MD5_HEX + 1] != '-')
         return false;
+
     at += MD5_HEX + 2;
     char *known = plan->manifest.fragments[number - 1];
     size_t address_len = (size_t)(text + len - at), count = plan->count;
     if (!is_address(at, address_len) || (known[0] && strcmp(known, md5) != 0))
         return false;
+
     memcpy(known, md5, sizeof md5);
     gather_plan_add(plan, (unsigned)number, at, address_len);
     return plan->count > count;
@@ -110,10 +120,12 @@ static bool parse_goal(const struct parameter *goal, struct gather_plan *plan)
     uint64_t number;
     if (plan->goal != GATHER_OBJECT || code_equal(plan->manifest.code, REPLICAS_AS_CODE))
         return false;
+
     if (text_equals(goal->name, goal->name_len, "proof")) {
         plan->goal = GATHER_PROOF;
         return true;
     }
+
     if (!decimal_parse_bytes(goal->value, goal->value_len, &number))
         return false;
     plan->goal = GATHER_FRAGMENT;
@@ -134,6 +146,7 @@ bool gather_plan_parse(const char *query, size_t len, struct gather_plan *plan)
     struct parameter parameter;
     memset(plan, 0, sizeof *plan);
     bool ok = parse_object(query, len, &plan->manifest);
+
     for (size_t at = 0; ok && query_next(query, len, &at, &parameter);) {
         if (text_equals(parameter.name, parameter.name_len, "from"))
             ok = parse_source(&parameter, plan);
@@ -143,6 +156,7 @@ bool gather_plan_parse(const char *query, size_t len, struct gather_plan *plan)
         else if (text_equals(parameter.name, parameter.name_len, "vote"))
             ok = parse_vote(&parameter, plan);
     }
+
     bool has_one_piece =
         plan->goal == GATHER_FRAGMENT || code_equal(plan->manifest.code, REPLICAS_AS_CODE);
     return ok && (!plan->vote || has_one_piece);
@@ -153,5 +167,6 @@ bool gather_proof_parse(const char *body, size_t len, char md5[MD5_HEX + 1])
     size_t at = 0;
     while (at < len && body[at] == '\n')
         at++;
+
     return len - at == MD5_HEX + 1 && body[len - 1] == '\n' && hex_copy(md5, body + at, MD5_HEX);
 }

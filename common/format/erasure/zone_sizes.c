@@ -18,9 +18,11 @@ unsigned zone_sizes_redundancy(const struct zone_sizes *sizes, struct code code)
 {
     unsigned in_zone[FRAGMENTS_MAX] = {0}, left = code_fragments(code), zones = 0;
     assert(code.data && left <= FRAGMENTS_MAX);
+
     for (unsigned round = 0; round < FRAGMENTS_MAX; round++)
         for (unsigned zone = 0; zone < sizes->above[round] && left; zone++, left--)
             in_zone[zone]++;
+
     for (unsigned lost = 0; !left && lost <= code.parity; zones++)
         lost += in_zone[zones];
     return zones;
@@ -63,6 +65,7 @@ bool zone_sizes_lack(const struct zone_sizes *left, const struct zone_sizes *all
     unsigned zones = zone_sizes_redundancy(left, code);
     if (zones > 1 || (zones && zone_sizes_redundancy(all, code) == 1))
         return false;
+
     buf_addf(why, "the erasure code %s needs %u volumes, ", code_text(code, text),
              code_fragments(code));
     if (zones)

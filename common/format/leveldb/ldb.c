@@ -122,6 +122,7 @@ static void set_limits(void)
     int limit = TABLES_MAX;
     if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur / TABLES_PART < TABLES_MAX)
         limit = (int)(files.rlim_cur / TABLES_PART);
+
     ldb_limit_mappings(0);
     ldb_limit_descriptors(limit);
 }
@@ -153,6 +154,7 @@ static enum status convert_error(char *text, char **error)
         *error = NULL;
     if (!text)
         return ST_OK;
+
     enum status st = status_of_text(text);
     if (error)
         *error = strdup(text);
@@ -172,9 +174,11 @@ static void set_options(struct ldb *db, const struct ldb_options *options)
     db->write = leveldb_writeoptions_create();
     db->write_sync = leveldb_writeoptions_create();
     db->cache = leveldb_cache_create_lru(cache);
+
     /* With 10 bits per key, only about 1% of the lookups of a missing key read the disk (see
      * "Filters" in LevelDB's doc/index.md). Every PUT of a new key makes such a lookup. */
     db->filter = leveldb_filterpolicy_create_bloom(10);
+
     leveldb_options_set_create_if_missing(db->options, options->create);
     leveldb_options_set_error_if_exists(db->options, options->exclusive);
     leveldb_options_set_paranoid_checks(db->options, 1);
@@ -185,6 +189,7 @@ static void set_options(struct ldb *db, const struct ldb_options *options)
     leveldb_options_set_max_open_files(db->options, TABLES_MAX);
     leveldb_options_set_block_size(db->options, BLOCK_BYTES);
     leveldb_options_set_compression(db->options, leveldb_snappy_compression);
+
     leveldb_readoptions_set_verify_checksums(db->read, 1);
     leveldb_readoptions_set_verify_checksums(db->read_once, 1);
     leveldb_readoptions_set_fill_cache(db->read_once, 0);
@@ -221,9 +226,11 @@ static enum status lock(struct ldb *db, const char *path, char **error)
     char *name = NULL;
     if (asprintf(&name, "%s/LOCK", path) < 0)
         return ST_NO_MEMORY;
+
     bool exists = mkdir(path, 0755) == 0 || errno == EEXIST; /* LevelDB would create it, too. */
     db->lock = exists ? open(name, O_RDWR | O_CREAT | O_CLOEXEC, 0644) : -1;
     enum status st = db->lock < 0 ? status_of_errno(errno) : ldb_lock(db->lock);
+
     const char *why =
         st == ST_LOCKED ? "another larder or minikeyvalue process holds the lock" : strerror(errno);
     if (st && error && asprintf(error, "IO error: lock %s: %s", name, why) < 0)
@@ -238,6 +245,7 @@ static enum status open_without_signals(struct ldb *db, char **error)
 {
     char *text = NULL;
     sigset_t all, before;
+
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
     db->db = leveldb_open(db->options, db->path, &text);
@@ -251,15 +259,18 @@ enum status ldb_open(struct ldb **to, const char *path, const struct ldb_options
     *to = NULL;
     if (error)
         *error = NULL;
+
     struct ldb *db = calloc(1, sizeof *db);
     if (!db)
         return ST_NO_MEMORY;
     db->lock = -1;
     (void)pthread_once(&limits_once, set_limits);
     set_options(db, options);
+
     db->gaps = ldb_gaps_new();
     db->path = strdup(path);
     enum status st = db->gaps && db->path ? lock(db, path, error) : ST_NO_MEMORY;
+
     /* The logs must be checked first, because leveldb_open() replays them and then deletes them,
      * together with any records that it has dropped. */
     if (!st)
@@ -270,6 +281,7 @@ enum status ldb_open(struct ldb **to, const char *path, const struct ldb_options
         ldb_close(db);
         return st;
     }
+
     *to = db;
     return ST_OK;
 }
@@ -280,8 +292,10 @@ void ldb_close(struct ldb *db)
 {
     if (!db)
         return;
+
     if (db->db)
         leveldb_close(db->db);
+
     leveldb_writeoptions_destroy(db->write_sync);
     leveldb_writeoptions_destroy(db->write);
     leveldb_readoptions_destroy(db->read_once);
@@ -289,6 +303,7 @@ void ldb_close(struct ldb *db)
     leveldb_options_destroy(db->options);
     leveldb_filterpolicy_destroy(db->filter);
     leveldb_cache_destroy(db->cache);
+
     ldb_gaps_free(db->gaps);
     free(db->path);
     if (db->lock >= 0)
@@ -308,6 +323,7 @@ static enum status get(struct ldb *db, const leveldb_readoptions_t *read_options
         return st;
     if (!value)
         return ST_NOT_FOUND;
+
     buf_add(out, value, len);
     leveldb_free(value);
     return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
@@ -388,10 +404,13 @@ enum status ldb_write(struct ldb *db, struct ldb_batch *batch, bool sync, char *
     /* The fault tests can turn on a deliberate bug that omits the sync (planted.h). The bug is in
      * this function because every change of the index passes through it. */
     bool synced = sync && !planted("skip-index-sync");
+
     bool has_gaps = ldb_gaps_begin_write(db->gaps);
     if (has_gaps)
         leveldb_writebatch_iterate(unwrap_batch(batch), db->gaps, note_put, ignore_delete);
+
     leveldb_write(db->db, synced ? db->write_sync : db->write, unwrap_batch(batch), &text);
+
     /* The puts are repeated, because a batch may delete a key and then store it. */
     if (has_gaps && !text)
         leveldb_writebatch_iterate(unwrap_batch(batch), db->gaps, note_put, note_deleted);
@@ -406,6 +425,7 @@ static enum status sync_log(int dir_fd, const char *name)
     int fd = openat(dir_fd, name, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return errno == ENOENT ? ST_OK : status_of_errno(errno);
+
     bool failed = fstat(fd, &info) || (info.st_size && fdatasync(fd));
     enum status st = failed ? status_of_errno(errno) : ST_OK;
     (void)close(fd);
@@ -418,11 +438,13 @@ static enum status sync_logs(const char *path)
     DIR *dir = opendir(path);
     if (!dir)
         return status_of_errno(errno);
+
     for (const struct dirent *entry; !st && (entry = readdir(dir));) {
         const char *suffix = strrchr(entry->d_name, '.');
         if (suffix && strcmp(suffix, ".log") == 0)
             st = sync_log(dirfd(dir), entry->d_name);
     }
+
     if (!st && fsync(dirfd(dir))) /* LevelDB does not sync the name of a new log. */
         st = status_of_errno(errno);
     (void)closedir(dir);
@@ -455,6 +477,7 @@ struct ldb_snapshot *ldb_snapshot_new(struct ldb *db)
     struct ldb_snapshot *snapshot = malloc(sizeof *snapshot);
     if (!snapshot)
         return NULL;
+
     snapshot->db = db;
     snapshot->horizon = ldb_gaps_horizon(db->gaps);
     snapshot->snapshot = leveldb_create_snapshot(db->db);
@@ -475,14 +498,17 @@ static struct ldb_iter *make_iter(struct ldb *db, const struct ldb_snapshot *sna
     struct ldb_iter *iter = calloc(1, sizeof *iter);
     if (!iter)
         return NULL;
+
     iter->gaps = db->gaps;
     iter->horizon = snapshot ? snapshot->horizon : ldb_gaps_horizon(db->gaps);
+
     leveldb_readoptions_t *read = leveldb_readoptions_create();
     leveldb_readoptions_set_verify_checksums(read, 1);
     /* A long scan must not evict the blocks that point reads have cached. */
     leveldb_readoptions_set_fill_cache(read, 0);
     if (snapshot)
         leveldb_readoptions_set_snapshot(read, snapshot->snapshot);
+
     iter->iter = leveldb_create_iterator(db->db, read);
     leveldb_readoptions_destroy(read); /* The iterator has its own copy. */
     return iter;
@@ -532,6 +558,7 @@ static void end_step(struct ldb_iter *iter)
     uint64_t weight = (iter->stepped_us - began_us) / SLOW_STEP_US;
     if (!weight || !buf_ok(&iter->from) || ldb_iter_status(iter))
         return;
+
     size_t len = 1;
     const char *to = ldb_iter_valid(iter) ? ldb_iter_key(iter, &len) : "\xff";
     ldb_gaps_report(iter->gaps, iter->horizon, &iter->from, to, len, weight);
@@ -542,6 +569,7 @@ void ldb_iter_seek(struct ldb_iter *iter, const void *key, size_t key_len)
     iter->stepped_us = now_us();
     buf_clear(&iter->from);
     buf_add(&iter->from, key, key_len);
+
     if (!skip_gap(iter))
         leveldb_iter_seek(iter->iter, key, key_len);
     end_step(iter);
@@ -561,6 +589,7 @@ void ldb_iter_next(struct ldb_iter *iter)
     buf_clear(from);
     buf_add(from, key, len);
     buf_addc(from, '\0');
+
     bool near_gap = gap->len && key_order(buf_text(from), from->len, gap->data, gap->len) >= 0;
     if (!near_gap || !skip_gap(iter))
         leveldb_iter_next(iter->iter);
@@ -590,6 +619,7 @@ enum status ldb_destroy(const char *path)
 {
     char *text = NULL;
     (void)pthread_once(&limits_once, set_limits);
+
     leveldb_options_t *options = leveldb_options_create();
     leveldb_destroy_db(options, path, &text);
     leveldb_options_destroy(options);

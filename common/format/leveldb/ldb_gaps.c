@@ -1,4 +1,6 @@
 /*
+ * Finds the gaps of a database (ldb_gaps.h), and keeps them up to date as keys are written.
+ *
  * An iterator does not see later writes, so one report cannot prove that a range is still empty.
  * The range first becomes a *candidate*, from which every later write removes the keys that it
  * stores. A second iterator, which sees all earlier writes, then confirms what is left. That also
@@ -28,8 +30,8 @@ struct gap {
     /* The most pieces into which writes may split the gap. Skipping each piece costs a seek, and
      * this limit keeps all those seeks cheaper than stepping through the gap. */
     uint64_t weight;
-    uint64_t
-        tick; /* When the gap last grew. It is valid for iterators with at least this horizon. */
+    /* When the gap last grew. It is valid for iterators with at least this horizon. */
+    uint64_t tick;
     char bytes[];
 };
 
@@ -131,6 +133,8 @@ static void add(struct gap_set *set, struct bound from, struct bound to, uint64_
         return;
     if (set->count == GAPS_MAX)
         forget_oldest(set);
+
+    /* Widen the range to include every gap that it touches. */
     size_t first = find(set, from);
     first -= follows_gap_ending_at(set, first, from);
     size_t end = first;
@@ -139,11 +143,14 @@ static void add(struct gap_set *set, struct bound from, struct bound to, uint64_
         to = higher_of(to, set->list[end]->to);
         weight += set->list[end]->weight;
     }
+
     struct gap *gap = malloc(sizeof *gap + from.len + to.len);
     if (!gap)
         return;
     *gap = (struct gap){{gap->bytes, from.len}, {gap->bytes + from.len, to.len}, weight, tick};
     memcpy(mempcpy(gap->bytes, from.bytes, from.len), to.bytes, to.len);
+
+    /* The new gap replaces the gaps that it includes. */
     for (size_t i = first; i < end; i++)
         free(set->list[i]);
     memmove((void *)&set->list[first + 1], (void *)&set->list[end],
@@ -163,18 +170,21 @@ static bool key_after(struct ldb_gaps *gaps, struct bound key, struct bound *aft
     return buf_ok(&gaps->scratch);
 }
 
-/* The upper piece always survives, because keys are often written in ascending order. */
+/* Takes a key out of the gap that contains it, and divides the gap's weight between the two pieces.
+ * The upper piece always survives, because keys are often written in ascending order. */
 static void split(struct ldb_gaps *gaps, struct gap_set *set, struct bound key)
 {
     size_t i = find(set, key);
     if (!starts_by(set, i, key))
         return;
+
     struct gap *gap = take(set, i);
     struct bound after;
     bool has_upper = key_after(gaps, key, &after) && compare(after, gap->to) < 0;
     uint64_t lower_weight = has_upper ? gap->weight / 2 : gap->weight;
     if (compare(gap->from, key) == 0)
         lower_weight = 0;
+
     if (lower_weight)
         add(set, gap->from, key, lower_weight, gap->tick);
     if (has_upper)
@@ -183,12 +193,14 @@ static void split(struct ldb_gaps *gaps, struct gap_set *set, struct bound key)
     free(gap);
 }
 
+/* Adds a deleted key to the gaps that it touches, if there are any. */
 static void join(struct ldb_gaps *gaps, struct gap_set *set, struct bound key)
 {
     size_t i = find(set, key);
     struct bound after;
     if (starts_by(set, i, key) || !key_after(gaps, key, &after))
         return;
+
     if (follows_gap_ending_at(set, i, key) || starts_by(set, i, after))
         add(set, key, after, 0, ++gaps->tick);
 }
@@ -207,10 +219,12 @@ void ldb_gaps_free(struct ldb_gaps *gaps)
 {
     if (!gaps)
         return;
+
     for (size_t i = 0; i < gaps->candidates.count; i++)
         free(gaps->candidates.list[i]);
     for (size_t i = 0; i < gaps->confirmed.count; i++)
         free(gaps->confirmed.list[i]);
+
     buf_free(&gaps->scratch);
     (void)pthread_mutex_destroy(&gaps->lock);
     free(gaps);
@@ -229,6 +243,7 @@ bool ldb_gaps_skip(struct ldb_gaps *gaps, uint64_t horizon, struct buf *key, str
     const struct gap_set *set = &gaps->confirmed;
     bool skips = false;
     buf_clear(next);
+
     (void)pthread_mutex_lock(&gaps->lock);
     size_t i = find(set, bound_of(key));
     if (starts_by(set, i, bound_of(key))) {
@@ -239,13 +254,15 @@ bool ldb_gaps_skip(struct ldb_gaps *gaps, uint64_t horizon, struct buf *key, str
             buf_add(key, gap->to.bytes, gap->to.len);
         }
     }
+
     if (i < set->count)
         buf_add(next, set->list[i]->from.bytes, set->list[i]->from.len);
     (void)pthread_mutex_unlock(&gaps->lock);
     return skips && buf_ok(key);
 }
 
-/* A range that overlaps a candidate is not added. That would renew the candidate's tick, so scans
+/* Confirms the parts of the candidates that lie in the range, or makes the range a new candidate.
+ * A range that overlaps a candidate is not added. That would renew the candidate's tick, so scans
  * that always overlap in time would never confirm it. */
 void ldb_gaps_report(struct ldb_gaps *gaps, uint64_t horizon, const struct buf *from,
                      const char *to, size_t to_len, uint64_t weight)
@@ -255,6 +272,7 @@ void ldb_gaps_report(struct ldb_gaps *gaps, uint64_t horizon, const struct buf *
     bool is_new = true;
     if (compare(start, end) >= 0)
         return;
+
     (void)pthread_mutex_lock(&gaps->lock);
     for (size_t i = find(set, start); i < set->count && compare(set->list[i]->from, end) < 0;) {
         is_new = false;
@@ -262,11 +280,13 @@ void ldb_gaps_report(struct ldb_gaps *gaps, uint64_t horizon, const struct buf *
             i++;
             continue;
         }
+
         struct gap *seen = take(set, i);
         add(&gaps->confirmed, higher_of(start, seen->from), lower_of(end, seen->to), seen->weight,
             ++gaps->tick);
         free(seen);
     }
+
     if (is_new)
         add(set, start, end, weight, ++gaps->tick);
     (void)pthread_mutex_unlock(&gaps->lock);

@@ -36,6 +36,7 @@ static bool is_record(const unsigned char *at, size_t len)
 {
     if (len < HEADER || at[6] == 0 || at[6] > TYPE_MAX || record_length(at) > len - HEADER)
         return false;
+
     uint32_t stored =
         (uint32_t)at[0] | (uint32_t)at[1] << 8 | (uint32_t)at[2] << 16 | (uint32_t)at[3] << 24;
     /* The CRC covers the type and the data. */
@@ -82,6 +83,7 @@ static bool is_corrupt(FILE *file)
         size_t len = fread(block, 1, BLOCK, file);
         int next = len < BLOCK ? EOF : getc(file);
         last = next == EOF || ungetc(next, file) == EOF;
+
         size_t end = silent_end(block, len, last);
         if ((end < len && !last) || hides_records(block, len, end))
             return true;
@@ -107,10 +109,12 @@ static enum status check_file(int dir_fd, const char *name, char **error)
         (void)close(fd);
         return ST_NO_MEMORY;
     }
+
     bool corrupt = is_corrupt(file);
     (void)fclose(file);
     if (!corrupt)
         return ST_OK;
+
     if (error && asprintf(error, "Corruption: LevelDB would drop records of %s", name) < 0)
         *error = NULL;
     return ST_CORRUPT;
@@ -122,6 +126,7 @@ enum status ldb_log_check(const char *path, char **error)
     DIR *dir = opendir(path);
     if (!dir)
         return ST_OK;
+
     for (const struct dirent *entry; !st && (entry = readdir(dir));)
         if (is_log(entry->d_name))
             st = check_file(dirfd(dir), entry->d_name, error);

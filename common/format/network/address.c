@@ -74,11 +74,13 @@ static const char *parse_with_libcurl(struct address *address, const char *text,
         code = curl_url_get(url, CURLUPART_SCHEME, &scheme, 0);
     if (!code)
         code = curl_url_get(url, CURLUPART_PORT, &port, 0);
+
     (void)snprintf(address->scheme, sizeof address->scheme, "%s", scheme ? scheme : "");
     address->port = port ? (unsigned)strtoul(port, NULL, 10) : 0;
     curl_free(scheme);
     curl_free(port);
     curl_url_cleanup(url);
+
     switch (code) {
     case CURLUE_OK:
         return address->port ? NULL : bad_port;
@@ -114,16 +116,19 @@ static const char *parse_authority(struct address *address, const char *text, si
     size_t len = colon && !strchr(colon, ']') ? (size_t)(colon - host) : strlen(host);
     if (len == 0 || len >= sizeof address->host)
         return len ? "the host name is too long" : "the host is missing";
+
     bool bracketed = copy_host(address, host, len);
     bool ipv6 = strchr(address->host, ':') != NULL;
     if (ipv6 && !bracketed)
         return "the host contains a colon (an IPv6 address must be in brackets)";
+
     if (host[len] && !host[len + 1] && !(flags & ADDRESS_EXTRAS))
         return bad_port;
     if ((flags & STORED_NAME) || !(ipv6 || (flags & ADDRESS_STRICT_HOST)))
         hide_punctuation(host, len);
     if (memchr(host, ',', len)) /* libcurl 7.81 would take a list of hosts for one name. */
         return bad_host;
+
     return parse_with_libcurl(address, url, scheme != 0);
 }
 
@@ -149,17 +154,21 @@ const char *address_parse(struct address *address, const char *text, size_t len,
             return "it contains a space or a control character";
     if (!(flags & ADDRESS_EXTRAS) && span(text, len, "@?#") < len)
         return "it may not contain a user name ('@'), a query ('?') or a fragment ('#')";
+
+    /* Find the length of "SCHEME://", which is 0 if there is no scheme. */
     size_t slash = span(text, len, "/");
     size_t scheme =
         slash && slash + 2 <= len && !memcmp(text + slash - 1, "://", 3) ? slash + 2 : 0;
     if (!scheme && slash < len && slash && text[slash - 1] == ':' &&
         strncasecmp(text, "http", 4) == 0)
         return "the scheme must be followed by '://'";
+
     while (len > scheme && text[len - 1] == '/')
         len--;
     address->text = text + scheme;
     address->len = (int)(len - scheme);
     address->authority_len = (int)span(address->text, len - scheme, "/?#");
+
     const char *why = parse_authority(address, text, scheme, flags);
     if (!why && address->len > address->authority_len && !(flags & ADDRESS_PATH))
         return "it may not contain a path";
@@ -177,6 +186,7 @@ const char *address_volume_name(const char *text, size_t len, char name[VOLUME_N
     const char *why = address_parse(&address, text, len, ADDRESS_PATH | STORED_NAME);
     if (why)
         return why;
+
     if (!address.port && !*address.scheme)
         return "the port is missing";
     const char *default_port = address.port ? "" : strcmp(address.scheme, "https") ? ":80" : ":443";
@@ -185,14 +195,17 @@ const char *address_volume_name(const char *text, size_t len, char name[VOLUME_N
         return "the port has more than five digits";
     if (address.len + (int)strlen(default_port) > VOLUME_NAME_MAX)
         return "it is longer than 255 bytes";
+
     for (int i = 0; i < address.len; i++)
         if ((unsigned char)address.text[i] > 0x7f || strchr(",\"<>\\%", address.text[i]))
             return "it contains a comma, a double quote, a backslash, '<', '>', '%' or a non-ASCII "
                    "character";
+
     (void)snprintf(path, sizeof path, "%.*s/", address.len - address.authority_len,
                    address.text + address.authority_len);
     if (strstr(path, "//") || strstr(path, "/./") || strstr(path, "/../"))
         return "the path may not contain '//', '.' or '..'";
+
     (void)snprintf(name, VOLUME_NAME_MAX + 1, "%.*s%s%.*s", address.authority_len, address.text,
                    default_port, address.len - address.authority_len,
                    address.text + address.authority_len);
@@ -208,6 +221,7 @@ const char *address_parse_listener(struct address *address, const char *text)
     size_t digits = strspn(port, "0123456789");
     if (strchr(text, '/'))
         return "it may not contain a scheme or a path";
+
     (void)copy_host(address, text, colon ? (size_t)(colon - text) : 0);
     address->port = (unsigned)strtoul(port, NULL, 10);
     bool valid = digits && digits <= 5 && port + digits == text + len && address->port <= 65535;

@@ -14,12 +14,14 @@ bool network_parse(const char *text, struct network *network)
     unsigned long most = is_v4 ? 32 : 128, bits = most;
     if (len >= INET6_ADDRSTRLEN)
         return false;
+
     if (text[len]) {
         const char *digits = text + len + 1;
         if (!*digits || digits[strspn(digits, "0123456789")] ||
             (bits = strtoul(digits, NULL, 10)) > most)
             return false;
     }
+
     (void)snprintf(address, sizeof address, "%s%.*s", is_v4 ? "::ffff:" : "", (int)len, text);
     network->bits = (unsigned)(128 - most + bits);
     return (!is_v4 || memchr(text, '.', len)) &&

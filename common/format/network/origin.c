@@ -30,6 +30,7 @@ static const char *normalize_name(char *name)
     if (len && name[len - 1] == '.')
         name[--len] = 0;
     to_lower(name);
+
     if (strchr(name, '*'))
         return "wildcards are not supported";
     if (name[strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-_.")])
@@ -47,6 +48,7 @@ static const char *copy_app_origin(const char *text, char origin[ORIGIN_SIZE])
     const char *host = strstr(text, "://");
     if (!host || host == text)
         return "it has no scheme";
+
     host += strlen("://");
     const char *end = host + strcspn(host, "/");
     if (end[strspn(end, "/")])
@@ -55,6 +57,7 @@ static const char *copy_app_origin(const char *text, char origin[ORIGIN_SIZE])
         return "wildcards are not supported";
     if (end - text >= ORIGIN_SIZE)
         return "it is too long";
+
     *(char *)mempcpy(origin, text, (size_t)(end - text)) = 0;
     to_lower(origin);
     return NULL;
@@ -65,12 +68,15 @@ const char *origin_normalize(const char *text, char origin[ORIGIN_SIZE])
     struct address address;
     if (!is_web(text))
         return copy_app_origin(text, origin);
+
     const char *why = address_parse(&address, text, strlen(text), ADDRESS_ANY_SCHEME);
     if (why)
         return why;
+
     bool ipv6 = strchr(address.host, ':') != NULL;
     if (!ipv6 && (why = normalize_name(address.host)))
         return why;
+
     char port[16] = "";
     if (address.port && address.port != (strcmp(address.scheme, "https") ? 80 : 443))
         (void)snprintf(port, sizeof port, ":%u", address.port);
@@ -89,6 +95,7 @@ const char *origin_domain(const char *text, char domain[ORIGIN_SIZE])
     if (*address.scheme && strcmp(address.scheme, "http") != 0 &&
         strcmp(address.scheme, "https") != 0)
         return "the scheme must be http:// or https://";
+
     const char *name = address.host;
     name += !strncmp(name, "*.", 2) ? 2 : *name == '.';
     (void)snprintf(domain, ORIGIN_SIZE, "%s", name);

@@ -9,10 +9,12 @@ bool query_next(const char *query, size_t len, size_t *at, struct parameter *par
         ++*at;
     if (*at == len)
         return false;
+
     const char *name = query + *at;
     const char *next = memchr(name, '&', len - *at);
     const char *end = next ? next : query + len;
     const char *equals = memchr(name, '=', (size_t)(end - name));
+
     parameter->name = name;
     parameter->name_len = (size_t)((equals ? equals : end) - name);
     parameter->value = equals ? equals + 1 : end;

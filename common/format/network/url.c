@@ -1,4 +1,4 @@
-/* See url.h. */
+/* Builds URLs and their query parameters (url.h). */
 #include "common/format/network/url.h"
 
 #include <string.h>

@@ -17,6 +17,7 @@ char **volumes_option_repeat(int *argc, char **argv)
             all[count++] = option;
         all[count++] = argv[i];
     }
+
     *argc = count;
     return all;
 }

@@ -103,6 +103,7 @@ size_t compact_attribute_pack(char value[COMPACT_INODE_MAX], const char *text, c
     size_t at_type = AT_CHECKSUM + algorithms[algorithm].bytes, type_len = strlen(type);
     if (!algorithm || at_type + type_len > COMPACT_INODE_MAX)
         return 0;
+
     (void)snprintf(copy, sizeof copy, "%s", text);
     const struct compact_fields fields = compact_attribute_split(copy);
     if (strlen(fields.md5) != MD5_HEX ||
@@ -110,6 +111,7 @@ size_t compact_attribute_pack(char value[COMPACT_INODE_MAX], const char *text, c
         !pack_number(value + AT_SIZE, SIZE_BYTES, fields.size) ||
         !pack_number(value + AT_CREATED, CREATED_BYTES, fields.created))
         return 0;
+
     value[0] = '\0';
     bool has_leading_zero = fields.created[0] == '0' && fields.created[1];
     value[AT_ALGORITHM] = (char)(algorithm | (has_leading_zero ? NO_EPOCH : 0));
@@ -122,13 +124,16 @@ static void unpack(struct compact_content *content, const char *value, size_t le
     char md5[MD5_HEX + 1];
     if (len < AT_CHECKSUM || len > COMPACT_INODE_MAX)
         return;
+
     unsigned flags = (unsigned char)value[AT_ALGORITHM], algorithm = flags % NO_EPOCH;
     if (!algorithm || algorithm >= ALGORITHMS || len < AT_CHECKSUM + algorithms[algorithm].bytes)
         return;
     size_t bytes = algorithms[algorithm].bytes, at_type = AT_CHECKSUM + bytes;
+
     md5_hex((const unsigned char *)value + AT_MD5, md5);
     format_text(content->text, md5, big_endian_decode(value + AT_SIZE, SIZE_BYTES),
                 !(flags & NO_EPOCH), big_endian_decode(value + AT_CREATED, CREATED_BYTES));
+
     char *end = stpcpy(content->headers, algorithms[algorithm].prefix);
     end += base64_encode(end, value + AT_CHECKSUM, bytes);
     memcpy(end, "\n", sizeof "\n");

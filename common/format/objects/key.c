@@ -19,6 +19,8 @@ bool key_is_internal(const char *bytes, size_t len)
     return len >= strlen(KEY_INTERNAL) && memcmp(bytes, KEY_INTERNAL, strlen(KEY_INTERNAL)) == 0;
 }
 
+/* Returns true if the key is short enough. Up to KEY_CAPACITY, the bucket does not count toward
+ * KEY_MAX, and internal keys are exempt. */
 static bool fits(const char *bytes, size_t len)
 {
     if (len <= KEY_MAX || len > KEY_CAPACITY)
@@ -36,6 +38,7 @@ enum status key_from_bytes(struct key *key, const void *bytes, size_t len)
         return ST_URI_TOO_LONG;
     if (len < KEY_MIN || *(const char *)bytes != '/' || memchr(bytes, 0, len))
         return ST_BAD_REQUEST;
+
     memcpy(key->bytes, bytes, len);
     key->bytes[len] = 0;
     key->len = len;
@@ -128,9 +131,11 @@ long key_query(const char *query, size_t len, const char *name, char *to, size_t
         return -1;
     if (max == 0 || found.value_len > sizeof spaced)
         return -2;
+
     /* '+' means a space in a query, but not in a path. */
     for (size_t i = 0; i < found.value_len; i++)
         spaced[i] = found.value[i] == '+' ? ' ' : found.value[i];
+
     long n = key_decode(to, max - 1, spaced, found.value_len);
     if (n < 0)
         return -2;

@@ -41,6 +41,7 @@ bool meta_decode(struct meta *meta, const char *text, uint64_t generation, const
         !read_number(&text, &meta->stored_size) || !read_number(&text, &meta->time_ms) ||
         strncmp(text, md5, digits) != 0 || text[digits] != '\n')
         return false;
+
     meta->headers = text + digits + 1;
     return true;
 }
@@ -64,6 +65,7 @@ void meta_etag(const struct meta *meta, const char *md5, char etag[META_ETAG])
     const char *multipart_tag = stored_headers_find(meta->headers, STORED_MULTIPART, &len);
     const char *tag = multipart_tag ? multipart_tag : md5;
     len = strspn(tag, "0123456789abcdef-");
+
     if (len && len <= META_ETAG - sizeof "\"\"")
         memcpy(mempcpy(mempcpy(etag, "\"", 1), tag, len), "\"", 2);
     else

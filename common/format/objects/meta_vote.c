@@ -47,9 +47,11 @@ static bool supports(const struct meta_votes *votes, const struct meta_vote *vot
         return false;
     if (strcmp(line, theirs) == 0)
         return true;
+
     /* A copy of a replica without attributes must not outvote an original that has returned. */
     if (strcmp(line, LOST_TAGS_LINE) == 0)
         return *theirs != 0;
+
     for (const char *end; (end = strchr(line, '\n')); line = end + 1)
         if (!has_line(theirs, line, (size_t)(end - line)))
             return false;
@@ -78,6 +80,7 @@ static uint64_t earliest_time(const struct meta_votes *votes, const struct meta_
         if (counts && vote->time_ms && (!earliest || vote->time_ms < earliest))
             earliest = vote->time_ms;
     }
+
     bool is_dated = !winner->has_attributes && !naming_is_null(rec->naming);
     return is_dated && rec->generation < earliest ? rec->generation : earliest;
 }
@@ -88,6 +91,7 @@ enum status meta_votes_count(const struct meta_votes *votes, const struct record
     const struct meta_vote *winner = votes->list;
     if (!votes->count || !buf_ok(&votes->text))
         return votes->count ? ST_NO_MEMORY : ST_NOT_FOUND;
+
     size_t highest = rank(votes, winner);
     bool tied = false;
     for (const struct meta_vote *vote = winner + 1; vote < votes->list + votes->count; vote++) {
@@ -99,10 +103,12 @@ enum status meta_votes_count(const struct meta_votes *votes, const struct record
             winner = vote;
         }
     }
+
     if (winner->has_attributes)
         *verdict = tied ? META_DISPUTED : META_CERTAIN;
     else
         *verdict = META_NO_ATTRIBUTES;
+
     buf_clear(text);
     buf_adds(text, votes->text.data + winner->headers);
     *meta = (struct meta){.stored_size = winner->size,

@@ -112,6 +112,7 @@ enum status name_path_in(struct buf *out, const unsigned char dirs[2], const str
     const char head[] = {'/', digits[dirs[0] >> 4], digits[dirs[0] & 15],
                          '/', digits[dirs[1] >> 4], digits[dirs[1] & 15],
                          '/'};
+
     struct version_parts named = named_part(key, naming);
     size_t len = base64_encode(name, named.key, named.len);
     if (naming == NAMING_MKV && label_is_fragment(label))
@@ -119,6 +120,7 @@ enum status name_path_in(struct buf *out, const unsigned char dirs[2], const str
     if (naming != NAMING_MKV)
         for (char *slash = name; (slash = memchr(slash, '/', len - (size_t)(slash - name)));)
             *slash = '_';
+
     if (generation)
         len += (size_t)snprintf(name + len, GENERATION_MAX + 1, ".%llu%s",
                                 (unsigned long long)generation, namings[naming].letter);
@@ -126,6 +128,7 @@ enum status name_path_in(struct buf *out, const unsigned char dirs[2], const str
         name[len++] = '.';
         len += strlen(label_text(label, name + len));
     }
+
     buf_add(out, head, sizeof head);
     if (naming != NAMING_MKV)
         add_segments(out, name, len, label_is_fragment(label) ? FRAGMENT_SEGMENT_LEN : SEGMENT_LEN);
@@ -158,6 +161,7 @@ enum naming name_choose_naming(const struct key *key, uint64_t generation)
     size_t begin = 0; /* The start of the current path component. */
     if (generation || name_is_same_in_both(key))
         return NAMING_LARDER;
+
     for (size_t i = 0; i <= len; i++) {
         if (i < len && name[i] != '/')
             continue;
@@ -179,6 +183,7 @@ static enum status decode_key(const char *text, size_t len, const unsigned char 
     long n = base64_decode(bytes, sizeof bytes, text, len);
     if (n < 0 || key_from_bytes(key, bytes, (size_t)n))
         return ST_NOT_FOUND;
+
     enum status st = dirs_for(key, NAMING_LARDER, actual);
     if (st)
         return st;
@@ -220,11 +225,13 @@ static enum status parse_mkv(const char *name, size_t len, const unsigned char d
     size_t slashes = 0;
     for (size_t i = 0; i < len; i++)
         slashes += name[i] == '/';
+
     /* Missing slashes are guessed only if the name has at most GUESS_MAX slashes. A name with more
      * is probably a stray file, and guessing would be slow. */
     unsigned missing = (unsigned)(4 - len % 4) % 4;
     if (len > BASE64_MAX || slashes == 0 || (missing && slashes > GUESS_MAX))
         return ST_NOT_FOUND;
+
     memcpy(text, name, len);
     return guess_slashes(text, len, 0, missing, dirs, key);
 }
@@ -271,6 +278,7 @@ static bool split_generation(const char *text, size_t *len, uint64_t *generation
     const char *dot = memchr(text, '.', *len);
     if (!dot)
         return true;
+
     size_t digits = (size_t)(text + *len - (dot + 1));
     *len = (size_t)(dot - text);
     for (enum naming each = NAMING_VERSION; each <= NAMING_NULL_MARKER; each++)
@@ -309,9 +317,11 @@ enum status name_parse(const char *path, size_t len, struct key *key, uint64_t *
     }
     if (len < 7 || path[2] != '/' || path[5] != '/' || len > (size_t)2 * BASE64_MAX)
         return ST_NOT_FOUND;
+
     unsigned char dirs[2];
     if (!parse_dir(path, &dirs[0]) || !parse_dir(path + 3, &dirs[1]))
         return ST_NOT_FOUND;
+
     const char *name = path + 6;
     size_t name_len = len - 6;
 
@@ -325,9 +335,10 @@ enum status name_parse(const char *path, size_t len, struct key *key, uint64_t *
         st = check_canonical(path, len, dirs, key, *generation, *naming, *label);
     if (st != ST_NOT_FOUND)
         return st;
+
+    /* The name is not in larder's naming, so try minikeyvalue's. */
     *generation = 0;
     *naming = NAMING_MKV;
     *label = REPLICA_LABEL;
-    /* The name is not in larder's naming, so try minikeyvalue's. */
     return parse_mkv(name, name_len, dirs, key);
 }
