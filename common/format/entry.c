@@ -128,10 +128,14 @@ uint64_t entry_long_skip(const struct entry *entry)
     const char *at = entry->ops;
     struct entry_op op;
     uint64_t last;
-    if (!entry->ops_len || !entry_next_op(&at, at + entry->ops_len, &op) || !op.value ||
-        op.key_len != strlen(INDEX_SEQUENCE) || memcmp(op.key, INDEX_SEQUENCE, op.key_len) != 0)
+    if (!entry->ops_len || !entry_next_op(&at, at + entry->ops_len, &op))
         return 0;
-    return decimal_parse_bytes(op.value, op.value_len, &last) && last > entry->first ? last : 0;
+
+    bool sets_sequence = op.value && op.key_len == strlen(INDEX_SEQUENCE) &&
+                         memcmp(op.key, INDEX_SEQUENCE, op.key_len) == 0;
+    if (!sets_sequence || !decimal_parse_bytes(op.value, op.value_len, &last))
+        return 0;
+    return last > entry->first ? last : 0;
 }
 
 /* Returns the digit that follows the magic string. It depends on the features that the entry uses.

@@ -34,7 +34,8 @@ static bool read_zone(const char *at, int64_t *seconds)
 
     if ((sign != '+' && sign != '-') || !read_field(&at, 2, "", 23, &hours))
         return false;
-    at += *at == ':';
+    if (*at == ':')
+        at++;
     if (!read_field(&at, 2, "", 59, &minutes))
         return false;
 
@@ -56,7 +57,8 @@ bool iso_time_parse(const char *text, uint64_t *ms)
 
     /* Only the first three digits of a fraction count, which give the milliseconds. */
     if (*text == '.') {
-        size_t digits = strspn(++text, "0123456789");
+        text++;
+        size_t digits = strspn(text, "0123456789");
         if (!digits)
             return false;
         for (size_t i = 0; i < 3; i++)

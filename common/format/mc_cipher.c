@@ -58,25 +58,41 @@ struct stream {
     unsigned char iv[IV_SIZE], associated[1 + TAG_SIZE];
 };
 
+/* Passes one fragment through an initialized cipher, for convert(). */
+static bool run_cipher(EVP_CIPHER_CTX *cipher, const struct stream *stream, bool encrypts,
+                       const void *from, size_t len, void *to, void *tag)
+{
+    int written;
+    if (stream->number &&
+        !EVP_CipherUpdate(cipher, NULL, &written, stream->associated, sizeof stream->associated))
+        return false;
+    if (len && !EVP_CipherUpdate(cipher, to, &written, from, (int)len))
+        return false;
+
+    if (!encrypts && EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_SET_TAG, TAG_SIZE, tag) <= 0)
+        return false;
+    if (EVP_CipherFinal_ex(cipher, tag, &written) <= 0)
+        return false;
+    if (encrypts && EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_GET_TAG, TAG_SIZE, tag) <= 0)
+        return false;
+    return true;
+}
+
 /* Encrypts the next fragment and writes `tag`, or decrypts it and checks `tag`. */
 static bool convert(struct stream *stream, bool encrypts, const void *from, size_t len, void *to,
                     void *tag)
 {
     const EVP_CIPHER *kind =
         stream->key->suite == MC_ARGON2_CHACHA ? EVP_chacha20_poly1305() : EVP_aes_256_gcm();
-    int written;
     for (unsigned i = 0; i < IV_SIZE - NONCE_SIZE; i++)
         stream->iv[NONCE_SIZE + i] = (unsigned char)(stream->number >> 8 * i);
+
     EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
-    bool ok = cipher &&
-              EVP_CipherInit_ex2(cipher, kind, stream->key->bytes, stream->iv, encrypts, NULL) &&
-              (!stream->number || EVP_CipherUpdate(cipher, NULL, &written, stream->associated,
-                                                   sizeof stream->associated)) &&
-              (!len || EVP_CipherUpdate(cipher, to, &written, from, (int)len)) &&
-              (encrypts || EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_SET_TAG, TAG_SIZE, tag) > 0) &&
-              EVP_CipherFinal_ex(cipher, tag, &written) > 0 &&
-              (!encrypts || EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_GET_TAG, TAG_SIZE, tag) > 0);
+    bool ok = false;
+    if (cipher && EVP_CipherInit_ex2(cipher, kind, stream->key->bytes, stream->iv, encrypts, NULL))
+        ok = run_cipher(cipher, stream, encrypts, from, len, to, tag);
     EVP_CIPHER_CTX_free(cipher);
+
     stream->number++;
     return ok;
 }
@@ -144,7 +160,9 @@ static bool pass_fragment(struct mc_download *download, unsigned char mark)
     struct stream stream;
     memcpy(key.bytes, download->bytes + 1, MC_KEY_SIZE);
     if (download->len < header_size + TAG_SIZE || download->bytes[0] != 1 ||
-        download->fragments == UINT32_MAX || !begin(&stream, &key, nonce))
+        download->fragments == UINT32_MAX)
+        return false;
+    if (!begin(&stream, &key, nonce))
         return false;
 
     char *text = download->bytes + header_size;
@@ -152,8 +170,10 @@ static bool pass_fragment(struct mc_download *download, unsigned char mark)
     stream.number = ++download->fragments;
     stream.associated[0] = mark;
     download->len = header_size;
-    return convert(&stream, false, text, len, text, text + len) &&
-           download->write(download->arg, text, len);
+    if (!convert(&stream, false, text, len, text, text + len))
+        return false;
+
+    return download->write(download->arg, text, len);
 }
 
 bool mc_download_add(struct mc_download *download, const char *data, size_t len)

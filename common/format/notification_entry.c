@@ -49,14 +49,18 @@ bool notification_entry_decode(struct notification_entry *entry, char *text)
 {
     enum { FORMAT, EVENT, TIME, SIZE, ETAG, VERSION, RULE, KEY, FIELDS };
     char *line = strsep(&text, "\n"), *fields[FIELDS];
-    for (size_t i = 0; i < FIELDS; i++)
-        if (!(fields[i] = strsep(&line, " ")))
+    for (size_t i = 0; i < FIELDS; i++) {
+        fields[i] = strsep(&line, " ");
+        if (!fields[i])
             return false;
+    }
 
     uint64_t least_sequencer = 0;
-    if (text && !strncmp(text, SEQUENCER, strlen(SEQUENCER)) &&
-        !decimal_parse(strsep(&text, "\n") + strlen(SEQUENCER), &least_sequencer))
-        return false;
+    if (text && !strncmp(text, SEQUENCER, strlen(SEQUENCER))) {
+        const char *sequencer_line = strsep(&text, "\n");
+        if (!decimal_parse(sequencer_line + strlen(SEQUENCER), &least_sequencer))
+            return false;
+    }
 
     *entry = (struct notification_entry){.event = fields[EVENT],
                                          .etag = fields[ETAG],
@@ -65,10 +69,15 @@ bool notification_entry_decode(struct notification_entry *entry, char *text)
                                          .key = fields[KEY],
                                          .headers = text,
                                          .least_sequencer = least_sequencer};
-    return text && !line && !strcmp(fields[FORMAT], "N1") &&
-           decimal_parse(fields[TIME], &entry->time_ms) &&
-           decimal_parse(fields[SIZE], &entry->size) && key_decode_in_place(fields[RULE]) &&
-           key_decode_in_place(fields[KEY]) && entry->key[0] == '/' && strchr(entry->key + 1, '/');
+    if (!text || line || strcmp(fields[FORMAT], "N1") != 0)
+        return false;
+    if (!decimal_parse(fields[TIME], &entry->time_ms) || !decimal_parse(fields[SIZE], &entry->size))
+        return false;
+    if (!key_decode_in_place(fields[RULE]) || !key_decode_in_place(fields[KEY]))
+        return false;
+
+    /* The key must have a bucket and a name. */
+    return entry->key[0] == '/' && strchr(entry->key + 1, '/');
 }
 
 /* --- JSON --- */
@@ -89,8 +98,11 @@ static void put_form_encoded(struct buf *out, const char *member, const char *na
 
 static void capitalize_words(char *name)
 {
-    for (size_t i = 0; name[i]; i++)
-        name[i] = (char)(!i || name[i - 1] == '-' ? toupper : tolower)((unsigned char)name[i]);
+    for (size_t i = 0; name[i]; i++) {
+        bool starts_word = !i || name[i - 1] == '-';
+        unsigned char c = (unsigned char)name[i];
+        name[i] = (char)(starts_word ? toupper(c) : tolower(c));
+    }
 }
 
 /* The names have MinIO's spelling: "content-type", but "X-Amz-Meta-Name". */

@@ -40,7 +40,8 @@ unsigned form_strength(const struct label *labels, size_t count, uint64_t files)
     unsigned best = 0;
     struct code code;
     for (uint64_t form; (form = form_next(labels, count, &files, &code));) {
-        unsigned have = form_count(labels, count, form, code), needed = code.data ? code.data : 1;
+        unsigned have = form_count(labels, count, form, code);
+        unsigned needed = code.data ? code.data : 1;
         if (have >= needed + best)
             best = have - needed + 1;
     }

@@ -52,7 +52,9 @@ bool label_parse(const char *text, size_t len, struct label *label)
     uint64_t number;
     struct code code;
     if (!parse_number(text, digits, &number) || memcmp(text + digits, "of", 2) != 0 ||
-        !code_parse(text + digits + 2, CODE_LEN, &code) || !number || number > code_fragments(code))
+        !code_parse(text + digits + 2, CODE_LEN, &code))
+        return false;
+    if (!number || number > code_fragments(code))
         return false;
 
     *label = (struct label){code, (uint8_t)number};

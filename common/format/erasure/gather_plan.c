@@ -75,10 +75,13 @@ static bool parse_object(const char *query, size_t len, struct manifest *manifes
     /* Turn "K-M" into the usual spelling of a code. "1+0" stands for replicas. */
     text[1] = '+';
     manifest->code = REPLICAS_AS_CODE;
-    return (!memcmp(text, "1+0", 3) || code_parse(text, 3, &manifest->code)) &&
-           decimal_parse(text + 4, &manifest->size) && manifest->size > 0 &&
-           manifest->size <= INT64_MAX &&
-           key_query(query, len, "md5", text, sizeof text) == MD5_HEX &&
+    if (memcmp(text, "1+0", 3) != 0 && !code_parse(text, 3, &manifest->code))
+        return false;
+    if (!decimal_parse(text + 4, &manifest->size) || manifest->size == 0 ||
+        manifest->size > INT64_MAX)
+        return false;
+
+    return key_query(query, len, "md5", text, sizeof text) == MD5_HEX &&
            hex_copy(manifest->md5, text, MD5_HEX);
 }
 
@@ -99,9 +102,12 @@ static bool parse_source(const struct parameter *from, struct gather_plan *plan)
     long len = key_decode(text, sizeof text - 1, from->value, from->value_len);
     const char *at = text;
     uint64_t number;
-    if (len < 0 || !decimal_next(&at, &number) || number < 1 ||
-        number > code_fragments(plan->manifest.code) || text + len - at < MD5_HEX + 2 ||
-        at[0] != '-' || !hex_copy(md5, at + 1, MD5_HEX) || at[MD5_HEX + 1] != '-')
+    if (len < 0 || !decimal_next(&at, &number))
+        return false;
+    if (number < 1 || number > code_fragments(plan->manifest.code))
+        return false;
+    if (text + len - at < MD5_HEX + 2 || at[0] != '-' || !hex_copy(md5, at + 1, MD5_HEX) ||
+        at[MD5_HEX + 1] != '-')
         return false;
 
     at += MD5_HEX + 2;

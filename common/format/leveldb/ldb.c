@@ -168,6 +168,8 @@ static enum status convert_error(char *text, char **error)
 static void set_options(struct ldb *db, const struct ldb_options *options)
 {
     size_t cache = options->cache_bytes ? options->cache_bytes : (size_t)8 << 20;
+    size_t write_buffer = options->buffer_bytes ? options->buffer_bytes : (size_t)4 << 20;
+
     db->options = leveldb_options_create();
     db->read = leveldb_readoptions_create();
     db->read_once = leveldb_readoptions_create();
@@ -184,8 +186,7 @@ static void set_options(struct ldb *db, const struct ldb_options *options)
     leveldb_options_set_paranoid_checks(db->options, 1);
     leveldb_options_set_cache(db->options, db->cache);
     leveldb_options_set_filter_policy(db->options, db->filter);
-    leveldb_options_set_write_buffer_size(db->options, options->buffer_bytes ? options->buffer_bytes
-                                                                             : (size_t)4 << 20);
+    leveldb_options_set_write_buffer_size(db->options, write_buffer);
     leveldb_options_set_max_open_files(db->options, TABLES_MAX);
     leveldb_options_set_block_size(db->options, BLOCK_BYTES);
     leveldb_options_set_compression(db->options, leveldb_snappy_compression);
@@ -228,7 +229,9 @@ static enum status lock(struct ldb *db, const char *path, char **error)
         return ST_NO_MEMORY;
 
     bool exists = mkdir(path, 0755) == 0 || errno == EEXIST; /* LevelDB would create it, too. */
-    db->lock = exists ? open(name, O_RDWR | O_CREAT | O_CLOEXEC, 0644) : -1;
+    db->lock = -1;
+    if (exists)
+        db->lock = open(name, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
     enum status st = db->lock < 0 ? status_of_errno(errno) : ldb_lock(db->lock);
 
     const char *why =
@@ -269,7 +272,9 @@ enum status ldb_open(struct ldb **to, const char *path, const struct ldb_options
 
     db->gaps = ldb_gaps_new();
     db->path = strdup(path);
-    enum status st = db->gaps && db->path ? lock(db, path, error) : ST_NO_MEMORY;
+    enum status st = ST_NO_MEMORY;
+    if (db->gaps && db->path)
+        st = lock(db, path, error);
 
     /* The logs must be checked first, because leveldb_open() replays them and then deletes them,
      * together with any records that it has dropped. */
@@ -426,7 +431,9 @@ static enum status sync_log(int dir_fd, const char *name)
     if (fd < 0)
         return errno == ENOENT ? ST_OK : status_of_errno(errno);
 
-    bool failed = fstat(fd, &info) || (info.st_size && fdatasync(fd));
+    int failed = fstat(fd, &info);
+    if (!failed && info.st_size)
+        failed = fdatasync(fd);
     enum status st = failed ? status_of_errno(errno) : ST_OK;
     (void)close(fd);
     return st;
@@ -591,7 +598,10 @@ void ldb_iter_next(struct ldb_iter *iter)
     buf_addc(from, '\0');
 
     bool near_gap = gap->len && key_order(buf_text(from), from->len, gap->data, gap->len) >= 0;
-    if (!near_gap || !skip_gap(iter))
+    bool skipped = false;
+    if (near_gap)
+        skipped = skip_gap(iter);
+    if (!skipped)
         leveldb_iter_next(iter->iter);
     end_step(iter);
 }

@@ -136,7 +136,8 @@ static void add(struct gap_set *set, struct bound from, struct bound to, uint64_
 
     /* Widen the range to include every gap that it touches. */
     size_t first = find(set, from);
-    first -= follows_gap_ending_at(set, first, from);
+    if (follows_gap_ending_at(set, first, from))
+        first--;
     size_t end = first;
     for (; starts_by(set, end, to); end++) {
         from = lower_of(from, set->list[end]->from);
@@ -296,7 +297,8 @@ void ldb_gaps_report(struct ldb_gaps *gaps, uint64_t horizon, const struct buf *
 bool ldb_gaps_begin_write(struct ldb_gaps *gaps)
 {
     (void)pthread_mutex_lock(&gaps->lock);
-    gaps->overlapped = gaps->writes++ > 0;
+    gaps->overlapped = gaps->writes > 0;
+    gaps->writes++;
     if (!gaps->overlapped)
         gaps->write_tick = gaps->tick;
     bool has_gaps = gaps->candidates.count || gaps->confirmed.count;

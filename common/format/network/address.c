@@ -68,8 +68,9 @@ static const char *parse_with_libcurl(struct address *address, const char *text,
 {
     char *scheme = NULL, *port = NULL;
     CURLU *url = curl_url();
-    CURLUcode code = url ? curl_url_set(url, CURLUPART_URL, text, CURLU_NON_SUPPORT_SCHEME)
-                         : CURLUE_OUT_OF_MEMORY;
+    CURLUcode code = CURLUE_OUT_OF_MEMORY;
+    if (url)
+        code = curl_url_set(url, CURLUPART_URL, text, CURLU_NON_SUPPORT_SCHEME);
     if (!code && has_scheme)
         code = curl_url_get(url, CURLUPART_SCHEME, &scheme, 0);
     if (!code)
@@ -107,7 +108,9 @@ static const char *parse_authority(struct address *address, const char *text, si
     int url_len = snprintf(url, sizeof url, "%s%.*s", scheme ? "" : "http://",
                            (int)scheme + address->authority_len, text);
     char *host = url + url_len - address->authority_len;
-    host = strchr(host, '@') ? strchr(host, '@') + 1 : host;
+    char *at_sign = strchr(host, '@');
+    if (at_sign)
+        host = at_sign + 1;
     /* libcurl 7.81 would take the rest of such a password for a part of the host's name. */
     if (strchr(host, '@'))
         return "it has more than one '@'";
@@ -122,9 +125,12 @@ static const char *parse_authority(struct address *address, const char *text, si
     if (ipv6 && !bracketed)
         return "the host contains a colon (an IPv6 address must be in brackets)";
 
-    if (host[len] && !host[len + 1] && !(flags & ADDRESS_EXTRAS))
+    bool has_empty_port = host[len] && !host[len + 1];
+    if (has_empty_port && !(flags & ADDRESS_EXTRAS))
         return bad_port;
-    if ((flags & STORED_NAME) || !(ipv6 || (flags & ADDRESS_STRICT_HOST)))
+
+    bool is_strict = ipv6 || (flags & ADDRESS_STRICT_HOST);
+    if ((flags & STORED_NAME) || !is_strict)
         hide_punctuation(host, len);
     if (memchr(host, ',', len)) /* libcurl 7.81 would take a list of hosts for one name. */
         return bad_host;
@@ -157,10 +163,10 @@ const char *address_parse(struct address *address, const char *text, size_t len,
 
     /* Find the length of "SCHEME://", which is 0 if there is no scheme. */
     size_t slash = span(text, len, "/");
-    size_t scheme =
-        slash && slash + 2 <= len && !memcmp(text + slash - 1, "://", 3) ? slash + 2 : 0;
-    if (!scheme && slash < len && slash && text[slash - 1] == ':' &&
-        strncasecmp(text, "http", 4) == 0)
+    bool has_scheme = slash && slash + 2 <= len && !memcmp(text + slash - 1, "://", 3);
+    size_t scheme = has_scheme ? slash + 2 : 0;
+    bool has_one_slash = !has_scheme && slash < len && slash && text[slash - 1] == ':';
+    if (has_one_slash && strncasecmp(text, "http", 4) == 0)
         return "the scheme must be followed by '://'";
 
     while (len > scheme && text[len - 1] == '/')
@@ -189,7 +195,9 @@ const char *address_volume_name(const char *text, size_t len, char name[VOLUME_N
 
     if (!address.port && !*address.scheme)
         return "the port is missing";
-    const char *default_port = address.port ? "" : strcmp(address.scheme, "https") ? ":80" : ":443";
+    const char *default_port = "";
+    if (!address.port)
+        default_port = strcmp(address.scheme, "https") == 0 ? ":443" : ":80";
     const char *colon = memrchr(address.text, ':', (size_t)address.authority_len);
     if (address.port && address.text + address.authority_len - colon > (int)strlen(":65535"))
         return "the port has more than five digits";

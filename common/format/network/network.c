@@ -17,8 +17,10 @@ bool network_parse(const char *text, struct network *network)
 
     if (text[len]) {
         const char *digits = text + len + 1;
-        if (!*digits || digits[strspn(digits, "0123456789")] ||
-            (bits = strtoul(digits, NULL, 10)) > most)
+        if (!*digits || digits[strspn(digits, "0123456789")])
+            return false;
+        bits = strtoul(digits, NULL, 10);
+        if (bits > most)
             return false;
     }
 

@@ -36,9 +36,8 @@ static const char *normalize_name(char *name)
     if (name[strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-_.")])
         return "a host name may contain only ASCII letters, digits, '-', '_' and '.' (write an "
                "international name in its xn-- form)";
-    return !len || name[0] == '.' || name[len - 1] == '.' || strstr(name, "..")
-               ? "a part of the host name is empty"
-               : NULL;
+    bool has_empty_part = !len || name[0] == '.' || name[len - 1] == '.' || strstr(name, "..");
+    return has_empty_part ? "a part of the host name is empty" : NULL;
 }
 
 /* Normalizes an origin whose scheme is not HTTP or HTTPS. Apps and browser extensions have schemes
@@ -74,11 +73,14 @@ const char *origin_normalize(const char *text, char origin[ORIGIN_SIZE])
         return why;
 
     bool ipv6 = strchr(address.host, ':') != NULL;
-    if (!ipv6 && (why = normalize_name(address.host)))
+    if (!ipv6)
+        why = normalize_name(address.host);
+    if (why)
         return why;
 
     char port[16] = "";
-    if (address.port && address.port != (strcmp(address.scheme, "https") ? 80 : 443))
+    unsigned default_port = strcmp(address.scheme, "https") == 0 ? 443 : 80;
+    if (address.port && address.port != default_port)
         (void)snprintf(port, sizeof port, ":%u", address.port);
     (void)snprintf(origin, ORIGIN_SIZE, ipv6 ? "%s://[%s]%s" : "%s://%s%s", address.scheme,
                    address.host, port);
@@ -97,7 +99,10 @@ const char *origin_domain(const char *text, char domain[ORIGIN_SIZE])
         return "the scheme must be http:// or https://";
 
     const char *name = address.host;
-    name += !strncmp(name, "*.", 2) ? 2 : *name == '.';
+    if (!strncmp(name, "*.", 2))
+        name += 2;
+    else if (*name == '.')
+        name++;
     (void)snprintf(domain, ORIGIN_SIZE, "%s", name);
     return normalize_name(domain);
 }
@@ -106,7 +111,11 @@ static bool read_host(struct address *address, const char *text)
 {
     if (!text || address_parse(address, text, strlen(text), ADDRESS_ANY_SCHEME | ADDRESS_PATH))
         return false;
-    return strchr(address->host, ':') || !normalize_name(address->host);
+
+    bool ipv6 = strchr(address->host, ':') != NULL;
+    if (ipv6)
+        return true;
+    return normalize_name(address->host) == NULL;
 }
 
 bool origin_is_foreign(const char *origin, const char *host)

@@ -2,6 +2,7 @@
  * have no colon. */
 #include "common/format/network/volumes_option.h"
 
+#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,8 +13,8 @@ char **volumes_option_repeat(int *argc, char **argv)
     int count = 0;
     for (int i = 0; all && i < *argc; i++) {
         const char *before = count > 2 ? all[count - 2] : "";
-        if ((!strcmp(before, option) || !strcmp(before, "--volumes")) && argv[i][0] != '-' &&
-            strchr(argv[i], ':'))
+        bool follows_volume = !strcmp(before, option) || !strcmp(before, "--volumes");
+        if (follows_volume && argv[i][0] != '-' && strchr(argv[i], ':'))
             all[count++] = option;
         all[count++] = argv[i];
     }

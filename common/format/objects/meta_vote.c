@@ -15,12 +15,13 @@ void meta_votes_add(struct meta_votes *votes, const struct meta *meta, bool has_
     struct object_lock lock;
     if (votes->count == RECORD_REPLICAS_MAX)
         return;
-    votes->list[votes->count++] =
-        (struct meta_vote){.size = meta->stored_size,
-                           .time_ms = meta->time_ms,
-                           .headers = votes->text.len,
-                           .has_attributes = has_attributes && !lost_label_is_in(meta->headers) &&
-                                             object_lock_read(&lock, meta->headers)};
+
+    bool is_intact = has_attributes && !lost_label_is_in(meta->headers) &&
+                     object_lock_read(&lock, meta->headers);
+    votes->list[votes->count++] = (struct meta_vote){.size = meta->stored_size,
+                                                     .time_ms = meta->time_ms,
+                                                     .headers = votes->text.len,
+                                                     .has_attributes = is_intact};
     buf_add(&votes->text, meta->headers, strlen(meta->headers) + 1);
 }
 
@@ -89,14 +90,20 @@ enum status meta_votes_count(const struct meta_votes *votes, const struct record
                              struct buf *text, struct meta *meta, enum meta_verdict *verdict)
 {
     const struct meta_vote *winner = votes->list;
-    if (!votes->count || !buf_ok(&votes->text))
-        return votes->count ? ST_NO_MEMORY : ST_NOT_FOUND;
+    if (!votes->count)
+        return ST_NOT_FOUND;
+    if (!buf_ok(&votes->text))
+        return ST_NO_MEMORY;
 
     size_t highest = rank(votes, winner);
     bool tied = false;
     for (const struct meta_vote *vote = winner + 1; vote < votes->list + votes->count; vote++) {
         size_t own = rank(votes, vote);
-        tied = own <= highest && (tied || (own == highest && !supports(votes, vote, winner)));
+        if (own > highest)
+            tied = false;
+        else if (own == highest && !supports(votes, vote, winner))
+            tied = true;
+
         /* Of two sizes with the same support, the smaller is probably that of a truncated file. */
         if (own > highest || (own == highest && vote->size > winner->size)) {
             highest = own;

@@ -59,9 +59,12 @@ bool naming_parse(const char *word, enum naming *naming)
 static struct version_parts named_part(const struct key *key, enum naming naming)
 {
     struct version_parts parts;
-    if (version_key_split(key->bytes, key->len, &parts) &&
-        (parts.id.kind == VERSION_SIDECAR ||
-         (parts.id.kind != VERSION_NULL && naming_is_null(naming))))
+    if (!version_key_split(key->bytes, key->len, &parts))
+        return parts;
+
+    bool uses_full_key = parts.id.kind == VERSION_SIDECAR ||
+                         (parts.id.kind != VERSION_NULL && naming_is_null(naming));
+    if (uses_full_key)
         return (struct version_parts){.key = key->bytes, .len = key->len};
     return parts;
 }
@@ -284,7 +287,8 @@ static bool split_generation(const char *text, size_t *len, uint64_t *generation
     for (enum naming each = NAMING_VERSION; each <= NAMING_NULL_MARKER; each++)
         if (dot[digits] == namings[each].letter[0])
             *naming = each;
-    digits -= *naming != NAMING_LARDER;
+    if (*naming != NAMING_LARDER)
+        digits--;
     return decimal_parse_bytes(dot + 1, digits, generation) && dot[1] != '0';
 }
 
