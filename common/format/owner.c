@@ -19,6 +19,7 @@ static bool next_word(const char **text, char *to, size_t size)
     size_t len = strcspn(*text, " \r\n");
     if (len == 0 || len >= size)
         return false;
+
     memcpy(to, *text, len);
     to[len] = '\0';
     *text += len;
@@ -118,6 +119,7 @@ static bool parse_list(const char *text, struct owner_list *to)
 {
     if (!next_identity(&text, to->store) || !next_number(&text, &to->number))
         return false;
+
     to->last_name = next_shard(&text, ' ');
     to->count = 0;
     do {
@@ -125,6 +127,7 @@ static bool parse_list(const char *text, struct owner_list *to)
         if (!name || name > to->last_name || to->count == OWNER_SHARDS_MAX ||
             owner_find_shard(to, name))
             return false;
+
         while (text[len] > ' ' && text[len] <= '~')
             len++;
         to->shards[to->count++] =

@@ -28,6 +28,7 @@ static const char *parse_ago(const char *text, uint64_t now_ms, uint64_t *ms)
         len -= 3;
     while (len && text[len - 1] == ' ')
         len--;
+
     if (strspn(text, DIGITS ".,") >= len || quantity_parse(QUANTITY_DURATION, text, len, &ago))
         return invalid;
     *ms = ago < now_ms ? now_ms - ago : 0;
@@ -54,6 +55,7 @@ static const char *parse_clock(const char *date, const char *clock, uint64_t *ms
     const char *rest = len == hours + 3 ? ":00" : len == hours + 6 ? ".999" : "";
     if (!strcasecmp(zone, "UTC") || !strcasecmp(zone, "GMT"))
         zone = "Z";
+
     (void)snprintf(iso, sizeof iso, "%.*sT%s%.*s%s%s%s", DATE_LENGTH, date, hours == 1 ? "0" : "",
                    (int)len, clock, rest, zone, strlen(zone) == 3 ? ":00" : "");
     if (!iso_time_parse(iso, ms))
@@ -73,6 +75,7 @@ static const char *parse_any(const char *text, uint64_t now_ms, uint64_t *ms)
         bool known = localtime_r(&now, &tm) && strftime(today, sizeof today, "%F", &tm);
         return known ? parse_clock(today, text, ms) : invalid;
     }
+
     if (digits != 4 || text[digits] != '-' || strlen(text) < DATE_LENGTH)
         return parse_ago(text, now_ms, ms);
     const char *clock = text + DATE_LENGTH;
@@ -85,6 +88,7 @@ const char *past_time_parse(const char *text, uint64_t now_ms, uint64_t *ms)
     char copy[TEXT_MAX];
     if (snprintf(copy, sizeof copy, "%s", text) >= TEXT_MAX)
         return invalid;
+
     const char *why = parse_any(text_trim(copy), now_ms, ms);
     if (why)
         return why;

@@ -1,4 +1,4 @@
-/* See reserve.h. */
+/* Decides which files may use the reserve of a full disk (reserve.h). */
 #include "common/format/reserve.h"
 
 #include "common/base/planted.h"

@@ -106,6 +106,7 @@ bool roster_guess_volume(const struct roster_machine *machine, char address[VOLU
     char text[2 * VOLUME_NAME_MAX];
     if (!port)
         return false;
+
     (void)snprintf(text, sizeof text, "%.*s:%ld", host_len, machine->address,
                    strtol(port + 1, NULL, 10));
     return !address_volume_name(text, strlen(text), address);
@@ -147,16 +148,19 @@ bool roster_put(struct roster *roster, const struct roster_machine *machine)
     char address[VOLUME_NAME_MAX + 1];
     if (!(copy.volumes = strdup(machine->volumes)))
         return false;
+
     if (entry && strcmp(entry->address, machine->address) != 0 &&
         roster_guess_volume(entry, address))
         add_former(roster, address);
     if (roster_guess_volume(machine, address))
         forget_former(roster, address);
+
     if (entry) {
         free(entry->volumes);
         *entry = copy;
         return true;
     }
+
     struct roster_machine *more = realloc(roster->machines, (roster->count + 1) * sizeof *more);
     if (!more) {
         free(copy.volumes);
@@ -172,6 +176,7 @@ void roster_remove(struct roster *roster, struct roster_machine *machine)
     char address[VOLUME_NAME_MAX + 1];
     if (roster_guess_volume(machine, address))
         add_former(roster, address);
+
     free(machine->volumes);
     size_t after = --roster->count - (size_t)(machine - roster->machines);
     memmove(machine, machine + 1, after * sizeof *machine);
@@ -251,6 +256,7 @@ static bool read_mode(struct roster *roster, const struct json *json)
     while (strcmp(mode_names[roster->mode], string_member(json, "mode")) != 0)
         if (roster->mode++ == ROSTER_DISSOLVING)
             return false;
+
     bool ok = json_count(seats) == (roster->mode == ROSTER_SINGLE ? 0 : ROSTER_SEATS);
     for (size_t i = 0; i < json_count(seats) && ok; i++)
         ok = roster_read_id(json_item(seats, i), roster->seats[i]);
@@ -266,6 +272,7 @@ struct roster *roster_read(const struct json *json)
     struct roster *roster = log > 0 && revision > 0 ? calloc(1, sizeof *roster) : NULL;
     if (!roster)
         return NULL;
+
     roster->log = (uint64_t)log;
     roster->revision = (uint64_t)revision;
     if (failover)
@@ -276,18 +283,21 @@ struct roster *roster_read(const struct json *json)
     roster->minio_options = json_bool(json_member(json, "minio_options"), false);
     roster->minio_openid = json_bool(json_member(json, "minio_openid"), false);
     roster->minio_openid_full = json_bool(json_member(json, "minio_openid_full"), false);
+
     bool ok = roster_read_id(json_member(json, "store"), roster->store) &&
               roster_read_id(json_member(json, "founder"), roster->founder) &&
               read_mode(roster, json) &&
               json_copy_text(json, "failure", roster->failure, sizeof roster->failure) &&
               read_number(json, "replicas", 1, PLACEMENT_BEST_MAX, &roster->replicas) &&
               read_former(roster, json_member(json, "former"));
+
     for (enum roster_option i = 0; i < ROSTER_OPTIONS && ok; i++)
         ok = roster_set_option(
             roster, i,
             json_text(json_member(json_member(json, "options"), roster_option_names[i])));
     for (size_t i = 0; i < json_count(machines) && ok; i++)
         ok = read_machine(roster, json_item(machines, i));
+
     if (ok && (roster->mode == ROSTER_CLUSTER || roster_find(roster, roster->founder)))
         return roster;
     roster_free(roster);
@@ -340,6 +350,7 @@ void roster_format(const struct roster *roster, const char *name, struct buf *ou
         json_open_object(out, name);
     else
         json_begin(out);
+
     json_put_text(out, "store", roster->store);
     json_put_uint(out, "log", roster->log);
     json_put_uint(out, "revision", roster->revision);
@@ -347,12 +358,14 @@ void roster_format(const struct roster *roster, const char *name, struct buf *ou
     if (roster->failover != FAILOVER_UNSET)
         json_put_bool(out, "failover", roster->failover == FAILOVER_ON);
     add_text(out, "failure", roster->failure);
+
     json_break(out);
     json_put_text(out, "founder", roster->founder);
     json_open_array(out, "seats");
     for (size_t i = 0; i < ROSTER_SEATS; i++)
         add_text(out, NULL, roster->seats[i]);
     json_close_array(out);
+
     json_break(out);
     json_put_uint(out, "replicas", roster->replicas);
     json_put_bool(out, "fixed_replicas", roster->fixed_replicas);
@@ -365,17 +378,20 @@ void roster_format(const struct roster *roster, const char *name, struct buf *ou
         json_put_bool(out, "minio_openid", true);
     if (roster->minio_openid_full)
         json_put_bool(out, "minio_openid_full", true);
+
     json_open_object(out, "options");
     for (size_t i = 0; i < ROSTER_OPTIONS; i++)
         if (roster->options[i])
             json_put_text(out, roster_option_names[i], roster->options[i]);
     json_close_object(out);
+
     if (roster->former_count) {
         json_open_array(out, "former");
         for (size_t i = 0; i < roster->former_count; i++)
             json_put_text(out, NULL, roster->former[i]);
         json_close_array(out);
     }
+
     json_open_array(out, "machines");
     for (size_t i = 0; i < roster->count; i++)
         add_machine(out, &roster->machines[i]);

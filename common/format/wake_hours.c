@@ -47,6 +47,7 @@ static const char *take_time(const char **text, unsigned *minute_of_day)
     size_t digits = count_digits(*text);
     if (!digits)
         return "it needs a start and an end, each as HH or HH:MM";
+
     unsigned hour = take_number(text, digits == 4 || digits == 2 ? 2 : 1), minute = 0;
     bool has_colon = **text == ':';
     (void)skip(text, (const char *const[]){":", "h", NULL});
@@ -56,9 +57,11 @@ static const char *take_time(const char **text, unsigned *minute_of_day)
         return "a time must have the form HH or HH:MM";
     if (**text == ':' || (**text == '.' && count_digits(*text + 1)))
         return "a time must have the form HH or HH:MM";
+
     skip_spaces(text);
     if (skip(text, (const char *const[]){"am", "pm", "a.m", "p.m", NULL}))
         return "it must use the 24-hour clock, without am or pm";
+
     *minute_of_day = 60 * hour + minute;
     return minute > 59 || *minute_of_day > WAKE_DAY_MINUTES
                ? "a time must be from 00:00 to 24:00, with at most 59 minutes"
@@ -71,12 +74,15 @@ const char *wake_hours_parse(const char *text, struct wake_hours *hours)
     *hours = (struct wake_hours){0};
     if (!text)
         return NULL;
+
+    /* An empty text, or a word such as "off", sets no hours. */
     skip_spaces(&text);
     const char *rest = text;
     (void)skip(&rest, (const char *const[]){"off", "none", "no", NULL});
     skip_spaces(&rest);
     if (!*rest)
         return NULL;
+
     const char *why = take_time(&text, &start);
     if (!why && !skip(&text, dashes))
         why = "it needs a start and an end, with '-' between them; on a command line, leave out "
@@ -87,6 +93,7 @@ const char *wake_hours_parse(const char *text, struct wake_hours *hours)
         return why;
     if (*text)
         return "nothing may follow the end, such as a second range or a time zone";
+
     start %= WAKE_DAY_MINUTES;
     unsigned minutes = end >= start ? end - start : end + WAKE_DAY_MINUTES - start;
     if (!minutes)

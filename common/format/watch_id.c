@@ -10,10 +10,12 @@
 
 bool watch_id_parse(struct watch_id *id, const char *text)
 {
+    /* A plain number is a position in shard 1. */
     if (!strchr(text, '.')) {
         id->count = id->last = id->positions[0].shard = 1;
         return decimal_parse(text, &id->positions[0].seen);
     }
+
     id->count = id->last = 0;
     do {
         uint64_t shard, seen;
@@ -22,6 +24,7 @@ bool watch_id_parse(struct watch_id *id, const char *text)
         id->last = (unsigned)shard;
         if (!strcmp(text, "left"))
             return true;
+
         if (id->count == SHARDS_MAX || !decimal_next(&text, &seen))
             return false;
         id->positions[id->count++] = (struct watch_position){id->last, seen};

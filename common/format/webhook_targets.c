@@ -49,6 +49,7 @@ static const char *read_url(char to[WEBHOOK_URL_MAX + 1], const char *url)
         return "the URL has a space or a character that is not ASCII; percent-encode it";
     if (strncasecmp(url, "http://", 7) != 0 && strncasecmp(url, "https://", 8) != 0)
         return "the URL must begin with http:// or https://";
+
     size_t scheme_len = strcspn(url, ":") + strlen("://");
     size_t origin_len = scheme_len + strcspn(url + scheme_len, "/?#");
     if (memchr(url, '@', origin_len))
@@ -56,6 +57,7 @@ static const char *read_url(char to[WEBHOOK_URL_MAX + 1], const char *url)
     const char *why = address_parse(&address, url, origin_len, ADDRESS_ANY_SCHEME);
     if (why || !*address.host)
         return why ? why : "the URL has no host";
+
     (void)snprintf(to, WEBHOOK_URL_MAX + 1, "%.*s", (int)len, url);
     for (size_t i = 0; i < scheme_len; i++)
         to[i] = (char)tolower((unsigned char)to[i]);
@@ -72,12 +74,15 @@ const char *webhook_targets_add(struct webhook_targets *targets, const char *nam
         return "another target has the same name";
     if (targets->count == WEBHOOK_TARGETS_MAX)
         return "a store can have at most 16 targets";
+
     const char *why = read_url(target.url, url);
     if (why)
         return why;
     if (strlen(token) > WEBHOOK_TOKEN_MAX || !text_is_printable_ascii(token))
         return "a token must have at most 4,095 printable ASCII characters";
     memcpy(target.token, token, strlen(token) + 1);
+
+    /* Keep the list sorted by name. */
     size_t at = targets->count++;
     for (; at && strcmp(targets->list[at - 1].name, target.name) > 0; at--)
         targets->list[at] = targets->list[at - 1];
@@ -112,6 +117,7 @@ static const char *parse_line(struct webhook_targets *targets, char *line)
     line = text_trim(line);
     if (!*line)
         return NULL;
+
     const char *name = unquote(text_next_word(&line));
     const char *url = unquote(text_next_word(&line));
     return webhook_targets_add(targets, name, url, unquote(text_trim(line)));
@@ -128,6 +134,7 @@ bool webhook_targets_parse(struct webhook_targets *targets, const char *text, si
         cause = "out of memory";
     else if (strlen(buf_text(&decoded)) != decoded.len)
         cause = "the file is not text";
+
     for (char *line = decoded.data; !cause && line && *line;) {
         char *end = line + strcspn(line, "\r\n");
         char *next = end + (*end != '\0') + (end[0] == '\r' && end[1] == '\n');
@@ -136,6 +143,7 @@ bool webhook_targets_parse(struct webhook_targets *targets, const char *text, si
         cause = parse_line(targets, line);
         line = next;
     }
+
     if (cause && number)
         buf_addf(why, "line %zu: ", number);
     if (cause)
@@ -151,6 +159,7 @@ bool webhook_targets_read(struct webhook_targets *targets, const char *path, str
         buf_adds(&cause, "the file is larger than 1 MiB");
     else if (st)
         buf_adds(&cause, file_advice_unreadable(path, errno));
+
     bool valid = !st && webhook_targets_parse(targets, buf_text(&text), text.len, &cause);
     if (!valid)
         buf_addf(why, "%s: %s", file_advice_secret_name(path), buf_text(&cause));

@@ -1,4 +1,5 @@
-/* A stream wraps expat and enforces the limits. A tree is built from the events of a stream. */
+/* Parses and writes XML. A stream wraps expat and enforces the limits. A tree is built from the
+ * events of a stream. */
 #include "common/format/xml.h"
 
 #include <expat.h>
@@ -65,6 +66,7 @@ static void element_started(void *arg, const char *name, const char **attributes
         if (!strcmp(without_prefix(attributes[0]), "type"))
             type = attributes[1];
     }
+
     buf_clear(&stream->text);
     if (!good || !stream->events->started(stream->arg, without_prefix(name), type))
         reject(stream);
@@ -102,6 +104,7 @@ struct xml_stream *xml_stream_new(const struct xml_events *events, void *arg)
         free(stream);
         return NULL;
     }
+
     stream->events = events;
     stream->arg = arg;
     XML_SetUserData(stream->parser, stream);
@@ -158,14 +161,18 @@ static bool open_node(void *arg, const char *name, const char *type)
     size_t name_size = strlen(name) + 1, type_size = type ? strlen(type) + 1 : 0;
     if (++b->count > XML_ELEMENTS_MAX)
         return false;
+
     struct node *node = calloc(1, sizeof *node + name_size + type_size);
     if (!node) {
         b->no_memory = true;
         return false;
     }
+
     node->element.name = memcpy(node->strings, name, name_size);
     node->element.type = type ? memcpy(node->strings + name_size, type, type_size) : NULL;
     node->element.text = "";
+
+    /* Link the node in document order, and then to its previous sibling or its parent. */
     *(b->root ? &b->newest->later : &b->root) = node;
     b->newest = node;
     if (b->path[b->depth])
@@ -183,6 +190,7 @@ static bool close_node(void *arg, const char *name UNUSED, const char *text)
     struct node *node = b->path[--b->depth];
     if (node->element.first || !*text)
         return true;
+
     node->element.text = node->text = strdup(text);
     b->no_memory = !node->text;
     return !b->no_memory;
@@ -196,10 +204,12 @@ enum status xml_parse(struct xml **root, const char *text, size_t len)
     *root = NULL;
     if (!stream)
         return ST_NO_MEMORY;
+
     bool good = xml_stream_add_eager(stream, text ? text : "", len, true);
     bool no_memory = b.no_memory || !buf_ok(&stream->text) || !buf_ok(&stream->names) ||
                      XML_GetErrorCode(stream->parser) == XML_ERROR_NO_MEMORY;
     xml_stream_free(stream);
+
     if (good) {
         *root = (struct xml *)b.root;
         return ST_OK;
@@ -268,10 +278,13 @@ bool xml_has_shape(const struct xml *parent, const char *shape)
     size_t unmatched = 0;
     for (const struct xml *child = first; child; child = child->next)
         unmatched++;
+
+    /* Each word of the shape accounts for the children that have its name. */
     while (*(shape += strspn(shape, " "))) {
         size_t len = strcspn(shape, " /?*+"), count = 0;
         bool nests = shape[len] == '/';
         char mark = shape[len + nests];
+
         for (const struct xml *child = first; child; child = child->next) {
             if (strncmp(child->name, shape, len) != 0 || child->name[len])
                 continue;
@@ -279,6 +292,7 @@ bool xml_has_shape(const struct xml *parent, const char *shape)
                 return false;
             count++;
         }
+
         if ((!count && mark != '?' && mark != '*') || (count > 1 && mark != '*' && mark != '+'))
             return false;
         unmatched -= count;
@@ -299,6 +313,7 @@ void xml_add_text(struct buf *out, const char *text, size_t len)
         i += plain;
         if (plain)
             continue;
+
         buf_add(out, text + from, i - from);
         if (c >= ' ' && c < 0x80)
             buf_adds(out, c == '<' ? "&lt;" : c == '>' ? "&gt;" : "&amp;");

@@ -1,4 +1,5 @@
-/* See zip_stream.h. */
+/* Reads a ZIP archive as it arrives (zip_stream.h). Each entry has a header, a name, its content,
+ * and an optional descriptor. */
 #include "common/format/zip_stream.h"
 
 #include <isa-l/crc.h>
@@ -37,6 +38,7 @@ struct zip_stream *zip_stream_new(zip_visitor *visit, void *arg)
         free(zip);
         return NULL;
     }
+
     zip->visit = visit;
     zip->arg = arg;
     zip->need = HEADER_SIZE;
@@ -71,10 +73,13 @@ static bool read_content(struct zip_stream *zip)
     bool is_kept = z->total_out < ZIP_START_MAX;
     z->next_out = (Bytef *)(is_kept ? zip->start + z->total_out : zip->discarded);
     z->avail_out = (uInt)(is_kept ? ZIP_START_MAX - z->total_out : sizeof zip->discarded);
+
     int result = inflate(z, Z_NO_FLUSH);
     return result == Z_STREAM_END ? end_entry(zip) : result == Z_OK && z->total_out < ENTRY_MAX;
 }
 
+/* Collects the bytes of a header, a name or a descriptor. When that part is complete, it chooses
+ * the next part. */
 static bool read_framing(struct zip_stream *zip)
 {
     z_stream *z = &zip->inflater;
@@ -83,14 +88,17 @@ static bool read_framing(struct zip_stream *zip)
         to[zip->have++] = (char)*z->next_in++;
     if (zip->have < zip->need)
         return true;
+
     if (zip->part == DESCRIPTOR)
         return expect(zip, HEADER, HEADER_SIZE);
+
     size_t name_len = field(zip, NAME_LEN_AT);
     if (zip->part == NAME) {
         zip->name[name_len] = '\0';
         return strlen(zip->name) == name_len &&
                (field(zip, METHOD_AT) == Z_DEFLATED ? expect(zip, CONTENT, 0) : end_entry(zip));
     }
+
     if (!memcmp(zip->header, "PK\1\2", 4))
         return expect(zip, DIRECTORY, 0);
     return !memcmp(zip->header, "PK\3\4", 4) &&

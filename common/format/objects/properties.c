@@ -94,6 +94,7 @@ bool object_lock_read(struct object_lock *lock, const char *lines)
 {
     size_t len = 0;
     *lock = (struct object_lock){.hold = LEGAL_HOLD_UNSET};
+
     const char *text = stored_headers_find(lines, PROPERTY_LEGAL_HOLD, &len);
     if (text && !(lock->hold = (enum legal_hold)(text_choice("OFF|ON", text, len) + 1)))
         return false;

@@ -84,6 +84,7 @@ static enum status add_string(char ***list, size_t *count, const char *text)
         free(copy);
         return ST_NO_MEMORY;
     }
+
     grown[(*count)++] = copy;
     return ST_OK;
 }
@@ -122,11 +123,13 @@ enum status record_set_files(struct record *rec, const struct object_file *files
     size_t n = 0;
     if (count > RECORD_REPLICAS_MAX)
         return ST_TOO_LARGE;
+
     for (size_t i = 0; i < count; i++)
         if (add_string(&list, &n, files[i].location)) {
             free_strings(list, n);
             return ST_NO_MEMORY;
         }
+
     free_strings(rec->locations, rec->location_count);
     rec->locations = list;
     rec->location_count = n;
@@ -191,6 +194,7 @@ enum status record_set_manifest(struct record *rec, const struct manifest *manif
         rec->manifests = grown;
         slot = &grown[rec->manifest_count++];
     }
+
     *slot = *manifest;
     return ST_OK;
 }
@@ -239,6 +243,7 @@ enum status record_add_late_garbage(struct record *rec, uint64_t generation, enu
         listed->due = due > listed->due ? due : listed->due;
         return ST_OK;
     }
+
     struct garbage_entry *grown = realloc(garbage->list, (garbage->count + 1) * sizeof *grown);
     if (grown)
         garbage->list = grown;
@@ -247,6 +252,7 @@ enum status record_add_late_garbage(struct record *rec, uint64_t generation, enu
         free(copy);
         return ST_NO_MEMORY;
     }
+
     grown[garbage->count++] = (struct garbage_entry){generation, naming, file.label, copy, due};
     return ST_OK;
 }
@@ -262,6 +268,7 @@ bool record_has_due(const struct record *rec, uint64_t now)
     for (size_t i = 0; i < rec->garbage.count; i++)
         if (garbage_is_due(&rec->garbage.list[i], now))
             return true;
+
     bool only_repair =
         !rec->has_tombstone && !rec->holder_count && !rec->maybe_count &&
         (rec->under_replicated || rec->suspect || record_bad_bits(rec) || rec->md5_pending);
@@ -297,6 +304,7 @@ static enum status demote_holders(struct record *rec)
     for (size_t i = 0; i < rec->holder_count; i++)
         if (add_once(&rec->maybes, &rec->maybe_count, rec->holders[i]))
             return ST_NO_MEMORY;
+
     free_strings(rec->holders, rec->holder_count);
     rec->holders = NULL;
     rec->holder_count = 0;
@@ -310,6 +318,7 @@ void record_drop_file(struct record *rec, const struct garbage_entry *file)
         find_garbage(rec, file->generation, file->naming, garbage_file(file));
     if (!copy)
         return;
+
     free(copy->location);
     garbage->count--;
     memmove(copy, copy + 1, (size_t)(garbage->list + garbage->count - copy) * sizeof *copy);
@@ -320,6 +329,8 @@ void record_drop_garbage(struct record *rec, uint64_t generation, struct object_
 {
     struct garbage_entry *list = rec->garbage.list;
     size_t kept = 0;
+
+    /* Move the entries that stay to the front, and the others to the end. */
     for (size_t i = 0; i < rec->garbage.count; i++) {
         struct garbage_entry entry = list[i];
         if (entry.generation == generation && object_file_equal(garbage_file(&entry), file))
@@ -327,6 +338,7 @@ void record_drop_garbage(struct record *rec, uint64_t generation, struct object_
         list[i] = list[kept];
         list[kept++] = entry;
     }
+
     while (rec->garbage.count > kept)
         free(list[--rec->garbage.count].location);
 }
@@ -348,6 +360,7 @@ enum status record_fingerprint(const struct record *rec, char hex[MD5_HEX + 1])
     for (size_t i = 0; i < rec->location_count; i++)
         buf_addf(&text, "%s%s\n", rec->locations[i],
                  label_is_fragment(rec->labels[i]) ? label_text(rec->labels[i], label) : "");
+
     enum status st = buf_ok(&text) ? md5_pair(text.data, text.len, NULL, 0, digest) : ST_NO_MEMORY;
     if (!st)
         md5_hex(digest, hex);
@@ -391,6 +404,7 @@ enum status record_entomb(struct record *rec, uint64_t generation)
 {
     if (rec->has_tombstone && rec->tombstone >= generation)
         return ST_OK;
+
     rec->has_tombstone = true;
     rec->tombstone = generation;
     return demote_holders(rec);
@@ -399,20 +413,24 @@ enum status record_entomb(struct record *rec, uint64_t generation)
 enum status record_mark_deleted(struct record *rec)
 {
     enum status st = ST_OK;
+
+    /* All files of the version become garbage, and the tombstone must cover all garbage. */
     for (size_t i = 0; i < rec->location_count && !st; i++)
         st = record_add_garbage(rec, rec->generation, rec->naming, record_file(rec, i));
     for (size_t i = 0; i < rec->garbage.count && !st; i++)
         st = record_entomb(rec, rec->garbage.list[i].generation);
     if (!st)
         st = record_set_replicas(rec, NULL, 0);
+
     record_move(rec, KEY_DELETED);
     rec->generation = 0;
     rec->md5[0] = 0;
     rec->md5_pending = 0;
     rec->under_replicated = rec->suspect = false;
     rec->since = 0;
+
+    /* The files of a deleted key are not kept for readers (--grace). */
     for (size_t i = 0; i < rec->garbage.count; i++)
-        /* The files of a deleted key are not kept for readers (--grace). */
         rec->garbage.list[i].due = 0;
     return st;
 }
@@ -424,12 +442,14 @@ uint64_t record_next_generation(const struct record *rec, uint64_t now_ms)
 {
     if (rec->state == KEY_ABSENT)
         return 0;
+
     uint64_t known = rec->generation;
     if (rec->has_tombstone && rec->tombstone > known)
         known = rec->tombstone;
     for (size_t i = 0; i < rec->garbage.count; i++)
         if (rec->garbage.list[i].generation > known)
             known = rec->garbage.list[i].generation;
+
     return known + 1 > now_ms ? known + 1 : now_ms;
 }
 
@@ -463,6 +483,7 @@ unsigned record_violations(const struct record *rec, const struct key *key)
 {
     if (rec->state != KEY_LIVE && rec->state != KEY_UNLINKED)
         return rec->location_count ? 1U << 2 : 0;
+
     unsigned violations = 0;
     if (rec->location_count == 0 || rec->location_count > RECORD_REPLICAS_MAX)
         violations |= 1U << 1;
@@ -488,6 +509,7 @@ bool record_check(const struct record *rec, const struct key *key)
     unsigned violations = record_violations(rec, key) & ~rec->inherited;
     if (!violations)
         return true;
+
     SCOPED_BUF text = BUF_INIT;
     key_encode(&text, key->bytes, key->len);
     for (unsigned n = 1; n <= RECORD_INVARIANTS; n++)

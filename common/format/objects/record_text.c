@@ -74,6 +74,7 @@ static enum status decode_mkv(struct record_view *view, char **text)
         view->state = KEY_UNLINKED;
         *text += 7;
     }
+
     if (strncmp(*text, "HASH", 4) == 0 && strnlen(*text, 4 + MD5_HEX) == 4 + MD5_HEX) {
         if (!parse_hash(*text + 4, view->md5))
             return ST_CORRUPT;
@@ -92,6 +93,7 @@ static enum status decode_v1(struct record_view *view, char **text)
         if (!*text)
             return ST_CORRUPT;
     }
+
     view->state = strcmp(word[0], "live") == 0 ? KEY_LIVE : KEY_UNLINKED;
     bool valid = (view->state == KEY_LIVE || strcmp(word[0], "unlinked") == 0) &&
                  decimal_parse(word[1], &view->generation) &&
@@ -112,6 +114,7 @@ static enum status decode_view(struct record_view *view, char *value, size_t len
     if (memchr(value, 0, len))
         return ST_CORRUPT;
     value[len] = 0;
+
     bool has_labels = strncmp(value, "L2 ", 3) == 0;
     bool is_mkv = !has_labels && strncmp(value, "L1 ", 3) != 0;
     char *text = is_mkv ? value : value + 3;
@@ -120,6 +123,7 @@ static enum status decode_view(struct record_view *view, char *value, size_t len
         *manifests = text;
         text = strsep(manifests, " ");
     }
+
     while (!st && text && *text) {
         const char *item = text;
         struct object_file file;
@@ -130,6 +134,7 @@ static enum status decode_view(struct record_view *view, char *value, size_t len
         view->labels[view->location_count] = file.label;
         view->locations[view->location_count++] = file.location;
     }
+
     return st || view->location_count ? st : ST_CORRUPT;
 }
 
@@ -175,6 +180,7 @@ bool record_encode(const struct record *rec, const struct key *key, struct buf *
 {
     if (rec->state != KEY_LIVE && rec->state != KEY_UNLINKED)
         return false;
+
     bool unlinked = rec->state == KEY_UNLINKED;
     bool has_labels = record_has_fragments(rec);
     if (!has_labels && fits_mkv(rec, key)) {
@@ -186,6 +192,7 @@ bool record_encode(const struct record *rec, const struct key *key, struct buf *
                  (unsigned long long)rec->generation, naming_text(rec->naming),
                  rec->md5[0] ? rec->md5 : "-");
     }
+
     for (size_t i = 0; i < rec->location_count; i++) {
         if (i)
             buf_addc(out, ',');
@@ -221,12 +228,14 @@ static enum status decode_work_line(struct record *rec, char *rest, bool has_lab
     uint64_t left = 0;
     bool valid = false;
     rest = rest ? rest : strchr(word, 0);
+
     if (strcmp(word, "garbage") == 0)
         return decode_garbage(rec, rest, has_labels, *due);
     if (strcmp(word, "holder") == 0 && is_valid_location(rest))
         return record_add_holder(rec, rest);
     if (strcmp(word, "maybe") == 0 && is_valid_location(rest))
         return record_add_maybe(rec, rest);
+
     if (strcmp(word, "due") == 0) {
         valid = decimal_parse(rest, due);
     } else if (strcmp(word, "tombstone") == 0) {
@@ -259,12 +268,15 @@ bool record_encode_work(const struct record *rec, struct buf *out)
     if (!pending && !rec->has_tombstone && !repair && !rec->garbage.count && !rec->holder_count &&
         !rec->maybe_count && !record_bad_bits(rec) && !rec->md5_pending)
         return false;
+
     bool has_labels = false;
     for (size_t i = 0; i < rec->garbage.count; i++)
         has_labels |= label_is_fragment(rec->garbage.list[i].label);
     buf_adds(out, has_labels ? "W2\n" : "W1\n");
+
     if (rec->has_tombstone)
         buf_addf(out, "tombstone %llu\n", (unsigned long long)rec->tombstone);
+
     /* The work includes the number of replicas, so that the janitor can find the most urgent keys
      * without reading their versions. Unlike a replica, a missing fragment stays in the record. */
     uint64_t left =
@@ -277,6 +289,7 @@ bool record_encode_work(const struct record *rec, struct buf *out)
         buf_addf(out, "missing %llu\n", (unsigned long long)rec->bad.missing);
     if (rec->bad.corrupt)
         buf_addf(out, "corrupt %llu\n", (unsigned long long)rec->bad.corrupt);
+
     /* No release up to 1.3.0 writes this line, and they would refuse a new word. They accept this
      * line, and drop it when they change the record, so the loss is then merely reported again. */
     if (repair && record_is_acknowledged_loss(rec))
@@ -285,6 +298,7 @@ bool record_encode_work(const struct record *rec, struct buf *out)
         buf_addf(out, "since %llu\n", (unsigned long long)rec->since);
     if (rec->md5_pending)
         buf_addf(out, "md5-pending %llu\n", (unsigned long long)rec->md5_pending);
+
     uint64_t due = 0;
     for (size_t i = 0; i < rec->garbage.count; i++) {
         const struct garbage_entry *copy = &rec->garbage.list[i];
@@ -296,6 +310,7 @@ bool record_encode_work(const struct record *rec, struct buf *out)
         add_file(out, garbage_file(copy), has_labels);
         buf_addc(out, '\n');
     }
+
     for (size_t i = 0; i < rec->holder_count; i++)
         buf_addf(out, "holder %s\n", rec->holders[i]);
     for (size_t i = 0; i < rec->maybe_count; i++)
@@ -314,11 +329,13 @@ static enum status decode_version(struct record *rec, char *value, size_t len)
         st = record_set_replicas(rec, view.locations, view.location_count);
     if (st)
         return st;
+
     rec->state = view.state;
     rec->generation = view.generation;
     rec->naming = view.naming;
     memcpy(rec->md5, view.md5, sizeof view.md5);
     memcpy(rec->labels, view.labels, view.location_count * sizeof *view.labels);
+
     while (!st && manifests)
         st = decode_manifest(rec, strsep(&manifests, " "));
     return st;
@@ -329,10 +346,12 @@ static enum status decode_work(struct record *rec, char *text, size_t len)
     uint64_t due = 0;
     enum status st = memchr(text, 0, len) ? ST_CORRUPT : ST_OK;
     text[len] = 0;
+
     const char *format = strsep(&text, "\n");
     bool has_labels = strcmp(format, "W2") == 0;
     if (!has_labels && strcmp(format, "W1") != 0)
         return ST_CORRUPT;
+
     while (!st && text && *text)
         st = decode_work_line(rec, strsep(&text, "\n"), has_labels, &due);
     return st;
@@ -344,12 +363,14 @@ enum status record_decode(struct record *rec, const char *value, size_t value_le
     size_t longest = value_len > work_len ? value_len : work_len;
     char *copy = malloc(longest + 1);
     enum status st = copy ? ST_OK : ST_NO_MEMORY;
+
     if (!st && value)
         st = decode_version(rec, memcpy(copy, value, value_len), value_len);
     if (!st && work)
         st = decode_work(rec, memcpy(copy, work, work_len), work_len);
     if (!st && !value && work)
         rec->state = rec->has_tombstone ? KEY_DELETED : KEY_PENDING;
+
     if (st)
         record_free(rec);
     free(copy);

@@ -20,11 +20,13 @@ bool size_tag_add(struct buf *match, uint64_t size)
     char end[META_ETAG] = "\"";
     if (!buf_ok(match)) /* Fail, because buf_clear() would hide the loss of the ETag. */
         return false;
+
     if (match->len && strcmp(match->data, "*") != 0) {
         if (match->data[0] != '"' || !ends_tag(match->data + 1))
             return false;
         (void)snprintf(end, sizeof end, ";%s", match->data + 1);
     }
+
     buf_clear(match);
     buf_addf(match, PREFIX "%" PRIu64 "%s", size, end);
     return true;
@@ -37,6 +39,7 @@ bool size_tag_split(const char *match, uint64_t *size, char rest[META_ETAG])
     match += strlen(PREFIX);
     if (!decimal_next(&match, size))
         return false;
+
     bool has_etag = *match == ';' && ends_tag(match + 1);
     if (has_etag)
         (void)snprintf(rest, META_ETAG, "\"%s", match + 1);

@@ -89,6 +89,8 @@ const char *tags_add(struct buf *tags, const char *key, const char *value, size_
     struct tag tag;
     size_t count = 0;
     bool added = false;
+
+    /* Copy the tags, which are sorted by their keys, and insert the new tag at its place. */
     for (size_t at = 0; !why && tags_next(buf_text(tags), tags->len, &at, &tag);) {
         int order = strcmp(key, tag.key);
         if (!order)
@@ -102,6 +104,7 @@ const char *tags_add(struct buf *tags, const char *key, const char *value, size_
     }
     if (!added)
         append(&merged, key, value);
+
     buf_free(why ? &merged : tags);
     if (!why)
         *tags = merged;

@@ -34,6 +34,7 @@ bool version_id_parse(struct version_id *id, const char *text)
     *id = (struct version_id){VERSION_NULL, 0};
     if (strcmp(text, "null") == 0)
         return true;
+
     id->kind = len < 2 ? VERSION_NONE : kind_of(text[len - 1]);
     return (id->kind == VERSION_OBJECT || id->kind == VERSION_MARKER) && text[0] != '0' &&
            decimal_parse_bytes(text, len - 1, &id->generation);
@@ -54,8 +55,10 @@ enum status version_key(struct key *to, const struct key *key, struct version_id
     uint64_t inverted = id.kind == VERSION_NULL ? 0 : ~id.generation;
     if (PREFIX + len + 1 + VERSION_TAIL > KEY_CAPACITY)
         return ST_URI_TOO_LONG;
+
     memmove(to->bytes + PREFIX, key->bytes, len);
     memcpy(to->bytes, KEY_HISTORY, PREFIX);
+
     char *at = to->bytes + PREFIX + len;
     *at++ = SEPARATOR;
     for (int shift = 4 * (DIGITS - 1); shift >= 0; shift -= 4)
@@ -80,6 +83,7 @@ static bool parse_tail(const char *tail, struct version_id *id)
             return false;
         inverted = inverted << 4 | (unsigned)digit;
     }
+
     id->kind = kind_of(tail[DIGITS]);
     id->generation = id->kind == VERSION_NULL ? 0 : ~inverted;
     if (id->kind == VERSION_NULL)
@@ -94,6 +98,7 @@ bool version_key_split(const char *bytes, size_t len, struct version_parts *part
     if (len < PREFIX + KEY_MIN + 1 + VERSION_TAIL ||
         memcmp(bytes, KEY_HISTORY "/", PREFIX + 1) != 0)
         return false;
+
     const char *tail = bytes + len - VERSION_TAIL;
     if (tail[-1] != SEPARATOR || !parse_tail(tail, &id))
         return false;

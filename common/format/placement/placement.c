@@ -90,6 +90,7 @@ static void write_subvolume(char *to, unsigned number)
     unsigned width = 2;
     while (width < 8 && number >> (4 * width))
         width++;
+
     to = mempcpy(to, "/sv", 3);
     while (width--)
         *to++ = digits[number >> (4 * width) & 15];
@@ -123,11 +124,13 @@ enum status placement_rank_weighted(const struct key *key, const char *const *vo
     struct scored *list = malloc(count * sizeof *list);
     if (!list)
         return ST_NO_MEMORY;
+
     enum status st = ST_OK;
     for (size_t i = 0; i < count && !st; i++) {
         list[i].volume = i;
         st = rate(&list[i].rating, key, volumes[i], strlen(volumes[i]), weights ? weights[i] : 0);
     }
+
     if (!st) {
         qsort(list, count, sizeof *list, compare);
         for (size_t i = 0; i < count; i++) {
@@ -136,6 +139,7 @@ enum status placement_rank_weighted(const struct key *key, const char *const *vo
                               subvolumes);
         }
     }
+
     free(list);
     return st;
 }
@@ -166,11 +170,13 @@ enum status placement_offer(struct placement_best *best, const struct key *key,
     enum status st = rate(&rating, key, volume->name, volume->len, volume->weight);
     if (st)
         return st;
+
     size_t at = best->count++;
     for (; at && compare_ratings(&rating, &best->list[at - 1].rating) < 0; at--)
         best->list[at] = best->list[at - 1];
     best->list[at].rating = rating;
     best->list[at].volume = *volume;
+
     if (best->count > best->limit) {
         at = find_surplus(best);
         for (best->count--; at < best->count; at++)

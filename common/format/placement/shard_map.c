@@ -11,7 +11,7 @@
 #include "common/base/hashes/md5.h"
 #include "common/format/objects/version.h"
 
-enum { GROUP_MAX = 7 }; /* the most master addresses that are kept for one shard */
+enum { GROUP_MAX = 7 }; /* The most master addresses that are kept for one shard. */
 
 struct shard_map *shard_map_new(size_t capacity)
 {
@@ -75,17 +75,20 @@ void shard_map_adopt(struct shard_map *map, const struct shard_map *newer)
     for (size_t i = 0; i < map->count; i++)
         if (shard_map_find(newer, map->shards[i].name))
             map->shards[kept++] = map->shards[i];
+
+    /* Fill the list from its end, so that no kept shard is overwritten before it has moved. */
     for (size_t i = newer->count; i--;) {
         bool known = kept && map->shards[kept - 1].name == newer->shards[i].name;
         map->shards[i] = known ? map->shards[--kept] : newer->shards[i];
     }
+
     map->count = newer->count;
     map->last = newer->last;
     map->since_ms = newer->since_ms;
     shard_map_begin(map, newer->number, newer->joins, newer->leaves);
 }
 
-/* --- keys --- */
+/* --- Keys --- */
 
 const char *shard_position_of(const char *key, size_t *len)
 {
@@ -115,6 +118,7 @@ static void compute_score(const char *key, size_t len, unsigned name, unsigned c
     (void)version_key_split(key, len, &object);
     for (; name; name /= 10)
         digits[--at] = (char)('0' + name % 10);
+
     /* Abort if MD5 fails, because routing cannot report an error, and a wrong score would put the
      * key in the wrong shard. md5_pair() has logged the reason. */
     if (md5_pair(object.key, object.len, digits + at, sizeof digits - at, score))
@@ -150,6 +154,7 @@ unsigned shard_map_destination(const struct shard_map *map, const char *key, siz
         if (memcmp(theirs, ours, MD5_SIZE) < 0)
             return 0;
     }
+
     struct shard_route route = shard_map_route(map, key, len);
     return route.from == map->self && route.to != map->self ? route.to : 0;
 }
@@ -159,10 +164,12 @@ unsigned shard_map_owner(const struct shard_map *map, const char *key, size_t le
     struct shard_route route = shard_map_route(map, key, len);
     if (route.from == route.to)
         return route.to;
+
     if (map->self == route.to) {
         const struct shard *source = shard_map_find(map, route.from);
         return source && shard_is_before(key, len, source->taken) ? route.to : route.from;
     }
+
     if (map->self != route.from || shard_is_before(key, len, map->given))
         return route.to;
     return shard_is_before(key, len, map->sent) ? 0 : route.from;
@@ -174,13 +181,14 @@ bool shard_map_awaits_history(const struct shard_map *map, const struct key *key
     char after[SHARD_POSITION];
     if (!shard_map_receives(map, map->self) || version_key_split(key->bytes, key->len, &parts))
         return false;
+
     struct shard_route route = shard_map_route(map, key->bytes, key->len);
     const struct shard *source = route.from == map->self ? NULL : shard_map_find(map, route.from);
     shard_position_after(after, key->bytes, key->len);
     return source && route.to == map->self && strcmp(source->taken, after) < 0;
 }
 
-/* --- addresses --- */
+/* --- Addresses --- */
 
 bool shard_master(const struct shard *shard, size_t i, char address[SHARD_ADDRESS])
 {
@@ -205,6 +213,7 @@ void shard_add_master(struct shard *shard, const char *address, bool group)
     char masters[SHARD_MASTERS] = "", known[SHARD_ADDRESS];
     if (!*address || (group && shard_has_master(shard, address)))
         return;
+
     char *end = stpcpy(masters, address);
     for (size_t i = 0; group && i < GROUP_MAX - 1 && shard_master(shard, i, known); i++)
         if ((size_t)(end - masters) + 1 + strlen(known) < sizeof masters)
@@ -212,7 +221,7 @@ void shard_add_master(struct shard *shard, const char *address, bool group)
     memcpy(shard->masters, masters, sizeof masters);
 }
 
-/* --- recovering a lost index --- */
+/* --- Recovering a lost index --- */
 
 void peer_status_from_report(struct peer_status *news, const struct shard_report *report,
                              unsigned self)
@@ -229,6 +238,7 @@ void peer_status_from_report(struct peer_status *news, const struct shard_report
                                              shard_map_sent_all(report->map)};
     news->abilities = report->abilities;
     news->has_events = report->has_events;
+
     memcpy(news->old_master, report->old_master, SHARD_ADDRESS);
     memcpy(news->sent, report->map->sent, SHARD_POSITION);
     if (us)
@@ -261,8 +271,10 @@ unsigned shard_map_recover_positions(struct shard_map *map, const struct peer_st
         if (news[i].number != map->number || news[i].our_incarnation != self->incarnation ||
             (gives && news[i].stale))
             return other->name;
+
         if (gives)
             memcpy(other->taken, news[i].sent, SHARD_POSITION);
+
         if (!shard_map_sends(map, map->self, other->name) || news[i].stale)
             continue;
         if (!lowest || strcmp(news[i].taken, lowest) < 0)
@@ -270,6 +282,7 @@ unsigned shard_map_recover_positions(struct shard_map *map, const struct peer_st
         if (!highest || strcmp(news[i].taken, highest) > 0)
             highest = news[i].taken;
     }
+
     if (lowest)
         memcpy(map->given, lowest, SHARD_POSITION);
     memcpy(map->sent, highest ? highest : map->given, SHARD_POSITION);

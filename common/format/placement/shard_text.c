@@ -36,6 +36,7 @@ static void add_map_members(struct buf *out, const struct shard_map *map)
     add_position(out, "given", map->given);
     add_position(out, "sent", map->sent);
     json_put_text(out, "settings", map->settings);
+
     json_open_array(out, "shards");
     for (size_t i = 0; i < map->count; i++) {
         const struct shard *shard = &map->shards[i];
@@ -71,22 +72,24 @@ void shard_report_write(const struct shard_report *report, struct buf *out)
     json_put_bool(out, "writes", report->is_leader);
     json_put_bool(out, "astray", report->stale);
     json_put_bool(out, "ready", report->ready);
+
     abilities_write_members(out, report->abilities);
     if (report->has_events)
         json_put_bool(out, "events", true);
     if (report->old_master[0])
         json_put_text(out, "old_master", report->old_master);
+
     json_break(out);
     json_open_object(out, "map");
     add_map_members(out, report->map);
     json_close_object(out);
 }
 
-/* --- reading --- */
+/* --- Reading --- */
 
 struct parser {
     const struct json *object;
-    bool bad; /* true if a member was missing or invalid */
+    bool bad; /* Whether a member was missing or invalid. */
 };
 
 static uint64_t read_number(struct parser *parser, const char *name, int64_t max)
@@ -134,9 +137,11 @@ struct shard_map *shard_map_read(const struct json *json)
     struct parser parser = {json, false};
     if (read_number(&parser, "format", FORMAT) != FORMAT || !count || count > SHARDS_MAX)
         return NULL;
+
     struct shard_map *map = shard_map_new(count);
     if (!map)
         return NULL;
+
     map->number = read_number(&parser, "number", INT64_MAX);
     map->last = (unsigned)read_number(&parser, "last", INT_MAX);
     map->joins = (unsigned)read_number(&parser, "joins", map->last);
@@ -149,6 +154,7 @@ struct shard_map *shard_map_read(const struct json *json)
     read_position(&parser, "given", map->given);
     read_position(&parser, "sent", map->sent);
     read_text(&parser, "settings", NULL, map->settings, SHARD_SETTINGS);
+
     for (; map->count < count; map->count++) {
         struct shard *shard = &map->shards[map->count];
         parser.object = json_item(shards, map->count);
@@ -158,6 +164,7 @@ struct shard_map *shard_map_read(const struct json *json)
         read_text(&parser, "masters", ADDRESS ",", shard->masters, SHARD_MASTERS);
         read_position(&parser, "taken", shard->taken);
     }
+
     if (!parser.bad && is_valid(map))
         return map;
     free(map);
@@ -171,6 +178,7 @@ bool shard_report_read(struct shard_report *report, const struct json *json)
                                     .is_leader = json_bool(json_member(json, "writes"), false),
                                     .stale = json_bool(json_member(json, "astray"), true),
                                     .ready = json_bool(json_member(json, "ready"), false)};
+
     report->volumes_digest = read_number(&parser, "roll", INT64_MAX);
     report->owning_ms = read_number(&parser, "owning", INT64_MAX);
     if (json_member(json, "buckets"))
@@ -179,10 +187,12 @@ bool shard_report_read(struct shard_report *report, const struct json *json)
     read_text(&parser, "id", HEX, report->id, sizeof report->id);
     read_text(&parser, "address", ADDRESS, report->address, SHARD_ADDRESS);
     read_text(&parser, "settings", NULL, report->settings, SHARD_SETTINGS);
+
     report->abilities = abilities_read_members(json);
     report->has_events = json_bool(json_member(json, "events"), false);
     if (json_member(json, "old_master"))
         read_text(&parser, "old_master", ADDRESS, report->old_master, SHARD_ADDRESS);
+
     if (!parser.bad && strlen(report->store) == IDENTITY_SIZE &&
         strlen(report->id) == IDENTITY_SIZE)
         report->map = shard_map_read(json_member(json, "map"));

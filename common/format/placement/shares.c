@@ -55,6 +55,11 @@ static void group_zones(struct store *store)
 {
     struct share *list = store->list, *first = list;
     qsort(list, store->count, sizeof *list, compare_shares);
+
+    /*
+     * The first volume of each zone gets the zone's size, and the others get 0. A volume without a
+     * zone is a zone by itself.
+     */
     for (size_t i = 0; i < store->count; i++) {
         const char *zone = list[i].zoning->zone;
         if (!zone[0] || strcmp(zone, first->zoning->zone) != 0)
@@ -62,6 +67,11 @@ static void group_zones(struct store *store)
         list[i].zone_size = 0;
         first->zone_size++;
     }
+
+    /*
+     * Give each zone that has a volume left one replica per round, until the remaining replicas fit
+     * into one round.
+     */
     for (store->extra = store->replicas;; store->each++) {
         store->rivals = 0;
         for (size_t i = 0; i < store->count; i++)
@@ -130,6 +140,7 @@ static void set_targets(const struct store *store)
         heaviest = greatest(heaviest, list[i].effective_weight);
     for (size_t i = 0; i < store->count; i++)
         list[i].weight = list[i].effective_weight * (UINT64_MAX / heaviest);
+
     uint64_t divisor = find_divisor(store, NULL, store->replicas * ONE);
     for (size_t i = 0; i < store->count; i += list[i].zone_size) {
         uint64_t sum = zone_target(store, &list[i], divisor);
@@ -164,6 +175,7 @@ static uint64_t count_others(struct share *list, size_t count, enum event_kind k
         memcpy(list[i].events[kind].others, after, size * sizeof *after);
         add_event(after, size, list[i].events[kind].chance);
     }
+
     for (size_t i = 0; i < count; i++) {
         struct share_event *event = &list[i].events[kind];
         for (size_t n = size; n--;) {
@@ -174,6 +186,7 @@ static uint64_t count_others(struct share *list, size_t count, enum event_kind k
         }
         add_event(before, size, event->chance);
     }
+
     return ONE - fewer_than(before, size);
 }
 
@@ -198,14 +211,17 @@ static void integrate(const struct store *store)
     struct share *list = store->list;
     for (size_t i = 0; i < store->count; i++)
         list[i].total = list[i].chosen = 0;
+
     for (int exponent = FIRST_EXPONENT; exponent <= LAST_EXPONENT; exponent++) {
         size_t zones = 0;
         for (size_t i = 0; i < store->count; i++)
             raise_cost(&list[i], exponent);
+
         for (size_t i = 0; i < store->count; i += list[i].zone_size)
             list[zones++].events[ZONE_EVENT].chance =
                 count_others(&list[i], list[i].zone_size, VOLUME_EVENT, store->each + 1);
         (void)count_others(list, zones, ZONE_EVENT, store->extra);
+
         uint64_t zone_wins = 0;
         for (size_t i = 0, zone = 0; i < store->count; i++) {
             const uint64_t *cheaper = list[i].events[VOLUME_EVENT].others;
@@ -231,12 +247,15 @@ void shares_compute(struct share *list, size_t count, size_t replicas)
         list[i].effective_weight = zoning_weight(list[i].zoning);
     if (replicas == 0 || replicas >= count || replicas > PLACEMENT_BEST_MAX)
         return;
+
     group_zones(&store);
     if (!needs_correction(&store))
         return;
+
     set_targets(&store);
     for (size_t i = 0; i < count; i++)
         set_effective_weight(&list[i], list[i].target);
+
     for (unsigned round = 0; round < ROUNDS; round++) {
         integrate(&store);
         for (struct share *share = list; share < list + count; share++) {

@@ -32,6 +32,7 @@ const char *zoning_parse_zone(struct zoning *zoning, const char *text)
     for (size_t i = 0; i < len; i++)
         if ((unsigned char)text[i] > 127 || !(isalnum(text[i]) || strchr(".-_:", text[i])))
             return "is not a zone name; use only ASCII letters, digits, '.', '-', '_' and ':'";
+
     for (size_t i = 0; i < len; i++)
         zoning->zone[i] = (char)tolower(text[i]);
     zoning->zone[len] = 0;
@@ -47,11 +48,13 @@ const char *zoning_parse_weight(struct zoning *zoning, const char *text)
     size_t len = trim(&text);
     if (!len || len > WEIGHT_INPUT_MAX)
         return malformed;
+
     /* A bare number is parsed as a size in TiB. A weight such as 1.819 is common, so it gets a
      * fourth decimal, which keeps quantity_parse() from suspecting a thousands separator. */
     const char *unit = isalpha((unsigned char)text[len - 1]) ? "" : "T";
     bool pads = *unit && len > 4 && text[len - 4] == '.';
     (void)snprintf(size, sizeof size, "%.*s%s%s", (int)len, text, pads ? "0" : "", unit);
+
     const char *problem = quantity_parse(QUANTITY_SIZE, size, strlen(size), &bytes);
     if (problem == quantity_ambiguous)
         return problem;
@@ -59,6 +62,7 @@ const char *zoning_parse_weight(struct zoning *zoning, const char *text)
         return malformed;
     if (problem || bytes > (weight_max / WEIGHT_ONE) << TIB_BITS)
         return "is above the largest weight, 1000000; a size needs a unit, as in 4T";
+
     uint64_t tib = 1ULL << TIB_BITS;
     uint64_t weight = bytes / tib * WEIGHT_ONE + (bytes % tib * WEIGHT_ONE + tib / 2) / tib;
     if (!weight)
@@ -77,6 +81,8 @@ const char *zoning_weight_text(const struct zoning *zoning, char text[WEIGHT_TEX
     uint64_t weight = zoning_weight(zoning);
     int len = snprintf(text, WEIGHT_TEXT, "%" PRIu64 ".%06" PRIu64, weight / WEIGHT_ONE,
                        weight % WEIGHT_ONE);
+
+    /* Remove the trailing zeros, and then the point if no decimal is left. */
     while (text[len - 1] == '0')
         len--;
     text[len - (text[len - 1] == '.')] = 0;

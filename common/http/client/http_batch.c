@@ -150,6 +150,7 @@ void http_batch_remove(struct http_call *call)
     for (unsigned i = 0; i < batch->count; i++)
         if (batch->calls[i] == call)
             (void)take_call(batch, i);
+
     bool is_write = strncmp(call->request.data, "GET ", 4) != 0 && !is_head(call);
     if (!batch->carrier || (batch->remaining && !is_write))
         return;
@@ -169,6 +170,7 @@ static void timer_fired(void *arg)
             http_call_finish(call, ST_PEER_TIMEOUT);
         }
     }
+
     /* The clock is read again, because http_batch_remove() above may have set `review_ms` to a time
      * after `now`. */
     if (batch->review_ms && loop_now_ms() >= batch->review_ms) {
@@ -178,6 +180,7 @@ static void timer_fired(void *arg)
             return;
         }
     }
+
     set_timer(batch);
 }
 
@@ -212,17 +215,21 @@ static bool carrier_received(void *arg, const char *data, size_t len)
     size_t used = 0;
     if (http_call_status(batch->carrier) != 200)
         return true;
+
     buf_add(input, data, len);
     if (!buf_ok(input))
         return false;
+
     while ((result = http_batch_read_frame(input->data, input->len, &used, &frame)) ==
            HTTP_BATCH_FRAME) {
         struct http_call *call = take_call(batch, frame.number);
         if (call)
             respond(call, &frame);
     }
+
     memmove(input->data, input->data + used, input->len - used);
     buf_truncate(input, input->len - used);
+
     if (!batch->remaining)
         review_in(batch, GRACE_MS);
     return result == HTTP_BATCH_INCOMPLETE;
@@ -253,6 +260,7 @@ static bool start_carrier(struct http_batch *batch)
     bool repeatable = true;
     batch->departed_ms = loop_now_ms();
     buf_reserve(&batch->body, batch->bytes);
+
     for (unsigned i = 0; i < batch->count; i++) {
         struct http_call *call = batch->calls[i];
         if (!call)
@@ -266,6 +274,7 @@ static bool start_carrier(struct http_batch *batch)
         buf_add(&batch->body, call->request.data, call->request.len);
         buf_add(&batch->body, call->spec.body, body_length(call));
     }
+
     const struct http_call_spec spec = {.method = "POST",
                                         .url = batch->url,
                                         .repeatable = repeatable,
@@ -275,6 +284,7 @@ static bool start_carrier(struct http_batch *batch)
                                         .write = carrier_received,
                                         .done = carrier_done,
                                         .arg = batch};
+
     batch->timer = loop_timer_new(batch->client->loop, timer_fired, batch);
     if (!batch->timer || !buf_ok(&batch->body) ||
         !(batch->carrier = http_call_start(batch->client, &spec)))
@@ -308,9 +318,11 @@ static struct http_batch *batch_for(struct http_client *client, const char *url,
         return batch;
     if (batch)
         close_batch(batch);
+
     size_t url_size = strlen(url) + 1;
     if (!(batch = calloc(1, sizeof *batch + url_size)))
         return NULL;
+
     batch->client = client;
     batch->departure = (struct loop_later){.fn = depart, .arg = batch};
     memcpy(batch->url, url, url_size);
@@ -323,10 +335,12 @@ bool http_batch_add(struct http_call *call, const char *url)
 {
     if (streams_body(&call->spec) || call->request.len + body_length(call) > HTTP_BATCH_FRAME_MAX)
         return false;
+
     size_t bytes = HTTP_BATCH_LINE_MAX + call->request.len + body_length(call);
     struct http_batch *batch = batch_for(call->client, url, bytes);
     if (!batch)
         return false;
+
     batch->calls[batch->count++] = call;
     batch->remaining++;
     batch->bytes += bytes;

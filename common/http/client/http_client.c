@@ -24,6 +24,7 @@ struct http_client *http_client_new(struct loop *loop, unsigned max_idle)
     struct http_client *client = calloc(1, sizeof *client);
     if (!client)
         return NULL;
+
     client->loop = loop;
     client->transfers = http_transfers_new(loop, max_idle);
     if (client->transfers)
@@ -37,11 +38,13 @@ void http_client_free(struct http_client *client)
     if (!client)
         return;
     http_batches_free(client);
+
     struct http_call *next;
     for (struct http_call *call = LIST_FIRST(&client->calls); call; call = next) {
         next = LIST_NEXT(call, entry);
         http_call_cancel(call);
     }
+
     http_transfers_free(client->transfers);
     free(client);
 }
@@ -59,6 +62,7 @@ static const char *split_url(const char *url, char origin[HTTP_ORIGIN_SIZE])
     for (const char *at = url; *at; at++)
         if ((unsigned char)*at <= ' ' || *at == 0x7f)
             return NULL;
+
     *(char *)mempcpy(origin, url, len) = '\0';
     return url + len;
 }
@@ -73,6 +77,7 @@ static void write_request(struct http_call *call, const char *target)
     buf_adds(request, target);
     buf_adds(request, " HTTP/1.1\r\nHost: ");
     buf_adds(request, strchr(call->origin, '/') + 2);
+
     for (size_t i = 0; spec->headers && spec->headers[i]; i++) {
         buf_adds(request, "\r\n");
         buf_adds(request, spec->headers[i]);
@@ -84,6 +89,7 @@ static void write_request(struct http_call *call, const char *target)
         buf_add_number(request, (uint64_t)spec->body_length);
     }
     buf_adds(request, "\r\n\r\n");
+
     if (!spec->no_signing)
         http_signing_apply(request);
 }
@@ -93,11 +99,13 @@ struct http_call *http_call_start(struct http_client *client, const struct http_
     struct http_call *call = calloc(1, sizeof *call);
     if (!call)
         return NULL;
+
     call->client = client;
     call->spec = *spec;
     call->repeatable =
         (http_is_harmless_to_repeat(spec) || planted("resend-changes")) && !streams_body(spec);
     LIST_INSERT_HEAD(&client->calls, call, entry);
+
     const char *target = split_url(spec->url, call->origin);
     if (target)
         write_request(call, target);
@@ -142,6 +150,7 @@ enum status http_call_deliver(struct http_call *call, const char *data, size_t l
         return ST_OK;
     if (call->spec.write)
         return call->spec.write(call->spec.arg, data, len) ? ST_OK : ST_CLOSED;
+
     buf_add(body, data, len < BODY_MAX - body->len ? len : BODY_MAX - body->len);
     return buf_ok(body) ? ST_OK : ST_NO_MEMORY;
 }

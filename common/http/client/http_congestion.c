@@ -39,12 +39,15 @@ void http_congestion_sample(const char *host, int fd)
     socklen_t len = sizeof info;
     if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len))
         return;
+
     struct link *link = link_to(host);
     if (!link->shortest_us || info.tcpi_min_rtt < link->shortest_us)
         link->shortest_us = info.tcpi_min_rtt;
+
     if (info.tcpi_rtt / 1000 < link->shortest_us / 1000 + HTTP_CONGESTED_RTT_MS ||
         info.tcpi_last_ack_recv >= ALIVE_MS)
         return;
+
     uint64_t until_ms = loop_now_ms() + ALIVE_MS - info.tcpi_last_ack_recv;
     if (link->congested_until_ms < until_ms)
         link->congested_until_ms = until_ms;
