@@ -23,7 +23,8 @@ static bool next_word(const char **text, char *to, size_t size)
     memcpy(to, *text, len);
     to[len] = '\0';
     *text += len;
-    *text += **text == ' ';
+    if (**text == ' ')
+        ++*text;
     return true;
 }
 
@@ -132,7 +133,9 @@ static bool parse_list(const char *text, struct owner_list *to)
             len++;
         to->shards[to->count++] =
             (struct owner_shard){.name = name, .masters_len = len, .masters = text};
-        text += len + (text[len] == ' ');
+        text += len;
+        if (*text == ' ')
+            text++;
     } while (!at_end(text));
     return true;
 }

@@ -22,7 +22,8 @@ static const char invalid[] = "is not a time. Write it like 2030-01-31, '2030-01
 static const char *parse_ago(const char *text, uint64_t now_ms, uint64_t *ms)
 {
     unsigned long long ago;
-    text += *text == '-';
+    if (*text == '-')
+        text++;
     size_t len = strlen(text);
     if (len > 3 && !strcasecmp(text + len - 3, "ago"))
         len -= 3;
@@ -52,7 +53,14 @@ static const char *parse_clock(const char *date, const char *clock, uint64_t *ms
     char iso[2 * TEXT_MAX];
     size_t hours = strspn(clock, DIGITS), len = strspn(clock, DIGITS ":.");
     const char *zone = clock + len + strspn(clock + len, " ");
-    const char *rest = len == hours + 3 ? ":00" : len == hours + 6 ? ".999" : "";
+
+    /* A time without seconds means the start of its minute. A time without a fraction means the end
+     * of its second. */
+    const char *rest = "";
+    if (len == hours + 3)
+        rest = ":00";
+    else if (len == hours + 6)
+        rest = ".999";
     if (!strcasecmp(zone, "UTC") || !strcasecmp(zone, "GMT"))
         zone = "Z";
 
@@ -72,15 +80,19 @@ static const char *parse_any(const char *text, uint64_t now_ms, uint64_t *ms)
         char today[TEXT_MAX];
         struct tm tm;
         time_t now = (time_t)(now_ms / 1000);
-        bool known = localtime_r(&now, &tm) && strftime(today, sizeof today, "%F", &tm);
-        return known ? parse_clock(today, text, ms) : invalid;
+        if (!localtime_r(&now, &tm) || !strftime(today, sizeof today, "%F", &tm))
+            return invalid;
+        return parse_clock(today, text, ms);
     }
 
     if (digits != 4 || text[digits] != '-' || strlen(text) < DATE_LENGTH)
         return parse_ago(text, now_ms, ms);
+
     const char *clock = text + DATE_LENGTH;
+    if (!*clock)
+        return parse_clock(text, "0:00", ms);
     size_t gap = strspn(clock, "Tt ");
-    return *clock && !gap ? invalid : parse_clock(text, *clock ? clock + gap : "0:00", ms);
+    return gap ? parse_clock(text, clock + gap, ms) : invalid;
 }
 
 const char *past_time_parse(const char *text, uint64_t now_ms, uint64_t *ms)

@@ -41,7 +41,11 @@ static const char *const mode_names[] = {[ROSTER_SINGLE] = "single",
 
 bool roster_is_newer(const struct roster *a, const struct roster *b)
 {
-    return a && (!b || a->log > b->log || (a->log == b->log && a->revision > b->revision));
+    if (!a)
+        return false;
+    if (!b)
+        return true;
+    return a->log > b->log || (a->log == b->log && a->revision > b->revision);
 }
 
 const char *roster_mode_name(enum roster_mode mode)
@@ -146,7 +150,8 @@ bool roster_put(struct roster *roster, const struct roster_machine *machine)
 {
     struct roster_machine copy = *machine, *entry = roster_find(roster, machine->id);
     char address[VOLUME_NAME_MAX + 1];
-    if (!(copy.volumes = strdup(machine->volumes)))
+    copy.volumes = strdup(machine->volumes);
+    if (!copy.volumes)
         return false;
 
     if (entry && strcmp(entry->address, machine->address) != 0 &&
@@ -228,14 +233,22 @@ static bool read_machine(struct roster *roster, const struct json *json)
     struct roster_machine m = {.volumes = (char *)string_member(json, "volumes"),
                                .stopped = json_bool(json_member(json, "stopped"), false)};
     const char *address = string_member(json, "address");
-    return roster_read_id(json_member(json, "id"), m.id) && !roster_find(roster, m.id) &&
-           !address_volume_name(address, strlen(address), m.address) && !strchr(m.address, '/') &&
-           strchr(m.address, ':') && read_number(json, "s3", 0, PORT_MAX, &m.s3_port) &&
-           read_number(json, "console", 0, PORT_MAX, &m.console_port) &&
-           json_copy_text(json, "release", m.release, sizeof m.release) &&
-           json_copy_text(json, "etcd", m.etcd, sizeof m.etcd) &&
-           json_copy_text(json, "no_master", m.no_master, sizeof m.no_master) &&
-           json_copy_text(json, "no_etcd", m.no_etcd, sizeof m.no_etcd) && roster_put(roster, &m);
+    if (!roster_read_id(json_member(json, "id"), m.id) || roster_find(roster, m.id))
+        return false;
+    if (address_volume_name(address, strlen(address), m.address) || strchr(m.address, '/') ||
+        !strchr(m.address, ':'))
+        return false;
+
+    bool valid = read_number(json, "s3", 0, PORT_MAX, &m.s3_port) &&
+                 read_number(json, "console", 0, PORT_MAX, &m.console_port) &&
+                 json_copy_text(json, "release", m.release, sizeof m.release) &&
+                 json_copy_text(json, "etcd", m.etcd, sizeof m.etcd) &&
+                 json_copy_text(json, "no_master", m.no_master, sizeof m.no_master) &&
+                 json_copy_text(json, "no_etcd", m.no_etcd, sizeof m.no_etcd);
+    if (!valid)
+        return false;
+
+    return roster_put(roster, &m);
 }
 
 static bool read_former(struct roster *roster, const struct json *list)
@@ -253,9 +266,11 @@ static bool read_former(struct roster *roster, const struct json *list)
 static bool read_mode(struct roster *roster, const struct json *json)
 {
     const struct json *seats = json_member(json, "seats");
-    while (strcmp(mode_names[roster->mode], string_member(json, "mode")) != 0)
-        if (roster->mode++ == ROSTER_DISSOLVING)
+    while (strcmp(mode_names[roster->mode], string_member(json, "mode")) != 0) {
+        if (roster->mode == ROSTER_DISSOLVING)
             return false;
+        roster->mode++;
+    }
 
     bool ok = json_count(seats) == (roster->mode == ROSTER_SINGLE ? 0 : ROSTER_SEATS);
     for (size_t i = 0; i < json_count(seats) && ok; i++)
@@ -269,7 +284,10 @@ struct roster *roster_read(const struct json *json)
     const struct json *failover = json_member(json, "failover");
     int64_t log = json_int(json_member(json, "log"), 0);
     int64_t revision = json_int(json_member(json, "revision"), 0);
-    struct roster *roster = log > 0 && revision > 0 ? calloc(1, sizeof *roster) : NULL;
+    if (log <= 0 || revision <= 0)
+        return NULL;
+
+    struct roster *roster = calloc(1, sizeof *roster);
     if (!roster)
         return NULL;
 
@@ -291,10 +309,9 @@ struct roster *roster_read(const struct json *json)
               read_number(json, "replicas", 1, PLACEMENT_BEST_MAX, &roster->replicas) &&
               read_former(roster, json_member(json, "former"));
 
+    const struct json *options = json_member(json, "options");
     for (enum roster_option i = 0; i < ROSTER_OPTIONS && ok; i++)
-        ok = roster_set_option(
-            roster, i,
-            json_text(json_member(json_member(json, "options"), roster_option_names[i])));
+        ok = roster_set_option(roster, i, json_text(json_member(options, roster_option_names[i])));
     for (size_t i = 0; i < json_count(machines) && ok; i++)
         ok = read_machine(roster, json_item(machines, i));
 

@@ -16,8 +16,11 @@ static bool skip(const char **text, const char *const *words)
 {
     while (*words && strncasecmp(*text, *words, strlen(*words)) != 0)
         words++;
-    *text += *words ? strlen(*words) : 0;
-    return *words != NULL;
+    if (!*words)
+        return false;
+
+    *text += strlen(*words);
+    return true;
 }
 
 static void skip_spaces(const char **text)
@@ -63,9 +66,9 @@ static const char *take_time(const char **text, unsigned *minute_of_day)
         return "it must use the 24-hour clock, without am or pm";
 
     *minute_of_day = 60 * hour + minute;
-    return minute > 59 || *minute_of_day > WAKE_DAY_MINUTES
-               ? "a time must be from 00:00 to 24:00, with at most 59 minutes"
-               : NULL;
+    if (minute > 59 || *minute_of_day > WAKE_DAY_MINUTES)
+        return "a time must be from 00:00 to 24:00, with at most 59 minutes";
+    return NULL;
 }
 
 const char *wake_hours_parse(const char *text, struct wake_hours *hours)

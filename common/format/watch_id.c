@@ -19,8 +19,9 @@ bool watch_id_parse(struct watch_id *id, const char *text)
     id->count = id->last = 0;
     do {
         uint64_t shard, seen;
-        if (!decimal_next(&text, &shard) || shard <= id->last || shard > UINT_MAX || *text++ != '.')
+        if (!decimal_next(&text, &shard) || shard <= id->last || shard > UINT_MAX || *text != '.')
             return false;
+        text++;
         id->last = (unsigned)shard;
         if (!strcmp(text, "left"))
             return true;

@@ -55,8 +55,10 @@ static const char *read_url(char to[WEBHOOK_URL_MAX + 1], const char *url)
     if (memchr(url, '@', origin_len))
         return "the URL cannot have a user name or password; give 'Basic BASE64' as the token";
     const char *why = address_parse(&address, url, origin_len, ADDRESS_ANY_SCHEME);
-    if (why || !*address.host)
-        return why ? why : "the URL has no host";
+    if (why)
+        return why;
+    if (!*address.host)
+        return "the URL has no host";
 
     (void)snprintf(to, WEBHOOK_URL_MAX + 1, "%.*s", (int)len, url);
     for (size_t i = 0; i < scheme_len; i++)
@@ -160,7 +162,9 @@ bool webhook_targets_read(struct webhook_targets *targets, const char *path, str
     else if (st)
         buf_adds(&cause, file_advice_unreadable(path, errno));
 
-    bool valid = !st && webhook_targets_parse(targets, buf_text(&text), text.len, &cause);
+    bool valid = false;
+    if (!st)
+        valid = webhook_targets_parse(targets, buf_text(&text), text.len, &cause);
     if (!valid)
         buf_addf(why, "%s: %s", file_advice_secret_name(path), buf_text(&cause));
     return valid;

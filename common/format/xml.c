@@ -60,7 +60,8 @@ static void element_started(void *arg, const char *name, const char **attributes
 {
     struct xml_stream *stream = arg;
     const char *type = NULL;
-    bool good = ++stream->depth <= DEPTH_MAX && note_name(stream, name);
+    stream->depth++;
+    bool good = stream->depth <= DEPTH_MAX && note_name(stream, name);
     for (; good && *attributes; attributes += 2) {
         good = note_name(stream, attributes[0]);
         if (!strcmp(without_prefix(attributes[0]), "type"))
@@ -68,7 +69,9 @@ static void element_started(void *arg, const char *name, const char **attributes
     }
 
     buf_clear(&stream->text);
-    if (!good || !stream->events->started(stream->arg, without_prefix(name), type))
+    if (good)
+        good = stream->events->started(stream->arg, without_prefix(name), type);
+    if (!good)
         reject(stream);
 }
 
@@ -83,10 +86,15 @@ static void element_ended(void *arg, const char *name)
     struct xml_stream *stream = arg;
     stream->depth--;
     stream->pending = 0;
-    if (!stream->rejected &&
-        (!buf_ok(&stream->text) ||
-         !stream->events->ended(stream->arg, without_prefix(name), buf_text(&stream->text))))
-        reject(stream);
+
+    if (!stream->rejected) {
+        bool good = buf_ok(&stream->text);
+        if (good)
+            good =
+                stream->events->ended(stream->arg, without_prefix(name), buf_text(&stream->text));
+        if (!good)
+            reject(stream);
+    }
     buf_clear(&stream->text);
 }
 
@@ -100,7 +108,10 @@ static void doctype_started(void *arg, const char *name UNUSED, const char *syst
 struct xml_stream *xml_stream_new(const struct xml_events *events, void *arg)
 {
     struct xml_stream *stream = calloc(1, sizeof *stream);
-    if (!stream || !(stream->parser = XML_ParserCreate(NULL))) {
+    if (!stream)
+        return NULL;
+    stream->parser = XML_ParserCreate(NULL);
+    if (!stream->parser) {
         free(stream);
         return NULL;
     }
@@ -120,8 +131,9 @@ bool xml_stream_add_eager(struct xml_stream *stream, const char *data, size_t le
         size_t piece = len < PIECE_MAX ? len : PIECE_MAX;
         len -= piece;
         stream->pending += piece;
-        if (XML_Parse(stream->parser, data, (int)piece, last && !len) != XML_STATUS_OK ||
-            stream->pending > TOKEN_MAX)
+        if (XML_Parse(stream->parser, data, (int)piece, last && !len) != XML_STATUS_OK)
+            return false;
+        if (stream->pending > TOKEN_MAX)
             return false;
         data += piece;
     } while (len);
@@ -173,7 +185,10 @@ static bool open_node(void *arg, const char *name, const char *type)
     node->element.text = "";
 
     /* Link the node in document order, and then to its previous sibling or its parent. */
-    *(b->root ? &b->newest->later : &b->root) = node;
+    if (b->root)
+        b->newest->later = node;
+    else
+        b->root = node;
     b->newest = node;
     if (b->path[b->depth])
         b->path[b->depth]->element.next = &node->element;
@@ -280,7 +295,7 @@ bool xml_has_shape(const struct xml *parent, const char *shape)
         unmatched++;
 
     /* Each word of the shape accounts for the children that have its name. */
-    while (*(shape += strspn(shape, " "))) {
+    for (shape += strspn(shape, " "); *shape; shape += strspn(shape, " ")) {
         size_t len = strcspn(shape, " /?*+"), count = 0;
         bool nests = shape[len] == '/';
         char mark = shape[len + nests];
@@ -288,12 +303,16 @@ bool xml_has_shape(const struct xml *parent, const char *shape)
         for (const struct xml *child = first; child; child = child->next) {
             if (strncmp(child->name, shape, len) != 0 || child->name[len])
                 continue;
-            if (nests ? child->text[strspn(child->text, " \t\r\n")] != 0 : child->first != NULL)
+            bool has_text = nests && child->text[strspn(child->text, " \t\r\n")];
+            bool has_children = !nests && child->first;
+            if (has_text || has_children)
                 return false;
             count++;
         }
 
-        if ((!count && mark != '?' && mark != '*') || (count > 1 && mark != '*' && mark != '+'))
+        bool is_optional = mark == '?' || mark == '*';
+        bool may_repeat = mark == '*' || mark == '+';
+        if ((!count && !is_optional) || (count > 1 && !may_repeat))
             return false;
         unmatched -= count;
         shape += strcspn(shape, " ");
@@ -308,15 +327,22 @@ void xml_add_text(struct buf *out, const char *text, size_t len)
     size_t from = 0;
     for (size_t i = 0; i < len;) {
         unsigned char c = (unsigned char)text[i];
-        size_t plain =
-            c >= 0x80 ? text_utf8(text + i, len - i) : c >= ' ' && c != '<' && c != '>' && c != '&';
+        size_t plain = 0; /* The length of a character that needs no escape. */
+        if (c >= 0x80)
+            plain = text_utf8(text + i, len - i);
+        else if (c >= ' ' && c != '<' && c != '>' && c != '&')
+            plain = 1;
         i += plain;
         if (plain)
             continue;
 
         buf_add(out, text + from, i - from);
-        if (c >= ' ' && c < 0x80)
-            buf_adds(out, c == '<' ? "&lt;" : c == '>' ? "&gt;" : "&amp;");
+        if (c == '<')
+            buf_adds(out, "&lt;");
+        else if (c == '>')
+            buf_adds(out, "&gt;");
+        else if (c == '&')
+            buf_adds(out, "&amp;");
         else
             buf_addf(out, "&#%d;", c < ' ' ? c : 0xfffd);
         from = ++i;

@@ -62,9 +62,12 @@ static bool end_entry(struct zip_stream *zip)
     size_t len = zip->inflater.total_out;
     bool is_large = len >= UINT32_MAX || zip->inflater.total_in >= UINT32_MAX;
     size_t size = is_large ? DESCRIPTOR64_SIZE : DESCRIPTOR_SIZE;
-    return zip->visit(zip->arg, zip->name, zip->start, len < ZIP_START_MAX ? len : ZIP_START_MAX) &&
-           inflateReset(&zip->inflater) == Z_OK &&
-           expect(zip, DESCRIPTOR, field(zip, FLAGS_AT) & HAS_DESCRIPTOR ? size : 0);
+    if (!zip->visit(zip->arg, zip->name, zip->start, len < ZIP_START_MAX ? len : ZIP_START_MAX))
+        return false;
+
+    if (inflateReset(&zip->inflater) != Z_OK)
+        return false;
+    return expect(zip, DESCRIPTOR, field(zip, FLAGS_AT) & HAS_DESCRIPTOR ? size : 0);
 }
 
 static bool read_content(struct zip_stream *zip)
@@ -75,7 +78,9 @@ static bool read_content(struct zip_stream *zip)
     z->avail_out = (uInt)(is_kept ? ZIP_START_MAX - z->total_out : sizeof zip->discarded);
 
     int result = inflate(z, Z_NO_FLUSH);
-    return result == Z_STREAM_END ? end_entry(zip) : result == Z_OK && z->total_out < ENTRY_MAX;
+    if (result == Z_STREAM_END)
+        return end_entry(zip);
+    return result == Z_OK && z->total_out < ENTRY_MAX;
 }
 
 /* Collects the bytes of a header, a name or a descriptor. When that part is complete, it chooses
@@ -95,14 +100,18 @@ static bool read_framing(struct zip_stream *zip)
     size_t name_len = field(zip, NAME_LEN_AT);
     if (zip->part == NAME) {
         zip->name[name_len] = '\0';
-        return strlen(zip->name) == name_len &&
-               (field(zip, METHOD_AT) == Z_DEFLATED ? expect(zip, CONTENT, 0) : end_entry(zip));
+        if (strlen(zip->name) != name_len)
+            return false;
+        if (field(zip, METHOD_AT) == Z_DEFLATED)
+            return expect(zip, CONTENT, 0);
+        return end_entry(zip);
     }
 
     if (!memcmp(zip->header, "PK\1\2", 4))
         return expect(zip, DIRECTORY, 0);
-    return !memcmp(zip->header, "PK\3\4", 4) &&
-           expect(zip, NAME, name_len + field(zip, EXTRA_LEN_AT));
+    if (memcmp(zip->header, "PK\3\4", 4) != 0)
+        return false;
+    return expect(zip, NAME, name_len + field(zip, EXTRA_LEN_AT));
 }
 
 bool zip_stream_add(struct zip_stream *zip, const char *data, size_t len)

@@ -33,7 +33,10 @@ static void filter(struct buf *out, const char *lines, bool properties, const ch
 {
     for (const char *end; (end = strchr(lines, '\n')); lines = end + 1) {
         const char *name = find_name(lines, strcspn(lines, ":\n"));
-        if (name ? properties && strcmp(name, except) != 0 : !properties)
+        bool is_wanted = !properties;
+        if (name)
+            is_wanted = properties && strcmp(name, except) != 0;
+        if (is_wanted)
             buf_add(out, lines, (size_t)(end + 1 - lines));
     }
 }
@@ -96,9 +99,14 @@ bool object_lock_read(struct object_lock *lock, const char *lines)
     *lock = (struct object_lock){.hold = LEGAL_HOLD_UNSET};
 
     const char *text = stored_headers_find(lines, PROPERTY_LEGAL_HOLD, &len);
-    if (text && !(lock->hold = (enum legal_hold)(text_choice("OFF|ON", text, len) + 1)))
-        return false;
-    if (!(text = stored_headers_find(lines, PROPERTY_RETENTION, &len)))
+    if (text) {
+        lock->hold = (enum legal_hold)(text_choice("OFF|ON", text, len) + 1);
+        if (!lock->hold)
+            return false;
+    }
+
+    text = stored_headers_find(lines, PROPERTY_RETENTION, &len);
+    if (!text)
         return true;
     size_t word = strcspn(text, " \n");
     lock->retention.mode = find_mode(text, word);

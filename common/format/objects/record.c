@@ -210,9 +210,13 @@ const char *record_file_md5(const struct record *rec, struct label label)
 bool record_names_file(const struct record *rec, const struct key *key, uint64_t generation,
                        enum naming naming, struct label label)
 {
-    return generation == rec->generation &&
-           (naming == rec->naming ||
-            (!generation && (label_is_fragment(label) || name_is_same_in_both(key))));
+    if (generation != rec->generation)
+        return false;
+    if (naming == rec->naming)
+        return true;
+
+    /* In these cases, larder's naming and minikeyvalue's give the same name. */
+    return !generation && (label_is_fragment(label) || name_is_same_in_both(key));
 }
 
 /* Returns the garbage entry for a file, or NULL. The list has at most one. */
@@ -269,9 +273,10 @@ bool record_has_due(const struct record *rec, uint64_t now)
         if (garbage_is_due(&rec->garbage.list[i], now))
             return true;
 
-    bool only_repair =
-        !rec->has_tombstone && !rec->holder_count && !rec->maybe_count &&
-        (rec->under_replicated || rec->suspect || record_bad_bits(rec) || rec->md5_pending);
+    bool needs_repair =
+        rec->under_replicated || rec->suspect || record_bad_bits(rec) || rec->md5_pending;
+    bool has_tombstone_work = rec->has_tombstone || rec->holder_count || rec->maybe_count;
+    bool only_repair = needs_repair && !has_tombstone_work;
     return rec->garbage.count == 0 && !only_repair;
 }
 

@@ -95,12 +95,14 @@ static enum status decode_v1(struct record_view *view, char **text)
     }
 
     view->state = strcmp(word[0], "live") == 0 ? KEY_LIVE : KEY_UNLINKED;
-    bool valid = (view->state == KEY_LIVE || strcmp(word[0], "unlinked") == 0) &&
-                 decimal_parse(word[1], &view->generation) &&
-                 naming_parse(word[2], &view->naming) &&
-                 (strcmp(word[3], "-") == 0 ||
-                  (strlen(word[3]) == MD5_HEX && parse_hash(word[3], view->md5)));
-    return valid ? ST_OK : ST_CORRUPT;
+    if (view->state != KEY_LIVE && strcmp(word[0], "unlinked") != 0)
+        return ST_CORRUPT;
+    if (!decimal_parse(word[1], &view->generation) || !naming_parse(word[2], &view->naming))
+        return ST_CORRUPT;
+
+    if (strcmp(word[3], "-") == 0)
+        return ST_OK;
+    return strlen(word[3]) == MD5_HEX && parse_hash(word[3], view->md5) ? ST_OK : ST_CORRUPT;
 }
 
 /* This is on the hot path of a GET, and must not allocate. A version without files is corrupt.
@@ -127,7 +129,8 @@ static enum status decode_view(struct record_view *view, char *value, size_t len
     while (!st && text && *text) {
         const char *item = text;
         struct object_file file;
-        if ((text = strchr(text, ',')))
+        text = strchr(text, ',');
+        if (text)
             *text++ = 0;
         if (view->location_count == RECORD_REPLICAS_MAX || !parse_file(item, has_labels, &file))
             return ST_CORRUPT;
@@ -135,7 +138,9 @@ static enum status decode_view(struct record_view *view, char *value, size_t len
         view->locations[view->location_count++] = file.location;
     }
 
-    return st || view->location_count ? st : ST_CORRUPT;
+    if (st)
+        return st;
+    return view->location_count ? ST_OK : ST_CORRUPT;
 }
 
 enum status record_view_decode(struct record_view *view, char *value, size_t len)
@@ -147,11 +152,15 @@ enum status record_view_decode(struct record_view *view, char *value, size_t len
 static enum status decode_manifest(struct record *rec, const char *text)
 {
     struct manifest manifest;
-    bool valid = manifest_parse(text, strlen(text), &manifest) &&
-                 !record_manifest(rec, manifest.code) &&
-                 form_files(rec->labels, rec->location_count, manifest.code) &&
-                 strcmp(manifest.md5, rec->md5) == 0;
-    return valid ? record_set_manifest(rec, &manifest) : ST_CORRUPT;
+    if (!manifest_parse(text, strlen(text), &manifest))
+        return ST_CORRUPT;
+
+    /* A manifest must be the first for its code, have files, and describe this version. */
+    if (record_manifest(rec, manifest.code) ||
+        !form_files(rec->labels, rec->location_count, manifest.code) ||
+        strcmp(manifest.md5, rec->md5) != 0)
+        return ST_CORRUPT;
+    return record_set_manifest(rec, &manifest);
 }
 
 static void add_manifests(struct buf *out, const struct record *rec)
@@ -239,13 +248,15 @@ static enum status decode_work_line(struct record *rec, char *rest, bool has_lab
     if (strcmp(word, "due") == 0) {
         valid = decimal_parse(rest, due);
     } else if (strcmp(word, "tombstone") == 0) {
-        rec->has_tombstone = valid = decimal_parse(rest, &rec->tombstone);
+        valid = decimal_parse(rest, &rec->tombstone);
+        rec->has_tombstone = valid;
     } else if (strcmp(word, "few") == 0) {
-        rec->under_replicated = valid =
-            !*rest || (decimal_parse(rest, &left) && left <= RECORD_REPLICAS_MAX);
+        valid = !*rest || (decimal_parse(rest, &left) && left <= RECORD_REPLICAS_MAX);
+        rec->under_replicated = valid;
         rec->replicas_left = (unsigned)left;
     } else if (strcmp(word, "suspect") == 0) {
-        rec->suspect = valid = !*rest;
+        valid = !*rest;
+        rec->suspect = valid;
     } else if (strcmp(word, "missing") == 0) {
         valid = decimal_parse(rest, &rec->bad.missing);
     } else if (strcmp(word, "corrupt") == 0) {
@@ -265,8 +276,10 @@ bool record_encode_work(const struct record *rec, struct buf *out)
 {
     bool pending = rec->state == KEY_PENDING;
     bool repair = rec->under_replicated || rec->suspect;
-    if (!pending && !rec->has_tombstone && !repair && !rec->garbage.count && !rec->holder_count &&
-        !rec->maybe_count && !record_bad_bits(rec) && !rec->md5_pending)
+    bool has_work = pending || rec->has_tombstone || repair || rec->garbage.count ||
+                    rec->holder_count || rec->maybe_count || record_bad_bits(rec) ||
+                    rec->md5_pending;
+    if (!has_work)
         return false;
 
     bool has_labels = false;

@@ -25,7 +25,11 @@ static bool measure(const char *text, size_t *units)
         unsigned char c = (unsigned char)*text;
         bool allowed = c >= 0x80 || (c >= '0' && c <= '9') ||
                        ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || strchr(" +-=._:/@", c);
-        if (!allowed || !(len = text_utf8(text, left)))
+        if (!allowed)
+            return false;
+
+        len = text_utf8(text, left);
+        if (!len)
             return false;
         *units += len == 4 ? 2 : 1;
     }
@@ -50,8 +54,9 @@ static bool decode(char *to, size_t size, const char *from, size_t len)
     size_t done = 0;
     for (size_t at = 0; at < len; done++) {
         size_t step = from[at] == '%' ? 3 : 1;
-        if (done + 1 == size || step > len - at || key_decode(to + done, 1, from + at, step) != 1 ||
-            !to[done])
+        if (done + 1 == size || step > len - at)
+            return false;
+        if (key_decode(to + done, 1, from + at, step) != 1 || !to[done])
             return false;
         if (from[at] == '+')
             to[done] = ' ';
@@ -97,18 +102,24 @@ const char *tags_add(struct buf *tags, const char *key, const char *value, size_
             why = "two tags have the same key";
         else if (++count == limit)
             why = "there are too many tags: an object may have 10, and a bucket 50";
-        if (order < 0 && !added)
+
+        if (order < 0 && !added) {
             append(&merged, key, value);
-        added = added || order < 0;
+            added = true;
+        }
         append(&merged, tag.key, tag.value);
     }
     if (!added)
         append(&merged, key, value);
 
-    buf_free(why ? &merged : tags);
-    if (!why)
-        *tags = merged;
-    return why;
+    if (why) {
+        buf_free(&merged);
+        return why;
+    }
+
+    buf_free(tags);
+    *tags = merged;
+    return NULL;
 }
 
 const char *tags_add_header(struct buf *tags, const char *header)
@@ -116,11 +127,12 @@ const char *tags_add_header(struct buf *tags, const char *header)
     const char *why = NULL;
     struct parameter pair;
     struct tag tag;
-    for (size_t at = 0, len = strlen(header); !why && query_next(header, len, &at, &pair);)
-        why = decode_tag(&tag, &pair)
-                  ? tags_add(tags, tag.key, tag.value, TAGS_PER_OBJECT)
-                  : "x-amz-tagging must be KEY=VALUE&KEY=VALUE, percent-encoded, with keys of up "
-                    "to 128 characters and values of up to 256";
+    for (size_t at = 0, len = strlen(header); !why && query_next(header, len, &at, &pair);) {
+        if (!decode_tag(&tag, &pair))
+            return "x-amz-tagging must be KEY=VALUE&KEY=VALUE, percent-encoded, with keys of up "
+                   "to 128 characters and values of up to 256";
+        why = tags_add(tags, tag.key, tag.value, TAGS_PER_OBJECT);
+    }
     return why;
 }
 

@@ -179,7 +179,8 @@ enum status placement_offer(struct placement_best *best, const struct key *key,
 
     if (best->count > best->limit) {
         at = find_surplus(best);
-        for (best->count--; at < best->count; at++)
+        best->count--;
+        for (; at < best->count; at++)
             best->list[at] = best->list[at + 1];
     }
     return ST_OK;
@@ -199,5 +200,7 @@ bool placement_matches(const struct placement_best *best, size_t i, unsigned sub
 enum status placement_volume_name(const char *text, size_t len, char name[VOLUME_NAME_MAX + 1])
 {
     const char *why = address_volume_name(text, len, name);
-    return !why ? ST_OK : why == address_no_memory ? ST_NO_MEMORY : ST_BAD_REQUEST;
+    if (!why)
+        return ST_OK;
+    return why == address_no_memory ? ST_NO_MEMORY : ST_BAD_REQUEST;
 }

@@ -24,7 +24,9 @@ struct shard_map *shard_map_new(size_t capacity)
 struct shard_map *shard_map_copy(const struct shard_map *map, size_t capacity)
 {
     struct shard_map *copy = shard_map_new(capacity);
-    return copy ? memcpy(copy, map, sizeof *map + map->count * sizeof map->shards[0]) : NULL;
+    if (copy)
+        memcpy(copy, map, sizeof *map + map->count * sizeof map->shards[0]);
+    return copy;
 }
 
 struct shard *shard_map_find(const struct shard_map *map, unsigned name)
@@ -37,7 +39,8 @@ struct shard *shard_map_find(const struct shard_map *map, unsigned name)
 
 unsigned shard_map_first(const struct shard_map *map)
 {
-    return map->shards[map->shards[0].name == map->leaves].name;
+    size_t first = map->shards[0].name == map->leaves ? 1 : 0;
+    return map->shards[first].name;
 }
 
 bool shard_map_sent_all(const struct shard_map *map)
@@ -79,7 +82,10 @@ void shard_map_adopt(struct shard_map *map, const struct shard_map *newer)
     /* Fill the list from its end, so that no kept shard is overwritten before it has moved. */
     for (size_t i = newer->count; i--;) {
         bool known = kept && map->shards[kept - 1].name == newer->shards[i].name;
-        map->shards[i] = known ? map->shards[--kept] : newer->shards[i];
+        if (known)
+            map->shards[i] = map->shards[--kept];
+        else
+            map->shards[i] = newer->shards[i];
     }
 
     map->count = newer->count;
@@ -194,7 +200,8 @@ bool shard_master(const struct shard *shard, size_t i, char address[SHARD_ADDRES
 {
     const char *at = shard->masters;
     for (; *at && i; at++)
-        i -= *at == ',';
+        if (*at == ',')
+            i--;
     (void)snprintf(address, SHARD_ADDRESS, "%.*s", (int)strcspn(at, ","), at);
     return *at;
 }
@@ -227,6 +234,8 @@ void peer_status_from_report(struct peer_status *news, const struct shard_report
                              unsigned self)
 {
     const struct shard *us = shard_map_find(report->map, self);
+    bool sent_all =
+        !report->stale && report->map->state == SHARD_NORMAL && shard_map_sent_all(report->map);
     *news = (struct peer_status){.number = report->map->number,
                                  .volumes_digest = report->volumes_digest,
                                  .buckets_digest = report->buckets_digest,
@@ -234,8 +243,7 @@ void peer_status_from_report(struct peer_status *news, const struct shard_report
                                  .our_incarnation = us ? us->incarnation : 0,
                                  .stale = report->stale,
                                  .ready = report->ready,
-                                 .sent_all = !report->stale && report->map->state == SHARD_NORMAL &&
-                                             shard_map_sent_all(report->map)};
+                                 .sent_all = sent_all};
     news->abilities = report->abilities;
     news->has_events = report->has_events;
 
@@ -268,8 +276,10 @@ unsigned shard_map_recover_positions(struct shard_map *map, const struct peer_st
         bool gives = shard_map_sends(map, other->name, map->self);
         if (other == self)
             continue;
-        if (news[i].number != map->number || news[i].our_incarnation != self->incarnation ||
-            (gives && news[i].stale))
+
+        bool is_current =
+            news[i].number == map->number && news[i].our_incarnation == self->incarnation;
+        if (!is_current || (gives && news[i].stale))
             return other->name;
 
         if (gives)

@@ -114,7 +114,9 @@ static void read_text(struct parser *parser, const char *name, const char *allow
 static void read_position(struct parser *parser, const char *name, char to[SHARD_POSITION])
 {
     const char *text = json_text(json_member(parser->object, name));
-    long len = text ? key_decode(to, SHARD_POSITION - 1, text, strlen(text)) : -1;
+    long len = -1;
+    if (text)
+        len = key_decode(to, SHARD_POSITION - 1, text, strlen(text));
     to[len < 0 ? 0 : len] = 0;
     parser->bad |= (long)strlen(to) != len || strcmp(to, SHARD_END) > 0;
 }

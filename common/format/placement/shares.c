@@ -198,8 +198,10 @@ static void raise_cost(struct share *share, int exponent)
     uint64_t *below = &share->events[VOLUME_EVENT].chance;
     uint64_t x =
         exponent < 0 ? share->effective_weight >> -exponent : share->effective_weight << exponent;
-    *below =
-        x <= EFFECTIVE_MAX >> -FIRST_EXPONENT ? x : ONE - (ONE - *below) * (ONE - *below) / ONE;
+    if (x <= EFFECTIVE_MAX >> -FIRST_EXPONENT)
+        *below = x;
+    else
+        *below = ONE - (ONE - *below) * (ONE - *below) / ONE;
     share->density = least(x, 32 * ONE) / 4 * (ONE - *below) / (ONE / 4);
 }
 

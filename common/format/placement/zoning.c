@@ -85,7 +85,9 @@ const char *zoning_weight_text(const struct zoning *zoning, char text[WEIGHT_TEX
     /* Remove the trailing zeros, and then the point if no decimal is left. */
     while (text[len - 1] == '0')
         len--;
-    text[len - (text[len - 1] == '.')] = 0;
+    if (text[len - 1] == '.')
+        len--;
+    text[len] = 0;
     return text;
 }
 

@@ -244,7 +244,9 @@ static void carrier_done(void *arg, struct http_call *carrier, enum status st)
     struct http_batch *batch = arg;
     int status = http_call_status(carrier);
     batch->carrier = NULL;
-    if (!st && ((status >= 300 && status < 500) || status == 501 || status == 503))
+
+    bool is_refused = (status >= 300 && status < 500) || status == 501 || status == 503;
+    if (!st && is_refused)
         send_all_alone(batch);
     else
         fail_all(batch, st && st != ST_CLOSED ? st : ST_PEER, carrier);
@@ -286,9 +288,12 @@ static bool start_carrier(struct http_batch *batch)
                                         .arg = batch};
 
     batch->timer = loop_timer_new(batch->client->loop, timer_fired, batch);
-    if (!batch->timer || !buf_ok(&batch->body) ||
-        !(batch->carrier = http_call_start(batch->client, &spec)))
+    if (!batch->timer || !buf_ok(&batch->body))
         return false;
+    batch->carrier = http_call_start(batch->client, &spec);
+    if (!batch->carrier)
+        return false;
+
     set_timer(batch);
     return true;
 }
@@ -303,7 +308,11 @@ static void depart(void *arg)
 {
     struct http_batch *batch = arg;
     close_batch(batch);
-    if (batch->remaining < 2 || !start_carrier(batch))
+
+    bool started = false;
+    if (batch->remaining >= 2)
+        started = start_carrier(batch);
+    if (!started)
         send_all_alone(batch);
 }
 
@@ -320,7 +329,8 @@ static struct http_batch *batch_for(struct http_client *client, const char *url,
         close_batch(batch);
 
     size_t url_size = strlen(url) + 1;
-    if (!(batch = calloc(1, sizeof *batch + url_size)))
+    batch = calloc(1, sizeof *batch + url_size);
+    if (!batch)
         return NULL;
 
     batch->client = client;

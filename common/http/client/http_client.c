@@ -55,7 +55,12 @@ void http_client_free(struct http_client *client)
  * Returns NULL if the URL is not HTTP, or has a character that would break the request line. */
 static const char *split_url(const char *url, char origin[HTTP_ORIGIN_SIZE])
 {
-    size_t scheme = strncmp(url, "http://", 7) == 0 ? 7 : strncmp(url, "https://", 8) == 0 ? 8 : 0;
+    size_t scheme = 0;
+    if (strncmp(url, "http://", 7) == 0)
+        scheme = 7;
+    else if (strncmp(url, "https://", 8) == 0)
+        scheme = 8;
+
     size_t len = scheme + strcspn(url + scheme, "/?#");
     if (!scheme || len >= HTTP_ORIGIN_SIZE)
         return NULL;
@@ -109,10 +114,17 @@ struct http_call *http_call_start(struct http_client *client, const struct http_
     const char *target = split_url(spec->url, call->origin);
     if (target)
         write_request(call, target);
-    if (buf_ok(&call->request) &&
-        ((target && spec->small && spec->batch_url && http_batch_add(call, spec->batch_url)) ||
-         http_transfer_start(call)))
+    if (!buf_ok(&call->request)) {
+        http_call_cancel(call);
+        return NULL;
+    }
+
+    bool may_batch = target && spec->small && spec->batch_url;
+    if (may_batch && http_batch_add(call, spec->batch_url))
         return call;
+    if (http_transfer_start(call))
+        return call;
+
     http_call_cancel(call);
     return NULL;
 }
@@ -157,7 +169,9 @@ enum status http_call_deliver(struct http_call *call, const char *data, size_t l
 
 void http_call_finish(struct http_call *call, enum status st)
 {
-    call->spec.done(call->spec.arg, call, !st && http_call_is_rejected(call) ? ST_UNAVAILABLE : st);
+    if (!st && http_call_is_rejected(call))
+        st = ST_UNAVAILABLE;
+    call->spec.done(call->spec.arg, call, st);
     http_call_cancel(call); /* Nothing is in progress any more, so this only frees the call. */
 }
 

@@ -44,8 +44,8 @@ void http_congestion_sample(const char *host, int fd)
     if (!link->shortest_us || info.tcpi_min_rtt < link->shortest_us)
         link->shortest_us = info.tcpi_min_rtt;
 
-    if (info.tcpi_rtt / 1000 < link->shortest_us / 1000 + HTTP_CONGESTED_RTT_MS ||
-        info.tcpi_last_ack_recv >= ALIVE_MS)
+    bool is_slow = info.tcpi_rtt / 1000 >= link->shortest_us / 1000 + HTTP_CONGESTED_RTT_MS;
+    if (!is_slow || info.tcpi_last_ack_recv >= ALIVE_MS)
         return;
 
     uint64_t until_ms = loop_now_ms() + ALIVE_MS - info.tcpi_last_ack_recv;
@@ -62,6 +62,7 @@ bool http_congestion_awaits_ack(int fd)
 {
     struct tcp_info info = {0};
     socklen_t len = sizeof info;
-    return !getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) &&
-           (info.tcpi_unacked || info.tcpi_notsent_bytes);
+    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len))
+        return false;
+    return info.tcpi_unacked || info.tcpi_notsent_bytes;
 }
