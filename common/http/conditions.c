@@ -121,9 +121,11 @@ static int choose_range(const char *at, uint64_t size, uint64_t *offset, uint64_
             return 200;
         bool has_last = read_number(&at, &last);
         at += strspn(at, " \t");
+
         /* One malformed or reversed range makes the whole header invalid (RFC 9110, 14.1.1). */
         if ((*at && *at != ',') || (!has_first && !has_last) || last < first)
             return 200;
+
         if (!has_first) { /* "-500" means the last 500 bytes. */
             /* An empty object satisfies a suffix range (RFC 9110, 14.1.2), but a 206 response
              * cannot describe zero bytes. */
@@ -132,6 +134,7 @@ static int choose_range(const char *at, uint64_t size, uint64_t *offset, uint64_
             first = last < size ? size - last : 0;
             last = UINT64_MAX;
         }
+
         if (first >= size) {
             outside++;
             continue;
@@ -140,6 +143,7 @@ static int choose_range(const char *at, uint64_t size, uint64_t *offset, uint64_
         from = first;
         bytes = last < size ? last - first + 1 : size - first;
     }
+
     if (!inside)
         return outside ? 416 : 200;
     if (inside > 1 || outside)

@@ -26,6 +26,7 @@ static enum http_batch_result read_number(const char *input, size_t len, size_t 
             ++*offset;
             return HTTP_BATCH_FRAME;
         }
+
         if (c < '0' || c > '9' || (*offset > start && !*number))
             return HTTP_BATCH_MALFORMED;
         *number = *number * 10 + (size_t)(c - '0');
@@ -45,6 +46,7 @@ enum http_batch_result http_batch_read_frame(const char *input, size_t len, size
         result = read_number(input, len, &at, '\n', HTTP_BATCH_FRAME_MAX, &length);
     if (result != HTTP_BATCH_FRAME)
         return result;
+
     if (length > len - at)
         return HTTP_BATCH_INCOMPLETE;
     *frame = (struct http_batch_frame){(unsigned)number, input + at, length};

@@ -54,6 +54,7 @@ static int read_size(struct http_chunk *chunk, char c)
         chunk->digits++;
         return IN_SIZE;
     }
+
     if (chunk->digits == 0)
         return BROKEN;
     return c == '\r' ? SIZE_LF : c == ';' ? IN_EXTENSION : BROKEN;
@@ -67,12 +68,14 @@ static int read_trailer(struct http_chunk *chunk, char c)
         return BROKEN;
     if (chunk->state == TRAILER_VALUE)
         return c == '\r' ? TRAILER_LF : http_is_value_char(c) ? TRAILER_VALUE : BROKEN;
+
     if (http_is_token_char(c)) {
         /* Keep the last six letters in lower case, to detect a name that ends in "digest". */
         memmove(chunk->name, chunk->name + 1, sizeof chunk->name - 1);
         chunk->name[sizeof chunk->name - 1] = (char)(c | 0x20);
         return TRAILER_NAME;
     }
+
     chunk->has_digest |= !memcmp(chunk->name, "digest", sizeof chunk->name);
     memset(chunk->name, 0, sizeof chunk->name);
     if (chunk->state == TRAILER_START)
@@ -118,15 +121,18 @@ enum http_chunk_result http_chunk_next(struct http_chunk *chunk, const char *byt
     size_t at = 0;
     while (at < len && chunk->state != IN_DATA && chunk->state != ENDED && chunk->state != BROKEN)
         chunk->state = next_state(chunk, bytes[at++]);
+
     *used = at;
     *data = bytes + at;
     *data_len = 0;
+
     if (chunk->state == BROKEN)
         return HTTP_CHUNK_BAD;
     if (chunk->state == ENDED)
         return HTTP_CHUNK_END;
     if (chunk->state != IN_DATA || at == len)
         return HTTP_CHUNK_MORE;
+
     /* If the chunk ends before the input does, the rest of the input is framing again. */
     *data_len = len - at < chunk->left ? len - at : (size_t)chunk->left;
     return HTTP_CHUNK_DATA;

@@ -134,17 +134,20 @@ static enum status find_end(const char *bytes, size_t begin, size_t len, size_t 
         size_t stop = lf ? (size_t)(lf - bytes) : len;
         if (memchr(from, 0, stop - *at))
             return ST_BAD_REQUEST;
+
         *at = stop;
         if (!lf)
             return ST_OK;
         if (stop == begin || bytes[stop - 1] != '\r')
             return ST_BAD_REQUEST;
         *at = stop + 1;
+
         /* The line is empty if its CRLF directly follows the LF of the previous line. */
         if (stop >= begin + 3 && bytes[stop - 2] == '\n') {
             *end = stop + 1;
             return ST_OK;
         }
+
         /* The request line is checked as soon as it is complete, because an HTTP/0.9 client sends
          * nothing after it. */
         if (memchr(bytes + begin, '\n', stop + 1 - begin) == lf &&
@@ -164,6 +167,7 @@ size_t http_head_find(const char *bytes, size_t len, size_t *scanned, enum statu
     size_t begin = leading_lines(bytes, limit), end = 0;
     if (*at < begin)
         *at = begin;
+
     *refusal = begin > LEADING_MAX ? ST_BAD_REQUEST : check_start(bytes + begin, limit - begin);
     if (!*refusal)
         *refusal = find_end(bytes, begin, limit, at, &end);
@@ -209,6 +213,7 @@ static char *cut_authority(char *target)
                                                               : 0;
     if (!scheme)
         return NULL;
+
     char *authority = target + scheme;
     size_t len = strcspn(authority, "/?");
     return len ? authority + len : NULL;
@@ -222,11 +227,13 @@ static enum status parse_target(struct http_head *head, char *target)
         return ST_BAD_REQUEST;
     if (strcmp(head->method_name, "CONNECT") == 0)
         return ST_METHOD; /* The server does not provide tunnels. */
+
     char *path = target;
     if (*target != '/' && strcmp(target, "*") != 0)
         path = cut_authority(target);
     if (!path)
         return ST_BAD_REQUEST;
+
     char *query = strchr(path, '?');
     if (query)
         *query++ = 0;
@@ -247,15 +254,18 @@ static enum status parse_request_line(struct http_head *head, char *line, size_t
     for (const char *c = line; c < target; c++)
         if (!http_is_token_char(*c))
             return ST_BAD_REQUEST;
+
     *target++ = 0;
     *version++ = 0;
     head->method = find_method(line);
     head->method_name = line;
+
     if (version - 1 - target > HTTP_URI_MAX)
         return ST_URI_TOO_LONG;
     enum status st = parse_version(head, version);
     if (st)
         return st;
+
     /* This also refuses a space inside the target. */
     for (const char *c = target; c < version - 1; c++)
         if (!is_target(*c))
@@ -286,6 +296,7 @@ static bool join_repeated(struct http_head *head, char *line, const char *value)
         i++;
     if (i == head->header_count || len > sizeof copy)
         return false;
+
     memcpy(copy, value, len);
     char *end = line - (line - head->headers[i].value) + strlen(head->headers[i].value);
     memmove(end + len, end, (size_t)(line - end));
@@ -310,15 +321,18 @@ static enum status parse_header(struct http_head *head, char *line, size_t len)
         return ST_BAD_REQUEST;
     if (head->header_count == HTTP_HEADERS_MAX)
         return ST_HEAD_TOO_LARGE;
+
     char *value = line + name + 1;
     char *end = line + len;
     for (const char *c = value; c < end; c++)
         if (!http_is_value_char(*c))
             return ST_BAD_REQUEST;
+
     while (value < end && (*value == ' ' || *value == '\t'))
         value++;
     while (end > value && (end[-1] == ' ' || end[-1] == '\t'))
         end--;
+
     line[name] = 0;
     *end = 0;
     if (!is_tag_list(line) || !join_repeated(head, line, value))
@@ -375,6 +389,7 @@ static enum status note_framing(struct http_head *head, struct framing *seen,
     const char *value = header->value;
     if (is_named(header, "Content-Length"))
         return parse_length(head, value);
+
     if (is_named(header, "Transfer-Encoding")) {
         seen->codings++;
         seen->unknown_codings += strcasecmp(value, "chunked") != 0;
@@ -401,8 +416,10 @@ static enum status check_framing(struct http_head *head)
         if (st)
             return st;
     }
+
     if (seen.hosts > 1 || seen.bad_host || (seen.hosts == 0 && head->minor == 1))
         return ST_BAD_REQUEST;
+
     /* An ambiguous request (400) takes precedence over an unknown coding (501). */
     if (seen.codings && (head->has_length || head->minor == 0))
         return ST_BAD_REQUEST;
@@ -411,6 +428,7 @@ static enum status check_framing(struct http_head *head)
     if (seen.codings > 1)
         return ST_BAD_REQUEST;
     head->chunked = seen.codings == 1;
+
     /* RFC 9110 gives the body of a GET or HEAD no meaning. Some servers read it, and others treat
      * it as the next request. */
     if ((head->method == HTTP_GET || head->method == HTTP_HEAD) && http_head_has_body(head))
@@ -439,6 +457,7 @@ enum status http_head_parse(struct http_head *head, char *bytes, size_t len)
     size_t leading = leading_lines(bytes, len);
     if (leading > LEADING_MAX)
         return ST_BAD_REQUEST;
+
     char *line = bytes + leading;
     const char *end = bytes + len;
     bool first = true;
@@ -449,6 +468,7 @@ enum status http_head_parse(struct http_head *head, char *bytes, size_t len)
         size_t line_len = (size_t)(lf - 1 - line);
         if (line_len == 0) /* An empty line ends the head, and must not be its first line. */
             return first || lf + 1 != end ? ST_BAD_REQUEST : check_framing(head);
+
         lf[-1] = 0;
         enum status st =
             first ? parse_request_line(head, line, line_len) : parse_header(head, line, line_len);
@@ -501,6 +521,7 @@ const char *http_malformed_why(const struct http_head *head)
     if (!head->path_len)
         return MALFORMED "it must start with METHOD /PATH HTTP/1.1, and every line must end with "
                          "CRLF. Also percent-encode spaces, '#' and control characters in the URL";
+
     if (count_of(head, "Content-Length") > 1)
         return MALFORMED "it has more than one Content-Length header. Send exactly one";
     uint64_t bytes;
@@ -511,6 +532,7 @@ const char *http_malformed_why(const struct http_head *head)
                          "Content-Length";
     if ((head->method == HTTP_GET || head->method == HTTP_HEAD) && http_head_has_body(head))
         return MALFORMED "a GET or HEAD cannot have a body";
+
     /* Parsing stops at the first bad header line, so a Host header after that line is never seen. A
      * missing Host cannot be told from a bad line here, so the message names both causes. */
     return MALFORMED "it needs exactly one Host header with a valid host name, and every header "

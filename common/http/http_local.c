@@ -52,14 +52,18 @@ int http_local_listen(const char *address, unsigned number)
     struct sockaddr_un name = {0};
     if (!is_directory_private())
         return -1;
+
+    /* The first listener removes the sockets that an earlier process has left. */
     for (unsigned old = 0; !number && exists(&name, address, old); old++)
         (void)unlink(name.sun_path);
     if (!make_name(&name, address, number))
         return -1;
     (void)unlink(name.sun_path); /* The loop above stops at a gap in the numbers. */
+
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0 || (!bind(fd, (struct sockaddr *)&name, sizeof name) && !listen(fd, SOMAXCONN)))
         return fd;
+
     int saved = errno;
     (void)close(fd);
     errno = saved;
@@ -84,6 +88,7 @@ bool http_local_choose(struct sockaddr_un *chosen, const char *address)
     unsigned count = 0, random = 0;
     if (!is_directory_private()) /* Another user could create any number of names. */
         return false;
+
     while (exists(chosen, address, count))
         count++;
     (void)!getrandom(&random, sizeof random, GRND_NONBLOCK);
@@ -98,6 +103,7 @@ bool http_local_approve(int socket)
     struct pollfd hangup = {.fd = socket};
     struct ucred peer;
     socklen_t len = sizeof peer;
+
     (void)setsockopt(socket, SOL_SOCKET, SO_SNDBUF, &size, sizeof size);
     return !getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &len) && peer.uid == geteuid() &&
            poll(&hangup, 1, 0) == 0;

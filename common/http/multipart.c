@@ -1,4 +1,6 @@
 /*
+ * Parses a multipart/form-data body: first its fields, and then its file, as the bytes arrive.
+ *
  * A delimiter is CRLF, "--" and the boundary. A boundary contains no CR, so a partial match that
  * fails cannot contain the start of another delimiter. The file's scanner relies on that.
  */
@@ -35,6 +37,7 @@ static bool find_parameter(const char *at, const char *name, struct buf *out)
         at += strspn(at, "; \t");
         size_t len = strcspn(at, "=; \t");
         bool wanted = len == strlen(name) && !strncasecmp(at, name, len);
+
         at += len + strspn(at + len, "= \t");
         if (*at == '"')
             at = read_quoted(at, out);
@@ -85,6 +88,8 @@ static void read_filename(const char *disposition, struct buf *name)
         buf_truncate(name, (size_t)len);
     else
         (void)find_parameter(disposition, "filename", name);
+
+    /* Remove any directories from the name. */
     size_t from = name->len;
     while (from && name->data[from - 1] != '/' && name->data[from - 1] != '\\')
         from--;
@@ -109,6 +114,7 @@ static enum multipart_result read_part(const char *at, const char *end, struct p
         return MULTIPART_MORE;
     if (!memcmp(at, "--", 2))
         return MULTIPART_FILE_COUNT;
+
     while (at < end && (*at == ' ' || *at == '\t'))
         at++;
     if (at < end && *at != '\r')
@@ -116,6 +122,8 @@ static enum multipart_result read_part(const char *at, const char *end, struct p
     const char *blank = memmem(at, (size_t)(end - at), "\r\n\r\n", 4);
     if (!blank)
         return MULTIPART_MORE;
+
+    /* Find Content-Disposition among the headers, which end at the empty line. */
     while (at < blank && ((size_t)(blank - at) < strlen(DISPOSITION) ||
                           strncasecmp(at, DISPOSITION, strlen(DISPOSITION)) != 0))
         at++;
@@ -123,6 +131,7 @@ static enum multipart_result read_part(const char *at, const char *end, struct p
         return MULTIPART_MALFORMED;
     at += strlen(DISPOSITION);
     const char *line_end = memchr(at, '\r', (size_t)(blank + 1 - at));
+
     buf_truncate(&part->disposition, 0);
     buf_add(&part->disposition, at, (size_t)(line_end - at));
     part->content = blank + 4;
@@ -141,6 +150,7 @@ static enum multipart_result find_file(struct multipart *form, const char *body,
         enum multipart_result result = read_part(body + form->parsed, body + len, part);
         if (result || !strcasecmp(buf_text(&part->name), "file"))
             return result;
+
         const char *end = memmem(part->content, (size_t)(body + len - part->content),
                                  form->delimiter, form->delimiter_len);
         if (!end)
@@ -149,6 +159,7 @@ static enum multipart_result find_file(struct multipart *form, const char *body,
         form->parsed = (size_t)(end - body) + form->delimiter_len;
         if (!fields)
             continue;
+
         if (memchr(part->content, 0, size))
             return MULTIPART_MALFORMED;
         buf_add(fields, buf_text(&part->name), part->name.len + 1);
@@ -182,6 +193,7 @@ enum multipart_result multipart_read_fields(struct multipart *form, const char *
     enum multipart_result result = MULTIPART_MORE;
     if (len > MULTIPART_FIELDS_MAX)
         len = MULTIPART_FIELDS_MAX;
+
     if (form->parsed || find_first_delimiter(form, body, len))
         result = find_file(form, body, len, &form->fields, &part);
     if (!result) {
@@ -189,6 +201,7 @@ enum multipart_result multipart_read_fields(struct multipart *form, const char *
         *file_at = (size_t)(part.content - body);
     }
     part_free(&part);
+
     if (!buf_ok(&form->fields) || !buf_ok(&form->filename))
         return MULTIPART_NO_MEMORY;
     return result == MULTIPART_MORE && len == MULTIPART_FIELDS_MAX ? MULTIPART_TOO_LARGE : result;
@@ -222,6 +235,7 @@ static size_t content_length(const struct multipart *form, const char *data, siz
     const char *found = memmem(data, len, form->delimiter, form->delimiter_len);
     if (found)
         return (size_t)(found - data);
+
     size_t window = len < form->delimiter_len ? len : form->delimiter_len;
     found = memrchr(data + len - window, '\r', window);
     if (found && !memcmp(found, form->delimiter, (size_t)(data + len - found)))
@@ -237,6 +251,11 @@ size_t multipart_next(struct multipart *form, const char *data, size_t len, cons
             buf_add(&form->tail, data, len);
         return len;
     }
+
+    /*
+     * Compare the input with the rest of the delimiter. If they differ, the bytes that have matched
+     * so far were content, and are returned first.
+     */
     if (form->spill_at == form->spill_end) {
         size_t missing = form->delimiter_len - form->matched, n = len < missing ? len : missing;
         if (!memcmp(data, form->delimiter + form->matched, n)) {
@@ -248,6 +267,7 @@ size_t multipart_next(struct multipart *form, const char *data, size_t len, cons
         form->spill_end = form->matched;
         form->matched = 0;
     }
+
     bool spills = form->spill_at < form->spill_end;
     *piece = spills ? form->delimiter + form->spill_at : data;
     *piece_len = spills ? form->spill_end - form->spill_at : content_length(form, data, len);
@@ -273,9 +293,11 @@ enum multipart_result multipart_end(struct multipart *form)
     size_t len = multipart_overflows(form) ? MULTIPART_FIELDS_MAX : form->tail.len;
     if (!buf_ok(&form->tail))
         return MULTIPART_NO_MEMORY;
+
     form->parsed = 0;
     enum multipart_result result = find_file(form, buf_text(&form->tail), len, NULL, &part);
     part_free(&part);
+
     if (result == MULTIPART_OK)
         return MULTIPART_FILE_COUNT;
     if (multipart_overflows(form))

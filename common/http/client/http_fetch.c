@@ -1,7 +1,7 @@
 /*
- * Implements blocking HTTP calls. http_fetch() starts an asynchronous call, and runs a private
- * event loop until fetch_done() stops it. The fetcher forwards `read` and `write` to the caller,
- * and keeps the response after the call has been freed.
+ * Makes blocking HTTP calls. http_fetch() starts an asynchronous call, and runs a private event
+ * loop until fetch_done() stops it. The fetcher forwards `read` and `write` to the caller, and
+ * keeps the response after the call has been freed.
  */
 #include "common/http/client/http_fetch.h"
 
@@ -56,6 +56,7 @@ struct http_fetcher *http_fetcher_new(void)
     struct http_fetcher *fetcher = calloc(1, sizeof *fetcher);
     if (!fetcher)
         return NULL;
+
     fetcher->loop = loop_new();
     fetcher->client = fetcher->loop ? http_client_new(fetcher->loop, IDLE_CONNECTIONS) : NULL;
     fetcher->poll_timer = fetcher->loop ? loop_timer_new(fetcher->loop, poll_stop, fetcher) : NULL;
@@ -70,6 +71,7 @@ void http_fetcher_free(struct http_fetcher *fetcher)
 {
     if (!fetcher)
         return;
+
     http_client_free(fetcher->client);
     loop_timer_free(fetcher->poll_timer);
     loop_free(fetcher->loop);
@@ -96,6 +98,7 @@ static bool fetch_write(void *arg, const char *data, size_t len)
             buf_add(&fetcher->body, data, len < space ? len : space);
         return fetcher->spec->write(fetcher->spec->arg, data, len);
     }
+
     buf_add(&fetcher->body, data, len);
     return buf_ok(&fetcher->body);
 }
@@ -114,6 +117,7 @@ static void explain(struct http_fetcher *fetcher, const struct http_call *call, 
                   : http_fault_is_rejection(fetcher->fault) ? "the handshake failed"
                                                             : "no connection";
     }
+
     (void)snprintf(fetcher->why, sizeof fetcher->why, *detail ? "%s (%s)" : "%s%s", summary,
                    detail);
 }
@@ -139,17 +143,20 @@ enum status http_fetch(struct http_fetcher *fetcher, const struct http_call_spec
     copy.pause_after_write = false;
     copy.done = fetch_done;
     copy.arg = fetcher;
+
     http_response_free(&fetcher->response);
     buf_clear(&fetcher->body);
     fetcher->why[0] = 0;
     fetcher->fault = HTTP_FAULT_NONE;
     fetcher->stopped = false;
     fetcher->spec = spec;
+
     fetcher->call = http_call_start(fetcher->client, &copy);
     if (!fetcher->call) {
         explain(fetcher, NULL, ST_NO_MEMORY);
         return ST_NO_MEMORY;
     }
+
     if (should_stop && !should_stop())
         loop_timer_set(fetcher->poll_timer, POLL_MS);
     /* This is a loop because a loop_stop() that was meant for the previous call can make loop_run()
@@ -159,6 +166,7 @@ enum status http_fetch(struct http_fetcher *fetcher, const struct http_call_spec
     loop_timer_clear(fetcher->poll_timer);
     if (!fetcher->call)
         return fetcher->st;
+
     http_call_cancel(fetcher->call);
     fetcher->call = NULL;
     fetcher->fault = HTTP_FAULT_BROKEN;

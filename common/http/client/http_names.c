@@ -73,6 +73,7 @@ static void put_preferred_first(struct name *name)
     const char *found = strstr(list, wanted);
     if (!found || found == list)
         return;
+
     size_t before = (size_t)(found - list), len = strlen(name->preferred);
     memcpy(mempcpy(name->addresses, name->preferred, len), list, before);
 }
@@ -83,6 +84,7 @@ static void *resolve_thread(void *arg)
     const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     struct addrinfo *list = NULL;
     char addresses[HTTP_NAMES_ADDRESSES] = "";
+
     /* Look up "localhost." without its final dot, because glibc would not find it in /etc/hosts. */
     const char *host = strcasecmp(name->host, "localhost.") == 0 ? "localhost" : name->host;
     int error = getaddrinfo(host, NULL, &hints, &list);
@@ -92,6 +94,7 @@ static void *resolve_thread(void *arg)
         freeaddrinfo(list);
     if (!error && !addresses[0])
         error = EAI_NONAME;
+
     (void)pthread_mutex_lock(&lock);
     if (!error || error == EAI_NONAME)
         memcpy(name->addresses, addresses, sizeof addresses);
@@ -112,6 +115,7 @@ static void start_lookup(struct name *name)
     pthread_t thread;
     if (threads == THREADS_MAX || !thread_start(&thread, resolve_thread, name))
         return;
+
     (void)pthread_detach(thread);
     name->resolving = true;
     threads++;
@@ -131,6 +135,7 @@ static struct name *find_name(const char *host)
         if (!name->resolving && (!oldest || name->used_ms < oldest->used_ms))
             oldest = name;
     }
+
     if (oldest) {
         *oldest = (struct name){.error = 0};
         (void)snprintf(oldest->host, sizeof oldest->host, "%s", host);
@@ -145,12 +150,14 @@ enum http_name http_names_find(const char *host, char addresses[HTTP_NAMES_ADDRE
     *error = EAI_NONAME;
     if (!host[0] || strlen(host) >= HTTP_NAMES_HOST)
         return HTTP_NAME_FAILED;
+
     (void)pthread_mutex_lock(&lock);
     struct name *name = find_name(host);
     if (name) {
         name->used_ms = now;
         if (now >= name->fresh_ms && !name->resolving)
             start_lookup(name);
+
         if (name->addresses[0] && now < name->fresh_ms + STALE_MS)
             found = HTTP_NAME_KNOWN;
         else if (now < name->fresh_ms)

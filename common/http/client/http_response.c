@@ -29,9 +29,11 @@ static bool add_header(struct buf *headers, const char *line, size_t len)
     const char *colon = memchr(line, ':', len), *end = line + len;
     if (!colon || colon == line || memchr(line, '\0', len) || headers->len + len > HEADERS_MAX)
         return false;
+
     const char *value = colon + 1;
     while (value < end && is_space(*value))
         value++;
+
     size_t name_len = (size_t)(colon - line), value_len = (size_t)(end - value);
     char *to = buf_extend(headers, name_len + value_len + 2);
     if (!to)
@@ -48,13 +50,17 @@ bool http_response_add_line(struct http_response *response, const char *line, si
         len--;
     if (response->status)
         return true;
+
     if (!response->announced) {
         buf_clear(&response->headers);
         response->announced = parse_status_line(line, len);
         return response->announced != 0;
     }
+
     if (len)
         return add_header(&response->headers, line, len);
+
+    /* The empty line ends the headers. After an interim response (1xx), another one follows. */
     response->status = response->announced < 200 ? 0 : response->announced;
     response->announced = 0;
     return true;

@@ -33,6 +33,7 @@ void http_signing_apply(struct buf *head)
 {
     if ((!signers && !override) || !buf_ok(head) || head->len > HTTP_HEAD_MAX)
         return;
+
     char copy[HTTP_HEAD_MAX];
     struct http_head parsed;
     enum status refusal = ST_OK;
@@ -40,6 +41,8 @@ void http_signing_apply(struct buf *head)
     if (http_head_find(copy, head->len, NULL, &refusal) != head->len ||
         http_head_parse(&parsed, copy, head->len))
         return;
+
+    /* The signers add their headers before the empty line that ends the head. */
     buf_truncate(head, head->len - 2);
     if (override)
         override(override_arg, head, &parsed);

@@ -46,6 +46,7 @@ static struct http_socket *entry_for(struct http_sockets *sockets, int fd)
         sockets->table = table;
         sockets->table_size = size;
     }
+
     if (!sockets->table[fd] && (sockets->table[fd] = malloc(sizeof(struct http_socket))))
         *sockets->table[fd] = (struct http_socket){.sockets = sockets, .fd = fd};
     return sockets->table[fd];
@@ -62,12 +63,14 @@ int http_sockets_open(struct http_sockets *sockets, int family, int type, int pr
     int fd = socket(family, type | SOCK_CLOEXEC, protocol);
     if (fd < 0)
         return -1;
+
     struct http_socket *entry = entry_for(sockets, fd);
     if (!entry) {
         (void)close(fd);
         errno = ENOMEM;
         return -1;
     }
+
     /* libcurl may have closed an earlier socket with this descriptor without its close callback. */
     http_sockets_forget(sockets, fd);
     entry->ours = true;
@@ -100,6 +103,7 @@ bool http_sockets_watch(struct http_sockets *sockets, int fd, bool readable, boo
     struct http_socket *entry = entry_for(sockets, fd);
     if (!entry)
         return false;
+
     entry->released = !readable && !writable;
     if (user || !entry->released)
         entry->user = user;
@@ -108,8 +112,10 @@ bool http_sockets_watch(struct http_sockets *sockets, int fd, bool readable, boo
             unwatch(entry);
         return true;
     }
+
     if (entry->watch && entry->readable == readable && entry->writable == writable)
         return true;
+
     unwatch(entry);
     entry->readable = readable;
     entry->writable = writable;

@@ -208,10 +208,12 @@ static void leave_libcurl(struct http_transfer *transfer)
     assert(!transfer->all->in_libcurl);
     if (transfer->now.stage == RESOLVING)
         return;
+
     if (transfer->now.stage == CONNECTING && has_socket(transfer))
         http_sockets_forget(&transfer->all->sockets, transfer->now.fd);
     (void)curl_multi_remove_handle(transfer->all->multi, transfer->easy);
     set_running(transfer->all, transfer->all->running - 1);
+
     transfer->now.stage = RESOLVING;
     transfer->now.fd = -1;
     transfer->now.events = 0;
@@ -245,6 +247,7 @@ static void drop_received(struct http_transfer *transfer)
         LIST_REMOVE(transfer, entry);
     if (!transfer->received.data)
         return;
+
     buf_free(&transfer->all->spare_buffer);
     transfer->all->spare_buffer = transfer->received;
     buf_clear(&transfer->all->spare_buffer);
@@ -271,9 +274,11 @@ static void release(struct http_transfer *transfer, bool clean)
     drop_received(transfer);
     loop_timer_clear(transfer->timer);
     loop_later_clear(all->loop, &transfer->later);
+
     /* This includes a cancelled call, because some callers have timeouts of their own. */
     if (!clean && transfer->now.address && !transfer->call->response.status)
         http_names_expire(transfer->host);
+
     transfer->call->transfer = NULL;
     if (clean && !transfer->now.paused && transfer->now.attempts == 1 &&
         all->spare_count < SPARE_TRANSFERS) {
@@ -325,6 +330,7 @@ static void explain(struct http_transfer *transfer, CURLcode code)
                            : http_tls_handshake_fault(detail, &call->fault));
         return;
     }
+
     if (code == CURLE_COULDNT_CONNECT)
         (void)curl_easy_getinfo(transfer->easy, CURLINFO_OS_ERRNO, &number);
     if (proxy)
@@ -345,6 +351,7 @@ static bool evict_idle_connection(struct http_transfer *transfer)
     struct http_transfers *all = transfer->all;
     if (transfer->now.evicted || all->sockets.open_count < all->running)
         return false;
+
     transfer->now.evicted = all->evicting = true;
     (void)curl_multi_setopt(all->multi, CURLMOPT_MAX_TOTAL_CONNECTIONS,
                             (long)all->sockets.open_count);
@@ -393,8 +400,9 @@ static uint64_t stage_deadline(const struct http_transfer *transfer)
     unsigned stall_ms = transfer->call->spec.stall_ms;
     if (now->stage == EXCHANGING)
         return stall_ms ? now->active_ms + stall_ms : 0;
-    if (now->stage == CONNECTING &&
-        !proxy) /* Half of the remaining time is saved for other addresses. */
+
+    /* Half of the remaining time is saved for other addresses. */
+    if (now->stage == CONNECTING && !proxy)
         return now->next_address ? (now->active_ms + now->connect_deadline_ms) / 2
                                  : now->connect_deadline_ms;
     return now->active_ms + (stall_ms && stall_ms < SETUP_TIMEOUT_MS ? stall_ms : SETUP_TIMEOUT_MS);
@@ -440,6 +448,7 @@ static void sample_congestion(struct http_transfer *transfer)
     uint64_t now_ms = loop_coarse_ms();
     if (now_ms < now->sampled_ms + HTTP_CONGESTED_RTT_MS || !has_socket(transfer))
         return;
+
     now->sampled_ms = now_ms;
     http_congestion_sample(transfer->host, now->fd);
 }
@@ -461,9 +470,11 @@ static bool waits_for_congestion(struct http_transfer *transfer, uint64_t due)
                                              : now->stage == HANDSHAKING || now->only_reads;
     if (!may_wait || !http_host_is_congested(transfer->host))
         return false;
+
     if (transfer->call->spec.awaits_lost_packets && has_socket(transfer) &&
         http_congestion_awaits_ack(now->fd))
         now->unacked_ms = loop_now_ms();
+
     uint64_t grace_from = now->unacked_ms > due ? now->unacked_ms : due;
     uint64_t limit =
         earlier_deadline(grace_from + HTTP_CONGESTION_GRACE_MS, due + HTTP_CONGESTION_MAX_MS);
@@ -485,6 +496,7 @@ static void timer_fired(void *arg)
         resolve(transfer);
         return;
     }
+
     /* A pause by the caller is not a stall. Neither is a slow upload of a large `body`. No callback
      * runs during such an upload, so its progress is checked here. */
     (void)curl_easy_getinfo(transfer->easy, CURLINFO_SIZE_UPLOAD_T, &sent);
@@ -493,6 +505,7 @@ static void timer_fired(void *arg)
         (spec->body && spec->body_length > UPLOAD_BUFFER && sent > now->sent))
         now->active_ms = loop_now_ms();
     now->sent = sent;
+
     uint64_t due = next_deadline(transfer);
     if (!due || loop_now_ms() < due ||
         (has_unseen_progress(transfer) && now->extensions++ < EXTENSIONS_MAX))
@@ -521,16 +534,19 @@ static curl_socket_t on_open_socket(void *arg, curlsocktype kind UNUSED, struct 
     unsigned timeout_ms = transfer->call->spec.connect_timeout_ms;
     if (!may_send(transfer))
         return CURL_SOCKET_BAD;
+
     /* libcurl connects to the changed address, but pools the connection under the first one. */
     if (now->is_local && !http_local_choose((void *)&to->addr, authority(transfer))) {
         enter(transfer, CONNECTING);
         return CURL_SOCKET_BAD;
     }
+
     int fd = http_sockets_open(&transfer->all->sockets, to->family, to->socktype, to->protocol);
     now->opened_fd = fd;
     bool exhausted =
         fd < 0 && (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS);
     now->socket_error = exhausted ? errno : 0;
+
     if (!now->connect_deadline_ms)
         now->connect_deadline_ms = loop_now_ms() + (timeout_ms ? timeout_ms : CONNECT_TIMEOUT_MS);
     enter(transfer, CONNECTING);
@@ -553,9 +569,11 @@ static CURLcode on_tls_setup(CURL *easy UNUSED, void *context, void *arg)
     if (!http_tls_trust(context, transfer->host) ||
         (transfer->call->spec.trusts_system_cas && !http_tls_trust_system_cas(context)))
         return CURLE_OUT_OF_MEMORY;
+
     const struct http_tls_files *files = transfer->call->spec.tls_files;
     if (files && !http_tls_use_files(context, files))
         return CURLE_SSL_CERTPROBLEM;
+
     if (transfer->call->deadline_ms)
         transfer->call->deadline_ms += loop_now_ms() - began_ms;
     enter(transfer, HANDSHAKING);
@@ -592,6 +610,7 @@ static int on_connected(void *arg, char *address, char *local_address UNUSED, in
         return CURL_PREREQFUNC_ABORT;
     if (now->is_local && now->stage == CONNECTING && !http_local_approve(now->opened_fd))
         return CURL_PREREQFUNC_ABORT; /* libcurl closes the connection. */
+
     if (now->address && now->connect_deadline_ms)
         http_names_prefer(transfer->host, address);
     now->connect_deadline_ms = 0;
@@ -607,12 +626,15 @@ static size_t on_read(char *to, size_t size, size_t count, void *arg)
     struct progress *now = &transfer->now;
     const struct http_call_spec *spec = &transfer->call->spec;
     size_t max = now->unread < size * count ? (size_t)now->unread : size * count;
+
+    /* If the server has reported success or stopped responding before the body was fully sent, it
+     * cannot have accepted the body, so the call fails. */
     if (max && (now->receive_ended || transfer->call->response.status / 100 == 2))
-        /* The server has reported success or stopped responding before the body was fully sent. It
-         * cannot have accepted the body, so the call fails. */
         fail_later(transfer, ST_PEER);
+
     if (now->failure || !max)
         return now->failure ? CURL_READFUNC_ABORT : 0;
+
     size_t len = spec->read(spec->arg, to, max);
     now->active_ms = loop_coarse_ms();
     now->starved = len == HTTP_READ_PAUSE;
@@ -620,12 +642,14 @@ static size_t on_read(char *to, size_t size, size_t count, void *arg)
         now->paused = true;
         return CURL_READFUNC_PAUSE;
     }
+
     if (len > max || (!len && spec->body_length >= 0)) {
         reset_on_close(transfer);
         fail_later(transfer, ST_CLOSED);
         return CURL_READFUNC_ABORT;
     }
     now->unread -= len;
+
     const struct curl_tlssessioninfo *tls = NULL;
     if (!curl_easy_getinfo(transfer->easy, CURLINFO_TLS_SSL_PTR, &tls) &&
         tls->backend == CURLSSLBACKEND_OPENSSL && tls->internals)
@@ -648,6 +672,7 @@ static size_t on_header(char *line, size_t size, size_t count, void *arg)
     sample_congestion(transfer);
     if (!http_response_add_line(&transfer->call->response, line, size * count))
         return 0;
+
     bool is_limited = limits_receive_buffers || transfer->call->spec.pause_after_write;
     if (is_limited && size * count <= 2) /* The empty line ends the headers. */
         limit_if_long(transfer);
@@ -673,6 +698,7 @@ static size_t on_write(char *data, size_t size, size_t count, void *arg)
     sample_congestion(transfer);
     if (!len || now->failure)
         return 0;
+
     /* `limit` must be at least the size of libcurl's receive buffer. libcurl 8 may read a full
      * buffer each time it is unpaused, so with a lower limit, undelivered data would pile up inside
      * libcurl. */
@@ -681,10 +707,12 @@ static size_t on_write(char *data, size_t size, size_t count, void *arg)
         now->paused = true;
         return CURL_WRITEFUNC_PAUSE; /* libcurl keeps the data and offers it again. */
     }
+
     if (!received->data) {
         *received = all->spare_buffer;
         all->spare_buffer = (struct buf)BUF_INIT;
     }
+
     buf_add(received, data, len);
     if (!buf_ok(received)) {
         fail_later(transfer, ST_NO_MEMORY);
@@ -692,6 +720,7 @@ static size_t on_write(char *data, size_t size, size_t count, void *arg)
     }
     if (received->len == len)
         LIST_INSERT_HEAD(&all->receiving, transfer, entry);
+
     /* A piece shorter than CURL_MAX_WRITE_SIZE is usually the last of one read from the socket. If
      * `received` is more than half full by then, pause before libcurl reads again. The next read
      * could exceed `limit`, and libcurl would have to copy the excess into a buffer of its own. */
@@ -730,6 +759,7 @@ static void deliver(struct http_transfer *transfer)
         transfer->now.held = call->spec.pause_after_write && !http_call_is_rejected(call);
         st = http_call_deliver(call, transfer->received.data, transfer->received.len);
     }
+
     drop_received(transfer);
     if (st) {
         fail_later(transfer, st);
@@ -800,10 +830,12 @@ static int on_watch_socket(CURL *easy, curl_socket_t fd, int what, void *arg, vo
         watch_socket(transfer);
         return 0;
     }
+
     (void)!http_sockets_watch(&all->sockets, fd, events & CURL_POLL_IN, events & CURL_POLL_OUT,
                               NULL);
     if (!transfer || transfer->now.fd != fd)
         return 0;
+
     transfer->now.events = 0;
     if (transfer->now.starved && !transfer->now.held) {
         /* libcurl has released the socket while the upload is paused, so it will receive nothing
@@ -822,6 +854,7 @@ static void run_later(void *arg)
         finish(transfer, transfer->now.failure);
         return;
     }
+
     transfer->now.paused = transfer->now.starved = false;
     all->in_libcurl = true; /* Unpausing may call on_write() at once. */
     if (curl_easy_pause(transfer->easy, CURLPAUSE_CONT))
@@ -852,6 +885,7 @@ static bool select_address(struct http_transfer *transfer)
     curl_slist_free_all(transfer->connect_to);
     transfer->connect_to = NULL;
     now->address = now->next_address;
+
     if (now->address) {
         size_t len = strcspn(now->address, ",");
         now->next_address = now->address[len] ? now->address + len + 1 : NULL;
@@ -860,6 +894,7 @@ static bool select_address(struct http_transfer *transfer)
                        now->address);
         transfer->connect_to = curl_slist_append(NULL, rule);
     }
+
     return SET(CONNECT_TO, transfer->connect_to) && (transfer->connect_to || !now->address);
 }
 
@@ -871,10 +906,12 @@ static void try_next_address(struct http_transfer *transfer)
     transfer->now.socket_error = 0;
     transfer->now.stale = false;
     transfer->error[0] = '\0';
+
     if (!select_address(transfer) || curl_multi_add_handle(all->multi, transfer->easy)) {
         fail_later(transfer, ST_NO_MEMORY);
         return;
     }
+
     set_running(all, all->running + 1);
     if (!call->deadline_ms && call->spec.timeout_ms)
         call->deadline_ms = loop_now_ms() + call->spec.timeout_ms;
@@ -893,6 +930,7 @@ static void resolve(struct http_transfer *transfer)
         try_next_address(transfer);
         return;
     }
+
     enum http_name name = http_names_find(transfer->host, now->addresses, &error);
     if (name == HTTP_NAME_KNOWN) {
         now->next_address = now->addresses;
@@ -943,9 +981,11 @@ static enum status set_origin(struct http_transfer *transfer, const char *origin
     struct address address;
     if (*origin && strcmp(transfer->origin, origin) == 0)
         return ST_OK;
+
     const char *why = address_parse(&address, origin, strlen(origin), ADDRESS_ANY_SCHEME);
     if (why || !*address.host)
         return why == address_no_memory ? ST_NO_MEMORY : ST_BAD_REQUEST;
+
     unsigned port = address.port ? address.port : strcmp(address.scheme, "https") == 0 ? 443 : 80;
     CURLUcode code = CURLUE_BAD_HOSTNAME;
     const char *const hosts[] = {address.host, "host.invalid"};
@@ -955,8 +995,10 @@ static enum status set_origin(struct http_transfer *transfer, const char *origin
         (void)address_format(rest, (size_t)(url + sizeof url - rest), hosts[i], port);
         code = curl_url_set(transfer->url, CURLUPART_URL, url, 0);
     }
+
     if (code)
         return code == CURLUE_OUT_OF_MEMORY ? ST_NO_MEMORY : ST_BAD_REQUEST;
+
     (void)stpcpy(transfer->host, address.host);
     (void)stpcpy(transfer->origin, origin);
     return ST_OK;
@@ -969,6 +1011,7 @@ static bool set_headers(struct http_transfer *transfer, char *line)
     static char *const suppressed[] = {"Accept:", "Expect:", "Content-Type:"};
     struct buf *nodes = &transfer->header_list;
     buf_clear(nodes);
+
     for (char *end; (end = strstr(line, "\r\n")) && end != line; line = end + 2) {
         *end = '\0';
         char *colon = strchr(line, ':');
@@ -976,10 +1019,12 @@ static bool set_headers(struct http_transfer *transfer, char *line)
             (void)stpcpy(colon, ";");
         buf_add(nodes, &(struct curl_slist){.data = line}, sizeof(struct curl_slist));
     }
+
     for (size_t i = 0; i < sizeof suppressed / sizeof *suppressed; i++)
         buf_add(nodes, &(struct curl_slist){.data = suppressed[i]}, sizeof(struct curl_slist));
     if (!buf_ok(nodes))
         return false;
+
     struct curl_slist *list = (void *)nodes->data;
     for (size_t i = 1; i < nodes->len / sizeof *list; i++)
         list[i - 1].next = &list[i];
@@ -990,6 +1035,7 @@ static bool set_target(struct http_transfer *transfer, const char *target)
 {
     if (!is_forwarded(transfer))
         return SET(REQUEST_TARGET, target);
+
     SCOPED_BUF url = BUF_INIT;
     buf_addf(&url, "%s%s", transfer->origin, target);
     return buf_ok(&url) && SET(REQUEST_TARGET, url.data);
@@ -1002,6 +1048,7 @@ static bool set_body(struct http_transfer *transfer, const struct http_call_spec
     curl_off_t length = spec->body_length;
     bool large = length >= LARGE_UPLOAD && transfer->all->running < FEW_UPLOADS;
     long buffer_size = large ? LARGE_UPLOAD_BUFFER : UPLOAD_BUFFER;
+
     if ((length < 0 || length > SMALL_BUFFER) && !SET(UPLOAD_BUFFERSIZE, buffer_size))
         return false;
     if (spec->body || !length)
@@ -1080,8 +1127,10 @@ static struct http_transfer *transfer_get(struct http_transfers *all, const char
         all->spare_count--;
         return transfer;
     }
+
     if (!(transfer = calloc(1, sizeof *transfer)))
         return NULL;
+
     transfer->all = all;
     transfer->later = (struct loop_later){.fn = run_later, .arg = transfer};
     transfer->timer = loop_timer_new(all->loop, timer_fired, transfer);
@@ -1099,6 +1148,7 @@ bool http_transfer_start(struct http_call *call)
     struct http_transfer *transfer = transfer_get(call->client->transfers, call->origin);
     if (!transfer)
         return false;
+
     transfer->call = call;
     transfer->now = (struct progress){
         .resolve_deadline_ms =
@@ -1107,6 +1157,7 @@ bool http_transfer_start(struct http_call *call)
         .fd = -1,
         .unread = (uint64_t)spec->body_length};
     call->transfer = transfer;
+
     enum status st = set_origin(transfer, call->origin);
     if (st || !set_request(transfer))
         fail_later(transfer, st ? st : ST_NO_MEMORY);
@@ -1131,9 +1182,11 @@ struct http_transfers *http_transfers_new(struct loop *loop, unsigned max_idle)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     (void)pthread_once(&once, init_libcurl);
+
     struct http_transfers *all = calloc(1, sizeof *all);
     if (!all)
         return NULL;
+
     all->loop = loop;
     all->max_idle = max_idle;
     all->sockets = (struct http_sockets){.loop = loop, .ready = run_socket, .arg = all};
@@ -1141,6 +1194,7 @@ struct http_transfers *http_transfers_new(struct loop *loop, unsigned max_idle)
     all->timer = loop_timer_new(loop, run_timeouts, all);
     all->multi = curl_multi_init();
     all->local_url = curl_url();
+
     if (all->timer && all->multi && all->local_url &&
         !curl_url_set(all->local_url, CURLUPART_URL, "http://localhost", 0) &&
         !curl_multi_setopt(all->multi, CURLMOPT_SOCKETFUNCTION, on_watch_socket) &&
@@ -1158,11 +1212,13 @@ void http_transfers_free(struct http_transfers *all)
 {
     if (!all)
         return;
+
     struct http_transfer *next;
     for (struct http_transfer *transfer = LIST_FIRST(&all->spare); transfer; transfer = next) {
         next = LIST_NEXT(transfer, entry);
         transfer_free(transfer);
     }
+
     (void)curl_multi_cleanup(all->multi);
     curl_url_cleanup(all->local_url);
     http_sockets_free(&all->sockets);

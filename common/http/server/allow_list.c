@@ -110,6 +110,7 @@ static const char *ambiguous_parameter(const struct http_head *head)
             if (next.name_len != strlen(targets[i]) ||
                 memcmp(next.name, targets[i], next.name_len) != 0)
                 continue;
+
             if (!first.name)
                 first = next;
             if (allow_list_has("versionId= ", &next) || next.value_len != first.value_len ||
@@ -127,6 +128,7 @@ const char *allow_find_ambiguous(const struct http_head *head)
     static const char single[] =
         "If-Unmodified-Since Content-MD5 x-amz-content-sha256 "
         "x-amz-copy-source* x-amz-metadata-directive x-amz-mp-object-size ";
+
     for (const struct http_header *header = head->headers;
          header < head->headers + head->header_count; header++) {
         bool empty = !header->value[strspn(header->value, ", \t")];
@@ -135,5 +137,6 @@ const char *allow_find_ambiguous(const struct http_head *head)
              strcmp(http_head_header(head, header->name), header->value) != 0))
             return header->name;
     }
+
     return ambiguous_parameter(head);
 }
