@@ -64,16 +64,25 @@ static bool tag_matches(const char **at, const char *etag, bool weak)
     bool is_weak = strncmp(*at, "W/", 2) == 0;
     const char *from = *at + (is_weak ? 2 : 0);
     const char *quote = *from == '"' ? strchr(from + 1, '"') : NULL;
-    *at = quote ? quote + 1 : NULL;
-    size_t len = quote ? (size_t)(*at - from) : 0;
-    return quote && (weak || !is_weak) && len == strlen(etag) && !memcmp(from, etag, len);
+    if (!quote) {
+        *at = NULL;
+        return false;
+    }
+
+    *at = quote + 1;
+    size_t len = (size_t)(*at - from);
+    return (weak || !is_weak) && len == strlen(etag) && !memcmp(from, etag, len);
 }
 
 bool conditions_match(const char *list, const char *etag, bool weak)
 {
-    while (list && *(list += strspn(list, " \t,")))
+    while (list) {
+        list += strspn(list, " \t,");
+        if (!*list)
+            return false;
         if (*list == '*' || tag_matches(&list, etag, weak))
             return true;
+    }
     return false;
 }
 
@@ -153,24 +162,44 @@ static int choose_range(const char *at, uint64_t size, uint64_t *offset, uint64_
     return 206;
 }
 
+/* Returns whether If-Match or If-Unmodified-Since refuses the request. */
+static bool fails_precondition(const struct conditions *conditions, const char *etag,
+                               time_t modified)
+{
+    if (conditions->if_match)
+        return !conditions_match(conditions->if_match, etag, false);
+
+    const char *until = conditions->if_unmodified_since;
+    time_t date;
+    return until && date_parse(until, &date) && modified > date;
+}
+
+/* Returns whether If-None-Match or If-Modified-Since says that the client has this version. */
+static bool is_not_modified(const struct conditions *conditions, const char *etag, time_t modified)
+{
+    if (conditions->if_none_match)
+        return conditions_match(conditions->if_none_match, etag, true);
+
+    const char *since = conditions->if_modified_since;
+    time_t date;
+    return since && date_parse(since, &date) && modified <= date;
+}
+
 /* The conditions are checked in the order of RFC 9110, 13.2.2. A condition on a tag overrides the
  * corresponding condition on a date, because two versions of an object can be written in the same
  * second. */
 int conditions_status(const struct conditions *conditions, const char *etag, time_t modified,
                       uint64_t size, uint64_t *offset, uint64_t *length)
 {
-    const char *since = conditions->if_modified_since;
-    const char *until = conditions->if_unmodified_since;
-    const char *range = conditions->range;
-    time_t date;
-    if (conditions->if_match ? !conditions_match(conditions->if_match, etag, false)
-                             : until && date_parse(until, &date) && modified > date)
+    if (fails_precondition(conditions, etag, modified))
         return 412;
-    if (conditions->if_none_match ? conditions_match(conditions->if_none_match, etag, true)
-                                  : since && date_parse(since, &date) && modified <= date)
+    if (is_not_modified(conditions, etag, modified))
         return 304;
-    if (!range || strncasecmp(range, "bytes=", 6) != 0 ||
-        (conditions->if_range && !if_range_matches(conditions->if_range, etag, modified)))
+
+    const char *range = conditions->range;
+    if (!range || strncasecmp(range, "bytes=", 6) != 0)
+        return 200;
+    if (conditions->if_range && !if_range_matches(conditions->if_range, etag, modified))
         return 200;
     return choose_range(range + 6, size, offset, length);
 }

@@ -59,10 +59,12 @@ unsigned http_batch_split(const char *body, size_t len,
 {
     unsigned count = 0;
     struct http_batch_frame frame;
-    for (size_t offset = 0; offset < len; frames[count++] = frame)
+    for (size_t offset = 0; offset < len;) {
         if (http_batch_read_frame(body, len, &offset, &frame) != HTTP_BATCH_FRAME ||
             frame.number != count)
             return 0;
+        frames[count++] = frame;
+    }
     return count;
 }
 

@@ -57,7 +57,9 @@ static int read_size(struct http_chunk *chunk, char c)
 
     if (chunk->digits == 0)
         return BROKEN;
-    return c == '\r' ? SIZE_LF : c == ';' ? IN_EXTENSION : BROKEN;
+    if (c == '\r')
+        return SIZE_LF;
+    return c == ';' ? IN_EXTENSION : BROKEN;
 }
 
 /* Handles a byte of the trailer section. Trailers are discarded, but they must have the syntax of
@@ -66,8 +68,12 @@ static int read_trailer(struct http_chunk *chunk, char c)
 {
     if (++chunk->extra > TRAILERS_MAX)
         return BROKEN;
-    if (chunk->state == TRAILER_VALUE)
-        return c == '\r' ? TRAILER_LF : http_is_value_char(c) ? TRAILER_VALUE : BROKEN;
+
+    if (chunk->state == TRAILER_VALUE) {
+        if (c == '\r')
+            return TRAILER_LF;
+        return http_is_value_char(c) ? TRAILER_VALUE : BROKEN;
+    }
 
     if (http_is_token_char(c)) {
         /* Keep the last six letters in lower case, to detect a name that ends in "digest". */
@@ -92,7 +98,10 @@ static int next_state(struct http_chunk *chunk, char c)
     case IN_EXTENSION:
         if (c == '\r')
             return SIZE_LF;
-        return http_is_value_char(c) && ++chunk->extra <= EXTENSION_MAX ? IN_EXTENSION : BROKEN;
+        if (!http_is_value_char(c))
+            return BROKEN;
+        chunk->extra++;
+        return chunk->extra <= EXTENSION_MAX ? IN_EXTENSION : BROKEN;
     case SIZE_LF:
         if (c != '\n')
             return BROKEN;

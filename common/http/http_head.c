@@ -208,9 +208,11 @@ static enum status parse_version(struct http_head *head, const char *text)
  * (RFC 9112, 3.2.2). Returns NULL if the target does not have that form. */
 static char *cut_authority(char *target)
 {
-    size_t scheme = strncasecmp(target, "http://", 7) == 0    ? 7
-                    : strncasecmp(target, "https://", 8) == 0 ? 8
-                                                              : 0;
+    size_t scheme = 0;
+    if (strncasecmp(target, "http://", 7) == 0)
+        scheme = 7;
+    else if (strncasecmp(target, "https://", 8) == 0)
+        scheme = 8;
     if (!scheme)
         return NULL;
 
@@ -335,8 +337,9 @@ static enum status parse_header(struct http_head *head, char *line, size_t len)
 
     line[name] = 0;
     *end = 0;
-    if (!is_tag_list(line) || !join_repeated(head, line, value))
-        head->headers[head->header_count++] = (struct http_header){line, value};
+    if (is_tag_list(line) && join_repeated(head, line, value))
+        return ST_OK;
+    head->headers[head->header_count++] = (struct http_header){line, value};
     return ST_OK;
 }
 
@@ -466,8 +469,12 @@ enum status http_head_parse(struct http_head *head, char *bytes, size_t len)
         if (!lf || lf == line || lf[-1] != '\r')
             return ST_BAD_REQUEST;
         size_t line_len = (size_t)(lf - 1 - line);
-        if (line_len == 0) /* An empty line ends the head, and must not be its first line. */
-            return first || lf + 1 != end ? ST_BAD_REQUEST : check_framing(head);
+
+        /* An empty line ends the head, and must not be its first line. */
+        if (line_len == 0 && (first || lf + 1 != end))
+            return ST_BAD_REQUEST;
+        if (line_len == 0)
+            return check_framing(head);
 
         lf[-1] = 0;
         enum status st =

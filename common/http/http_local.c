@@ -61,7 +61,9 @@ int http_local_listen(const char *address, unsigned number)
     (void)unlink(name.sun_path); /* The loop above stops at a gap in the numbers. */
 
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0 || (!bind(fd, (struct sockaddr *)&name, sizeof name) && !listen(fd, SOMAXCONN)))
+    if (fd < 0)
+        return fd;
+    if (!bind(fd, (struct sockaddr *)&name, sizeof name) && !listen(fd, SOMAXCONN))
         return fd;
 
     int saved = errno;

@@ -60,13 +60,14 @@ bool multipart_begin(struct multipart *form, const char *content_type)
 {
     SCOPED_BUF boundary = BUF_INIT;
     *form = (struct multipart){0};
-    bool good = find_parameter(content_type, "boundary", &boundary) && buf_ok(&boundary) &&
-                boundary.len && boundary.len <= MULTIPART_BOUNDARY_MAX &&
-                !strpbrk(boundary.data, "\r\n");
-    if (good)
-        form->delimiter_len =
-            (size_t)(stpcpy(stpcpy(form->delimiter, "\r\n--"), boundary.data) - form->delimiter);
-    return good;
+    if (!find_parameter(content_type, "boundary", &boundary) || !buf_ok(&boundary))
+        return false;
+    if (!boundary.len || boundary.len > MULTIPART_BOUNDARY_MAX || strpbrk(boundary.data, "\r\n"))
+        return false;
+
+    char *end = stpcpy(stpcpy(form->delimiter, "\r\n--"), boundary.data);
+    form->delimiter_len = (size_t)(end - form->delimiter);
+    return true;
 }
 
 void multipart_free(struct multipart *form)
@@ -178,11 +179,13 @@ static void part_free(struct part *part)
 static bool find_first_delimiter(struct multipart *form, const char *body, size_t len)
 {
     size_t bare = form->delimiter_len - 2;
-    const char *found;
-    if (len >= bare && !memcmp(body, form->delimiter + 2, bare))
+    if (len >= bare && !memcmp(body, form->delimiter + 2, bare)) {
         form->parsed = bare;
-    else if ((found = memmem(body, len, form->delimiter, form->delimiter_len)))
-        form->parsed = (size_t)(found - body) + form->delimiter_len;
+    } else {
+        const char *found = memmem(body, len, form->delimiter, form->delimiter_len);
+        if (found)
+            form->parsed = (size_t)(found - body) + form->delimiter_len;
+    }
     return form->parsed != 0;
 }
 
@@ -268,9 +271,13 @@ size_t multipart_next(struct multipart *form, const char *data, size_t len, cons
         form->matched = 0;
     }
 
-    bool spills = form->spill_at < form->spill_end;
-    *piece = spills ? form->delimiter + form->spill_at : data;
-    *piece_len = spills ? form->spill_end - form->spill_at : content_length(form, data, len);
+    if (form->spill_at < form->spill_end) {
+        *piece = form->delimiter + form->spill_at;
+        *piece_len = form->spill_end - form->spill_at;
+    } else {
+        *piece = data;
+        *piece_len = content_length(form, data, len);
+    }
     return 0;
 }
 

@@ -58,8 +58,10 @@ struct http_fetcher *http_fetcher_new(void)
         return NULL;
 
     fetcher->loop = loop_new();
-    fetcher->client = fetcher->loop ? http_client_new(fetcher->loop, IDLE_CONNECTIONS) : NULL;
-    fetcher->poll_timer = fetcher->loop ? loop_timer_new(fetcher->loop, poll_stop, fetcher) : NULL;
+    if (fetcher->loop) {
+        fetcher->client = http_client_new(fetcher->loop, IDLE_CONNECTIONS);
+        fetcher->poll_timer = loop_timer_new(fetcher->loop, poll_stop, fetcher);
+    }
     if (!fetcher->client || !fetcher->poll_timer) {
         http_fetcher_free(fetcher);
         return NULL;
@@ -105,7 +107,8 @@ static bool fetch_write(void *arg, const char *data, size_t len)
 
 static void explain(struct http_fetcher *fetcher, const struct http_call *call, enum status st)
 {
-    const char *summary = st == ST_PEER ? "the connection was lost" : status_text(st), *detail = "";
+    const char *summary = st == ST_PEER ? "the connection was lost" : status_text(st);
+    const char *detail = "";
     fetcher->fault = HTTP_FAULT_BROKEN;
     if (st == ST_PEER_TIMEOUT) {
         fetcher->fault = HTTP_FAULT_TIMEOUT;
@@ -113,9 +116,12 @@ static void explain(struct http_fetcher *fetcher, const struct http_call *call, 
     } else if (st == ST_UNAVAILABLE) {
         fetcher->fault = http_call_fault(call);
         detail = http_call_why(call);
-        summary = fetcher->fault == HTTP_FAULT_SIGNATURE    ? "the signature was not accepted"
-                  : http_fault_is_rejection(fetcher->fault) ? "the handshake failed"
-                                                            : "no connection";
+        if (fetcher->fault == HTTP_FAULT_SIGNATURE)
+            summary = "the signature was not accepted";
+        else if (http_fault_is_rejection(fetcher->fault))
+            summary = "the handshake failed";
+        else
+            summary = "no connection";
     }
 
     (void)snprintf(fetcher->why, sizeof fetcher->why, *detail ? "%s (%s)" : "%s%s", summary,

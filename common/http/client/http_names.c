@@ -88,10 +88,11 @@ static void *resolve_thread(void *arg)
     /* Look up "localhost." without its final dot, because glibc would not find it in /etc/hosts. */
     const char *host = strcasecmp(name->host, "localhost.") == 0 ? "localhost" : name->host;
     int error = getaddrinfo(host, NULL, &hints, &list);
-    for (const struct addrinfo *at = error ? NULL : list; at; at = at->ai_next)
-        add_address(addresses, at);
-    if (!error)
+    if (!error) {
+        for (const struct addrinfo *at = list; at; at = at->ai_next)
+            add_address(addresses, at);
         freeaddrinfo(list);
+    }
     if (!error && !addresses[0])
         error = EAI_NONAME;
 
@@ -113,7 +114,9 @@ static void *resolve_thread(void *arg)
 static void start_lookup(struct name *name)
 {
     pthread_t thread;
-    if (threads == THREADS_MAX || !thread_start(&thread, resolve_thread, name))
+    if (threads == THREADS_MAX)
+        return;
+    if (!thread_start(&thread, resolve_thread, name))
         return;
 
     (void)pthread_detach(thread);

@@ -47,8 +47,11 @@ static struct http_socket *entry_for(struct http_sockets *sockets, int fd)
         sockets->table_size = size;
     }
 
-    if (!sockets->table[fd] && (sockets->table[fd] = malloc(sizeof(struct http_socket))))
-        *sockets->table[fd] = (struct http_socket){.sockets = sockets, .fd = fd};
+    if (!sockets->table[fd]) {
+        sockets->table[fd] = malloc(sizeof(struct http_socket));
+        if (sockets->table[fd])
+            *sockets->table[fd] = (struct http_socket){.sockets = sockets, .fd = fd};
+    }
     return sockets->table[fd];
 }
 
@@ -83,7 +86,8 @@ void http_sockets_forget(struct http_sockets *sockets, int fd)
 {
     struct http_socket *entry = sockets->table[fd];
     unwatch(entry);
-    sockets->open_count -= entry->ours;
+    if (entry->ours)
+        sockets->open_count--;
     entry->ours = false;
     entry->user = NULL;
 }

@@ -235,10 +235,14 @@ bool http_transfer_has_reached_server(const struct http_transfer *transfer)
     curl_off_t sent = 0;
     int unacknowledged;
     (void)curl_easy_getinfo(transfer->easy, CURLINFO_SIZE_UPLOAD_T, &sent);
-    return transfer->now.stage == EXCHANGING && sent >= transfer->call->spec.body_length &&
-           has_socket(transfer) &&
-           (transfer->now.is_local || /* SIOCOUTQ would count what the server has not read yet. */
-            (!ioctl(transfer->now.fd, SIOCOUTQ, &unacknowledged) && !unacknowledged));
+    if (transfer->now.stage != EXCHANGING || sent < transfer->call->spec.body_length ||
+        !has_socket(transfer))
+        return false;
+
+    /* On a Unix socket, SIOCOUTQ would count what the server has not read yet. */
+    if (transfer->now.is_local)
+        return true;
+    return !ioctl(transfer->now.fd, SIOCOUTQ, &unacknowledged) && !unacknowledged;
 }
 
 static void drop_received(struct http_transfer *transfer)
@@ -280,8 +284,8 @@ static void release(struct http_transfer *transfer, bool clean)
         http_names_expire(transfer->host);
 
     transfer->call->transfer = NULL;
-    if (clean && !transfer->now.paused && transfer->now.attempts == 1 &&
-        all->spare_count < SPARE_TRANSFERS) {
+    bool is_reusable = clean && !transfer->now.paused && transfer->now.attempts == 1;
+    if (is_reusable && all->spare_count < SPARE_TRANSFERS) {
         (void)SET(UPLOAD_BUFFERSIZE, (long)SMALL_BUFFER); /* This frees the upload buffer. */
         LIST_INSERT_HEAD(&all->spare, transfer, entry);
         all->spare_count++;
@@ -323,11 +327,13 @@ static void explain(struct http_transfer *transfer, CURLcode code)
     if (transfer->now.stage == HANDSHAKING) {
         (void)curl_easy_getinfo(transfer->easy, CURLINFO_SSL_VERIFYRESULT, &number);
         call->fault = HTTP_FAULT_HANDSHAKE;
-        (void)snprintf(call->why, sizeof call->why, HTTP_TLS_FAULT "%.190s",
-                       code == CURLE_OPERATION_TIMEDOUT ? "the handshake timed out"
-                       : code == CURLE_PEER_FAILED_VERIFICATION && number
-                           ? http_tls_certificate_fault(number, &call->fault)
-                           : http_tls_handshake_fault(detail, &call->fault));
+        if (code == CURLE_OPERATION_TIMEDOUT)
+            detail = "the handshake timed out";
+        else if (code == CURLE_PEER_FAILED_VERIFICATION && number)
+            detail = http_tls_certificate_fault(number, &call->fault);
+        else
+            detail = http_tls_handshake_fault(detail, &call->fault);
+        (void)snprintf(call->why, sizeof call->why, HTTP_TLS_FAULT "%.190s", detail);
         return;
     }
 
@@ -337,10 +343,12 @@ static void explain(struct http_transfer *transfer, CURLcode code)
         call->fault = HTTP_FAULT_PROXY;
     else if (number == ECONNREFUSED)
         call->fault = HTTP_FAULT_PORT_CLOSED;
-    (void)snprintf(call->why, sizeof call->why, "%s%.190s", proxy ? HTTP_PROXY_FAULT : "",
-                   number  ? strerror((int)number)
-                   : proxy ? detail
-                           : "");
+
+    if (number)
+        detail = strerror((int)number);
+    else if (!proxy)
+        detail = "";
+    (void)snprintf(call->why, sizeof call->why, "%s%.190s", proxy ? HTTP_PROXY_FAULT : "", detail);
 }
 
 /* Frees a descriptor for a new connection, and returns false if it cannot. libcurl has no function
@@ -377,9 +385,12 @@ static void handle_result(struct http_transfer *transfer, CURLcode code)
                        HTTP_PROXY_FAULT "it requires a valid user name and password (HTTP 407)");
         finish(transfer, ST_UNAVAILABLE);
     } else if (now->stage == EXCHANGING) {
-        finish(transfer, code == CURLE_OPERATION_TIMEDOUT ? ST_PEER_TIMEOUT
-                         : code || !call->response.status ? ST_PEER
-                                                          : ST_OK);
+        enum status st = ST_OK;
+        if (code == CURLE_OPERATION_TIMEDOUT)
+            st = ST_PEER_TIMEOUT;
+        else if (code || !call->response.status)
+            st = ST_PEER;
+        finish(transfer, st);
     } else if (now->is_local) { /* The connection has failed before anything was sent on it. */
         fall_back_to_tcp(transfer);
     } else if (now->stage == CONNECTING && now->next_address &&
@@ -501,19 +512,22 @@ static void timer_fired(void *arg)
      * runs during such an upload, so its progress is checked here. */
     (void)curl_easy_getinfo(transfer->easy, CURLINFO_SIZE_UPLOAD_T, &sent);
     const struct http_call_spec *spec = &transfer->call->spec;
-    if (now->paused || now->held ||
-        (spec->body && spec->body_length > UPLOAD_BUFFER && sent > now->sent))
+    bool is_uploading = spec->body && spec->body_length > UPLOAD_BUFFER && sent > now->sent;
+    if (now->paused || now->held || is_uploading)
         now->active_ms = loop_now_ms();
     now->sent = sent;
 
     uint64_t due = next_deadline(transfer);
-    if (!due || loop_now_ms() < due ||
-        (has_unseen_progress(transfer) && now->extensions++ < EXTENSIONS_MAX))
+    if (!due || loop_now_ms() < due) {
         set_timer(transfer);
-    else if (waits_for_congestion(transfer, due))
+    } else if (has_unseen_progress(transfer) && now->extensions < EXTENSIONS_MAX) {
+        now->extensions++;
+        set_timer(transfer);
+    } else if (waits_for_congestion(transfer, due)) {
         loop_timer_set(transfer->timer, CONGESTION_POLL_MS);
-    else
+    } else {
         handle_result(transfer, CURLE_OPERATION_TIMEDOUT);
+    }
 }
 
 /* --- libcurl's callbacks for one transfer --- */
@@ -566,8 +580,9 @@ static CURLcode on_tls_setup(CURL *easy UNUSED, void *context, void *arg)
 {
     struct http_transfer *transfer = arg;
     uint64_t began_ms = loop_now_ms();
-    if (!http_tls_trust(context, transfer->host) ||
-        (transfer->call->spec.trusts_system_cas && !http_tls_trust_system_cas(context)))
+    if (!http_tls_trust(context, transfer->host))
+        return CURLE_OUT_OF_MEMORY;
+    if (transfer->call->spec.trusts_system_cas && !http_tls_trust_system_cas(context))
         return CURLE_OUT_OF_MEMORY;
 
     const struct http_tls_files *files = transfer->call->spec.tls_files;
@@ -632,8 +647,10 @@ static size_t on_read(char *to, size_t size, size_t count, void *arg)
     if (max && (now->receive_ended || transfer->call->response.status / 100 == 2))
         fail_later(transfer, ST_PEER);
 
-    if (now->failure || !max)
-        return now->failure ? CURL_READFUNC_ABORT : 0;
+    if (now->failure)
+        return CURL_READFUNC_ABORT;
+    if (!max)
+        return 0;
 
     size_t len = spec->read(spec->arg, to, max);
     now->active_ms = loop_coarse_ms();
@@ -744,9 +761,12 @@ static struct http_transfer *transfer_of(CURL *easy)
 static void watch_socket(struct http_transfer *transfer)
 {
     const struct progress *now = &transfer->now;
-    if (now->events && !http_sockets_watch(&transfer->all->sockets, now->fd,
-                                           now->events & CURL_POLL_IN && !now->held,
-                                           now->events & CURL_POLL_OUT, transfer))
+    if (!now->events)
+        return;
+
+    bool readable = (now->events & CURL_POLL_IN) && !now->held;
+    bool writable = now->events & CURL_POLL_OUT;
+    if (!http_sockets_watch(&transfer->all->sockets, now->fd, readable, writable, transfer))
         fail_later(transfer, ST_NO_MEMORY);
 }
 
@@ -986,7 +1006,9 @@ static enum status set_origin(struct http_transfer *transfer, const char *origin
     if (why || !*address.host)
         return why == address_no_memory ? ST_NO_MEMORY : ST_BAD_REQUEST;
 
-    unsigned port = address.port ? address.port : strcmp(address.scheme, "https") == 0 ? 443 : 80;
+    unsigned port = address.port;
+    if (!port)
+        port = strcmp(address.scheme, "https") == 0 ? 443 : 80;
     CURLUcode code = CURLUE_BAD_HOSTNAME;
     const char *const hosts[] = {address.host, "host.invalid"};
     for (size_t i = 0; i < 2 && code == CURLUE_BAD_HOSTNAME; i++) {
@@ -1077,13 +1099,21 @@ static bool set_request(struct http_transfer *transfer)
     transfer->now.only_reads = !strcmp(method, "GET") || !strcmp(method, "HEAD");
     transfer->now.buffer_size = download_buffer_size(transfer);
     bool fresh = spec->new_connection || (is_forwarded(transfer) && !transfer->call->repeatable);
-    return set_route(transfer, !proxy && !spec->no_signing && is_for_objects(target)) &&
-           SET(FRESH_CONNECT, (long)fresh) && set_target(transfer, target) &&
-           set_headers(transfer, strchr(rest, '\n') + 1) && SET(CUSTOMREQUEST, method) &&
-           SET(POSTFIELDS, NULL) && SET(HTTPGET, 1L) &&
-           SET(BUFFERSIZE, (long)transfer->now.buffer_size) &&
-           (strcmp(method, "HEAD") != 0 || SET(NOBODY, 1L)) &&
-           (!spec->has_body || set_body(transfer, spec));
+    bool may_be_local = !proxy && !spec->no_signing && is_for_objects(target);
+
+    if (!set_route(transfer, may_be_local) || !SET(FRESH_CONNECT, (long)fresh))
+        return false;
+    if (!set_target(transfer, target) || !set_headers(transfer, strchr(rest, '\n') + 1))
+        return false;
+    if (!SET(CUSTOMREQUEST, method) || !SET(POSTFIELDS, NULL) || !SET(HTTPGET, 1L) ||
+        !SET(BUFFERSIZE, (long)transfer->now.buffer_size))
+        return false;
+
+    if (strcmp(method, "HEAD") == 0 && !SET(NOBODY, 1L))
+        return false;
+    if (spec->has_body)
+        return set_body(transfer, spec);
+    return true;
 }
 
 /* Sets the options that differ in Ubuntu 22.04's libcurl 7.81. Without QUICK_EXIT, a timeout can
@@ -1128,7 +1158,8 @@ static struct http_transfer *transfer_get(struct http_transfers *all, const char
         return transfer;
     }
 
-    if (!(transfer = calloc(1, sizeof *transfer)))
+    transfer = calloc(1, sizeof *transfer);
+    if (!transfer)
         return NULL;
 
     transfer->all = all;
@@ -1159,8 +1190,10 @@ bool http_transfer_start(struct http_call *call)
     call->transfer = transfer;
 
     enum status st = set_origin(transfer, call->origin);
-    if (st || !set_request(transfer))
-        fail_later(transfer, st ? st : ST_NO_MEMORY);
+    if (!st && !set_request(transfer))
+        st = ST_NO_MEMORY;
+    if (st)
+        fail_later(transfer, st);
     else
         resolve(transfer);
     return true;

@@ -48,11 +48,16 @@ static bool find(const char *list, const struct parameter *item,
     for (const char *end; (end = strchr(list, ' ')); list = end + 1) {
         size_t len = strcspn(list, " *=?");
         const char *mark = list + len;
-        if ((*mark == '*' ? item->name_len < len : item->name_len != len) ||
-            compare(list, item->name, len) != 0)
+        bool length_fits = *mark == '*' ? item->name_len >= len : item->name_len == len;
+        if (!length_fits || compare(list, item->name, len) != 0)
             continue;
-        if (*mark == '?' ? turns_on(item)
-                         : *mark != '=' || value_is(item, mark + 1, (size_t)(end - mark) - 1))
+
+        bool value_fits = true;
+        if (*mark == '?')
+            value_fits = turns_on(item);
+        else if (*mark == '=')
+            value_fits = value_is(item, mark + 1, (size_t)(end - mark) - 1);
+        if (value_fits)
             return true;
     }
     return false;
@@ -132,9 +137,10 @@ const char *allow_find_ambiguous(const struct http_head *head)
     for (const struct http_header *header = head->headers;
          header < head->headers + head->header_count; header++) {
         bool empty = !header->value[strspn(header->value, ", \t")];
-        if ((empty && allow_list_has_header(never_empty, header)) ||
-            (allow_list_has_header(single, header) &&
-             strcmp(http_head_header(head, header->name), header->value) != 0))
+        if (empty && allow_list_has_header(never_empty, header))
+            return header->name;
+        if (allow_list_has_header(single, header) &&
+            strcmp(http_head_header(head, header->name), header->value) != 0)
             return header->name;
     }
 
