@@ -1,4 +1,4 @@
-/* Implements tls_expiry.h. */
+/* Remembers when this process's certificate chain expires, and warns before it does. */
 #include "common/http/tls_expiry.h"
 
 #include <pthread.h>
@@ -42,12 +42,14 @@ void tls_expiry_log(void)
 {
     char text[ISO_TIME_TEXT];
     int64_t now = time(NULL);
+
     (void)pthread_mutex_lock(&lock);
     int64_t expires = presented.expires;
     bool is_due = expires > 0 && now >= next_log;
     if (is_due)
         next_log = now + DAY_S;
     (void)pthread_mutex_unlock(&lock);
+
     if (is_due)
         log_event(LOG_WARN, "tls",
                   "event=certificate-expiring expires=%s advice=\"renew the TLS certificate, or "

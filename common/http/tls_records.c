@@ -1,5 +1,6 @@
-/* Two BIOs of OpenSSL do the work: a filter that collects outgoing records, and a source that
- * supplies incoming records from the caller's memory. */
+/* Sends and decrypts several TLS records per system call. Two BIOs of OpenSSL do the work: a filter
+ * that collects outgoing records, and a source that supplies incoming records from the caller's
+ * memory. */
 #include "common/http/tls_records.h"
 
 #include <openssl/err.h>
@@ -45,6 +46,7 @@ static int collector_write(BIO *bio, const char *record, int length)
         batch->expected = 0;
         return pass_on(bio, record, len);
     }
+
     if (!batch->is_complete) {
         /* A write that does not fit fails the connection. OpenSSL writes one record at a time. */
         if (len > BATCH_SIZE - batch->len)
@@ -56,12 +58,14 @@ static int collector_write(BIO *bio, const char *record, int length)
         if (!batch->is_complete)
             return length;
     }
+
     while (batch->sent < batch->len) {
         int sent = pass_on(bio, batch->records + batch->sent, batch->len - batch->sent);
         if (sent <= 0)
             return sent;
         batch->sent += (size_t)sent;
     }
+
     free(batch->records);
     *batch = (struct batch){.expected = batch->expected};
     return length;
@@ -96,6 +100,7 @@ static int supplier_read(BIO *bio, char *to, int max)
         BIO_set_retry_read(bio);
         return -1;
     }
+
     size_t len = input->len < (size_t)max ? input->len : (size_t)max;
     memcpy(to, input->data, len);
     input->data += len;
@@ -119,6 +124,7 @@ static void create_methods(void)
         (void)BIO_meth_set_ctrl(collector, collector_control);
         (void)BIO_meth_set_destroy(collector, collector_destroy);
     }
+
     if ((supplier = BIO_meth_new(supplier_type, "supply records"))) {
         (void)BIO_meth_set_read(supplier, supplier_read);
         (void)BIO_meth_set_ctrl(supplier, supplier_control);
@@ -135,6 +141,7 @@ static BIO *add_collector(SSL *ssl)
         free(batch);
         return NULL;
     }
+
     BIO_set_data(bio, batch);
     BIO_set_init(bio, 1);
     SSL_set0_wbio(ssl, BIO_push(bio, next));
@@ -157,6 +164,7 @@ size_t tls_records_decrypt(struct ssl_st *ssl, const char *received, size_t len,
     struct input input = {received, len};
     size_t decrypted = 0;
     int got = 1;
+
     (void)pthread_once(&once, create_methods);
     BIO *bio = SSL_get_rbio(ssl);
     if (BIO_method_type(bio) != supplier_type) {
@@ -166,11 +174,13 @@ size_t tls_records_decrypt(struct ssl_st *ssl, const char *received, size_t len,
         BIO_set_init(bio, 1);
         SSL_set0_rbio(ssl, bio);
     }
+
     BIO_set_data(bio, &input);
     ERR_clear_error();
     while (got > 0 && (input.len || SSL_pending(ssl)))
         if ((got = SSL_read(ssl, to + decrypted, (int)(size - decrypted))) > 0)
             decrypted += (size_t)got;
+
     *error = got > 0 ? SSL_ERROR_WANT_READ : SSL_get_error(ssl, got);
     if (*error == SSL_ERROR_WANT_READ && input.len) /* The rest of the input would be lost. */
         *error = SSL_ERROR_SSL;

@@ -24,10 +24,12 @@ static void wire_report(struct wire *wire, struct account_report *report)
     if (wire_optional(wire, "keys", &report->has_keys))
         wire_bool(wire, "keys", &report->keys);
     wire_bool(wire, "overwrite", &report->overwrite);
+
     if (wire_optional(wire, "s3", &report->has_s3))
         wire_text(wire, "s3", &report->s3);
     if (wire_optional(wire, "name", &report->has_name))
         wire_text(wire, "name", &report->name);
+
     report->prefixes = wire_open_list(wire, "prefixes", report->prefixes, &report->prefix_count,
                                       sizeof *report->prefixes);
     for (size_t i = 0; i < report->prefix_count; i++) {

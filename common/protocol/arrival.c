@@ -1,4 +1,4 @@
-/* The announcement of recovered files, and the rule for accepting them. See arrival.h. */
+/* Writes the announcement of recovered files, and decides whether to accept them (arrival.h). */
 #include "common/protocol/arrival.h"
 
 #include <string.h>
@@ -31,10 +31,12 @@ bool arrival_matches(const struct arrival *arrival, const struct record *rec,
     if ((rec->state != KEY_LIVE && rec->state != KEY_UNLINKED) ||
         rec->generation != arrival->generation)
         return false;
+
     if (rec->md5[0])
         return strcmp(rec->md5, arrival->md5) == 0;
     if (meta && meta->stored_size != arrival->size)
         return false;
+
     /* Only generation 0 is used again after a deletion, so its time must identify the object. */
     return rec->generation || (meta && meta->time_ms == arrival->time_ms);
 }

@@ -1,4 +1,4 @@
-/* Writes and reads the messages of groups.h. */
+/* Writes and reads the list of groups, and the requests that change a group (groups.h). */
 #include "common/protocol/groups.h"
 
 #include <stdlib.h>
@@ -101,6 +101,7 @@ const char *group_change_parse(struct group_change *change, const struct buf *bo
     struct wire wire = wire_reader(memory->json, memory);
     *change = (struct group_change){0};
     wire_change(&wire, change);
+
     json_each(memory->json, check_member, &all_known);
     if (strcmp(string_member(memory->json, "action"), actions[change->action]) != 0)
         return "send a JSON object with an 'action' (add, update or remove) and a 'group'";

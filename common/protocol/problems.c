@@ -34,15 +34,18 @@ static void wire_problem(struct wire *wire, struct status_problem *problem)
     bool is_reading = !wire->out;
     wire_text(wire, "problem", &problem->problem);
     wire_text(wire, "advice", &problem->advice);
+
     problem->refuses = wire_choice(wire, "refuses", problem->refuses, effects);
     if (is_reading) {
         wire_text(wire, "refuses", &problem->refuses_text);
         problem->refuses = problem->refuses ? problem->refuses : HEALTH_ALL;
     }
+
     if (is_reading || problem->code)
         problem->code = wire_choice(wire, "code", problem->code, codes);
     wire_text_if_any(wire, "subject", &problem->subject);
     wire_text_if_any(wire, "cause", &problem->cause);
+
     if (wire_optional(wire, "suggests_lost", &problem->has_suggests_lost))
         wire_bool(wire, "suggests_lost", &problem->suggests_lost);
     else if (is_reading) /* Releases up to 1.3.0 show it only by naming the option. */

@@ -17,6 +17,7 @@ unsigned read_slot_of_object(const char *key, size_t len)
 {
     if (len < KEY_MIN || *key != '/' || key_is_admin(key, len))
         return READ_SLOT_STORE;
+
     char sum[BLOCK_DIGEST_SUM]; /* The most significant byte comes first. */
     block_digest_hash64(key, len, 0, sum);
     unsigned top = (unsigned)(unsigned char)sum[0] << 8 | (unsigned char)sum[1];
@@ -45,6 +46,7 @@ unsigned read_slot_of_change(const char *name, size_t len)
            skip(&name, &len, INDEX_EVENT));
     if (skip(&name, &len, KEY_UPLOADS "/") || skip(&name, &len, KEY_INTERNAL "p/"))
         return READ_SLOT_NONE; /* An open multipart upload, or one of its parts. */
+
     (void)version_key_split(name, len, &object);
     return read_slot_of_object(object.key, object.len);
 }
@@ -67,6 +69,7 @@ uint64_t read_slots_needed(const struct read_slots *slots, unsigned slot, uint64
 {
     if (slot == READ_SLOT_STORE)
         return end;
+
     uint64_t term_head = slots->term_head, store = slots->changed[READ_SLOT_STORE];
     uint64_t own = planted("skip-own-commit") ? 0 : slots->changed[slot];
     uint64_t shared = MAX(term_head, store), last = MAX(shared, own);

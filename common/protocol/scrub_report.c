@@ -17,12 +17,14 @@ void wire_scrub_report(struct wire *wire, struct scrub_report *report)
 {
     bool has_forced = true;
     wire_bool(wire, "running", &report->running);
+
     /* If a server does not say whether a round was forced, any round counts as forced, so that a
      * command that has requested one waits for it. */
     if (wire_optional(wire, "forced", &has_forced))
         wire_bool(wire, "forced", &report->forced);
     else
         report->forced = report->running;
+
     wire_uint(wire, "values", &report->objects);
     wire_uint(wire, "bytes", &report->bytes);
     wire_uint(wire, "damaged", &report->corrupt);
@@ -31,6 +33,7 @@ void wire_scrub_report(struct wire *wire, struct scrub_report *report)
     wire_uint(wire, "finished", &report->finished);
     wire_uint(wire, "untold", &report->unreported);
     wire_uint(wire, "skipped", &report->skipped);
+
     wire_hours(wire, &report->hours);
     wire_flag(wire, "behind", &report->behind);
 }

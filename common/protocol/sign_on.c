@@ -1,4 +1,4 @@
-/* Writes and reads the messages of sign_on.h. */
+/* Writes and reads the messages of single sign-on (sign_on.h). */
 #include "common/protocol/sign_on.h"
 
 void wire_sign_on_issuer(struct wire *wire, struct sign_on_issuer *issuer)

@@ -75,6 +75,7 @@ static void wire_machine(struct wire *wire, struct status_machine *machine)
                                         [SEAT_DOWN] = "down",
                                         [SEAT_UP] = "up",
                                         NULL};
+
     wire_break(wire);
     wire_open(wire, NULL);
     wire_text(wire, "address", &machine->address);
@@ -96,6 +97,7 @@ static void wire_availability(struct wire *wire, struct status_availability *ava
     wire_text(wire, "mode", &availability->mode);
     availability->is_cluster = !strcmp(availability->mode, "cluster");
     wire_statement(wire, &availability->statement, true);
+
     availability->machines =
         wire_open_list(wire, "machines", availability->machines, &availability->machine_count,
                        sizeof *availability->machines);
@@ -115,6 +117,7 @@ static void wire_census(struct wire *wire, struct status_census *census)
     wire_bool(wire, "whole", &census->whole);
     wire_uint(wire, "counted", &census->counted);
     wire_uint(wire, "age_seconds", &census->age_seconds);
+
     wire_uint(wire, "wanted", &census->wanted);
     wire_uint(wire, "below", &census->below);
     wire_uint(wire, "own", &census->own);
@@ -125,12 +128,14 @@ static void wire_census(struct wire *wire, struct status_census *census)
     wire_uint(wire, "own_doubtful", &census->own_doubtful);
     wire_uint(wire, "reported", &census->reported);
     wire_uint(wire, "own_reported", &census->own_reported);
+
     if (!wire->out || census->coded || census->own_coded) {
         wire_uint(wire, "coded", &census->coded);
         wire_uint(wire, "coded_below", &census->coded_below);
         wire_uint(wire, "own_coded", &census->own_coded);
         wire_uint(wire, "own_coded_below", &census->own_coded_below);
     }
+
     census->copies =
         wire_open_list(wire, "copies", census->copies, &census->copy_count, sizeof *census->copies);
     for (size_t i = 0; i < census->copy_count; i++)
@@ -166,10 +171,12 @@ static void wire_room(struct wire *wire, struct status_room *room)
     wire_uint(wire, "values_estimate", &room->values_estimate);
     wire_bool(wire, "at_most", &room->at_most);
     wire_bool(wire, "exact", &room->exact);
+
     if (wire_optional(wire, "usable", &room->has_usable)) {
         wire_uint(wire, "used", &room->used);
         wire_uint(wire, "usable", &room->usable);
     }
+
     if (wire_optional(wire, "fits", &room->has_fits)) {
         wire_uint(wire, "fits", &room->fits);
         wire_uint(wire, "fits_replicas", &room->fits_replicas);
@@ -316,6 +323,7 @@ static void wire_members(struct wire *wire, struct status_cluster *cluster)
     else if (addresses->count)
         cluster->member_roles =
             wire_allocate(wire->memory, addresses->count, sizeof *cluster->member_roles);
+
     for (size_t i = 0; !wire->out && i < addresses->count; i++) {
         wire_open(wire, NULL);
         wire_text(wire, "address", &addresses->list[i]);
@@ -346,12 +354,14 @@ static void wire_cluster(struct wire *wire, struct status_cluster *cluster)
     wire_uint(wire, "applied", &cluster->applied);
     wire_uint(wire, "synced", &cluster->synced);
     wire_uint(wire, "lag", &cluster->lag);
+
     wire_members(wire, cluster);
     cluster->etcd =
         wire_open_list(wire, "etcd", cluster->etcd, &cluster->etcd_count, sizeof *cluster->etcd);
     for (size_t i = 0; i < cluster->etcd_count; i++)
         wire_etcd(wire, &cluster->etcd[i]);
     wire_close(wire);
+
     wire_text_if_any(wire, "options_differ", &cluster->options_differ);
     wire_end_line(wire);
 }
@@ -389,6 +399,7 @@ static void wire_store_status(struct wire *wire, struct store_status *status)
     wire_survives(wire, &status->survives);
     if (should_visit(wire, "availability", &status->has_availability))
         wire_availability(wire, &status->availability);
+
     wire_text(wire, "version", &status->version);
     wire_text(wire, "id", &status->id);
     wire_uint(wire, "sequence", &status->sequence);
@@ -397,26 +408,31 @@ static void wire_store_status(struct wire *wire, struct store_status *status)
     wire_uint(wire, "restored_made", &status->restored_made);
     wire_flag(wire, "takeover", &status->takeover);
     wire_break(wire);
+
     wire_uint(wire, "replicas", &status->replicas);
     wire_uint(wire, "min_replicas", &status->min_replicas);
     wire_uint(wire, "subvolumes", &status->subvolumes);
     wire_uint(wire, "volumes", &status->volumes);
     wire_break(wire);
+
     wire_text(wire, "index", &status->index);
     wire_uint(wire, "damaged_records", &status->damaged_records);
     wire_queues(wire, &status->queues);
     wire_uint(wire, "work", &status->work);
     wire_uint(wire, "settled", &status->settled);
     wire_break(wire);
+
     wire_note_presence(wire, "census", &status->has_census);
     wire_census(wire, &status->census);
     if (should_visit(wire, "erasure", &status->has_erasure))
         wire_erasure(wire, &status->erasure);
     wire_note_presence(wire, "room", &status->has_room);
     wire_room(wire, &status->room);
+
     wire_open(wire, "buckets");
     wire_totals_report(wire, &status->buckets);
     wire_end_line(wire);
+
     if (!wire->out || status->webhook_count) {
         status->webhooks = wire_open_list(wire, "webhooks", status->webhooks,
                                           &status->webhook_count, sizeof *status->webhooks);
@@ -424,16 +440,19 @@ static void wire_store_status(struct wire *wire, struct store_status *status)
             wire_webhook(wire, &status->webhooks[i]);
         wire_end_line(wire);
     }
+
     if (!wire->out || status->offsite.count) {
         wire_offsite_copies(wire, &status->offsite);
         wire_break(wire);
     }
+
     wire_note_presence(wire, "repair", &status->has_repair);
     wire_repair(wire, &status->repair, status->has_shards);
     wire_note_presence(wire, "sweep", &status->has_sweep);
     wire_sweep(wire, &status->sweep);
     wire_note_presence(wire, "audit", &status->has_audit);
     wire_audit(wire, &status->audit);
+
     if (should_visit(wire, "shards", &status->has_shards)) {
         wire_bool(wire, "partial", &status->partial);
         status->shards = wire_open_list(wire, "shards", status->shards, &status->shard_count,
@@ -448,6 +467,7 @@ static void wire_store_status(struct wire *wire, struct store_status *status)
         wire_part(wire, &status->part);
     if (wire_optional(wire, "shard", &status->has_shard))
         wire_uint(wire, "shard", &status->shard);
+
     if (should_visit(wire, "cluster", &status->has_cluster))
         wire_cluster(wire, &status->cluster);
     wire_requests(wire, &status->requests);
@@ -522,6 +542,7 @@ void status_texts_add(struct status_texts *texts, struct wire_memory *memory, co
     const char **list = (const char **)wire_allocate(memory, texts->count + 1, sizeof *list);
     if (!list)
         return;
+
     for (size_t i = 0; i < texts->count; i++)
         list[i] = texts->list[i];
     list[texts->count++] = wire_copy(memory, text);

@@ -16,13 +16,17 @@ void wire_totals_report(struct wire *wire, struct totals_report *report)
     wire_bool(wire, "whole", &report->whole);
     if (wire->out && !report->whole)
         return;
+
     wire_bool(wire, "current", &report->current);
     wire_uint(wire, "age_seconds", &report->age_seconds);
+
     wire_open(wire, "total");
     wire_figures(wire, report->total, report->hidden);
     wire_close(wire);
+
     wire_bool(wire, "listed", &report->listed);
     wire_text(wire, "next", &report->next);
+
     report->folders = wire_open_list(wire, "folders", report->folders, &report->folder_count,
                                      sizeof *report->folders);
     for (size_t i = 0; i < report->folder_count; i++) {

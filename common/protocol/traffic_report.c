@@ -1,4 +1,4 @@
-/* Writes, reads and combines the reports of traffic_report.h. */
+/* Writes, reads, combines and ranks the reports of a master's traffic (traffic_report.h). */
 #include "common/protocol/traffic_report.h"
 
 #include <stdlib.h>
@@ -42,6 +42,7 @@ static void wire_refusal(struct wire *wire, struct traffic_refusal *refusal)
     static const char *const names[REFUSED_TEXTS] = {
         "access_key", "claimed_access_key", "client", "operation", "error", "reason", "action",
         "policy",     "statement",          "bucket", "object"};
+
     wire_open(wire, NULL);
     wire_uint(wire, "time", &refusal->time_ms);
     wire_uint(wire, "count", &refusal->count);
@@ -56,14 +57,17 @@ static void wire_report(struct wire *wire, struct traffic_report *report)
     static const char *const groups[TRAFFIC_GROUPS] = {"access_keys", "buckets"};
     wire_uint_if_any(wire, "process", &report->process);
     wire_uint(wire, "since", &report->since_ms);
+
     for (size_t i = 0; i < TRAFFIC_GROUPS; i++)
         wire_rows(wire, groups[i], &report->groups[i]);
     wire_minutes(wire, report);
+
     report->refusals = wire_open_list(wire, "refusals", report->refusals, &report->refusal_count,
                                       sizeof *report->refusals);
     for (size_t i = 0; i < report->refusal_count; i++)
         wire_refusal(wire, &report->refusals[i]);
     wire_close(wire);
+
     report->gaps =
         wire_open_list(wire, "missing", report->gaps, &report->gap_count, sizeof *report->gaps);
     for (size_t i = 0; i < report->gap_count; i++) {
@@ -100,6 +104,7 @@ static void *concatenate(struct wire_memory *memory, void *list, size_t *count, 
     char *both = more_count ? wire_allocate(memory, *count + more_count, size) : NULL;
     if (!both)
         return list;
+
     if (*count)
         memcpy(both, list, *count * size);
     memcpy(both + *count * size, more, more_count * size);
@@ -118,6 +123,7 @@ static void merge_rows(struct traffic_rows *rows)
     size_t last = 0;
     if (!rows->count)
         return;
+
     qsort(rows->list, rows->count, sizeof *rows->list, by_name);
     for (size_t i = 1; i < rows->count; i++)
         if (by_name(&rows->list[last], &rows->list[i]))
@@ -155,6 +161,7 @@ static void merge_refusals(struct traffic_report *report)
     size_t kept = 0;
     if (report->refusal_count)
         qsort(list, report->refusal_count, sizeof *list, newest_first);
+
     for (size_t i = 0; i < report->refusal_count; i++) {
         size_t at = 0;
         while (at < kept && !traffic_refusals_alike(&list[at], &list[i]))
@@ -175,8 +182,10 @@ void traffic_report_add(struct traffic_report *sum, const struct traffic_report 
                                  part->groups[i].count, sizeof *rows->list);
         merge_rows(rows);
     }
+
     for (size_t i = 0; i < TRAFFIC_MINUTES; i++)
         traffic_figures_add(sum->minutes[i], part->minutes[i]);
+
     sum->refusals = concatenate(&sum->memory, sum->refusals, &sum->refusal_count, part->refusals,
                                 part->refusal_count, sizeof *sum->refusals);
     merge_refusals(sum);
@@ -202,6 +211,7 @@ void traffic_rows_rank(struct traffic_rows *rows, enum traffic_figure figure, si
         qsort_r(rows->list, rows->count, sizeof *rows->list, by_figure, &figure);
     if (rows->count <= limit)
         return;
+
     rows->list[limit].name = TRAFFIC_OTHERS;
     while (rows->count > limit + 1)
         traffic_figures_add(rows->list[limit].figures, rows->list[--rows->count].figures);

@@ -30,6 +30,7 @@ bool trailer_parse(struct trailer *trailer, const char bytes[TRAILER_SIZE])
     if (!hex_copy(trailer->md5, bytes, MD5_HEX) ||
         !hex_copy(trailer->digest, bytes + MD5_HEX, BLOCK_DIGEST_HEX))
         return false;
+
     char intact[TRAILER_SIZE];
     trailer_format(trailer, intact);
     return memcmp(intact, bytes, TRAILER_SIZE) == 0;
@@ -53,8 +54,10 @@ bool trailer_parse_checksum(char value[TRAILER_CHECKSUM_TEXT + 1],
         if (bytes[i] != ' ')
             len = i + 1;
     }
+
     memcpy(value, bytes, len);
     value[len] = '\0';
+
     char intact[TRAILER_CHECKSUM_SIZE];
     trailer_format_checksum(value, len, intact);
     return memcmp(intact, bytes, TRAILER_CHECKSUM_SIZE) == 0;

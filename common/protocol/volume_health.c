@@ -60,12 +60,14 @@ static void wire_disk_owner(struct wire *wire, struct disk_health *disk)
         wire_uint(wire, NULL, &disk->stamps.last);
         wire_close(wire);
     }
+
     wire_text(wire, "id", &disk->id);
     wire_device(wire, &disk->device);
     wire_uint_or(wire, "used", &disk->used,
                  disk->total > disk->free ? disk->total - disk->free : 0);
     wire_uint_or(wire, "usable", &disk->usable, disk->state == SUBVOLUME_FULL ? 0 : disk->free);
     wire_uint_if_any(wire, "inodes_percent", &disk->inodes_percent);
+
     wire_note_presence(wire, "owner", &disk->has_owners);
     wire_text(wire, "owner", &disk->owner);
     wire_text_if_any(wire, "other", &disk->other);
@@ -81,10 +83,12 @@ static void wire_disk(struct wire *wire, struct disk_health *disk)
     wire_uint(wire, "total", &disk->total);
     wire_uint(wire, "errors", &disk->errors);
     wire_uint(wire, "quarantined", &disk->quarantined);
+
     if (wire_optional(wire, "attributes", &is_sent)) {
         wire_bool(wire, "attributes", &attributes);
         disk->no_attributes = !attributes;
     }
+
     wire_flag(wire, "slow", &disk->slow);
     wire_uint_if_any(wire, "stalled_ms", &disk->stalled_ms);
     if (!wire->out || disk->has_owners)
@@ -101,6 +105,7 @@ static void wire_shards(struct wire *wire, struct volume_health *health)
     for (size_t i = 0; i < health->shard_count; i++)
         wire_uint(wire, NULL, &health->shards[i]);
     wire_close(wire);
+
     if (!wire->out || health->other_count) {
         health->others = wire_open_list(wire, "others", health->others, &health->other_count,
                                         sizeof *health->others);
@@ -112,6 +117,7 @@ static void wire_shards(struct wire *wire, struct volume_health *health)
         }
         wire_close(wire);
     }
+
     wire_flag(wire, "tell", &health->resend_list);
     wire_text_if_any(wire, "list", &health->shard_list);
 }
@@ -123,6 +129,7 @@ static bool wire_health(struct wire *wire, struct volume_health *health)
     wire_text(wire, "server", &server);
     if (strcmp(server, VOLUME_SERVER_NAME) != 0)
         return false;
+
     wire_text(wire, "id", &health->id);
     wire_text(wire, "name", &health->name);
     wire_text(wire, "master", &health->master);
@@ -131,6 +138,7 @@ static bool wire_health(struct wire *wire, struct volume_health *health)
     wire_flag(wire, "minio_auto_encryption", &health->minio_auto_encryption);
     if (wire_optional(wire, "batch_base", &health->takes_batches) || !wire->out)
         wire_text(wire, "batch_base", &health->batch_base);
+
     if (wire->out) {
         features_describe(wire->out, health->features);
         zoning_describe(wire->out, &health->zoning);
@@ -138,6 +146,7 @@ static bool wire_health(struct wire *wire, struct volume_health *health)
         health->features = features_read(health->memory.json);
         zoning_read(&health->zoning, health->memory.json);
     }
+
     if (!wire->out || health->has_shards) {
         wire_text(wire, "host", &health->host);
         wire_text(wire, "dir", &health->dir);
@@ -145,17 +154,21 @@ static bool wire_health(struct wire *wire, struct volume_health *health)
         wire_uint_if_any(wire, "read_age_ms", &health->read_age_ms);
     }
     wire_text(wire, "version", &health->version);
+
     health->disks = wire_open_map(wire, "subvolumes", health->disks, &health->disk_count,
                                   sizeof *health->disks);
     for (size_t i = 0; i < health->disk_count; i++)
         wire_disk(wire, &health->disks[i]);
     wire_close(wire);
+
     wire_state(wire, &health->state);
     wire_uint(wire, "free", &health->free);
     wire_uint(wire, "total", &health->total);
+
     wire_open(wire, "scrub");
     wire_scrub_report(wire, &health->scrub);
     wire_close(wire);
+
     if (!wire->out || health->has_shards)
         wire_shards(wire, health);
     return true;

@@ -66,6 +66,7 @@ static void wire_zoning(struct wire *wire, struct zoning *zoning)
         zoning_read(zoning, open_object(wire));
         return;
     }
+
     json_put_text(wire->out, "zone", zoning->zone);
     json_put_raw(wire->out, "weight", zoning_weight_text(zoning, weight));
     json_put_uint(wire->out, "weight_millionths", zoning_weight(zoning));
@@ -105,15 +106,18 @@ static void wire_volume(struct wire *wire, struct listed_volume *volume)
     wire_text(wire, "address", &volume->address);
     if (!*volume->address)
         volume->address = volume->name;
+
     wire_state(wire, &volume->now);
     wire_kind(wire, volume);
     wire_text(wire, "id", &volume->id);
     wire_figures(wire, &volume->now);
+
     volume->disks = wire_open_map(wire, "subvolumes", volume->disks, &volume->disk_count,
                                   sizeof *volume->disks);
     for (size_t i = 0; i < volume->disk_count; i++)
         wire_disk(wire, &volume->disks[i]);
     wire_close(wire);
+
     wire_uint(wire, "added", &volume->added_ms);
     wire_zoning(wire, &volume->zoning);
     wire_text(wire, "host", &volume->host);
@@ -121,6 +125,7 @@ static void wire_volume(struct wire *wire, struct listed_volume *volume)
     wire_usage(wire, &volume->now);
     wire_bool(wire, "encrypted", &volume->encrypted);
     wire_downtime(wire, &volume->now);
+
     wire_check_age(wire, volume);
     wire_uint_if_any(wire, "read_age_ms", &volume->read_age_ms);
     wire_flag(wire, "stale", &volume->stale);

@@ -22,6 +22,7 @@ void *wire_allocate(struct wire_memory *memory, size_t count, size_t size)
     memory->failed |= !block;
     if (!block)
         return NULL;
+
     block->next = memory->blocks;
     memory->blocks = block;
     return block->bytes;
@@ -75,6 +76,7 @@ void wire_uint(struct wire *wire, const char *name, uint64_t *value)
         json_put_uint(wire->out, name, *value);
         return;
     }
+
     int64_t number = json_int(take(wire, name), 0);
     *value = number > 0 ? (uint64_t)number : 0;
 }
@@ -127,6 +129,7 @@ unsigned wire_choice_or_text(struct wire *wire, const char *name, unsigned value
     if (wire->out && value != other)
         *text = names[value];
     wire_text(wire, name, text);
+
     for (unsigned i = 0; names[i]; i++)
         if (!strcmp(names[i], *text))
             return i;
@@ -202,6 +205,8 @@ void *wire_open_map(struct wire *wire, const char *name, void *items, size_t *co
     struct wire_level *level = open_level(wire, name, false);
     if (wire->out)
         return items;
+
+    /* The first pass counts the members, and the second records their names. */
     json_each(level->json, note_name, level);
     level->names = (const char **)allocate_items(wire, level->next, count, sizeof *level->names);
     level->next = 0;

@@ -92,6 +92,7 @@ static void end_embedding(struct http_conn *conn, bool complete)
     http_embedded_done *done = embedding->done;
     if (!done)
         return;
+
     embedding->done = NULL;
     conn->len = 0; /* Forget the input, because `done` may free it. */
     done(embedding->arg, embedding->response.data, complete ? embedding->response.len : 0);
@@ -111,16 +112,19 @@ static void close_socket(struct http_conn *conn)
                      !http_output_empty(&conn->out);
     if (conn->socket >= 0 && truncated)
         (void)setsockopt(conn->socket, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
+
     end_tls(conn, !truncated);
     loop_watch_free(conn->readable);
     loop_watch_free(conn->writable);
     conn->readable = conn->writable = NULL;
     conn->blocked = false;
+
     /* The watches must be freed first, because another connection may reuse the descriptor as soon
      * as it is closed. */
     if (conn->socket >= 0)
         (void)close(conn->socket);
     conn->socket = -1;
+
     http_output_drop(&conn->out);
     end_embedding(conn, false);
 }
@@ -141,6 +145,7 @@ void http_conn_abort(struct http_conn *conn)
         http_conn_close(conn);
         return;
     }
+
     close_socket(conn);
     conn->len = 0;
     buf_free(&conn->backlog);
@@ -178,6 +183,7 @@ static void save_input(struct http_conn *conn, const char *bytes, size_t len)
     buf_add(&conn->backlog, bytes, len);
     conn->input = conn->backlog.data;
     conn->len = conn->backlog.len;
+
     if (buf_ok(&conn->backlog))
         return;
     log_event(LOG_ERROR, "http", "peer=%s error=\"out of memory for a request\"", conn->peer);
@@ -204,6 +210,7 @@ static size_t read_limit(const struct http_conn *conn)
     }
     if (conn->len)
         return 0;
+
     uint64_t share = TOTAL_READ_MAX / (conn->server->stats.connections + 1);
     enum { READ_MIN = HTTP_READ_MAX / 4 };
     return share < READ_MIN ? READ_MIN : share > HTTP_READ_MAX ? HTTP_READ_MAX : (size_t)share;
@@ -216,12 +223,14 @@ static char *sink_space(const struct http_conn *conn, size_t *limit)
     const struct http_request *req = &conn->request;
     if (conn->phase != HTTP_PHASE_REQUEST || !req->space || req->head.chunked || !req->left)
         return NULL;
+
     size_t len = 0;
     char *space = req->space(req->sink_arg, &len);
     if (len > SINK_READ_MAX)
         len = SINK_READ_MAX;
     if (len > req->left)
         len = (size_t)req->left;
+
     if (!space || (conn->tls && len < HTTP_READ_MAX))
         return NULL;
     *limit = len;
@@ -247,6 +256,7 @@ static size_t receive(struct http_conn *conn, char **bytes)
         http_conn_abort(conn);
     if (got <= 0)
         return 0;
+
     conn->server->stats.bytes_in += (uint64_t)got;
     /* Input restarts the timeout in only two cases: it begins a head, or it is part of a body that
      * the handler is reading. */
@@ -273,6 +283,7 @@ static void on_readable(void *arg, bool readable UNUSED, bool writable UNUSED)
         conn->readable = NULL;
         return;
     }
+
     bool head = conn->phase == HTTP_PHASE_HEAD;
     char *bytes = conn->server->bytes;
     size_t got = conn->phase == HTTP_PHASE_HANDSHAKE ? 0 : receive(conn, &bytes);
@@ -282,10 +293,12 @@ static void on_readable(void *arg, bool readable UNUSED, bool writable UNUSED)
         http_conn_wake(conn);
         return;
     }
+
     if (got) {
         conn->input = bytes;
         conn->len = got;
     }
+
     run(conn);
     size_t left = conn->len;
     if (got && left) {
@@ -310,6 +323,7 @@ static bool update_watches(struct http_conn *conn)
         conn->readable = loop_watch_new(loop, conn->socket, true, false, on_readable, conn);
     if (conn->blocked && !conn->writable)
         conn->writable = loop_watch_new(loop, conn->socket, false, true, on_writable, conn);
+
     if (!conn->blocked && conn->writable) {
         loop_watch_free(conn->writable);
         conn->writable = NULL;
@@ -354,6 +368,7 @@ static void begin_request(struct http_conn *conn, size_t len, enum status refusa
 {
     struct http_server *server = conn->server;
     struct http_request *req = &conn->request;
+
     buf_clear(&req->bytes);
     buf_add(&req->bytes, conn->input, len);
     if (!buf_ok(&req->bytes)) {
@@ -361,10 +376,12 @@ static void begin_request(struct http_conn *conn, size_t len, enum status refusa
         http_conn_close(conn);
         return;
     }
+
     http_conn_consume(conn, len);
     conn->scanned = 0;
     enum status st = http_head_parse(&req->head, req->bytes.data, len);
     req->is_valid = !st;
+
     memset(&req->trace, 0, offsetof(struct http_trace, user) + 1);
     req->trace.detail[0] = req->trace.reason[0] = 0;
     req->trace.denial.action = NULL;
@@ -374,10 +391,12 @@ static void begin_request(struct http_conn *conn, size_t len, enum status refusa
     buf_clear(&req->headers);
     req->started = req->chunked_reply = false;
     req->drained = NULL;
+
     http_conn_enter(conn, HTTP_PHASE_REQUEST);
     req->started_ms = conn->since;
     http_body_begin(req);
     req->closes = st || !req->head.keep_alive || conn->reserve;
+
     if (st) {
         st = refusal ? refusal : st;
         log_event(LOG_DEBUG, "http", "request=%s peer=%s refused=\"%s\"", req->id, conn->peer,
@@ -390,6 +409,7 @@ static void begin_request(struct http_conn *conn, size_t len, enum status refusa
         http_reply_status(req, st, plain ? "this port speaks TLS only; use https://" : why);
         return;
     }
+
     server->stats.requests++;
     if (is_over_limit(conn)) {
         server->stats.refused++;
@@ -412,6 +432,7 @@ static bool handshake(struct http_conn *conn)
     conn->blocked = state == HTTP_HANDSHAKE_WRITES;
     if (conn->blocked || state == HTTP_HANDSHAKE_READS)
         return false;
+
     if (state == HTTP_HANDSHAKE_DONE) {
         log_event(LOG_DEBUG, "tls", "peer=%s kernel=%d", conn->peer, http_tls_in_kernel(conn->tls));
         http_conn_enter(conn, HTTP_PHASE_HEAD);
@@ -446,12 +467,14 @@ static bool serve(struct http_conn *conn)
     bool alive = http_conn_is_open(conn);
     if (alive && http_output_flush(conn))
         return true;
+
     if (req->drained && (!alive || (!conn->blocked && http_output_empty(&conn->out)))) {
         void (*drained)(void *arg, bool alive) = req->drained;
         req->drained = NULL;
         drained(req->drained_arg, alive);
         return true;
     }
+
     if (alive)
         return http_body_step(req);
     if (req->body != HTTP_BODY_READING && req->body != HTTP_BODY_FULL)
@@ -465,14 +488,17 @@ static bool finish(struct http_conn *conn)
     const struct http_request *req = &conn->request;
     if (http_output_flush(conn) || http_body_step(&conn->request))
         return true;
+
     if (req->body == HTTP_BODY_BROKEN)
         conn->len = 0;
     if (!http_output_empty(&conn->out) || req->body == HTTP_BODY_READING)
         return false;
+
     if (!req->closes && !conn->server->draining && !http_conn_is_embedded(conn)) {
         http_conn_enter(conn, HTTP_PHASE_HEAD);
         return true;
     }
+
     end_embedding(conn, true);
     end_tls(conn, true);
     if (conn->eof || (req->body == HTTP_BODY_DONE && !conn->len) || shutdown(conn->socket, SHUT_WR))
@@ -515,10 +541,12 @@ static void run(struct http_conn *conn)
     while (steps < STEPS_PER_RUN && step(conn))
         steps++;
     conn->running = false;
+
     if (steps == STEPS_PER_RUN)
         http_conn_wake(conn);
     if (!conn->len && conn->backlog.cap > HTTP_IDLE_BUFFER)
         buf_free(&conn->backlog);
+
     if (conn->socket >= 0 && !update_watches(conn)) {
         log_event(LOG_ERROR, "http", "peer=%s error=\"cannot watch the connection: %s\"",
                   conn->peer, strerror(errno));
@@ -558,6 +586,7 @@ bool http_conn_new(struct http_server *server, int socket, const char *peer, boo
         free(conn);
         return false;
     }
+
     add_to_server(conn, server, socket);
     conn->reserve = reserve;
     (void)snprintf(conn->peer, sizeof conn->peer, "%s", peer);
@@ -576,6 +605,7 @@ void http_request_embed_eager(const struct http_request *outer, const char *byte
         done(arg, NULL, 0);
         return;
     }
+
     add_to_server(conn, outer->conn->server, -1);
     conn->embedding = (struct http_embedding){done, arg, response_max, BUF_INIT};
     conn->reserve = outer->conn->reserve;
@@ -596,11 +626,13 @@ void http_conn_drain(struct http_conn *conn)
         http_conn_close(conn);
     if (conn->phase != HTTP_PHASE_HEAD)
         return;
+
     char *bytes = conn->server->bytes;
     size_t got = receive(conn, &bytes);
     if (got)
         save_input(conn, bytes, got);
     run(conn);
+
     if (conn->phase == HTTP_PHASE_HEAD && !conn->len)
         http_conn_close(conn);
 }

@@ -61,6 +61,7 @@ void http_latency_record(struct http_latency *latency, enum http_kind kind,
     size_t bucket = 0;
     while (bucket < HTTP_LATENCY_BOUNDS && ms > bounds_ms[bucket])
         bucket++;
+
     add(&latency->kinds[kind].sum_ms, ms);
     add(&latency->kinds[kind].buckets[bucket], 1);
 }
@@ -89,6 +90,7 @@ void http_latency_metrics(const struct http_latency *latency, const char *name, 
                 buf_adds(out, "+Inf");
             buf_addf(out, "\"} %" PRIu64 "\n", count);
         }
+
         buf_addf(out, "%s_sum{%skind=\"%s\"} %.3f\n", name, labels, kind_name,
                  (double)latency->kinds[kind].sum_ms / 1000);
         buf_addf(out, "%s_count{%skind=\"%s\"} %" PRIu64 "\n", name, labels, kind_name, count);

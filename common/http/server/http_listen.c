@@ -41,6 +41,7 @@ static int open_socket(const struct addrinfo *info, bool bind_only)
         (bind_only || set_listen_options(fd)) && bind(fd, info->ai_addr, info->ai_addrlen) == 0 &&
         (bind_only || listen(fd, SOMAXCONN) == 0))
         return fd;
+
     int saved = errno;
     (void)close(fd);
     errno = saved;
@@ -109,11 +110,13 @@ int http_listen(const char *address, uint16_t port, bool exclusive, uint16_t *bo
     char service[8];
     (void)snprintf(service, sizeof service, "%u", port);
     int code = getaddrinfo(address, service, &hints, &list);
+
     int fd = -1;
     for (struct addrinfo *info = list; !code && info && fd < 0; info = info->ai_next)
         fd = !exclusive || is_free(info) ? open_socket(info, false) : -1;
     if (fd < 0)
         log_failure(address, port, code, errno);
+
     if (list)
         freeaddrinfo(list);
     *bound = fd < 0 ? 0 : bound_port(fd);

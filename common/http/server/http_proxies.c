@@ -43,8 +43,11 @@ static bool parse_hop(const char *text, size_t len, struct in6_addr *address)
     struct network network;
     if (len >= sizeof copy || memchr(text, '/', len))
         return false;
+
     memcpy(copy, text, len);
     copy[len] = 0;
+
+    /* Cut off the port, and the brackets around an IPv6 address. */
     char *host = copy, *end = strchr(copy, ':');
     if (*copy == '[') {
         if (!(end = strchr(++host, ']')) || !is_optional_port(end + 1))
@@ -54,6 +57,7 @@ static bool parse_hop(const char *text, size_t len, struct in6_addr *address)
     }
     if (end)
         *end = 0;
+
     if (!network_parse(host, &network))
         return false;
     *address = network.address;
@@ -79,6 +83,7 @@ static bool follow_header(const char *value, struct in6_addr *hop)
         start += strspn(start, " \t");
         while (end > start && (end[-1] == ' ' || end[-1] == '\t'))
             end--;
+
         if (!parse_hop(start, (size_t)(end - start), hop))
             return false;
         if (!comma)
@@ -93,6 +98,7 @@ const char *http_proxies_find_scheme(const char *peer, const struct http_head *h
     struct in6_addr hop;
     if (!parse_hop(peer, strlen(peer), &hop) || !is_trusted(&hop))
         return NULL;
+
     for (size_t i = head->header_count; i-- > 0;)
         if (!strcasecmp(head->headers[i].name, "X-Forwarded-Proto")) {
             const char *value = head->headers[i].value, *comma = strrchr(value, ',');
@@ -109,6 +115,7 @@ bool http_proxies_find_client(const char *peer, const struct http_head *head,
     *client = 0;
     if (!proxy_count || !parse_hop(peer, strlen(peer), &hop) || !is_trusted(&hop))
         return true;
+
     for (size_t i = head->header_count; i-- > 0;) {
         if (strcasecmp(head->headers[i].name, "X-Forwarded-For") != 0)
             continue;

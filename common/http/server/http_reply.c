@@ -40,6 +40,7 @@ void http_reply_header(struct http_request *req, const char *name, const char *v
                   req->id, name);
         return;
     }
+
     size_t name_len = strlen(name);
     size_t value_len = strlen(value);
     char *at = buf_extend(&req->headers, name_len + 2 + value_len + 2);
@@ -92,6 +93,7 @@ static const char *common_headers(struct http_server *server)
     time_t now = time(NULL);
     if (now == server->common_time)
         return server->common;
+
     char date[DATE_SIZE];
     date_format(now, date);
     (void)snprintf(server->common, sizeof server->common,
@@ -126,12 +128,14 @@ static bool begin_response(struct http_request *req, int status, int64_t length,
     req->trace.status = status;
     if (!http_conn_is_open(req->conn))
         return false;
+
     req->chunked_reply = length < 0 && req->head.minor > 0;
     req->closes |= server->draining || (length < 0 && !req->chunked_reply);
     if (complete)
         http_body_abandon(req); /* This may add "Connection: close" below. */
     if (server->options.on_response)
         server->options.on_response(req, server->options.arg);
+
     buf_adds(out, "HTTP/1.1 ");
     buf_add_number(out, (uint64_t)status);
     buf_addc(out, ' ');
@@ -142,6 +146,7 @@ static bool begin_response(struct http_request *req, int status, int64_t length,
         buf_adds(out, req->id);
         buf_adds(out, "\r\n");
     }
+
     buf_add(out, req->headers.data, req->headers.len);
     out->failed |= !buf_ok(&req->headers);
     if (length >= 0 && !is_bodiless(status)) {
@@ -149,6 +154,7 @@ static bool begin_response(struct http_request *req, int status, int64_t length,
         buf_add_number(out, (uint64_t)length);
         buf_adds(out, "\r\n");
     }
+
     if (req->chunked_reply)
         buf_adds(out, "Transfer-Encoding: chunked\r\n");
     if (req->closes)
@@ -156,6 +162,7 @@ static bool begin_response(struct http_request *req, int status, int64_t length,
     else if (req->head.minor == 0)
         buf_adds(out, "Connection: keep-alive\r\n");
     buf_adds(out, "\r\n");
+
     server->stats.responses[status / 100 < 6 ? status / 100 : 5]++;
     return !is_bodiless(status) && req->head.method != HTTP_HEAD;
 }
@@ -167,11 +174,13 @@ static void finish(struct http_request *req, bool complete)
     req->drained = NULL;
     if (conn->server->options.on_end && req->is_valid)
         conn->server->options.on_end(req, conn->server->options.arg);
+
     if (complete && http_conn_is_open(conn)) {
         http_conn_enter(conn, HTTP_PHASE_RESPONDED);
         http_conn_wake(conn);
         return;
     }
+
     req->body = HTTP_BODY_BROKEN; /* Prevents further calls of the sink, which may be the caller. */
     http_conn_close(conn);
 }
@@ -192,6 +201,7 @@ void http_reply_status(struct http_request *req, enum status st, const char *det
     int status = status_http(st);
     if (status == 503 && !has_header(req, "Retry-After: "))
         http_reply_header(req, "Retry-After", "1");
+
     /* A DELETE or UNLINK that fails for lack of volumes may already have hidden the key. */
     enum http_method method = http_request_head(req)->method;
     if (st == ST_OUTCOME_UNKNOWN ||
@@ -199,16 +209,19 @@ void http_reply_status(struct http_request *req, enum status st, const char *det
         http_reply_header(req, HEADER_OUTCOME, "unknown");
     if (status == 405 && !has_header(req, "Allow: "))
         http_reply_header(req, "Allow", "GET, HEAD, PUT, DELETE, UNLINK");
+
     if (st == ST_NOT_FOUND || is_bodiless(status)) {
         http_reply(req, status, NULL, 0);
         return;
     }
+
     req->trace.failure = st;
     if (st)
         (void)snprintf(req->trace.reason, sizeof req->trace.reason, "%s",
                        detail ? detail : status_text(st));
     if (status >= 400 && !has_header(req, HEADER_ERROR ": "))
         http_reply_header(req, HEADER_ERROR, refusal_code(refusal_for_status(st)));
+
     SCOPED_BUF text = BUF_INIT;
     buf_adds(&text, detail ? detail : status_text(st));
     buf_addc(&text, '\n');
@@ -241,6 +254,7 @@ static void reply_with_body(struct http_request *req, int status, uint64_t lengt
     out->left = length;
     out->done = done;
     out->done_arg = arg;
+
     if (!sends || !out->left)
         end_body(out, 0);
     finish(req, true);
@@ -281,6 +295,7 @@ void http_reply_piece(struct http_request *req, const void *data, size_t len,
     assert(req->started && !req->drained);
     req->drained = drained;
     req->drained_arg = arg;
+
     struct buf *out = &req->conn->out.text;
     /* An empty chunk would end the body. */
     if (len && http_conn_is_open(req->conn) && req->head.method != HTTP_HEAD) {
@@ -301,10 +316,12 @@ size_t http_reply_piece_now(struct http_request *req, const void *data, size_t l
     assert(len && !req->chunked_reply && req->head.method != HTTP_HEAD);
     conn->out.block = data;
     conn->out.left = len;
+
     if (http_conn_is_open(conn))
         (void)http_output_flush(conn);
     size_t sent = http_conn_is_open(conn) ? len - (size_t)conn->out.left : 0;
     end_body(&conn->out, 0);
+
     /* If headers are still unsent, the flush may have put them into one TLS record with the first
      * bytes of `data`. OpenSSL requires the next write to repeat that whole record. So those bytes
      * are copied to the output, after the headers, and count as accepted. */
@@ -313,6 +330,7 @@ size_t http_reply_piece_now(struct http_request *req, const void *data, size_t l
         sent = len < HTTP_TLS_RECORD - headers ? len : HTTP_TLS_RECORD - headers;
         buf_add(&conn->out.text, data, sent);
     }
+
     req->trace.sent += sent;
     if (sent < len)
         http_reply_piece(req, NULL, 0, drained, arg);
@@ -358,6 +376,7 @@ static ssize_t send_encrypted(const struct http_output *out, struct http_tls *tl
             return got;
         parts[1] = (struct iovec){piece, (size_t)got};
     }
+
     return http_tls_send(tls, parts, 2);
 }
 
@@ -386,6 +405,7 @@ static void advance(struct http_output *out, size_t sent)
     text = text < sent ? text : sent;
     out->sent += text;
     sent -= text;
+
     out->offset += sent;
     out->block += out->block ? sent : 0;
     out->left -= sent;
@@ -419,6 +439,7 @@ static void flush_embedded(struct http_conn *conn)
     struct buf *response = &conn->embedding.response;
     buf_add(response, out->text.data, out->text.len);
     buf_clear(&out->text);
+
     size_t len = (size_t)out->left;
     bool fits =
         !conn->request.chunked_reply && response->len + out->left <= conn->embedding.response_max;
@@ -427,6 +448,7 @@ static void flush_embedded(struct http_conn *conn)
         http_conn_abort(conn);
         return;
     }
+
     ssize_t got = out->file >= 0 ? pread(out->file, to, len, (off_t)out->offset) : (ssize_t)len;
     if (out->block)
         memcpy(to, out->block, len);
@@ -445,12 +467,14 @@ bool http_output_flush(struct http_conn *conn)
         http_conn_abort(conn);
         return true;
     }
+
     if (conn->blocked || http_output_empty(out))
         return false;
     if (http_conn_is_embedded(conn)) {
         flush_embedded(conn);
         return true;
     }
+
     conn->since = loop_coarse_ms();
     for (size_t total = 0; !http_output_empty(out) && total < FLUSH_BUDGET;) {
         ssize_t sent = conn->tls && !http_tls_in_kernel(conn->tls) ? send_encrypted(out, conn->tls)
@@ -463,10 +487,12 @@ bool http_output_flush(struct http_conn *conn)
             send_failed(conn, sent ? errno : 0);
             return true;
         }
+
         conn->server->stats.bytes_out += (uint64_t)sent;
         total += (size_t)sent;
         advance(out, (size_t)sent);
     }
+
     conn->blocked = !http_output_empty(out);
     /* The buffer is reused for the next response, unless it is large. */
     if (out->sent == out->text.len) {

@@ -150,6 +150,7 @@ void http_body_begin(struct http_request *req)
     http_chunk_init(&req->chunk);
     req->dropped = 0;
     req->pause_ms = 0;
+
     /* A client that asked for 100 Continue counts as waiting for it, unless it has begun to send
      * the body. This holds even if the body is empty, because botocore waits in that case too. If
      * botocore gets no 100, it misreads the next response on the connection. */
@@ -162,6 +163,7 @@ void http_request_read_body(struct http_request *req, const struct http_body_sin
     req->sink_arg = arg;
     req->space = NULL;
     req->body = HTTP_BODY_READING;
+
     /* Once the response has started, the client would mistake a 100 Continue for part of it. */
     if (req->awaits_continue && !req->started && req->conn->socket >= 0)
         buf_adds(&req->conn->out.text, "HTTP/1.1 100 Continue\r\n\r\n");
@@ -203,6 +205,7 @@ static enum http_chunk_result next_piece(struct http_request *req, const char **
         http_conn_consume(conn, used);
         return result;
     }
+
     *data = conn->input;
     *len = conn->len < req->left ? conn->len : (size_t)req->left;
     return !req->left ? HTTP_CHUNK_END : *len ? HTTP_CHUNK_DATA : HTTP_CHUNK_MORE;
@@ -221,6 +224,7 @@ static void deliver(struct http_request *req, const char *data, size_t len)
     } else if ((req->dropped += len) > DROP_MAX) {
         http_body_end(req, ST_TOO_LARGE);
     }
+
     http_conn_consume(req->conn, taken);
     if (req->head.chunked)
         http_chunk_consume(&req->chunk, taken);
@@ -237,6 +241,7 @@ bool http_body_step(struct http_request *req)
         enum http_chunk_result result = next_piece(req, &data, &len);
         if (result == HTTP_CHUNK_MORE && !req->conn->eof)
             return moved;
+
         moved = true;
         if (result == HTTP_CHUNK_DATA)
             deliver(req, data, len);

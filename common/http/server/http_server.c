@@ -62,6 +62,7 @@ static void check_timeouts(struct http_conn *conn)
     uint64_t now = loop_coarse_ms();
     uint64_t since = now - conn->since;
     uint64_t pause = paused_ms(conn, now);
+
     if (conn->phase == HTTP_PHASE_HANDSHAKE) {
         if (since >= limits->head_timeout_ms)
             http_conn_close(conn);
@@ -146,12 +147,14 @@ static bool evict_connection(struct http_server *server)
             longest = conn;
         }
     }
+
     if (idlest && idlest->phase == HTTP_PHASE_LINGER)
         http_conn_close(idlest);
     else if (idlest)
         http_conn_drain(idlest);
     else if (longest)
         abort_paused(longest, "closed a stalled connection to make way for a new one");
+
     conn = idlest ? idlest : longest;
     return conn && conn->socket < 0;
 }
@@ -179,6 +182,7 @@ static void admit(struct http_server *server, int socket, const struct sockaddr_
     char peer[64] = HTTP_LOCAL_PEER;
     if (address->sin6_family != AF_UNIX)
         write_peer(peer, sizeof peer, address);
+
     if (server->stats.connections >= limit)
         (void)evict_connection(server);
     if (server->stats.connections < limit + server->options.admin_reserve) {
@@ -188,6 +192,7 @@ static void admit(struct http_server *server, int socket, const struct sockaddr_
         }
         log_event(LOG_ERROR, "http", "peer=%s error=\"out of memory for a connection\"", peer);
     }
+
     server->stats.refused++;
     /* The 503 is sent only if that needs no waiting and no TLS handshake. */
     if (!http_peer_needs_tls(peer))
@@ -213,6 +218,7 @@ static bool accept_one(struct http_listener *listener)
     int fd = next_socket(listener, &address);
     if (fd < 0 && (errno == EMFILE || errno == ENFILE) && evict_connection(server))
         fd = next_socket(listener, &address);
+
     if (fd >= 0) {
         server->accept_failing = false;
         if (address.sin6_family != AF_UNIX || http_local_approve(fd))
@@ -221,12 +227,15 @@ static bool accept_one(struct http_listener *listener)
             (void)close(fd);
         return true;
     }
+
     if (errno != EMFILE && errno != ENFILE && errno != ENOBUFS && errno != ENOMEM)
         return errno != EAGAIN;
     if (!server->accept_failing) /* The failure is logged once, not on every retry. */
         log_event(LOG_WARN, "http",
                   "port=%u error=\"cannot accept connections, so they stay queued: %s\"",
                   server->options.port, strerror(errno));
+
+    /* Stop watching the socket until sweep() tries again. */
     server->accept_failing = true;
     loop_watch_free(listener->watch);
     listener->watch = NULL;
@@ -254,6 +263,7 @@ static void set_limits(struct http_server *server)
                   {&options->idle_timeout_ms, 75 * 1000},
                   {&options->write_timeout_ms, 10 * 60 * 1000},
                   {&options->evict_ms, 30 * 1000}};
+
     server->sweep_ms = SWEEP_MAX_MS;
     for (size_t i = 0; i < sizeof limits / sizeof *limits; i++) {
         if (!*limits[i].ms)
@@ -272,11 +282,13 @@ enum status http_server_start(struct http_server **started,
     struct http_server *server = calloc(1, sizeof *server);
     if (!server)
         return ST_NO_MEMORY;
+
     server->options = *options;
     set_limits(server);
     TAILQ_INIT(&server->conns);
     server->number = atomic_fetch_add(&servers, 1) + 1;
     server->sweep = loop_timer_new(options->loop, sweep, server);
+
     int tcp =
         http_listen(options->listen, options->port, options->exclusive, &server->options.port);
     server->listeners[HTTP_LISTENER_TCP] = (struct http_listener){.server = server, .socket = tcp};
@@ -285,6 +297,7 @@ enum status http_server_start(struct http_server **started,
         http_server_free(server);
         return tcp < 0 ? ST_IO : ST_NO_MEMORY;
     }
+
     loop_timer_set(server->sweep, server->sweep_ms);
     *started = server;
     return ST_OK;
@@ -338,6 +351,7 @@ void http_server_drain(struct http_server *server)
     struct http_conn *conn;
     if (server->draining)
         return;
+
     /* Closing the listener would reset the queued connections, although their clients are already
      * connected. So they are accepted first. */
     for (size_t i = 0; i < HTTP_LISTENERS; i++) {
@@ -345,6 +359,7 @@ void http_server_drain(struct http_server *server)
         for (int n = 0; n < SOMAXCONN && listener->socket >= 0 && accept_one(listener); n++)
             continue;
     }
+
     server->draining = true;
     stop_listening(server);
     for (conn = TAILQ_FIRST(&server->conns); conn; conn = TAILQ_NEXT(conn, entry))
@@ -365,6 +380,7 @@ void http_server_free(struct http_server *server)
 {
     if (!server)
         return;
+
     stop_listening(server);
     while (!TAILQ_EMPTY(&server->conns))
         http_conn_free(TAILQ_FIRST(&server->conns));
