@@ -42,7 +42,11 @@ static int collector_write(BIO *bio, const char *record, int length)
     struct batch *batch = BIO_get_data(bio);
     size_t len = (size_t)length;
     BIO_clear_retry_flags(bio);
-    if (!batch->records && (batch->expected <= len || !(batch->records = malloc(BATCH_SIZE)))) {
+
+    /* Start a batch only if more records will follow this one. */
+    if (!batch->records && batch->expected > len)
+        batch->records = malloc(BATCH_SIZE);
+    if (!batch->records) {
         batch->expected = 0;
         return pass_on(bio, record, len);
     }
@@ -119,13 +123,16 @@ static void create_methods(void)
 {
     collector_type = BIO_get_new_index() | BIO_TYPE_FILTER;
     supplier_type = BIO_get_new_index() | BIO_TYPE_SOURCE_SINK;
-    if ((collector = BIO_meth_new(collector_type, "collect records"))) {
+
+    collector = BIO_meth_new(collector_type, "collect records");
+    if (collector) {
         (void)BIO_meth_set_write(collector, collector_write);
         (void)BIO_meth_set_ctrl(collector, collector_control);
         (void)BIO_meth_set_destroy(collector, collector_destroy);
     }
 
-    if ((supplier = BIO_meth_new(supplier_type, "supply records"))) {
+    supplier = BIO_meth_new(supplier_type, "supply records");
+    if (supplier) {
         (void)BIO_meth_set_read(supplier, supplier_read);
         (void)BIO_meth_set_ctrl(supplier, supplier_control);
     }
@@ -134,7 +141,8 @@ static void create_methods(void)
 /* Returns the new filter, or NULL if memory runs out. */
 static BIO *add_collector(SSL *ssl)
 {
-    BIO *next = SSL_get_wbio(ssl), *bio = collector ? BIO_new(collector) : NULL;
+    BIO *next = SSL_get_wbio(ssl);
+    BIO *bio = collector ? BIO_new(collector) : NULL;
     struct batch *batch = calloc(1, sizeof *batch);
     if (!bio || !batch || !BIO_up_ref(next)) {
         BIO_free(bio);
@@ -152,8 +160,11 @@ void tls_records_expect(struct ssl_st *ssl, size_t len)
 {
     (void)pthread_once(&once, create_methods);
     BIO *bio = SSL_get_wbio(ssl);
-    if (BIO_method_type(bio) != collector_type)
-        bio = len > RECORD_MAX && !BIO_get_ktls_send(bio) ? add_collector(ssl) : NULL;
+    if (BIO_method_type(bio) != collector_type) {
+        if (len <= RECORD_MAX || BIO_get_ktls_send(bio))
+            return;
+        bio = add_collector(ssl);
+    }
     if (bio)
         ((struct batch *)BIO_get_data(bio))->expected = len;
 }
@@ -169,7 +180,8 @@ size_t tls_records_decrypt(struct ssl_st *ssl, const char *received, size_t len,
     BIO *bio = SSL_get_rbio(ssl);
     if (BIO_method_type(bio) != supplier_type) {
         *error = SSL_ERROR_SYSCALL;
-        if (!supplier || !(bio = BIO_new(supplier)))
+        bio = supplier ? BIO_new(supplier) : NULL;
+        if (!bio)
             return 0;
         BIO_set_init(bio, 1);
         SSL_set0_rbio(ssl, bio);
@@ -177,9 +189,11 @@ size_t tls_records_decrypt(struct ssl_st *ssl, const char *received, size_t len,
 
     BIO_set_data(bio, &input);
     ERR_clear_error();
-    while (got > 0 && (input.len || SSL_pending(ssl)))
-        if ((got = SSL_read(ssl, to + decrypted, (int)(size - decrypted))) > 0)
+    while (got > 0 && (input.len || SSL_pending(ssl))) {
+        got = SSL_read(ssl, to + decrypted, (int)(size - decrypted));
+        if (got > 0)
             decrypted += (size_t)got;
+    }
 
     *error = got > 0 ? SSL_ERROR_WANT_READ : SSL_get_error(ssl, got);
     if (*error == SSL_ERROR_WANT_READ && input.len) /* The rest of the input would be lost. */

@@ -50,15 +50,16 @@ bool group_list_read(struct group_list *list, const struct json *json)
     return !list->memory.failed;
 }
 
-static int has_name(const void *name, const void *group)
+static int compare_name(const void *name, const void *group)
 {
     return strcmp(name, ((const struct group *)group)->name);
 }
 
 struct group *group_list_find(const struct group_list *list, const char *name)
 {
-    return list->count ? bsearch(name, list->groups, list->count, sizeof *list->groups, has_name)
-                       : NULL;
+    if (!list->count)
+        return NULL;
+    return bsearch(name, list->groups, list->count, sizeof *list->groups, compare_name);
 }
 
 static void wire_change(struct wire *wire, struct group_change *change)

@@ -42,8 +42,9 @@ unsigned read_slot_of_change(const char *name, size_t len)
     struct version_parts object;
     if (skip(&name, &len, INDEX_NOTIFICATION))
         return READ_SLOT_NONE;
-    (void)(skip(&name, &len, INDEX_WORK) || skip(&name, &len, INDEX_META) ||
-           skip(&name, &len, INDEX_EVENT));
+
+    if (!skip(&name, &len, INDEX_WORK) && !skip(&name, &len, INDEX_META))
+        (void)skip(&name, &len, INDEX_EVENT);
     if (skip(&name, &len, KEY_UPLOADS "/") || skip(&name, &len, KEY_INTERNAL "p/"))
         return READ_SLOT_NONE; /* An open multipart upload, or one of its parts. */
 

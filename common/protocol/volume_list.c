@@ -197,10 +197,12 @@ static const struct listed_volume *find_address(const struct volume_list *list, 
                                                 bool exactly)
 {
     const struct listed_volume *found = NULL;
-    for (size_t i = 0; i < list->count && (!found || volume_gone(found->now.state)); i++)
-        if (exactly ? !strcmp(list->items[i].address, address)
-                    : address_same(list->items[i].address, address))
+    for (size_t i = 0; i < list->count && (!found || volume_gone(found->now.state)); i++) {
+        const char *listed = list->items[i].address;
+        bool matches = exactly ? !strcmp(listed, address) : address_same(listed, address);
+        if (matches)
             found = &list->items[i];
+    }
     return found;
 }
 

@@ -17,8 +17,9 @@ struct wire_block {
 
 void *wire_allocate(struct wire_memory *memory, size_t count, size_t size)
 {
-    struct wire_block *block =
-        count < SIZE_MAX / 2 / size ? calloc(1, sizeof *block + count * size) : NULL;
+    struct wire_block *block = NULL;
+    if (count < SIZE_MAX / 2 / size)
+        block = calloc(1, sizeof *block + count * size);
     memory->failed |= !block;
     if (!block)
         return NULL;
@@ -99,10 +100,13 @@ void wire_bool(struct wire *wire, const char *name, bool *value)
 
 void wire_text(struct wire *wire, const char *name, const char **value)
 {
-    if (wire->out)
+    if (wire->out) {
         json_put_text(wire->out, name, *value);
-    else if (!(*value = json_text(take(wire, name))))
-        *value = "";
+        return;
+    }
+
+    const char *text = json_text(take(wire, name));
+    *value = text ? text : "";
 }
 
 void wire_flag(struct wire *wire, const char *name, bool *value)
@@ -166,9 +170,14 @@ bool wire_nullable(struct wire *wire, const char *name, bool *is_present)
 static struct wire_level *open_level(struct wire *wire, const char *name, bool is_list)
 {
     assert(wire->depth < WIRE_DEPTH);
-    if (wire->out)
-        (is_list ? json_open_array : json_open_object)(wire->out, name);
-    const struct json *json = wire->out ? NULL : take(wire, name);
+    const struct json *json = NULL;
+    if (!wire->out)
+        json = take(wire, name);
+    else if (is_list)
+        json_open_array(wire->out, name);
+    else
+        json_open_object(wire->out, name);
+
     wire->levels[wire->depth++] = (struct wire_level){.is_list = is_list, .json = json};
     return current(wire);
 }
@@ -225,8 +234,10 @@ void wire_open_entry(struct wire *wire, const char **name)
 
 void wire_close(struct wire *wire)
 {
-    if (wire->out)
-        (current(wire)->is_list ? json_close_array : json_close_object)(wire->out);
+    if (wire->out && current(wire)->is_list)
+        json_close_array(wire->out);
+    else if (wire->out)
+        json_close_object(wire->out);
     wire->depth--;
 }
 

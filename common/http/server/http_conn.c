@@ -213,7 +213,9 @@ static size_t read_limit(const struct http_conn *conn)
 
     uint64_t share = TOTAL_READ_MAX / (conn->server->stats.connections + 1);
     enum { READ_MIN = HTTP_READ_MAX / 4 };
-    return share < READ_MIN ? READ_MIN : share > HTTP_READ_MAX ? HTTP_READ_MAX : (size_t)share;
+    if (share < READ_MIN)
+        return READ_MIN;
+    return share > HTTP_READ_MAX ? HTTP_READ_MAX : (size_t)share;
 }
 
 /* Returns the sink's own memory for the next read and sets `*limit`, or returns NULL if the read
@@ -247,12 +249,14 @@ static size_t receive(struct http_conn *conn, char **bytes)
         *bytes = space;
     else if (limit && conn->tls)
         limit = limit < HTTP_TLS_RECORD ? HTTP_TLS_RECEIVE_MIN : limit + HTTP_TLS_RECORD;
-    ssize_t got = !limit      ? -1
-                  : conn->tls ? http_tls_receive(conn->tls, *bytes, limit)
-                              : recv(conn->socket, *bytes, limit, 0);
+    if (!limit)
+        return 0;
+
+    ssize_t got = conn->tls ? http_tls_receive(conn->tls, *bytes, limit)
+                            : recv(conn->socket, *bytes, limit, 0);
     if (got == 0 || (got > 0 && conn->tls && http_tls_has_ended(conn->tls)))
         conn->eof = true;
-    else if (got < 0 && limit && errno != EAGAIN && errno != EINTR)
+    else if (got < 0 && errno != EAGAIN && errno != EINTR)
         http_conn_abort(conn);
     if (got <= 0)
         return 0;
@@ -286,7 +290,9 @@ static void on_readable(void *arg, bool readable UNUSED, bool writable UNUSED)
 
     bool head = conn->phase == HTTP_PHASE_HEAD;
     char *bytes = conn->server->bytes;
-    size_t got = conn->phase == HTTP_PHASE_HANDSHAKE ? 0 : receive(conn, &bytes);
+    size_t got = 0;
+    if (conn->phase != HTTP_PHASE_HANDSHAKE)
+        got = receive(conn, &bytes);
     if (head) {
         if (got)
             save_input(conn, bytes, got);
@@ -451,7 +457,10 @@ static bool handshake(struct http_conn *conn)
 static bool next_head(struct http_conn *conn)
 {
     enum status refusal = ST_OK;
-    size_t len = conn->len ? http_head_find(conn->input, conn->len, &conn->scanned, &refusal) : 0;
+    size_t len = 0;
+    if (conn->len)
+        len = http_head_find(conn->input, conn->len, &conn->scanned, &refusal);
+
     if (len || refusal)
         begin_request(conn, len, refusal);
     else if (conn->eof)
@@ -468,7 +477,8 @@ static bool serve(struct http_conn *conn)
     if (alive && http_output_flush(conn))
         return true;
 
-    if (req->drained && (!alive || (!conn->blocked && http_output_empty(&conn->out)))) {
+    bool is_drained = !conn->blocked && http_output_empty(&conn->out);
+    if (req->drained && (!alive || is_drained)) {
         void (*drained)(void *arg, bool alive) = req->drained;
         req->drained = NULL;
         drained(req->drained_arg, alive);
@@ -486,7 +496,9 @@ static bool serve(struct http_conn *conn)
 static bool finish(struct http_conn *conn)
 {
     const struct http_request *req = &conn->request;
-    if (http_output_flush(conn) || http_body_step(&conn->request))
+    if (http_output_flush(conn))
+        return true;
+    if (http_body_step(&conn->request))
         return true;
 
     if (req->body == HTTP_BODY_BROKEN)
@@ -501,10 +513,17 @@ static bool finish(struct http_conn *conn)
 
     end_embedding(conn, true);
     end_tls(conn, true);
-    if (conn->eof || (req->body == HTTP_BODY_DONE && !conn->len) || shutdown(conn->socket, SHUT_WR))
+
+    bool input_has_ended = conn->eof || (req->body == HTTP_BODY_DONE && !conn->len);
+    if (input_has_ended) {
         http_conn_close(conn);
-    else
+        return true;
+    }
+
+    if (shutdown(conn->socket, SHUT_WR) == 0)
         http_conn_enter(conn, HTTP_PHASE_LINGER);
+    else
+        http_conn_close(conn);
     return true;
 }
 
@@ -582,9 +601,13 @@ bool http_conn_new(struct http_server *server, int socket, const char *peer, boo
     struct http_conn *conn = calloc(1, sizeof *conn);
     if (!conn)
         return false;
-    if (http_peer_needs_tls(peer) && !(conn->tls = http_tls_accept(socket))) {
-        free(conn);
-        return false;
+
+    if (http_peer_needs_tls(peer)) {
+        conn->tls = http_tls_accept(socket);
+        if (!conn->tls) {
+            free(conn);
+            return false;
+        }
     }
 
     add_to_server(conn, server, socket);

@@ -31,7 +31,9 @@ static const char *const kind_names[HTTP_KINDS] = {
 struct http_latency *http_latency_new(void)
 {
     struct http_latency *latency = aligned_alloc(alignof(struct http_latency), sizeof *latency);
-    return latency ? memset(latency, 0, sizeof *latency) : NULL;
+    if (latency)
+        memset(latency, 0, sizeof *latency);
+    return latency;
 }
 
 enum http_kind http_kind_of_method(const struct http_request *req)

@@ -27,19 +27,32 @@ static bool set_listen_options(int fd)
            setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes) == 0;
 }
 
-/* Returns a socket that is bound to the address, and that listens unless `bind_only` is set.
- * Returns -1 and sets errno on failure. Without SO_REUSEADDR, a restarted server would have to wait
- * until its old connections leave TIME_WAIT. */
-static int open_socket(const struct addrinfo *info, bool bind_only)
+/* Sets the options of a new socket and binds it, for open_socket(). Without SO_REUSEADDR, a
+ * restarted server would have to wait until its old connections leave TIME_WAIT. */
+static bool set_up_socket(int fd, const struct addrinfo *info, bool bind_only)
 {
     const int on = 1;
+    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0)
+        return false;
+    if (!bind_only && !set_listen_options(fd))
+        return false;
+
+    if (bind(fd, info->ai_addr, info->ai_addrlen) != 0)
+        return false;
+    if (bind_only)
+        return true;
+    return listen(fd, SOMAXCONN) == 0;
+}
+
+/* Returns a socket that is bound to the address, and that listens unless `bind_only` is set.
+ * Returns -1 and sets errno on failure. */
+static int open_socket(const struct addrinfo *info, bool bind_only)
+{
     int fd = socket(info->ai_family, info->ai_socktype | SOCK_NONBLOCK | SOCK_CLOEXEC,
                     info->ai_protocol);
     if (fd < 0)
         return -1;
-    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
-        (bind_only || set_listen_options(fd)) && bind(fd, info->ai_addr, info->ai_addrlen) == 0 &&
-        (bind_only || listen(fd, SOMAXCONN) == 0))
+    if (set_up_socket(fd, info, bind_only))
         return fd;
 
     int saved = errno;
@@ -113,7 +126,8 @@ int http_listen(const char *address, uint16_t port, bool exclusive, uint16_t *bo
 
     int fd = -1;
     for (struct addrinfo *info = list; !code && info && fd < 0; info = info->ai_next)
-        fd = !exclusive || is_free(info) ? open_socket(info, false) : -1;
+        if (!exclusive || is_free(info))
+            fd = open_socket(info, false);
     if (fd < 0)
         log_failure(address, port, code, errno);
 

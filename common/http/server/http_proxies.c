@@ -50,7 +50,9 @@ static bool parse_hop(const char *text, size_t len, struct in6_addr *address)
     /* Cut off the port, and the brackets around an IPv6 address. */
     char *host = copy, *end = strchr(copy, ':');
     if (*copy == '[') {
-        if (!(end = strchr(++host, ']')) || !is_optional_port(end + 1))
+        host++;
+        end = strchr(host, ']');
+        if (!end || !is_optional_port(end + 1))
             return false;
     } else if (end && !is_optional_port(end)) {
         end = NULL; /* The colon belongs to an IPv6 address. */

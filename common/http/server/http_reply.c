@@ -204,8 +204,8 @@ void http_reply_status(struct http_request *req, enum status st, const char *det
 
     /* A DELETE or UNLINK that fails for lack of volumes may already have hidden the key. */
     enum http_method method = http_request_head(req)->method;
-    if (st == ST_OUTCOME_UNKNOWN ||
-        (st == ST_UNAVAILABLE && (method == HTTP_DELETE || method == HTTP_UNLINK)))
+    bool is_removal = method == HTTP_DELETE || method == HTTP_UNLINK;
+    if (st == ST_OUTCOME_UNKNOWN || (st == ST_UNAVAILABLE && is_removal))
         http_reply_header(req, HEADER_OUTCOME, "unknown");
     if (status == 405 && !has_header(req, "Allow: "))
         http_reply_header(req, "Allow", "GET, HEAD, PUT, DELETE, UNLINK");
@@ -407,7 +407,8 @@ static void advance(struct http_output *out, size_t sent)
     sent -= text;
 
     out->offset += sent;
-    out->block += out->block ? sent : 0;
+    if (out->block)
+        out->block += sent;
     out->left -= sent;
     if (!out->left && (out->block || out->file >= 0))
         end_body(out, 0);
@@ -425,8 +426,10 @@ static void send_failed(struct http_conn *conn, int err)
                   conn->request.id, http_request_peer(&conn->request),
                   (unsigned long long)out->left,
                   err ? strerror(err) : "the file shrank while it was being sent");
-    if (!err || err == EIO || err == EUCLEAN || err == EBADMSG || err == ENODATA ||
-        err == EREMOTEIO)
+
+    bool is_file_error = !err || err == EIO || err == EUCLEAN || err == EBADMSG || err == ENODATA ||
+                         err == EREMOTEIO;
+    if (is_file_error)
         end_body(out, err ? err : EIO);
     http_conn_abort(conn);
 }
@@ -443,13 +446,17 @@ static void flush_embedded(struct http_conn *conn)
     size_t len = (size_t)out->left;
     bool fits =
         !conn->request.chunked_reply && response->len + out->left <= conn->embedding.response_max;
-    char *to = fits ? buf_extend(response, len) : NULL;
+    char *to = NULL;
+    if (fits)
+        to = buf_extend(response, len);
     if (!to) {
         http_conn_abort(conn);
         return;
     }
 
-    ssize_t got = out->file >= 0 ? pread(out->file, to, len, (off_t)out->offset) : (ssize_t)len;
+    ssize_t got = (ssize_t)len;
+    if (out->file >= 0)
+        got = pread(out->file, to, len, (off_t)out->offset);
     if (out->block)
         memcpy(to, out->block, len);
     if (got == (ssize_t)len)
@@ -477,8 +484,8 @@ bool http_output_flush(struct http_conn *conn)
 
     conn->since = loop_coarse_ms();
     for (size_t total = 0; !http_output_empty(out) && total < FLUSH_BUDGET;) {
-        ssize_t sent = conn->tls && !http_tls_in_kernel(conn->tls) ? send_encrypted(out, conn->tls)
-                                                                   : send_some(out, conn->socket);
+        bool must_encrypt = conn->tls && !http_tls_in_kernel(conn->tls);
+        ssize_t sent = must_encrypt ? send_encrypted(out, conn->tls) : send_some(out, conn->socket);
         if (sent < 0 && errno == EINTR)
             continue;
         if (sent < 0 && errno == EAGAIN)

@@ -208,7 +208,9 @@ static enum http_chunk_result next_piece(struct http_request *req, const char **
 
     *data = conn->input;
     *len = conn->len < req->left ? conn->len : (size_t)req->left;
-    return !req->left ? HTTP_CHUNK_END : *len ? HTTP_CHUNK_DATA : HTTP_CHUNK_MORE;
+    if (!req->left)
+        return HTTP_CHUNK_END;
+    return *len ? HTTP_CHUNK_DATA : HTTP_CHUNK_MORE;
 }
 
 /* Passes a piece of the body to the sink, or discards it if the response is complete. */
@@ -221,8 +223,10 @@ static void deliver(struct http_request *req, const char *data, size_t len)
         req->trace.received += taken;
         if (taken < len && req->conn->phase == HTTP_PHASE_REQUEST)
             req->body = HTTP_BODY_FULL;
-    } else if ((req->dropped += len) > DROP_MAX) {
-        http_body_end(req, ST_TOO_LARGE);
+    } else {
+        req->dropped += len;
+        if (req->dropped > DROP_MAX)
+            http_body_end(req, ST_TOO_LARGE);
     }
 
     http_conn_consume(req->conn, taken);
@@ -249,10 +253,10 @@ bool http_body_step(struct http_request *req)
             /* The body is refused, because a digest in a trailer arrives too late to be
              * verified. */
             http_body_end(req, ST_CHECKSUM);
+        else if (result == HTTP_CHUNK_END)
+            http_body_end(req, ST_OK);
         else
-            http_body_end(req, result == HTTP_CHUNK_END   ? ST_OK
-                               : result == HTTP_CHUNK_BAD ? ST_BAD_REQUEST
-                                                          : ST_CLOSED);
+            http_body_end(req, result == HTTP_CHUNK_BAD ? ST_BAD_REQUEST : ST_CLOSED);
     }
     return moved;
 }

@@ -51,6 +51,18 @@ static void abort_paused(struct http_conn *conn, const char *why)
         http_body_end(&conn->request, ST_TIMEOUT);
 }
 
+/* Returns whether a connection has waited too long for the next request, for the rest of a body
+ * that is being discarded, or for the client to close it. */
+static bool has_waited_too_long(const struct http_conn *conn, uint64_t waited_ms)
+{
+    const struct http_server_options *limits = &conn->server->options;
+    if (conn->phase == HTTP_PHASE_HEAD)
+        return waited_ms >= limits->idle_timeout_ms;
+    if (conn->phase == HTTP_PHASE_RESPONDED)
+        return !conn->blocked && (waited_ms >= DISCARD_MS || waited_ms >= limits->body_timeout_ms);
+    return conn->phase == HTTP_PHASE_LINGER && waited_ms >= LINGER_MS;
+}
+
 /* Ends a request or connection whose timeout has expired. A client that has sent part of a head
  * gets a 408. An idle client gets no response, because it could mistake a 408 for the response to a
  * request that it is about to send. */
@@ -77,10 +89,7 @@ static void check_timeouts(struct http_conn *conn)
         /* Input that still awaits its wakeup may complete the head. */
         if (since >= limits->head_timeout_ms && !conn->wakeup.set)
             http_conn_refuse(conn, ST_TIMEOUT);
-    } else if ((conn->phase == HTTP_PHASE_HEAD && since >= limits->idle_timeout_ms) ||
-               (conn->phase == HTTP_PHASE_RESPONDED && !conn->blocked &&
-                (since >= DISCARD_MS || since >= limits->body_timeout_ms)) ||
-               (conn->phase == HTTP_PHASE_LINGER && since >= LINGER_MS)) {
+    } else if (has_waited_too_long(conn, since)) {
         http_conn_close(conn);
     }
 }
@@ -111,8 +120,9 @@ static void sweep(void *arg)
     struct http_conn *conn;
     for (conn = TAILQ_FIRST(&server->conns); conn; conn = TAILQ_NEXT(conn, entry))
         check_timeouts(conn);
-    loop_timer_set(server->sweep,
-                   resume_accepting(server) ? beat_delay_ms(server->sweep_ms) : RETRY_MS);
+
+    bool is_accepting = resume_accepting(server);
+    loop_timer_set(server->sweep, is_accepting ? beat_delay_ms(server->sweep_ms) : RETRY_MS);
 }
 
 /* --- Evicting connections --- */
@@ -216,7 +226,8 @@ static bool accept_one(struct http_listener *listener)
     struct http_server *server = listener->server;
     struct sockaddr_in6 address = {0};
     int fd = next_socket(listener, &address);
-    if (fd < 0 && (errno == EMFILE || errno == ENFILE) && evict_connection(server))
+    bool lacks_descriptors = fd < 0 && (errno == EMFILE || errno == ENFILE);
+    if (lacks_descriptors && evict_connection(server))
         fd = next_socket(listener, &address);
 
     if (fd >= 0) {
@@ -245,8 +256,9 @@ static bool accept_one(struct http_listener *listener)
 
 static void accept_some(void *arg, bool readable UNUSED, bool writable UNUSED)
 {
-    for (int i = 0; i < ACCEPT_BATCH && accept_one(arg); i++)
-        continue;
+    for (int i = 0; i < ACCEPT_BATCH; i++)
+        if (!accept_one(arg))
+            break;
 }
 
 /* --- Starting and stopping --- */
@@ -356,8 +368,9 @@ void http_server_drain(struct http_server *server)
      * connected. So they are accepted first. */
     for (size_t i = 0; i < HTTP_LISTENERS; i++) {
         struct http_listener *listener = &server->listeners[i];
-        for (int n = 0; n < SOMAXCONN && listener->socket >= 0 && accept_one(listener); n++)
-            continue;
+        for (int n = 0; n < SOMAXCONN && listener->socket >= 0; n++)
+            if (!accept_one(listener))
+                break;
     }
 
     server->draining = true;
