@@ -138,8 +138,7 @@ uint64_t entry_long_skip(const struct entry *entry)
     return last > entry->first ? last : 0;
 }
 
-/* Returns the digit that follows the magic string. It depends on the features that the entry uses.
- */
+/* Returns the digit that follows the magic string, which depends on the entry's features. */
 static char format_of(const struct entry *entry)
 {
     if (entry_long_skip(entry))

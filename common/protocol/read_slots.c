@@ -1,3 +1,4 @@
+/* Maps objects and index changes to read slots, and writes and parses lists of slots. */
 #include "common/protocol/read_slots.h"
 
 #include <inttypes.h>
