@@ -139,11 +139,13 @@ static bool normalize(const char *option, char **text)
                       name, option, options_redact(*text), why);
         return false;
     }
+
     char *copy = strdup(host);
     if (!copy) {
         (void)fprintf(stderr, "%s: out of memory\n", name);
         return false;
     }
+
     free(*text);
     *text = copy;
     return true;
@@ -159,12 +161,14 @@ static bool parse_zoning(struct config *c, const char *option, const char *text,
     return !problem;
 }
 
-/* Symbolic links are not resolved, so that operators recognize the path that they gave. */
+/* Sets `absolute_dir` from --dir. Symbolic links are not resolved, so that operators recognize the
+ * path that they gave. */
 static void set_absolute_dir(struct config *c)
 {
     char cwd[PATH_MAX];
     const char *dir = c->dir + (strncmp(c->dir, "./", 2) == 0 ? 2 : 0);
     bool relative = c->dir[0] != '/' && getcwd(cwd, sizeof cwd);
+
     int len = snprintf(c->absolute_dir, sizeof c->absolute_dir, "%s%s%s", relative ? cwd : "",
                        relative && cwd[1] ? "/" : "", dir);
     if (len < 0 || (size_t)len >= sizeof c->absolute_dir)
@@ -181,28 +185,34 @@ static bool validate(struct config *c)
         return false;
     }
     set_absolute_dir(c);
+
     if (!parse_zoning(c, "zone", c->zone, zoning_parse_zone) ||
         !parse_zoning(c, "weight", c->weight, zoning_parse_weight))
         return false;
+
     const char *problem = wake_hours_parse(c->wake_hours_text, &c->wake_hours);
     if (problem) {
         (void)fprintf(stderr, "%s: " WAKE_HOURS_ERROR ".\n", name,
                       options_redact(c->wake_hours_text), problem);
         return false;
     }
+
     char why[SECRET_WHY + HTTP_TLS_WHY_SIZE];
     if (!secret_setup(c->secret, why) || !http_tls_setup(&c->tls, why)) {
         (void)fprintf(stderr, "%s: %s\n", name, why);
         return false;
     }
+
     if (options_drop_if_empty(&c->socket_dir) && !secret_is_set()) {
         (void)fprintf(stderr, "%s: --socket-dir requires --secret\n", name);
         return false;
     }
+
     address_trim_host(c->listen);
     for (size_t i = 0; i < c->masters.count; i++)
         if (!normalize("master", &c->masters.items[i]))
             return false;
+
     if (c->base) {
         if (!normalize("base", &c->base))
             return false;
@@ -228,8 +238,10 @@ enum options_result config_parse(struct config *config, int argc, char **argv)
         (void)fprintf(stderr, "%s: out of memory\n", name);
         return OPTIONS_BAD;
     }
+
     enum options_result result = options_parse(&program, argc, argv, &rest);
     *config = parsed;
+
     if (result == OPTIONS_OK && rest < argc) {
         (void)fprintf(stderr, "%s: '%s' is not an option; see --help\n", name,
                       options_redact(argv[rest]));
@@ -237,6 +249,7 @@ enum options_result config_parse(struct config *config, int argc, char **argv)
     }
     if (result == OPTIONS_OK && !validate(config))
         result = OPTIONS_BAD;
+
     if (result != OPTIONS_OK)
         config_free(config);
     return result;

@@ -1,5 +1,5 @@
 /*
- * Implements the check of leader terms (see fence.h).
+ * Refuses the requests of a master whose leader term is out of date (see fence.h).
  *
  * Every request from a master passes through here, so the state is two atomics instead of a lock. A
  * reader may therefore see a term together with the timestamp of a different request. That is
@@ -28,6 +28,7 @@ bool fence_note_term(struct fence *fence, uint64_t term, uint64_t now_ms)
 {
     if (term == 0)
         return true;
+
     uint64_t highest = atomic_load(&fence->term);
     do {
         if (term < highest && now_ms <= atomic_load(&fence->seen_ms) + FENCE_EXPIRY_MS)
@@ -35,6 +36,7 @@ bool fence_note_term(struct fence *fence, uint64_t term, uint64_t now_ms)
         if (term >= highest) /* store the time first, or the new term could seem expired */
             atomic_store(&fence->seen_ms, now_ms);
     } while (!atomic_compare_exchange_weak(&fence->term, &highest, term));
+
     atomic_store(&fence->seen_ms, now_ms);
     return true;
 }

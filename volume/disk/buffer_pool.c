@@ -1,5 +1,5 @@
 /*
- * Implements the pool of upload buffers (see buffer_pool.h).
+ * Hands out upload buffers up to a memory limit, and caches them for reuse (see buffer_pool.h).
  *
  * Returned buffers are cached on a stack. The most recently returned one is reused first, because
  * it is the most likely to be in the CPU's caches. Unneeded buffers collect at the bottom.
@@ -44,6 +44,7 @@ void buffer_pool_free(struct buffer_pool *pool)
 {
     if (!pool)
         return;
+
     for (unsigned i = 0; i < pool->count; i++)
         free(pool->cached[i]);
     (void)pthread_mutex_destroy(&pool->lock);
@@ -71,6 +72,7 @@ void *buffer_pool_take(struct buffer_pool *pool, size_t size)
 {
     void *buffer = NULL;
     bool standard = size == pool->buffer_size;
+
     (void)pthread_mutex_lock(&pool->lock);
     bool fits = size <= pool->available;
     if (fits)
@@ -80,6 +82,7 @@ void *buffer_pool_take(struct buffer_pool *pool, size_t size)
     (void)pthread_mutex_unlock(&pool->lock);
     if (buffer || !fits)
         return buffer;
+
     buffer = standard ? new_standard(pool) : malloc(size);
     if (!buffer) {
         (void)pthread_mutex_lock(&pool->lock);
@@ -104,6 +107,7 @@ void buffer_pool_return(struct buffer_pool *pool, void *buffer, size_t size)
 {
     if (!buffer)
         return;
+
     bool standard = size == pool->buffer_size;
     (void)pthread_mutex_lock(&pool->lock);
     pool->available += size;
@@ -112,6 +116,7 @@ void buffer_pool_return(struct buffer_pool *pool, void *buffer, size_t size)
     if (cached)
         pool->cached[pool->count++] = buffer;
     (void)pthread_mutex_unlock(&pool->lock);
+
     if (!cached)
         free(buffer);
 }
@@ -121,6 +126,7 @@ void buffer_pool_return(struct buffer_pool *pool, void *buffer, size_t size)
 void buffer_pool_shrink(struct buffer_pool *pool)
 {
     void *unused[BUFFER_POOL_CACHE_MAX];
+
     (void)pthread_mutex_lock(&pool->lock);
     unsigned count = pool->idle;
     pool->count -= count;
@@ -128,6 +134,7 @@ void buffer_pool_shrink(struct buffer_pool *pool)
     memcpy(unused, pool->cached, count * sizeof *unused);
     memmove(pool->cached, pool->cached + count, pool->count * sizeof *unused);
     (void)pthread_mutex_unlock(&pool->lock);
+
     for (unsigned i = 0; i < count; i++)
         free(unused[i]);
 }

@@ -1,6 +1,7 @@
 /*
- * Implements the two tables of disk.h: one with the real system calls, and one that skips syncs.
- * The functions do not interpret errors, because only the caller has the context for that.
+ * Provides the two tables of disk I/O calls (disk.h): one with the real system calls, and one that
+ * skips syncs. The functions do not interpret errors, because only the caller has the context for
+ * that.
  */
 #include "volume/disk/disk.h"
 
@@ -77,11 +78,13 @@ static int cached_by_mincore(int fd, uint64_t offset, uint64_t len)
     uid_t user = geteuid();
     if (count > sizeof pages || (user != 0 && (fstat(fd, &file) || file.st_uid != user)))
         return -1;
+
     void *map = mmap(NULL, bytes, PROT_READ, MAP_SHARED, fd, (off_t)start);
     if (map == MAP_FAILED)
         return -1;
     int cached = mincore(map, bytes, pages) ? -1 : 1;
     (void)munmap(map, bytes);
+
     for (size_t i = 0; i < count && cached == 1; i++)
         cached = pages[i] & 1;
     return cached;
@@ -95,10 +98,12 @@ static int real_cached(int fd, uint64_t offset, uint64_t len)
     struct {
         uint64_t cached, dirty, written_back, evicted, recently_evicted;
     } pages = {0};
+
     if (len == 0)
         return 1;
     if (syscall(SYS_cachestat, fd, &range, &pages, 0))
         return cached_by_mincore(fd, offset, len);
+
     uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
     return pages.cached >= (offset + len - 1) / page - offset / page + 1;
 }
@@ -127,6 +132,7 @@ static enum disk_syncfs_use real_syncfs_use(int fd)
     if (uname(&name) || sscanf(name.release, "%u.%u", &major, &minor) != 2 || major < 5 ||
         (major == 5 && minor < 17) || fstatfs(fd, &fs))
         return DISK_SYNCFS_NEVER;
+
     if (fs.f_type == EXT4_SUPER_MAGIC)
         return DISK_SYNCFS_ALWAYS;
     return fs.f_type == XFS_SUPER_MAGIC ? DISK_SYNCFS_PER_THREAD : DISK_SYNCFS_NEVER;
@@ -177,7 +183,8 @@ static int real_set_attribute(int fd, const char *name, const void *value, size_
     return fsetxattr(fd, name, value, len, 0);
 }
 
-/* Most other file systems can share blocks between files, which is simpler. */
+/* Parts are written in place only on ext4. Most other file systems can share blocks between files,
+ * which is simpler. */
 static bool is_ext4(int fd)
 {
     struct statfs fs;

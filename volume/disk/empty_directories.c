@@ -32,6 +32,7 @@ static void remove_below(struct subvolume *sub, int root, struct buf *path, unsi
     DIR *dir = buf_ok(path) ? disk_list(root, buf_text(path), O_NOFOLLOW) : NULL;
     if (!dir)
         return;
+
     for (const struct dirent *entry; depth < DEPTH_MAX && (entry = readdir(dir));) {
         if (entry->d_name[0] == '.' || (entry->d_type != DT_DIR && entry->d_type != DT_UNKNOWN))
             continue;
@@ -40,6 +41,7 @@ static void remove_below(struct subvolume *sub, int root, struct buf *path, unsi
         buf_truncate(path, len);
     }
     (void)closedir(dir);
+
     if (buf_ok(path))
         (void)parents_remove(sub, root, buf_text(path));
 }
@@ -51,9 +53,11 @@ static unsigned sweep_one(struct subvolume *sub, int root, unsigned position)
     buf_addf(&path, "%s%02x", position < TREE ? "" : PARENTS_TOMBSTONES "/",
              position / FANOUT % FANOUT);
     size_t len = path.len;
+
     buf_addf(&path, "/%02x", position % FANOUT);
     remove_below(sub, root, &path, 0);
     buf_truncate(&path, len);
+
     /* Trying aa after the first bb skips the other 255 if aa does not exist. */
     bool tries_aa = position % FANOUT == 0 || position % FANOUT == FANOUT - 1;
     if (tries_aa && buf_ok(&path) && parents_remove(sub, root, buf_text(&path)))
@@ -68,9 +72,11 @@ static void sweep_disk(void *arg, struct subvolume *sub)
     _Atomic unsigned *position = subvolume_sweep_position(sub);
     struct disk_queue *queue = subvolume_queue(sub);
     enum status st;
+
     if (!subvolume_saves_inodes(sub) || *position >= SWEEP_END || loop_now_ms() >= *until_ms ||
         disk_queue_stalled_ms(queue) || !disk_queue_stamp_begin(queue))
         return;
+
     int root = subvolume_enter(sub, SUBVOLUME_DELETE, "sweep", &st);
     if (root >= 0) {
         unsigned begin = *position, next = begin;
@@ -78,11 +84,13 @@ static void sweep_disk(void *arg, struct subvolume *sub)
             next = sweep_one(sub, root, next);
         while (next < SWEEP_END && loop_now_ms() < *until_ms);
         (void)subvolume_disk(sub)->close(root);
+
         /* The position has been reset if the disk was replaced in the meantime. */
         if (atomic_compare_exchange_strong(position, &begin, next) && next == SWEEP_END)
             log_event(LOG_INFO, "subvolume", "subvolume=\"%s\" event=empty-directories-removed",
                       subvolume_name(sub));
     }
+
     disk_queue_stamp_end(queue);
 }
 

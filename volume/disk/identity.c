@@ -29,12 +29,17 @@ static enum status read_id(int dir_fd, const char *file, char id[IDENTITY_SIZE +
 {
     SCOPED_BUF text = BUF_INIT;
     enum status st = durable_read(dir_fd, file, &text);
+
+    /*
+     * The file holds the identity in hexadecimal, then any format marks, and then only white space.
+     */
     size_t len = strspn(buf_text(&text), "0123456789abcdef");
     const char *rest = buf_text(&text) + len;
     *marks = format_marks_read(&rest, '\n');
     size_t end = (size_t)(rest - buf_text(&text));
     if (!st && (len != IDENTITY_SIZE || strspn(buf_text(&text) + end, "\r\n ") + end != text.len))
         st = ST_CORRUPT;
+
     if (!st) {
         memcpy(id, text.data, IDENTITY_SIZE);
         id[IDENTITY_SIZE] = '\0';
@@ -62,11 +67,13 @@ enum status identity_add_marks(int fd, unsigned marks)
     int meta = openat(fd, ".larder", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (meta < 0)
         return status_of_errno(errno);
+
     enum status st = read_id(meta, "id", id, &present);
     (void)snprintf(text, sizeof text, "%s%s\n", id,
                    format_marks_text(present | marks, '\n', lines));
     if (!st)
         st = durable_write(meta, "id", text, strlen(text));
+
     (void)close(meta);
     return st;
 }
@@ -82,7 +89,8 @@ static enum status write_id(int dir_fd, const char *file, const char *id)
 }
 
 /*
- * If `id` is not NULL, a record that cannot be read does not match.
+ * Searches the records of the other subvolumes. If `id` is not NULL, a record that cannot be read
+ * does not match.
  *
  * Files that are not named after a subvolume are skipped. A process that is killed while writing a
  * record leaves a temporary file, which would otherwise look like the record of a second subvolume
@@ -119,6 +127,7 @@ static bool adopt(const struct subvolume_home *home, const char *name, const cha
                   name, id);
         return false;
     }
+
     enum status st = write_id(home->records_fd, name, id);
     log_event(st ? level : LOG_INFO, "subvolume",
               "subvolume=\"%s\" id=%s doing=\"record the identity\" result=\"%s\"", name, id,
@@ -140,6 +149,7 @@ enum identity_result identity_check(int fd, const struct subvolume_home *home, c
     id[0] = '\0';
     errno = 0;
     enum status st = identity_read(fd, ".larder/id", id);
+
     bool denied = st == ST_IO && (errno == EACCES || errno == EPERM);
     if (st == ST_BUSY || st == ST_NO_MEMORY)
         return IDENTITY_UNKNOWN;
@@ -148,10 +158,12 @@ enum identity_result identity_check(int fd, const struct subvolume_home *home, c
                   name, denied ? "permission denied; check its owner and mode" : status_text(st));
         return st == ST_IO && !denied ? IDENTITY_UNREADABLE : IDENTITY_MISMATCH;
     }
+
     if (!strcmp(id, expected))
         return IDENTITY_MATCH;
     if (expected[0] == '\0')
         return adopt(home, name, id, level) ? IDENTITY_MATCH : IDENTITY_MISMATCH;
+
     log_event(level, "subvolume",
               "subvolume=\"%s\" expected=%s found=\"%s\" error=\"the disk is not mounted, or is "
               "the wrong one\" "
@@ -170,9 +182,11 @@ enum status identity_assign(int fd, const struct subvolume_home *home, const cha
         st = durable_mkdir(fd, ".larder");
     if (st)
         return st;
+
     int meta = openat(fd, ".larder", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (meta < 0)
         return status_of_errno(errno);
+
     st = durable_mkdir(meta, "tmp");
     if (!st)
         st = write_id(meta, "id", id);

@@ -25,11 +25,13 @@ static bool name_device(int fd, char name[NAME_MAX + 1])
     struct stat info;
     if (fstat(fd, &info))
         return false;
+
     (void)snprintf(path, sizeof path, "/sys/dev/block/%u:%u", major(info.st_dev),
                    minor(info.st_dev));
     ssize_t len = readlink(path, target, sizeof target - 1);
     if (len < 0)
         return false;
+
     target[len] = '\0';
     (void)snprintf(name, NAME_MAX + 1, "%.255s", basename(target));
     return true;
@@ -54,6 +56,7 @@ static bool ext4_has_journal(int fd)
     char device[NAME_MAX + 1], task[TEXT_MAX];
     if (!name_device(fd, device))
         return false;
+
     read_ext4_file("/sys", device, "journal_task", task);
     return task[0] >= '0' && task[0] <= '9';
 }
@@ -83,6 +86,7 @@ static bool ext4_flushes_data(int fd)
     char device[NAME_MAX + 1], journal[PATH_MAX], options[TEXT_MAX], fast_commits[TEXT_MAX];
     if (!name_device(fd, device))
         return false;
+
     (void)snprintf(journal, sizeof journal, "/proc/fs/jbd2/%s-8", device);
     read_ext4_file("/proc", device, "options", options);
     read_ext4_file("/proc", device, "fc_info", fast_commits);

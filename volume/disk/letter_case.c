@@ -40,6 +40,7 @@ static pthread_mutex_t *lock_disk(int dir)
     struct stat info;
     if (fstat(dir, &info))
         return NULL;
+
     (void)pthread_once(&once, init_locks);
     pthread_mutex_t *lock = &locks[info.st_dev % LOCKS];
     (void)pthread_mutex_lock(lock);
@@ -65,6 +66,7 @@ static int check_name(int dir, const char *parent, const char *name, size_t len,
     DIR *list = disk_list(dir, parent, 0);
     if (!list)
         return errno;
+
     int result = 0;
     const struct dirent *entry;
     while ((errno = 0, entry = readdir(list))) {
@@ -76,6 +78,7 @@ static int check_name(int dir, const char *parent, const char *name, size_t len,
     }
     if (errno)
         result = errno;
+
     (void)closedir(list);
     return result;
 }
@@ -91,10 +94,12 @@ static bool is_exact(int dir, const char *path, int if_other)
         /* The directories aa/bb are only ever created in lower case. */
         if (len != 2 || strspn(path + at, "0123456789abcdef") != 2)
             err = check_name(dir, parent, path + at, len, if_other);
+
         at += len + (path[at + len] == '/');
         memcpy(parent, path, at);
         parent[at] = '\0';
     }
+
     errno = err;
     return !err;
 }
@@ -108,7 +113,7 @@ static int exact_open(int dir, const char *path, int flags, mode_t mode)
     return unlock_disk(lock, exact ? disk_real.open(dir, path, flags, mode) : -1);
 }
 
-/* Listing a directory may need the disk. */
+/* Always fails with EAGAIN, because comparing names lists directories, which may need the disk. */
 static int exact_open_cached(int dir UNUSED, const char *path UNUSED, int flags UNUSED)
 {
     errno = EAGAIN;
@@ -129,7 +134,8 @@ static int exact_unlink(int dir, const char *path)
     return unlock_disk(lock, exact ? disk_real.unlink(dir, path) : -1);
 }
 
-/* EEXIST would tell the caller that it may use the directory. */
+/* A name that exists only in another case gives ENOTDIR, because EEXIST would tell the caller that
+ * it may use the directory. */
 static int exact_mkdir(int dir, const char *path, mode_t mode)
 {
     pthread_mutex_t *lock = lock_disk(dir);

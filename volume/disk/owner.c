@@ -115,14 +115,17 @@ static enum status set_owner(struct shard_owner **link, unsigned shard, const st
         link = &(*link)->next;
     struct shard_owner *entry = *link && (*link)->shard == shard ? *link : NULL;
     struct shard_owner *next = entry ? entry->next : *link;
+
     if (!owner->store[0]) {
         free(entry);
         *link = next;
         return ST_OK;
     }
+
     entry = entry ? entry : malloc(sizeof *entry);
     if (!entry)
         return ST_NO_MEMORY;
+
     uint64_t now = loop_now_ms();
     *entry = (struct shard_owner){.next = next,
                                   .shard = shard,
@@ -161,6 +164,7 @@ static enum status read_files(int root, const char *subvolume, struct shard_owne
     DIR *meta = disk_list(root, ".larder", 0);
     if (!meta)
         return errno == ENOENT ? ST_OK : status_of_errno(errno);
+
     enum status st = ST_OK;
     const struct dirent *file;
     while (!st && (errno = 0, file = readdir(meta)))
@@ -169,6 +173,8 @@ static enum status read_files(int root, const char *subvolume, struct shard_owne
     if (!st && errno)
         st = status_of_errno(errno);
     (void)closedir(meta);
+
+    /* Drop the owners that belong to another store than the first owner. */
     for (struct shard_owner *entry = *first; !st && entry && entry->next;)
         if (strcmp(entry->owner.store, entry->next->owner.store) == 0)
             entry = entry->next;
@@ -182,10 +188,12 @@ static enum status write_file(int root, unsigned shard, const struct owner *owne
     SCOPED_BUF text = BUF_INIT;
     char name[OWNER_FILE_SIZE];
     owner_file(shard, name);
+
     enum status st = durable_mkdir(root, ".larder");
     int meta = st ? -1 : openat(root, ".larder", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (meta < 0)
         return st ? st : status_of_errno(errno);
+
     if (owner->store[0]) {
         owner_write(owner, &text);
         buf_addc(&text, '\n');
@@ -193,6 +201,7 @@ static enum status write_file(int root, unsigned shard, const struct owner *owne
     } else if ((unlinkat(meta, name, 0) && errno != ENOENT) || fsync(meta)) {
         st = status_of_errno(errno);
     }
+
     (void)close(meta);
     return st;
 }
@@ -211,6 +220,7 @@ static enum status change_owner(struct disk_owner *owners, int root, unsigned sh
     enum status st = write_file(root, shard, owner);
     if (st && (st != ST_NO_SPACE || !even_full))
         return st;
+
     (void)pthread_mutex_lock(&owners->lock);
     st = set_owner(&owners->first, shard, owner);
     (void)pthread_mutex_unlock(&owners->lock);
@@ -225,8 +235,10 @@ void disk_owner_read(struct disk_owner *owners, const char *subvolume, int root,
     (void)pthread_mutex_unlock(&owners->lock);
     if (!is_new)
         return;
+
     (void)pthread_rwlock_wrlock(&owners->changes);
     enum status st = read_files(root, subvolume, &first);
+
     (void)pthread_mutex_lock(&owners->lock);
     free_owners(owners->first);
     owners->first = first;
@@ -255,9 +267,11 @@ void disk_owner_save(struct disk_owner *owners, struct disk_queue *queue, int ro
         (void)pthread_mutex_unlock(&owners->lock);
         if (!due)
             continue;
+
         uint64_t began = disk_queue_wait_begin(queue);
         enum status st = write_file(root, entry->shard, &owner);
         disk_queue_wait_end(queue, began);
+
         (void)pthread_mutex_lock(&owners->lock);
         if (!st)
             entry->saved = owner.epoch.number;
@@ -271,6 +285,7 @@ static void save_one(void *arg UNUSED, struct subvolume *sub)
     enum status st;
     if (subvolume_state(sub) >= SUBVOLUME_READ_ONLY)
         return;
+
     int root = subvolume_enter(sub, SUBVOLUME_READ, "owner", &st);
     if (root < 0)
         return;
@@ -302,6 +317,7 @@ static unsigned owned_by(struct subvolume *sub, const struct epoch *epoch, struc
 {
     if (!sub)
         return 0;
+
     struct disk_owner *owners = subvolume_owner(sub);
     (void)pthread_mutex_lock(&owners->lock);
     const struct shard_owner *entry = find_epoch(owners, epoch);
@@ -381,6 +397,7 @@ bool owners_report(struct subvolumes *disks, unsigned subvolume, unsigned shard,
     *active = false;
     if (!owners)
         return false;
+
     (void)pthread_mutex_lock(&owners->lock);
     const struct shard_owner *current = find_shard(owners, shard),
                              *entry = current ? current : owners->first;
@@ -398,6 +415,7 @@ void owners_each(struct subvolumes *disks, unsigned subvolume,
     struct subvolume *sub = subvolumes_find(disks, subvolume);
     if (!sub)
         return;
+
     struct disk_owner *owners = subvolume_owner(sub);
     (void)pthread_mutex_lock(&owners->lock);
     for (const struct shard_owner *entry = owners->first; entry; entry = entry->next)
@@ -439,12 +457,14 @@ static bool has_objects(int root, const char *path, unsigned depth, bool inside)
     enum { OUTSIDE_MAX = 32, INSIDE_MAX = KEY_CAPACITY };
     if (depth > (inside ? INSIDE_MAX : OUTSIDE_MAX))
         return true;
+
     bool subvolume = path_subvolume(path, strlen(path)) != 0;
     DIR *dir = disk_list(root, path, inside && !subvolume ? O_NOFOLLOW : 0);
     if (!dir && subvolume)
         return true;
     if (!dir)
         return errno != ENOENT && (inside || depth == 0 || (errno != ENOTDIR && errno != EACCES));
+
     bool found = false;
     const struct dirent *entry;
     while (!found && (errno = 0, entry = readdir(dir)))
@@ -488,11 +508,13 @@ static enum status inherit_owner(const struct owners_change *change, struct disk
     unsigned shard = owned_by(subvolumes_find(change->disks, 0), change->epoch, &owner);
     if (change->subvolume == 0 || !shard)
         return ST_NOT_LEADER;
+
     path_subvolume_name(change->subvolume, name);
     size_t len = strlen(owner.location);
     if ((size_t)snprintf(owner.location + len, sizeof owner.location - len, "/%s", name) >=
         sizeof owner.location - len)
         return ST_INTERNAL;
+
     (void)pthread_rwlock_wrlock(&owners->changes);
     enum status st = ST_OK;
     if (!find_shard(owners, shard)) {
@@ -514,6 +536,7 @@ static enum status check_creation(int fd)
     char text[COMPACT_ATTRIBUTE_SIZE] = "";
     struct compact_content content;
     const char *created = text;
+
     ssize_t len = fgetxattr(fd, COMPACT_ATTRIBUTE, text, sizeof text - 1);
     if (len > 0) {
         compact_attribute_decode(&content, text, (size_t)len);
@@ -521,6 +544,7 @@ static enum status check_creation(int fd)
     } else if (len == 0 || errno == ENODATA) {
         len = fgetxattr(fd, "user.larder.created", text, sizeof text - 1);
     }
+
     if (len < 0 && errno != ENODATA && errno != EOPNOTSUPP && errno != ENOSYS)
         return ST_IO;
     return created[0] && created[0] != '0' ? ST_FORBIDDEN : ST_OK;
@@ -535,6 +559,7 @@ static enum status check_unowned(int root, const char *file)
         return errno == ENOENT || errno == ENOTDIR || errno == ELOOP || errno == ENAMETOOLONG
                    ? ST_OK
                    : status_of_errno(errno);
+
     enum status st = check_creation(fd);
     (void)close(fd);
     return st;
@@ -555,6 +580,7 @@ static enum status check_change(const struct owners_change *change, struct disk_
         note_seen(ours, change->epoch);
     }
     (void)pthread_mutex_unlock(&owners->lock);
+
     if (unread)
         return unread;
     if (change->epoch->id[0])
@@ -567,21 +593,26 @@ enum status owners_begin_change(const struct owners_change *change)
     struct subvolume *sub = subvolumes_find(change->disks, change->subvolume);
     struct disk_owner *owners = subvolume_owner(sub);
     enum status st = ST_OK;
+
     for (int tries = 0; !st; tries++) {
         if (change->exclusive)
             (void)pthread_rwlock_wrlock(&owners->changes);
         else
             (void)pthread_rwlock_rdlock(&owners->changes);
+
         st = subvolume_is_at(sub, change->root) ? check_change(change, owners) : ST_UNAVAILABLE;
         if (!st)
             return ST_OK;
         (void)pthread_rwlock_unlock(&owners->changes);
+
+        /* An epoch that does not own the disk gets one chance to inherit it. */
         bool is_not_owner = st == ST_NOT_FOUND;
         if (is_not_owner && tries == 0)
             st = inherit_owner(change, owners);
         else if (is_not_owner)
             st = ST_NOT_LEADER;
     }
+
     if (st == ST_FORBIDDEN) {
         struct owner owner;
         bool active;
@@ -626,12 +657,15 @@ static enum status check_claim(const struct disk_owner *owners, unsigned shard,
         now = &current->owner;
     else if (takeover)
         now = &owners->first->owner;
+
     if (strcmp(now->epoch.id, claim->expected.id) != 0 ||
         now->epoch.number != claim->expected.number) {
         (void)snprintf(why, OWNERS_WHY, "its owner has changed meanwhile; it belongs to store %s",
                        owners->first ? owners->first->owner.store : "-");
         return ST_CONFLICT;
     }
+
+    /* An active owner blocks a claim that would replace it. The other owners are only counted. */
     size_t others = 0;
     for (const struct shard_owner *entry = owners->first; entry; entry = entry->next) {
         if (!takeover && entry != current) {
@@ -642,6 +676,7 @@ static enum status check_claim(const struct disk_owner *owners, unsigned shard,
             return ST_CONFLICT;
         }
     }
+
     if (others < OWNER_SHARDS_MAX)
         return ST_OK;
     (void)snprintf(why, OWNERS_WHY, "it is already owned by %zu shards", others);
@@ -679,6 +714,7 @@ static enum status claim_disk(struct disk_owner *owners, const struct owner_clai
     unsigned shard = claim->shard ? claim->shard : 1;
     struct owner next = claim->owner;
     enum status st = ST_OK;
+
     (void)pthread_mutex_lock(&owners->lock);
     struct shard_owner *current = find_shard(owners, shard);
     bool takeover = is_taken_over(owners, claim);
@@ -690,10 +726,12 @@ static enum status claim_disk(struct disk_owner *owners, const struct owner_clai
         st = check_claim(owners, shard, claim, why);
     }
     (void)pthread_mutex_unlock(&owners->lock);
+
     if (!st && claim->only_if_empty && !joins && owners_disk_has_objects(root)) {
         (void)snprintf(why, OWNERS_WHY, "it already holds objects");
         st = ST_CONFLICT;
     }
+
     if (!st && (takeover || !next.store[0]))
         st = remove_others(owners, root, shard, takeover);
     return st ? st : change_owner(owners, root, shard, &next, true);
@@ -730,11 +768,13 @@ static int enter_disk(struct subvolume *sub, enum status *st)
     int root = subvolume_enter(sub, SUBVOLUME_DELETE, "claim", st);
     if (root < 0)
         return -1;
+
     if (!lock_for_claim(&owners->changes)) {
         (void)subvolume_disk(sub)->close(root);
         *st = ST_BUSY;
         return -1;
     }
+
     *st = subvolume_is_at(sub, root) ? owners->read_error : ST_UNAVAILABLE;
     if (*st)
         leave_disk(sub, root);
@@ -752,8 +792,10 @@ enum status owners_claim(struct subvolumes *disks, unsigned subvolume,
         (void)snprintf(why, OWNERS_WHY, "the disk is slow or busy; try again later");
     if (root < 0)
         return st;
+
     st = claim_disk(subvolume_owner(sub), claim, root, why);
     leave_disk(sub, root);
+
     if (!st)
         log_event(LOG_INFO, "owner", "subvolume=\"%s\" store=%s turn=%s master=%s",
                   subvolume_name(sub), claim->owner.store, claim->owner.epoch.id,
@@ -770,6 +812,7 @@ enum status owners_release(struct subvolumes *disks, const struct owner_claim *c
         release.shard = owned_by(subvolumes_find(disks, i), &claim->epoch, &release.owner);
         if (!release.shard)
             continue;
+
         if (claim->owner.store[0])
             (void)snprintf(release.owner.master, sizeof release.owner.master, OWNER_RELEASED);
         else
@@ -794,6 +837,7 @@ static unsigned find_departed(struct disk_owner *owners, owners_has_left *has_le
     (void)pthread_mutex_lock(&owners->lock);
     for (const struct shard_owner *entry = owners->first; entry && !used; entry = entry->next)
         used = is_active(entry) && !has_left(arg, entry->owner.store, entry->shard);
+
     for (const struct shard_owner *entry = owners->first; entry && !shard; entry = entry->next)
         if ((used || !owner_has_released(&entry->owner)) &&
             has_left(arg, entry->owner.store, entry->shard)) {
@@ -801,6 +845,7 @@ static unsigned find_departed(struct disk_owner *owners, owners_has_left *has_le
             *next = used ? nobody : entry->owner;
             (void)snprintf(next->master, sizeof next->master, OWNER_RELEASED);
         }
+
     (void)pthread_mutex_unlock(&owners->lock);
     return shard;
 }
@@ -814,10 +859,12 @@ void owners_remove_departed(struct subvolumes *disks, owners_has_left *has_left,
         enum status st;
         if (!sub || subvolume_state(sub) >= SUBVOLUME_READ_ONLY)
             continue;
+
         struct disk_owner *owners = subvolume_owner(sub);
         int root = find_departed(owners, has_left, arg, &next) ? enter_disk(sub, &st) : -1;
         if (root < 0)
             continue;
+
         unsigned shard;
         while ((shard = find_departed(owners, has_left, arg, &next)) &&
                !change_owner(owners, root, shard, &next, true))

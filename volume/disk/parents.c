@@ -197,6 +197,7 @@ static int open_prefix(const struct parents *p, size_t len)
         errno = ENAMETOOLONG;
         return -1;
     }
+
     memcpy(prefix, p->path, len);
     prefix[len] = '\0';
     return subvolume_disk(p->sub)->open(p->root, len ? prefix : ".", O_RDONLY | O_DIRECTORY, 0);
@@ -223,6 +224,7 @@ static int create_from(struct parents *p, size_t from)
         end = from + strcspn(p->path + from, "/");
         memcpy(prefix, p->path, end);
         prefix[end] = '\0';
+
         if (disk->mkdir(p->root, prefix, 0755) == 0) {
             if (p->existing_len == p->len)
                 p->existing_len = from > 0 ? from - 1 : 0;
@@ -257,6 +259,7 @@ static enum status sync_created(struct parents *p)
         do
             len--;
         while (len > p->existing_len && p->path[len] != '/');
+
         int fd = open_prefix(p, len);
         if (fd < 0 && errno == ENOENT)
             /* An earlier mkdir failed, or another process has removed the directory. Either way,
@@ -264,6 +267,7 @@ static enum status sync_created(struct parents *p)
             continue;
         if (fd < 0)
             return subvolume_sync_error(p->sub, p->request, "opendir", p->path, errno);
+
         int err = disk_queue_sync_one(subvolume_queue(p->sub), disk, fd);
         (void)disk->close(fd); /* nothing was written through it */
         if (err)
@@ -287,11 +291,14 @@ static void finish(struct parents *p)
     const struct disk *disk = subvolume_disk(p->sub);
     bool must_sync = p->creating && !p->result && !planted("skip-dir-fsync") && disk->sync_all &&
                      !created_are_durable(p, disk);
+
     if (p->fd >= 0)
         (void)disk->close(p->fd); /* nothing was written through it */
     p->fd = -1;
+
     if (must_sync)
         p->result = sync_created(p);
+
     if (p->creating)
         leave_creators(p);
     leave_users(p);
@@ -315,6 +322,7 @@ static void sync_removal(const struct parents *p)
     int fd = open_prefix(p, slash ? (size_t)(slash - p->path) : 0);
     if (fd < 0)
         return;
+
     int err = disk_queue_sync_one(subvolume_queue(p->sub), disk, fd);
     (void)disk->close(fd);
     if (err)
@@ -330,6 +338,7 @@ static bool remove_directory(const struct parents *p)
     int fd = open_prefix(p, p->len);
     if (fd < 0)
         return errno == ENOENT;
+
     bool removed = unlinkat(p->root, p->path, AT_REMOVEDIR) == 0;
     if (removed && disk->sync_all && !(disk->has_journal && disk->has_journal(fd)))
         sync_removal(p);
@@ -353,6 +362,7 @@ static void remove_if_empty(const struct parents *p)
     char path[PATH_LIMIT + 64];
     if (!subvolume_saves_inodes(p->sub))
         return;
+
     memcpy(path, p->path, p->len);
     for (char *end = path + p->len; end; end = strrchr(path, '/')) {
         *end = '\0';
@@ -372,10 +382,12 @@ enum status parents_open(struct parents *p, struct subvolume *sub, int root, con
     p->existing_len = p->len;
     if (p->len >= PATH_LIMIT + 64)
         return ST_URI_TOO_LONG;
+
     join_users(p);
     p->fd = open_prefix(p, p->len);
     if (p->fd >= 0)
         return ST_OK;
+
     int err = errno;
     if (err != ENOENT || !make) {
         leave_users(p);
@@ -390,6 +402,7 @@ enum status parents_open(struct parents *p, struct subvolume *sub, int root, con
             return ST_OK;
         st = open_failed(p, "opendir", errno);
     }
+
     /* Sync the created directories despite the failure, because another operation may rely on them.
      * Do not wait for other creators, because nothing will be acknowledged. Waiting could also
      * deadlock, because this thread may still be a creator for other files in its batch. */
@@ -410,8 +423,10 @@ static void sync_changed(struct parents *const *list, unsigned count)
             files[n] = (struct disk_sync){.fd = list[i]->fd, .is_committed = list[i]->is_committed};
             owners[n++] = list[i];
         }
+
     if (n > 0)
         disk_queue_sync(subvolume_queue(owners[0]->sub), subvolume_disk(owners[0]->sub), files, n);
+
     for (unsigned i = 0; i < n; i++) {
         struct parents *p = owners[i];
         p->whole_fs = files[i].whole_fs;
@@ -427,8 +442,10 @@ void parents_close_many(struct parents *const *list, unsigned count)
     for (unsigned i = 0; i < count; i++)
         list[i]->result = ST_OK;
     sync_changed(list, count);
+
     for (unsigned i = 0; i < count; i++)
         finish(list[i]);
+
     for (unsigned i = 0; i < count; i++) {
         if (!list[i]->whole_fs)
             wait_for_others(list[i]);

@@ -64,15 +64,18 @@ enum status path_parse(struct path *path, const char *raw, size_t len)
     path->len = 0;
     if (len == 0 || raw[0] != '/')
         return ST_BAD_REQUEST;
+
     /* The path is decoded only once, so a '%' in the result is part of the name. */
     long size = key_decode(decoded, sizeof(decoded), raw, len);
     if (size < 0)
         return len > sizeof(decoded) ? ST_URI_TOO_LONG : ST_BAD_REQUEST;
     if (memchr(decoded, '\0', (size_t)size))
         return ST_BAD_REQUEST;
+
     enum status st = add_components(path, decoded, (size_t)size);
     if (st)
         return st;
+
     path->directory = decoded[size - 1] == '/';
     split_subvolume(path);
     return ST_OK;
@@ -90,6 +93,7 @@ unsigned path_subvolume(const char *name, size_t len)
     /* A three-digit number must not start with 0, so that each disk has exactly one name. */
     if (len < 4 || len > 5 || name[0] != 's' || name[1] != 'v' || (len == 5 && name[2] == '0'))
         return 0;
+
     unsigned number = 0;
     for (size_t i = 2; i < len; i++) {
         int digit = name[i] < 'a' ? hex_value(name[i]) : -1; /* upper case only */
@@ -118,6 +122,7 @@ enum status path_key(const struct path *path, struct key *key, size_t *prefix)
         struct label label;
         if (rest <= 7 || at[3] != '/' || at[6] != '/')
             continue;
+
         enum status st = name_parse(at, rest, key, &generation, &naming, &label);
         if (st != ST_NOT_FOUND) {
             *prefix = (size_t)(at - path->text);

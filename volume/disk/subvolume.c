@@ -106,6 +106,7 @@ struct subvolume *subvolume_new(const struct subvolume_home *home, unsigned inde
     struct subvolume *sub = calloc(1, sizeof *sub);
     if (!sub)
         return NULL;
+
     sub->home = home;
     sub->index = index;
     sub->exact_calls = letter_case_exact_calls(home->disk);
@@ -113,6 +114,7 @@ struct subvolume *subvolume_new(const struct subvolume_home *home, unsigned inde
     path_subvolume_name(index, sub->name);
     (void)snprintf(sub->id, sizeof sub->id, "%s", recorded);
     atomic_store(&sub->queue, disk_queue_of(home->queues, 0));
+
     (void)pthread_mutex_init(&sub->small_files, NULL);
     (void)pthread_mutex_init(&sub->check_lock, NULL);
     (void)pthread_mutex_init(&sub->lock, NULL);
@@ -124,9 +126,11 @@ void subvolume_free(struct subvolume *sub)
 {
     if (!sub)
         return;
+
     disk_owner_destroy(&sub->owner);
     buf_free(&sub->leftovers);
     buf_free(&sub->substitute);
+
     (void)pthread_mutex_destroy(&sub->lock);
     (void)pthread_mutex_destroy(&sub->check_lock);
     (void)pthread_mutex_destroy(&sub->small_files);
@@ -171,6 +175,7 @@ int subvolume_make_temp(struct subvolume *sub, int root, char name[SUBVOLUME_TEM
     int fd = disk->open(root, name, flags, 0644);
     if (fd >= 0 || errno != ENOENT)
         return fd;
+
     (void)disk->mkdir(root, ".larder", 0755); /* the open below reports any failure */
     (void)disk->mkdir(root, ".larder/tmp", 0755);
     return disk->open(root, name, flags, 0644);
@@ -192,6 +197,7 @@ static void remove_leftovers(struct subvolume *sub, int root)
     struct buf names = sub->leftovers;
     sub->leftovers = (struct buf)BUF_INIT;
     (void)pthread_mutex_unlock(&sub->lock);
+
     unsigned removed = 0;
     for (size_t at = 0; at < names.len; at += strlen(names.data + at) + 1) {
         if (sub->home->disk->unlink(root, names.data + at) == 0)
@@ -199,6 +205,7 @@ static void remove_leftovers(struct subvolume *sub, int root)
         else if (errno != ENOENT)
             subvolume_remove_temp_later(sub, names.data + at);
     }
+
     if (removed > 0)
         log_event(LOG_INFO, "subvolume", "temp_files_removed=%u", removed);
     buf_free(&names);
@@ -262,6 +269,7 @@ static void evaluate(struct subvolume *sub)
         state = SUBVOLUME_READ_ONLY;
     else if (sub->full)
         state = SUBVOLUME_FULL;
+
     if (state != sub->state)
         log_event(state == SUBVOLUME_UP ? LOG_INFO : LOG_WARN, "subvolume",
                   "subvolume=\"%s\" state=%s was=%s free=%llu", sub->name,
@@ -320,6 +328,7 @@ void subvolume_report(struct subvolume *sub, struct subvolume_report *report)
         .present = sub->was_present || sub->id[0] || sub->failed || sub->refused,
         .no_attributes = sub->present && sub->no_attributes,
     };
+
     memcpy(report->id, sub->id, sizeof report->id);
     (void)pthread_mutex_unlock(&sub->lock);
     memcpy(report->name, sub->name, sizeof report->name);
@@ -419,18 +428,22 @@ bool subvolume_has_spare_space(struct subvolume *sub, uint64_t bytes)
     return spare;
 }
 
-/* Implements subvolume_admit(). With `waits`, a hung disk is not a reason to refuse. */
+/* Returns ST_OK if the disk can be used for `use` and has space for `bytes` (see
+ * subvolume_admit()). With `waits`, a hung disk is not a reason to refuse. */
 static enum status admit(struct subvolume *sub, enum subvolume_use use, uint64_t bytes, bool waits)
 {
     (void)pthread_mutex_lock(&sub->lock);
     enum subvolume_state state = waits ? sub->state : state_now(sub);
+
     /* A subvolume that never existed is not an unmounted disk. The first write creates it. */
     bool absent = state == SUBVOLUME_MISSING && !sub->id[0] && !sub->was_present && !sub->refused;
+
     /* The announced size of the object must fit without using the reserve. */
     uint64_t space = sub->free + sub->reclaimable;
     uint64_t keep = reserve_for(sub, use);
     bool fits = absent || (bytes <= space && space - bytes >= keep);
     (void)pthread_mutex_unlock(&sub->lock);
+
     if (state == SUBVOLUME_MISSING && !absent)
         return ST_UNAVAILABLE;
     if (use != SUBVOLUME_READ && state == SUBVOLUME_READ_ONLY)
@@ -452,11 +465,13 @@ enum status subvolume_claim(struct subvolume *sub, enum subvolume_use use, uint6
     (void)pthread_mutex_lock(&sub->lock);
     uint64_t claimed = sub->claimed += bytes;
     (void)pthread_mutex_unlock(&sub->lock);
+
     enum status st = admit(sub, use, claimed, true);
     if (st == ST_NO_SPACE) {
         (void)subvolume_check(sub, true);
         st = admit(sub, use, claimed, true);
     }
+
     if (st)
         subvolume_release(sub, bytes);
     return st;
@@ -494,6 +509,7 @@ static void note_error(struct subvolume *sub, const char *request, const char *d
               "request=%s subvolume=\"%s\" doing=\"%s\" path=\"%s\" error=\"%s\"%s", request,
               sub->name, doing, path, strerror(err),
               failed ? " advice=\"check the disk; it is read-only until a restart\"" : "");
+
     (void)pthread_mutex_lock(&sub->lock);
     sub->failed = sub->failed || failed;
     sub->full = sub->full || no_space;
@@ -583,6 +599,7 @@ static void note_open_failure(const struct subvolume *sub, struct check *check, 
         check->result = IDENTITY_UNKNOWN;
         return;
     }
+
     check->refused = err != ENOENT || (fstatat(sub->home->dir_fd, directory_name(sub), &info,
                                                AT_SYMLINK_NOFOLLOW) == 0 &&
                                        S_ISLNK(info.st_mode));
@@ -595,6 +612,7 @@ static void note_open_failure(const struct subvolume *sub, struct check *check, 
                   "subvolume=\"%s\" expected=%s error=\"its directory is gone\" advice=\"mount the "
                   "disk; to do without it, stop the volume and delete %s/.larder/subvolumes/%s\"",
                   sub->name, sub->id, sub->home->dir, sub->name);
+
     check->result = is_disk_error(err) ? IDENTITY_UNREADABLE : IDENTITY_MISMATCH;
 }
 
@@ -606,6 +624,7 @@ static bool refuse_if_ignores_case(const struct subvolume *sub, int fd, enum log
     if (!letter_case_is_ignored(fd) || letter_case_is_ignored(sub->home->dir_fd) ||
         owners_disk_has_objects(fd))
         return false;
+
     log_event(level, "subvolume",
               "subvolume=\"%s\" error=\"the disk is not used: " LETTER_CASE_ERROR
               "\" advice=\"" LETTER_CASE_ADVICE "\"",
@@ -635,7 +654,7 @@ static enum read_result run_read_test(struct subvolume *sub)
     return result;
 }
 
-/* Takes the disk for the one that the last check found, without reading its identity. */
+/* Assumes that the disk is the one that the last check found, without reading its identity. */
 static void keep_identity(const struct subvolume *sub, struct check *check)
 {
     check->result = IDENTITY_MATCH;
@@ -653,6 +672,7 @@ static void examine(struct subvolume *sub, struct check *check, int fd)
         check->result = IDENTITY_UNREADABLE;
         return;
     }
+
     check->first = check->directory.st_dev != sub->device || check->directory.st_ino != sub->inode;
     check->id_version = read_id_version(fd);
     bool is_unchanged = !check->first && check->id_version == sub->id_version;
@@ -685,6 +705,7 @@ static void clear_temp(struct subvolume *sub, int fd)
     DIR *dir = disk_list(fd, ".larder/tmp", 0);
     unsigned removed = 0;
     const struct dirent *entry;
+
     while (dir && (entry = readdir(dir))) {
         if (entry->d_name[0] == '.' || !strncmp(entry->d_name, own_prefix, strlen(own_prefix)))
             continue;
@@ -697,6 +718,7 @@ static void clear_temp(struct subvolume *sub, int fd)
             removed++;
         }
     }
+
     if (removed > 0)
         log_event(LOG_INFO, "subvolume", "temp_files_removed=%u", removed);
     if (dir)
@@ -710,6 +732,7 @@ static uint64_t count_quarantined(int fd, uint64_t if_unreadable)
     DIR *dir = disk_list(fd, ".larder/quarantine", 0);
     if (!dir)
         return errno == ENOENT ? 0 : if_unreadable;
+
     uint64_t count = 0;
     const struct dirent *entry;
     while ((entry = readdir(dir))) {
@@ -736,6 +759,7 @@ void subvolume_recount_quarantined(struct subvolume *sub, int root)
 static void publish_absent(struct subvolume *sub, const struct check *check)
 {
     bool unreadable = check->result == IDENTITY_UNREADABLE;
+
     (void)pthread_mutex_lock(&sub->lock);
     sub->present = sub->unreadable = false;
     sub->refused = check->refused;
@@ -744,14 +768,17 @@ static void publish_absent(struct subvolume *sub, const struct check *check)
     sub->errors += unreadable;
     sub->device = 0;
     sub->inode = 0;
+
     if (!sub->id[0])
         sub->was_present = false; /* without an identity, a removed directory is no loss */
+
     evaluate(sub);
     (void)pthread_mutex_unlock(&sub->lock);
 }
 
-/* A check that fails to notice the file system's kind must not end the protection, so only a
- * disk that has just appeared clears the flag. The caller holds check_lock. */
+/* Records whether the file system ignores case. Only a disk that has just appeared clears the flag,
+ * so that a check which fails to notice it does not end the protection. The caller holds
+ * check_lock. */
 static void note_letter_case(struct subvolume *sub, bool ignores_case, bool new_disk)
 {
     if (ignores_case && !sub->ignores_case)
@@ -790,6 +817,7 @@ static void note_inodes(struct subvolume *sub, const struct check *check)
         sub->saves_inodes = false;
         sub->sweep_position = 0;
     }
+
     if (sub->saves_inodes || !subvolume_is_short_of_inodes(check->fs.f_favail, check->fs.f_files))
         return;
     sub->saves_inodes = true;
@@ -804,6 +832,7 @@ static void publish(struct subvolume *sub, const struct check *check)
 {
     const struct statvfs *fs = &check->fs;
     atomic_store(&sub->queue, disk_queue_of(sub->home->queues, check->directory.st_dev));
+
     (void)pthread_mutex_lock(&sub->lock);
     memcpy(sub->id, check->id, sizeof sub->id);
     sub->present = sub->was_present = true;
@@ -811,6 +840,7 @@ static void publish(struct subvolume *sub, const struct check *check)
     sub->unreadable = sub->unreadable && !check->first;
     sub->device = check->directory.st_dev;
     sub->inode = check->directory.st_ino;
+
     /* f_bavail is the space available to this process; f_bfree includes the space reserved for
      * root. File systems without a fixed number of inodes report 0 in f_files. */
     sub->free = (uint64_t)fs->f_bavail * fs->f_frsize;
@@ -821,10 +851,12 @@ static void publish(struct subvolume *sub, const struct check *check)
         fs->f_files > fs->f_favail
             ? (uint64_t)(100 * (double)(fs->f_files - fs->f_favail) / (double)fs->f_files)
             : 0;
+
     sub->full = (fs->f_files > 0 && fs->f_favail == 0) || is_full(sub, sub->free);
     sub->mounted_read_only = (fs->f_flag & ST_RDONLY) != 0;
     sub->no_attributes = check->no_attributes;
     sub->quarantined = check->first ? check->quarantined : sub->quarantined;
+
     evaluate(sub);
     (void)pthread_mutex_unlock(&sub->lock);
 }
@@ -850,6 +882,7 @@ static void check_disk(struct subvolume *sub, bool rests)
     struct check check = {.result = IDENTITY_MISMATCH,
                           .rests = rests,
                           .level = sub->problem_logged ? LOG_DEBUG : LOG_ERROR};
+
     bool there = home_is_unchanged(sub->home);
     int fd =
         there ? openat(sub->home->dir_fd, directory_name(sub), O_RDONLY | O_DIRECTORY | O_CLOEXEC)
@@ -858,6 +891,7 @@ static void check_disk(struct subvolume *sub, bool rests)
         examine(sub, &check, fd);
     else if (there)
         note_open_failure(sub, &check, errno);
+
     if (check.result == IDENTITY_MATCH) {
         if (check.first) {
             subvolume_note_use(sub);
@@ -869,6 +903,7 @@ static void check_disk(struct subvolume *sub, bool rests)
             if (sub->home->sync && syncfs(fd))
                 (void)subvolume_sync_error(sub, "-", "syncfs", directory_name(sub), errno);
         }
+
         sub->id_version = check.id_version;
         disk_owner_read(&sub->owner, sub->name, fd, check.first);
         note_letter_case(sub, check.ignores_case, check.first);
@@ -880,6 +915,7 @@ static void check_disk(struct subvolume *sub, bool rests)
         check.refused = check.refused || fd >= 0;
         publish_absent(sub, &check);
     }
+
     if (fd >= 0)
         (void)close(fd);
 }
@@ -907,10 +943,12 @@ static void probe_sync(struct subvolume *sub)
     int root = subvolume_enter(sub, SUBVOLUME_DELETE, "probe", &st);
     if (root < 0)
         return;
+
     int fd = subvolume_make_temp(sub, root, name);
     int err = disk_queue_sync_one(subvolume_queue(sub), disk, fd >= 0 ? fd : root);
     if (err)
         (void)subvolume_sync_error(sub, "probe", "fsync", name, err);
+
     if (fd >= 0) {
         (void)disk->close(fd);
         if (disk->unlink(root, name))
@@ -932,13 +970,16 @@ static void update_stamp(struct subvolume *sub, int root)
     (void)pthread_mutex_unlock(&sub->lock);
     if (!starts)
         return;
+
     enum status st = write_stamp_update(&stamp, subvolume_queue(sub), root, writes);
+
     (void)pthread_mutex_lock(&sub->lock);
     bool logs = st && !sub->stamp_failed;
     sub->stamp_failed = st || (sub->stamp_failed && stamp.last == sub->stamp.last);
     sub->stamp = stamp;
     sub->stamping = false;
     (void)pthread_mutex_unlock(&sub->lock);
+
     if (logs)
         log_event(LOG_WARN, "subvolume",
                   "subvolume=\"%s\" doing=\"update .larder/stamp\" error=\"%s\" advice=\"check the "
@@ -954,14 +995,17 @@ static void write_pending(struct subvolume *sub)
     struct disk_queue *queue = subvolume_queue(sub);
     if (disk_queue_stalled_ms(queue) || subvolume_state(sub) >= SUBVOLUME_READ_ONLY)
         return;
+
     int root = openat(sub->home->dir_fd, directory_name(sub), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (root < 0)
         return;
+
     if (subvolume_is_at(sub, root)) {
         if (!subvolume_is_resting(sub) && disk_queue_stamp_begin(queue)) {
             disk_queue_test_freeze(queue, root);
             disk_queue_stamp_end(queue);
         }
+
         remove_leftovers(sub, root);
         update_stamp(sub, root);
         if (disk_queue_stamp_begin(queue)) {
@@ -981,6 +1025,7 @@ static void set_checking(struct subvolume *sub, struct disk_queue *queue, uint64
     sub->checking_since = since;
     (void)pthread_mutex_unlock(&sub->lock);
     disk_queue_set_check_start(queue, since);
+
     if (took > stuck_after_ms(sub))
         log_event(LOG_WARN, "subvolume",
                   "subvolume=\"%s\" event=hung seconds=%llu advice=\"the disk responds again; "
@@ -999,6 +1044,7 @@ static void publish_read_test(struct subvolume *sub, const struct shared_read_te
         sub->failed = true;
         sub->errors++;
     }
+
     sub->unreadable = test->failed;
     sub->tested_ms = test->began_ms;
     evaluate(sub);
@@ -1020,8 +1066,7 @@ static void test_reads(struct subvolume *sub, struct disk_queue *queue)
         enum read_result result = run_read_test(sub);
         set_checking(sub, queue, 0);
 
-        /* A test that could not be made leaves the time of the last one, so commands keep waiting.
-         */
+        /* A test that could not run keeps the time of the last one, so commands keep waiting. */
         test = (struct shared_read_test){.device = sub->device,
                                          .began_ms = result == READ_UNKNOWN ? sub->tested_ms : now,
                                          .ended_ms = loop_now_ms(),
@@ -1045,17 +1090,21 @@ bool subvolume_check(struct subvolume *sub, bool wait)
     uint64_t since = subvolume_device(sub) ? disk_queue_check_start(queue) : 0;
     if (!wait && since != 0 && loop_now_ms() - since > CHECK_SLOW_MS)
         return false;
+
     if (wait)
         (void)pthread_mutex_lock(&sub->check_lock);
     else if (pthread_mutex_trylock(&sub->check_lock))
         return false;
+
     set_checking(sub, queue, loop_now_ms());
     check_disk(sub, !wait && subvolume_is_resting(sub));
     set_checking(sub, queue, 0);
+
     queue = subvolume_queue(sub);
     if (!wait && subvolume_device(sub) && !subvolume_is_resting(sub))
         test_reads(sub, queue);
     (void)pthread_mutex_unlock(&sub->check_lock);
+
     if (!wait && subvolume_device(sub) && disk_queue_needs_probe(queue))
         probe_sync(sub);
     if (!wait)
@@ -1071,6 +1120,7 @@ static enum status ensure_identity(struct subvolume *sub, int fd, const char *re
 {
     char id[IDENTITY_SIZE + 1];
     enum status st = ST_OK;
+
     (void)pthread_mutex_lock(&sub->check_lock);
     bool has_id = sub->id[0] != '\0';
     if (!has_id) {
@@ -1083,6 +1133,7 @@ static enum status ensure_identity(struct subvolume *sub, int fd, const char *re
             st = identity_assign(fd, sub->home, sub->name, id);
         disk_queue_wait_end(queue, began);
     }
+
     if (!has_id && !st) {
         note_letter_case(sub, letter_case_is_ignored(fd), false);
         (void)pthread_mutex_lock(&sub->lock);
@@ -1091,6 +1142,7 @@ static enum status ensure_identity(struct subvolume *sub, int fd, const char *re
         log_event(LOG_INFO, "subvolume", "subvolume=\"%s\" id=%s new", sub->name, id);
     }
     (void)pthread_mutex_unlock(&sub->check_lock);
+
     if (st)
         log_event(LOG_ERROR, "subvolume",
                   "request=%s subvolume=\"%s\" doing=\"assign an identity\" error=\"%s\"", request,
@@ -1119,6 +1171,7 @@ static int open_directory(struct subvolume *sub, enum subvolume_use use, const c
     const struct disk *disk = sub->home->disk;
     const char *name = directory_name(sub);
     int fd = disk->open(sub->home->dir_fd, name, O_RDONLY | O_DIRECTORY, 0);
+
     if (fd < 0 && errno == ENOENT && use >= SUBVOLUME_WRITE) {
         *st = make_directory(sub->home, name);
         if (*st) {
@@ -1129,6 +1182,7 @@ static int open_directory(struct subvolume *sub, enum subvolume_use use, const c
         }
         fd = disk->open(sub->home->dir_fd, name, O_RDONLY | O_DIRECTORY, 0);
     }
+
     if (fd >= 0)
         return fd;
     if (errno == ENOENT || errno == ENOTDIR)
@@ -1167,6 +1221,7 @@ static enum status verify(struct subvolume *sub, int fd, enum subvolume_use use,
     bool has_id;
     if (sub->home->disk->stat(fd, &directory))
         return subvolume_error(sub, request, "stat", directory_name(sub), errno);
+
     if (!is_known(sub, &directory, &has_id)) {
         (void)subvolume_check(sub, true);
         if (!is_known(sub, &directory, &has_id))
@@ -1175,6 +1230,7 @@ static enum status verify(struct subvolume *sub, int fd, enum subvolume_use use,
         if (admitted)
             return admitted;
     }
+
     return use >= SUBVOLUME_WRITE && !has_id ? ensure_identity(sub, fd, request) : ST_OK;
 }
 
@@ -1187,6 +1243,7 @@ int subvolume_enter(struct subvolume *sub, enum subvolume_use use, const char *r
     *st = admit_again(sub, use);
     if (*st)
         return -1;
+
     int fd = open_directory(sub, use, request, st);
     if (fd >= 0) {
         *st = verify(sub, fd, use, request);
@@ -1210,7 +1267,7 @@ unsigned subvolume_marks(const struct subvolume *sub)
     return sub->marks;
 }
 
-/* The caller holds check_lock. */
+/* Adds the mark to .larder/id, unless the disk has it already. The caller holds check_lock. */
 static enum status write_mark(struct subvolume *sub, enum format_mark mark, int root,
                               const char *request)
 {
@@ -1218,12 +1275,14 @@ static enum status write_mark(struct subvolume *sub, enum format_mark mark, int 
         return ST_UNAVAILABLE;
     if (sub->marks & mark)
         return ST_OK;
+
     struct disk_queue *queue = subvolume_queue(sub);
     uint64_t began = disk_queue_wait_begin(queue);
     enum status st = identity_add_marks(root, mark);
     disk_queue_wait_end(queue, began);
     if (!st)
         sub->marks |= mark;
+
     log_event(
         st ? LOG_ERROR : LOG_INFO, "subvolume",
         "request=%s subvolume=\"%s\" doing=\"mark .larder/id, because earlier releases cannot "
@@ -1238,14 +1297,17 @@ enum status subvolume_add_mark(struct subvolume *sub, enum format_mark mark, con
     enum status st;
     if (sub->marks & mark)
         return ST_OK;
+
     int root = subvolume_enter(sub, SUBVOLUME_DELETE, request, &st);
     if (root < 0)
         return st;
+
     st = ensure_identity(sub, root, request);
     (void)pthread_mutex_lock(&sub->check_lock);
     if (!st)
         st = write_mark(sub, mark, root, request);
     (void)pthread_mutex_unlock(&sub->check_lock);
+
     (void)sub->home->disk->close(root);
     return st;
 }
@@ -1255,6 +1317,7 @@ int subvolume_open_cached(struct subvolume *sub, const char *file, int flags)
     char path[PATH_MAX];
     if (subvolume_admit(sub, SUBVOLUME_READ, 0))
         return -1;
+
     int len = snprintf(path, sizeof path, "%s/%s", directory_name(sub), file);
     return len < (int)sizeof path ? subvolume_disk(sub)->open_cached(sub->home->dir_fd, path, flags)
                                   : -1;

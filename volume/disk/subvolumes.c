@@ -77,13 +77,16 @@ static enum status open_dir(struct subvolumes *disks, char **error)
     if (mkdir(dir, 0755) && errno != EEXIST)
         return refuse(error, status_of_errno(errno), "cannot create the directory %s: %s", dir,
                       strerror(errno));
+
     disks->home.dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (disks->home.dir_fd < 0)
         return refuse(error, status_of_errno(errno), "cannot open the directory %s: %s", dir,
                       strerror(errno));
+
     enum status st = durable_mkdir(disks->home.dir_fd, ".larder");
     if (st)
         return refuse(error, st, "cannot write to %s: creating .larder: %s", dir, reason(st));
+
     disks->meta_fd = openat(disks->home.dir_fd, ".larder", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (disks->meta_fd < 0)
         return refuse(error, status_of_errno(errno), "cannot open %s/.larder: %s", dir,
@@ -111,6 +114,7 @@ static enum status take_lock(struct subvolumes *disks, char **error)
             error, ST_FOREIGN,
             "%s is a subvolume (svXX) of another volume; use its parent directory as --dir",
             disks->dir);
+
     disks->lock_fd = durable_lock(disks->meta_fd, "lock", &st);
     if (st == ST_LOCKED)
         return refuse(
@@ -120,10 +124,12 @@ static enum status take_lock(struct subvolumes *disks, char **error)
     if (st)
         return refuse(error, st, "cannot write to %s: locking .larder/lock: %s", disks->dir,
                       reason(st));
+
     st = durable_mkdir(disks->meta_fd, "subvolumes");
     if (st)
         return refuse(error, st, "cannot write to %s: creating .larder/subvolumes: %s", disks->dir,
                       reason(st));
+
     disks->home.records_fd =
         openat(disks->meta_fd, "subvolumes", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (disks->home.records_fd < 0)
@@ -143,10 +149,12 @@ static enum status load_identity(struct subvolumes *disks, char **error)
                       "%s has lost its identity: .larder/id is %s; restore that file, or delete "
                       ".larder to start as a new volume with the existing objects",
                       disks->dir, st == ST_CORRUPT ? "corrupt" : "missing");
+
     if (st == ST_NOT_FOUND && letter_case_is_ignored(disks->home.dir_fd) &&
         !owners_disk_has_objects(disks->home.dir_fd))
         return refuse(error, ST_FOREIGN,
                       "cannot use %s: " LETTER_CASE_ERROR "; " LETTER_CASE_ADVICE, disks->dir);
+
     if (st == ST_NOT_FOUND)
         st = identity_assign(disks->home.dir_fd, &disks->home, "", disks->id);
     if (st)
@@ -189,8 +197,10 @@ static bool list_records(const struct subvolumes *disks, bool recorded[PATH_SUBV
     DIR *dir = disk_list(disks->home.records_fd, ".", 0);
     if (!dir)
         return false;
+
     for (const struct dirent *entry; (errno = 0, entry = readdir(dir));)
         recorded[path_subvolume(entry->d_name, strlen(entry->d_name))] = true;
+
     int err = errno;
     (void)closedir(dir);
     errno = err;
@@ -205,9 +215,11 @@ static enum status read_records(struct subvolumes *disks, char **error)
     if (!list_records(disks, recorded))
         return refuse(error, ST_IO, "cannot list %s/.larder/subvolumes: %s", disks->dir,
                       strerror(errno));
+
     for (unsigned i = 1; i < PATH_SUBVOLUMES; i++) {
         if (!recorded[i])
             continue;
+
         char name[PATH_SUBVOLUME_NAME], id[IDENTITY_SIZE + 1];
         path_subvolume_name(i, name);
         enum status st = identity_read(disks->home.records_fd, name, id);
@@ -216,6 +228,7 @@ static enum status read_records(struct subvolumes *disks, char **error)
         if (st)
             return refuse(error, st, "cannot read %s/.larder/subvolumes/%s: %s", disks->dir, name,
                           status_text(st));
+
         if (!add(disks, i, id))
             return ST_NO_MEMORY;
     }
@@ -262,6 +275,7 @@ enum status subvolumes_open(struct subvolumes **disks, const struct subvolumes_o
     struct subvolumes *new = calloc(1, sizeof *new);
     if (!new)
         return ST_NO_MEMORY;
+
     new->home = (struct subvolume_home){
         .dir_fd = -1,
         .records_fd = -1,
@@ -273,6 +287,7 @@ enum status subvolumes_open(struct subvolumes **disks, const struct subvolumes_o
     };
     new->meta_fd = new->lock_fd = -1;
     (void)pthread_mutex_init(&new->lock, NULL);
+
     new->home.dir = new->dir = strdup(options->dir);
     enum status st = new->dir ? durable_new_identity(unique) : ST_NO_MEMORY;
     if (!st) {
@@ -281,6 +296,7 @@ enum status subvolumes_open(struct subvolumes **disks, const struct subvolumes_o
         if (st)
             add_advice(options->dir, st, error);
     }
+
     if (st)
         subvolumes_free(new);
     else
@@ -292,12 +308,15 @@ void subvolumes_free(struct subvolumes *disks)
 {
     if (!disks)
         return;
+
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++)
         subvolume_free(atomic_load(&disks->table[i]));
+
     int fds[] = {disks->home.records_fd, disks->lock_fd, disks->meta_fd, disks->home.dir_fd};
     for (size_t i = 0; i < sizeof fds / sizeof fds[0]; i++)
         if (fds[i] >= 0)
             (void)close(fds[i]);
+
     (void)pthread_mutex_destroy(&disks->lock);
     free(disks->dir);
     free(disks);
@@ -324,6 +343,7 @@ struct subvolume *subvolumes_get(struct subvolumes *disks, unsigned index)
     struct subvolume *sub = subvolumes_find(disks, index);
     if (sub || index >= PATH_SUBVOLUMES)
         return sub;
+
     (void)pthread_mutex_lock(&disks->lock);
     sub = atomic_load(&disks->table[index]);
     if (!sub)
@@ -340,6 +360,7 @@ static bool may_have_changed(struct subvolumes *disks)
     struct stat info;
     if (!disks->home.spin_up_ms || fstat(disks->home.dir_fd, &info))
         return true;
+
     uint64_t changed_ns = nanoseconds(info.st_ctim);
     if (atomic_exchange(&disks->changed_ns, changed_ns) != changed_ns)
         subvolume_note_use(top);
@@ -356,6 +377,7 @@ static void discover(struct subvolumes *disks)
                   strerror(errno));
         return;
     }
+
     const struct dirent *entry;
     while ((entry = readdir(dir))) {
         unsigned index = path_subvolume(entry->d_name, strlen(entry->d_name));
@@ -373,6 +395,7 @@ void subvolumes_check(struct subvolumes *disks)
 {
     if (subvolume_check(subvolumes_find(disks, 0), false) && may_have_changed(disks))
         discover(disks);
+
     for (unsigned i = 1; i < disks->end; i++) {
         struct subvolume *sub = subvolumes_find(disks, i);
         if (sub)

@@ -43,6 +43,7 @@ static enum status raise_stamp(struct write_stamp *stamp, struct disk_queue *que
     uint64_t now = loop_wall_ms(), value;
     uint64_t next = now > stamp->last ? now : stamp->last + 1;
     int len = snprintf(text, sizeof text, "%" PRIu64 "\n", next);
+
     stamp->tried_ms = loop_now_ms();
     uint64_t began = disk_queue_wait_begin(queue);
     enum status st = durable_write(meta, "stamp", text, (size_t)len);
@@ -53,6 +54,7 @@ static enum status raise_stamp(struct write_stamp *stamp, struct disk_queue *que
             stamp->unsynced = next;
         return st;
     }
+
     stamp->unsynced = 0;
     stamp->last = next;
     stamp->first = stamp->first ? stamp->first : next;
@@ -68,16 +70,19 @@ enum status write_stamp_update(struct write_stamp *stamp, struct disk_queue *que
     int meta = openat(root, ".larder", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (meta < 0)
         return status_of_errno(errno);
+
     enum status st = read_stamp(meta, &value);
     if (!st) {
         if (value != stamp->last && !(stamp->unsynced && value == stamp->unsynced))
             *stamp = (struct write_stamp){.found = value, .last = value};
+
         if (is_due(stamp, writes) && disk_queue_stamp_begin(queue)) {
             st = raise_stamp(stamp, queue, meta, writes);
             disk_queue_stamp_end(queue);
         }
         stamp->writes_seen = writes;
     }
+
     (void)close(meta);
     return st;
 }

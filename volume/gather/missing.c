@@ -75,12 +75,15 @@ void missing_report(struct missing *missing, const char *path)
     if (missing->call || loop_now_ms() < missing->due_ms ||
         !access_list_live_master(missing->masters, master))
         return;
+
     missing->due_ms = loop_now_ms() + INTERVAL_MS;
     missing->redirects = 0;
+
     buf_clear(&missing->body);
     json_begin(&missing->body);
     json_put_text(&missing->body, "path", path);
     json_close_object(&missing->body);
+
     url_begin(&url, master, ROUTE_DAMAGED);
     if (buf_ok(&url) && buf_ok(&missing->body))
         post(missing, buf_text(&url));
