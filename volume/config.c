@@ -109,14 +109,17 @@ static const struct option_program program = {
 static bool set_defaults(struct config *c)
 {
     long cores = sysconf(_SC_NPROCESSORS_ONLN);
+    if (cores < 1)
+        cores = 1;
+    else if (cores > MAX_THREADS)
+        cores = MAX_THREADS;
+
     *c = (struct config){
         .port = 3001,
         .listen = strdup("127.0.0.1"),
         .base_path = "",
         .sync = CONFIG_SYNC_FULL,
-        .threads = cores < 1             ? 1
-                   : cores > MAX_THREADS ? MAX_THREADS
-                                         : (unsigned)cores,
+        .threads = (unsigned)cores,
         .pool_threads = 32,
         .log_level = LOG_INFO,
         .max_connections = 4096,
@@ -155,7 +158,10 @@ static bool normalize(const char *option, char **text)
 static bool parse_zoning(struct config *c, const char *option, const char *text,
                          const char *(*parse)(struct zoning *zoning, const char *text))
 {
-    const char *problem = text ? parse(&c->zoning, text) : NULL;
+    if (!text)
+        return true;
+
+    const char *problem = parse(&c->zoning, text);
     if (problem)
         (void)fprintf(stderr, "%s: --%s: '%s' %s\n", name, option, options_redact(text), problem);
     return !problem;
@@ -203,7 +209,8 @@ static bool validate(struct config *c)
         return false;
     }
 
-    if (options_drop_if_empty(&c->socket_dir) && !secret_is_set()) {
+    bool has_socket_dir = options_drop_if_empty(&c->socket_dir);
+    if (has_socket_dir && !secret_is_set()) {
         (void)fprintf(stderr, "%s: --socket-dir requires --secret\n", name);
         return false;
     }

@@ -11,10 +11,11 @@
 
 uint64_t fence_parse(const char *header)
 {
+    /* A term is an etcd revision, which is an int64. */
     uint64_t term;
-    return decimal_parse(header, &term) && term <= INT64_MAX
-               ? term
-               : 0; /* a term is an etcd revision, which is an int64 */
+    if (!decimal_parse(header, &term) || term > INT64_MAX)
+        return 0;
+    return term;
 }
 
 bool fence_allows(const struct fence *fence, uint64_t term, uint64_t now_ms)

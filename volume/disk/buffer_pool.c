@@ -55,7 +55,9 @@ void buffer_pool_free(struct buffer_pool *pool)
  * holds the lock. */
 static void *take_cached(struct buffer_pool *pool)
 {
-    void *buffer = pool->count > 0 ? pool->cached[--pool->count] : NULL;
+    void *buffer = NULL;
+    if (pool->count > 0)
+        buffer = pool->cached[--pool->count];
     if (pool->idle > pool->count)
         pool->idle = pool->count;
     pool->used++;
@@ -95,8 +97,10 @@ void *buffer_pool_take(struct buffer_pool *pool, size_t size)
 
 void *buffer_pool_take_cached(struct buffer_pool *pool)
 {
+    void *buffer = NULL;
     (void)pthread_mutex_lock(&pool->lock);
-    void *buffer = pool->count && pool->buffer_size <= pool->available ? take_cached(pool) : NULL;
+    if (pool->count && pool->buffer_size <= pool->available)
+        buffer = take_cached(pool);
     if (buffer)
         pool->available -= pool->buffer_size;
     (void)pthread_mutex_unlock(&pool->lock);

@@ -76,7 +76,9 @@ static int cached_by_mincore(int fd, uint64_t offset, uint64_t len)
     uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE), start = offset - offset % page;
     size_t bytes = (size_t)(offset + len - start), count = (size_t)((bytes + page - 1) / page);
     uid_t user = geteuid();
-    if (count > sizeof pages || (user != 0 && (fstat(fd, &file) || file.st_uid != user)))
+    if (count > sizeof pages)
+        return -1;
+    if (user != 0 && (fstat(fd, &file) || file.st_uid != user))
         return -1;
 
     void *map = mmap(NULL, bytes, PROT_READ, MAP_SHARED, fd, (off_t)start);
@@ -129,8 +131,11 @@ static enum disk_syncfs_use real_syncfs_use(int fd)
     struct utsname name;
     struct statfs fs;
     unsigned major, minor;
-    if (uname(&name) || sscanf(name.release, "%u.%u", &major, &minor) != 2 || major < 5 ||
-        (major == 5 && minor < 17) || fstatfs(fd, &fs))
+    if (uname(&name) || sscanf(name.release, "%u.%u", &major, &minor) != 2)
+        return DISK_SYNCFS_NEVER;
+    if (major < 5 || (major == 5 && minor < 17))
+        return DISK_SYNCFS_NEVER;
+    if (fstatfs(fd, &fs))
         return DISK_SYNCFS_NEVER;
 
     if (fs.f_type == EXT4_SUPER_MAGIC)
@@ -247,8 +252,11 @@ const struct disk disk_unsynced = {
 DIR *disk_list(int dir, const char *path, int flags)
 {
     int fd = openat(dir, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC | flags);
-    DIR *list = fd < 0 ? NULL : fdopendir(fd);
-    if (!list && fd >= 0) {
+    if (fd < 0)
+        return NULL;
+
+    DIR *list = fdopendir(fd);
+    if (!list) {
         int err = errno;
         (void)close(fd);
         errno = err;

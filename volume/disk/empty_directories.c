@@ -29,7 +29,9 @@ enum {
 static void remove_below(struct subvolume *sub, int root, struct buf *path, unsigned depth)
 {
     size_t len = path->len;
-    DIR *dir = buf_ok(path) ? disk_list(root, buf_text(path), O_NOFOLLOW) : NULL;
+    if (!buf_ok(path))
+        return;
+    DIR *dir = disk_list(root, buf_text(path), O_NOFOLLOW);
     if (!dir)
         return;
 
@@ -60,8 +62,11 @@ static unsigned sweep_one(struct subvolume *sub, int root, unsigned position)
 
     /* Trying aa after the first bb skips the other 255 if aa does not exist. */
     bool tries_aa = position % FANOUT == 0 || position % FANOUT == FANOUT - 1;
-    if (tries_aa && buf_ok(&path) && parents_remove(sub, root, buf_text(&path)))
-        return (position / FANOUT + 1) * FANOUT;
+    if (tries_aa && buf_ok(&path)) {
+        bool is_gone = parents_remove(sub, root, buf_text(&path));
+        if (is_gone)
+            return (position / FANOUT + 1) * FANOUT;
+    }
     return position + 1;
 }
 
@@ -74,7 +79,9 @@ static void sweep_disk(void *arg, struct subvolume *sub)
     enum status st;
 
     if (!subvolume_saves_inodes(sub) || *position >= SWEEP_END || loop_now_ms() >= *until_ms ||
-        disk_queue_stalled_ms(queue) || !disk_queue_stamp_begin(queue))
+        disk_queue_stalled_ms(queue))
+        return;
+    if (!disk_queue_stamp_begin(queue))
         return;
 
     int root = subvolume_enter(sub, SUBVOLUME_DELETE, "sweep", &st);
@@ -86,7 +93,8 @@ static void sweep_disk(void *arg, struct subvolume *sub)
         (void)subvolume_disk(sub)->close(root);
 
         /* The position has been reset if the disk was replaced in the meantime. */
-        if (atomic_compare_exchange_strong(position, &begin, next) && next == SWEEP_END)
+        bool has_advanced = atomic_compare_exchange_strong(position, &begin, next);
+        if (has_advanced && next == SWEEP_END)
             log_event(LOG_INFO, "subvolume", "subvolume=\"%s\" event=empty-directories-removed",
                       subvolume_name(sub));
     }

@@ -98,18 +98,24 @@ static enum status write_id(int dir_fd, const char *file, const char *id)
  */
 bool identity_is_recorded(const struct subvolume_home *home, const char *name, const char *id)
 {
-    bool found = false;
     DIR *dir = disk_list(home->records_fd, ".", 0);
+    if (!dir)
+        return false;
+
+    bool found = false;
     const struct dirent *entry;
-    while (dir && !found && (entry = readdir(dir))) {
+    while (!found && (entry = readdir(dir))) {
+        bool is_record = path_subvolume(entry->d_name, strlen(entry->d_name)) != 0;
+        if (!is_record || strcmp(entry->d_name, name) == 0)
+            continue;
+
         char other[IDENTITY_SIZE + 1];
-        found =
-            path_subvolume(entry->d_name, strlen(entry->d_name)) != 0 &&
-            strcmp(entry->d_name, name) != 0 &&
-            (!id || (!identity_read(home->records_fd, entry->d_name, other) && !strcmp(other, id)));
+        if (!id)
+            found = true;
+        else if (identity_read(home->records_fd, entry->d_name, other) == ST_OK)
+            found = strcmp(other, id) == 0;
     }
-    if (dir)
-        (void)closedir(dir);
+    (void)closedir(dir);
     return found;
 }
 

@@ -44,10 +44,14 @@ static void read_ext4_file(const char *top, const char *device, const char *file
     char path[PATH_MAX];
     (void)snprintf(path, sizeof path, "%s/fs/ext4/%s/%s", top, device, file);
     int fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t len = fd < 0 ? 0 : read(fd, text, TEXT_MAX);
+    if (fd < 0) {
+        text[0] = '\0';
+        return;
+    }
+
+    ssize_t len = read(fd, text, TEXT_MAX);
     text[len > 0 && len < TEXT_MAX ? len : 0] = '\0';
-    if (fd >= 0)
-        (void)close(fd);
+    (void)close(fd);
 }
 
 /* `journal_task` is a process ID if there is a journal, and "<none>" otherwise. */
@@ -64,8 +68,9 @@ static bool ext4_has_journal(int fd)
 bool journal_exists(int fd)
 {
     struct statfs fs;
-    return fstatfs(fd, &fs) == 0 && (fs.f_type == XFS_SUPER_MAGIC ||
-                                     (fs.f_type == EXT4_SUPER_MAGIC && ext4_has_journal(fd)));
+    if (fstatfs(fd, &fs))
+        return false;
+    return fs.f_type == XFS_SUPER_MAGIC || (fs.f_type == EXT4_SUPER_MAGIC && ext4_has_journal(fd));
 }
 
 /*
@@ -105,13 +110,17 @@ struct xfs_geometry {
 static bool xfs_flushes_data(int fd)
 {
     struct xfs_geometry geometry = {0};
-    return ioctl(fd, _IOR('X', 100, struct xfs_geometry), &geometry) == 0 && geometry.log_start &&
-           !geometry.realtime_blocks;
+    if (ioctl(fd, _IOR('X', 100, struct xfs_geometry), &geometry) != 0)
+        return false;
+    return geometry.log_start && !geometry.realtime_blocks;
 }
 
 bool journal_flushes_data(int fd)
 {
     struct statfs fs;
-    return fstatfs(fd, &fs) == 0 && ((fs.f_type == XFS_SUPER_MAGIC && xfs_flushes_data(fd)) ||
-                                     (fs.f_type == EXT4_SUPER_MAGIC && ext4_flushes_data(fd)));
+    if (fstatfs(fd, &fs))
+        return false;
+    if (fs.f_type == XFS_SUPER_MAGIC)
+        return xfs_flushes_data(fd);
+    return fs.f_type == EXT4_SUPER_MAGIC && ext4_flushes_data(fd);
 }

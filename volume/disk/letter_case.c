@@ -108,9 +108,11 @@ static bool is_exact(int dir, const char *path, int if_other)
 
 static int exact_open(int dir, const char *path, int flags, mode_t mode)
 {
+    int fd = -1;
     pthread_mutex_t *lock = lock_disk(dir);
-    bool exact = lock && is_exact(dir, path, flags & O_CREAT ? EEXIST : ENOENT);
-    return unlock_disk(lock, exact ? disk_real.open(dir, path, flags, mode) : -1);
+    if (lock && is_exact(dir, path, flags & O_CREAT ? EEXIST : ENOENT))
+        fd = disk_real.open(dir, path, flags, mode);
+    return unlock_disk(lock, fd);
 }
 
 /* Always fails with EAGAIN, because comparing names lists directories, which may need the disk. */
@@ -122,32 +124,40 @@ static int exact_open_cached(int dir UNUSED, const char *path UNUSED, int flags 
 
 static int exact_rename(int from_dir, const char *from, int to_dir, const char *to)
 {
+    int result = -1;
     pthread_mutex_t *lock = lock_disk(to_dir);
-    bool exact = lock && is_exact(from_dir, from, ENOENT) && is_exact(to_dir, to, EEXIST);
-    return unlock_disk(lock, exact ? disk_real.rename(from_dir, from, to_dir, to) : -1);
+    if (lock && is_exact(from_dir, from, ENOENT) && is_exact(to_dir, to, EEXIST))
+        result = disk_real.rename(from_dir, from, to_dir, to);
+    return unlock_disk(lock, result);
 }
 
 static int exact_unlink(int dir, const char *path)
 {
+    int result = -1;
     pthread_mutex_t *lock = lock_disk(dir);
-    bool exact = lock && is_exact(dir, path, ENOENT);
-    return unlock_disk(lock, exact ? disk_real.unlink(dir, path) : -1);
+    if (lock && is_exact(dir, path, ENOENT))
+        result = disk_real.unlink(dir, path);
+    return unlock_disk(lock, result);
 }
 
 /* A name that exists only in another case gives ENOTDIR, because EEXIST would tell the caller that
  * it may use the directory. */
 static int exact_mkdir(int dir, const char *path, mode_t mode)
 {
+    int result = -1;
     pthread_mutex_t *lock = lock_disk(dir);
-    bool exact = lock && is_exact(dir, path, ENOTDIR);
-    return unlock_disk(lock, exact ? disk_real.mkdir(dir, path, mode) : -1);
+    if (lock && is_exact(dir, path, ENOTDIR))
+        result = disk_real.mkdir(dir, path, mode);
+    return unlock_disk(lock, result);
 }
 
 static int exact_stat_at(int dir, const char *path, struct stat *info)
 {
+    int result = -1;
     pthread_mutex_t *lock = lock_disk(dir);
-    bool exact = lock && is_exact(dir, path, ENOENT);
-    return unlock_disk(lock, exact ? disk_real.stat_at(dir, path, info) : -1);
+    if (lock && is_exact(dir, path, ENOENT))
+        result = disk_real.stat_at(dir, path, info);
+    return unlock_disk(lock, result);
 }
 
 struct disk letter_case_exact_calls(const struct disk *base)

@@ -122,7 +122,8 @@ static enum status set_owner(struct shard_owner **link, unsigned shard, const st
         return ST_OK;
     }
 
-    entry = entry ? entry : malloc(sizeof *entry);
+    if (!entry)
+        entry = malloc(sizeof *entry);
     if (!entry)
         return ST_NO_MEMORY;
 
@@ -190,16 +191,20 @@ static enum status write_file(int root, unsigned shard, const struct owner *owne
     owner_file(shard, name);
 
     enum status st = durable_mkdir(root, ".larder");
-    int meta = st ? -1 : openat(root, ".larder", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (st)
+        return st;
+    int meta = openat(root, ".larder", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (meta < 0)
-        return st ? st : status_of_errno(errno);
+        return status_of_errno(errno);
 
     if (owner->store[0]) {
         owner_write(owner, &text);
         buf_addc(&text, '\n');
         st = buf_ok(&text) ? durable_write(meta, name, text.data, text.len) : ST_NO_MEMORY;
-    } else if ((unlinkat(meta, name, 0) && errno != ENOENT) || fsync(meta)) {
-        st = status_of_errno(errno);
+    } else {
+        bool is_gone = unlinkat(meta, name, 0) == 0 || errno == ENOENT;
+        if (!is_gone || fsync(meta))
+            st = status_of_errno(errno);
     }
 
     (void)close(meta);
@@ -263,7 +268,8 @@ void disk_owner_save(struct disk_owner *owners, struct disk_queue *queue, int ro
         struct owner owner = entry->owner;
         bool due = now ? owner.epoch.number > entry->saved
                        : entry->needed > entry->saved && ms - entry->saved_ms >= SAVE_MS;
-        entry->saved_ms = due ? ms : entry->saved_ms;
+        if (due)
+            entry->saved_ms = ms;
         (void)pthread_mutex_unlock(&owners->lock);
         if (!due)
             continue;
@@ -349,11 +355,18 @@ bool owners_note_request(struct subvolumes *disks, unsigned subvolume, const str
     struct owner owner;
     bool active;
     struct subvolume *sub = epoch->id[0] ? subvolumes_find(disks, subvolume) : NULL;
-    if (!sub || note_request(sub, epoch))
+    if (!sub)
         return true;
+    if (note_request(sub, epoch))
+        return true;
+
     unsigned shard = owned_by(subvolumes_find(disks, 0), epoch, &owner);
-    return shard &&
-           (!owners_report(disks, subvolume, shard, &owner, &active) || note_request(sub, epoch));
+    if (!shard)
+        return false;
+    bool shard_has_owner = owners_report(disks, subvolume, shard, &owner, &active);
+    if (!shard_has_owner)
+        return true;
+    return note_request(sub, epoch);
 }
 
 static void note_on_disk(void *arg, struct subvolume *sub)
@@ -399,8 +412,8 @@ bool owners_report(struct subvolumes *disks, unsigned subvolume, unsigned shard,
         return false;
 
     (void)pthread_mutex_lock(&owners->lock);
-    const struct shard_owner *current = find_shard(owners, shard),
-                             *entry = current ? current : owners->first;
+    const struct shard_owner *current = find_shard(owners, shard);
+    const struct shard_owner *entry = current ? current : owners->first;
     if (entry) {
         *owner = entry->owner;
         *active = is_active(entry);
@@ -462,15 +475,19 @@ static bool has_objects(int root, const char *path, unsigned depth, bool inside)
     DIR *dir = disk_list(root, path, inside && !subvolume ? O_NOFOLLOW : 0);
     if (!dir && subvolume)
         return true;
+    if (!dir && errno == ENOENT)
+        return false;
     if (!dir)
-        return errno != ENOENT && (inside || depth == 0 || (errno != ENOTDIR && errno != EACCES));
+        return inside || depth == 0 || (errno != ENOTDIR && errno != EACCES);
 
     bool found = false;
     const struct dirent *entry;
-    while (!found && (errno = 0, entry = readdir(dir)))
-        found = entry->d_name[0] != '.' &&
-                has_objects(dirfd(dir), entry->d_name, depth + 1,
-                            may_hold_objects(entry->d_name, inside, subvolume));
+    while (!found && (errno = 0, entry = readdir(dir))) {
+        if (entry->d_name[0] == '.')
+            continue;
+        bool entry_is_inside = may_hold_objects(entry->d_name, inside, subvolume);
+        found = has_objects(dirfd(dir), entry->d_name, depth + 1, entry_is_inside);
+    }
     found = found || errno;
     (void)closedir(dir);
     return found;
@@ -511,8 +528,9 @@ static enum status inherit_owner(const struct owners_change *change, struct disk
 
     path_subvolume_name(change->subvolume, name);
     size_t len = strlen(owner.location);
-    if ((size_t)snprintf(owner.location + len, sizeof owner.location - len, "/%s", name) >=
-        sizeof owner.location - len)
+    size_t space = sizeof owner.location - len;
+    int added = snprintf(owner.location + len, space, "/%s", name);
+    if ((size_t)added >= space)
         return ST_INTERNAL;
 
     (void)pthread_rwlock_wrlock(&owners->changes);
@@ -734,7 +752,9 @@ static enum status claim_disk(struct disk_owner *owners, const struct owner_clai
 
     if (!st && (takeover || !next.store[0]))
         st = remove_others(owners, root, shard, takeover);
-    return st ? st : change_owner(owners, root, shard, &next, true);
+    if (st)
+        return st;
+    return change_owner(owners, root, shard, &next, true);
 }
 
 static void leave_disk(struct subvolume *sub, int root)
@@ -776,9 +796,11 @@ static int enter_disk(struct subvolume *sub, enum status *st)
     }
 
     *st = subvolume_is_at(sub, root) ? owners->read_error : ST_UNAVAILABLE;
-    if (*st)
+    if (*st) {
         leave_disk(sub, root);
-    return *st ? -1 : root;
+        return -1;
+    }
+    return root;
 }
 
 enum status owners_claim(struct subvolumes *disks, unsigned subvolume,
@@ -787,7 +809,10 @@ enum status owners_claim(struct subvolumes *disks, unsigned subvolume,
     struct subvolume *sub = subvolumes_find(disks, subvolume);
     enum status st = ST_NOT_FOUND;
     why[0] = '\0';
-    int root = sub ? enter_disk(sub, &st) : -1;
+    if (!sub)
+        return ST_NOT_FOUND;
+
+    int root = enter_disk(sub, &st);
     if (st == ST_BUSY)
         (void)snprintf(why, OWNERS_WHY, "the disk is slow or busy; try again later");
     if (root < 0)
@@ -861,15 +886,20 @@ void owners_remove_departed(struct subvolumes *disks, owners_has_left *has_left,
             continue;
 
         struct disk_owner *owners = subvolume_owner(sub);
-        int root = find_departed(owners, has_left, arg, &next) ? enter_disk(sub, &st) : -1;
+        if (!find_departed(owners, has_left, arg, &next))
+            continue;
+        int root = enter_disk(sub, &st);
         if (root < 0)
             continue;
 
         unsigned shard;
-        while ((shard = find_departed(owners, has_left, arg, &next)) &&
-               !change_owner(owners, root, shard, &next, true))
+        while ((shard = find_departed(owners, has_left, arg, &next))) {
+            st = change_owner(owners, root, shard, &next, true);
+            if (st)
+                break;
             log_event(LOG_INFO, "owner", "subvolume=\"%s\" shard=%u event=has-left",
                       subvolume_name(sub), shard);
+        }
         leave_disk(sub, root);
     }
 }

@@ -239,7 +239,9 @@ static int create_from(struct parents *p, size_t from)
 static enum status create_all(struct parents *p)
 {
     const char *slash = memrchr(p->path, '/', p->len);
-    int err = slash ? create_from(p, (size_t)(slash + 1 - p->path)) : ENOENT;
+    int err = ENOENT;
+    if (slash)
+        err = create_from(p, (size_t)(slash + 1 - p->path));
     if (err == ENOENT)
         err = create_from(p, 0);
     return err ? open_failed(p, "mkdir", err) : ST_OK;
@@ -349,9 +351,14 @@ static bool remove_directory(const struct parents *p)
 bool parents_remove(struct subvolume *sub, int root, const char *path)
 {
     struct parents p = {.sub = sub, .root = root, .path = path, .len = strlen(path)};
-    if (!is_in_tree(path) || !join_removers(&p))
+    if (!is_in_tree(path))
         return false;
-    bool is_gone = !subvolume_failed(sub) && remove_directory(&p);
+    if (!join_removers(&p))
+        return false;
+
+    bool is_gone = false;
+    if (!subvolume_failed(sub))
+        is_gone = remove_directory(&p);
     leave_removers(&p);
     return is_gone;
 }

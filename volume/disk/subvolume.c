@@ -285,8 +285,8 @@ static enum subvolume_state state_now(struct subvolume *sub)
     uint64_t since = sub->checking_since;
     if (since == 0 && sub->device != 0)
         since = disk_queue_check_start(subvolume_queue(sub));
-    return since != 0 && loop_now_ms() - since > stuck_after_ms(sub) ? SUBVOLUME_MISSING
-                                                                     : sub->state;
+    bool is_hung = since != 0 && loop_now_ms() - since > stuck_after_ms(sub);
+    return is_hung ? SUBVOLUME_MISSING : sub->state;
 }
 
 enum subvolume_state subvolume_state(struct subvolume *sub)
@@ -463,7 +463,8 @@ enum status subvolume_admit(struct subvolume *sub, enum subvolume_use use, uint6
 enum status subvolume_claim(struct subvolume *sub, enum subvolume_use use, uint64_t bytes)
 {
     (void)pthread_mutex_lock(&sub->lock);
-    uint64_t claimed = sub->claimed += bytes;
+    sub->claimed += bytes;
+    uint64_t claimed = sub->claimed;
     (void)pthread_mutex_unlock(&sub->lock);
 
     enum status st = admit(sub, use, claimed, true);
@@ -600,9 +601,10 @@ static void note_open_failure(const struct subvolume *sub, struct check *check, 
         return;
     }
 
-    check->refused = err != ENOENT || (fstatat(sub->home->dir_fd, directory_name(sub), &info,
-                                               AT_SYMLINK_NOFOLLOW) == 0 &&
-                                       S_ISLNK(info.st_mode));
+    bool is_link = err == ENOENT &&
+                   !fstatat(sub->home->dir_fd, directory_name(sub), &info, AT_SYMLINK_NOFOLLOW) &&
+                   S_ISLNK(info.st_mode);
+    check->refused = err != ENOENT || is_link;
     if (check->refused)
         log_event(check->level, "subvolume",
                   "subvolume=\"%s\" doing=\"open its directory\" error=\"%s\" advice=\"%s\"",
@@ -691,8 +693,8 @@ static void examine(struct subvolume *sub, struct check *check, int fd)
     }
 
     check->ignores_case = letter_case_is_ignored(fd);
-    if (check->ignores_case && check->result == IDENTITY_MATCH && !check->id[0] &&
-        refuse_if_ignores_case(sub, fd, check->level))
+    bool has_no_identity = check->result == IDENTITY_MATCH && !check->id[0];
+    if (check->ignores_case && has_no_identity && refuse_if_ignores_case(sub, fd, check->level))
         check->result = IDENTITY_MISMATCH;
 }
 
@@ -737,8 +739,9 @@ static uint64_t count_quarantined(int fd, uint64_t if_unreadable)
     const struct dirent *entry;
     while ((entry = readdir(dir))) {
         const char *end = strrchr(entry->d_name, '.');
-        count += entry->d_name[0] != '.' &&
-                 !(end && (!strcmp(end, ".untold") || !strcmp(end, ".reason")));
+        bool is_note = end && (!strcmp(end, ".untold") || !strcmp(end, ".reason"));
+        if (entry->d_name[0] != '.' && !is_note)
+            count++;
     }
     (void)closedir(dir);
     return count;
@@ -855,7 +858,8 @@ static void publish(struct subvolume *sub, const struct check *check)
     sub->full = (fs->f_files > 0 && fs->f_favail == 0) || is_full(sub, sub->free);
     sub->mounted_read_only = (fs->f_flag & ST_RDONLY) != 0;
     sub->no_attributes = check->no_attributes;
-    sub->quarantined = check->first ? check->quarantined : sub->quarantined;
+    if (check->first)
+        sub->quarantined = check->quarantined;
 
     evaluate(sub);
     (void)pthread_mutex_unlock(&sub->lock);
@@ -883,14 +887,14 @@ static void check_disk(struct subvolume *sub, bool rests)
                           .rests = rests,
                           .level = sub->problem_logged ? LOG_DEBUG : LOG_ERROR};
 
-    bool there = home_is_unchanged(sub->home);
-    int fd =
-        there ? openat(sub->home->dir_fd, directory_name(sub), O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-              : -1;
-    if (fd >= 0)
-        examine(sub, &check, fd);
-    else if (there)
-        note_open_failure(sub, &check, errno);
+    int fd = -1;
+    if (home_is_unchanged(sub->home)) {
+        fd = openat(sub->home->dir_fd, directory_name(sub), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        if (fd >= 0)
+            examine(sub, &check, fd);
+        else
+            note_open_failure(sub, &check, errno);
+    }
 
     if (check.result == IDENTITY_MATCH) {
         if (check.first) {
@@ -974,13 +978,13 @@ static void update_stamp(struct subvolume *sub, int root)
     enum status st = write_stamp_update(&stamp, subvolume_queue(sub), root, writes);
 
     (void)pthread_mutex_lock(&sub->lock);
-    bool logs = st && !sub->stamp_failed;
+    bool is_new_failure = st && !sub->stamp_failed;
     sub->stamp_failed = st || (sub->stamp_failed && stamp.last == sub->stamp.last);
     sub->stamp = stamp;
     sub->stamping = false;
     (void)pthread_mutex_unlock(&sub->lock);
 
-    if (logs)
+    if (is_new_failure)
         log_event(LOG_WARN, "subvolume",
                   "subvolume=\"%s\" doing=\"update .larder/stamp\" error=\"%s\" advice=\"check the "
                   "disk; until this succeeds, the master may not notice a rollback of the disk\"",
@@ -1231,7 +1235,9 @@ static enum status verify(struct subvolume *sub, int fd, enum subvolume_use use,
             return admitted;
     }
 
-    return use >= SUBVOLUME_WRITE && !has_id ? ensure_identity(sub, fd, request) : ST_OK;
+    if (use >= SUBVOLUME_WRITE && !has_id)
+        return ensure_identity(sub, fd, request);
+    return ST_OK;
 }
 
 /* The directory is opened before it is verified. A descriptor keeps referring to the same
@@ -1319,6 +1325,7 @@ int subvolume_open_cached(struct subvolume *sub, const char *file, int flags)
         return -1;
 
     int len = snprintf(path, sizeof path, "%s/%s", directory_name(sub), file);
-    return len < (int)sizeof path ? subvolume_disk(sub)->open_cached(sub->home->dir_fd, path, flags)
-                                  : -1;
+    if (len >= (int)sizeof path)
+        return -1;
+    return subvolume_disk(sub)->open_cached(sub->home->dir_fd, path, flags);
 }

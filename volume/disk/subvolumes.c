@@ -393,7 +393,8 @@ static void discover(struct subvolumes *disks)
  * get stuck on DIR. */
 void subvolumes_check(struct subvolumes *disks)
 {
-    if (subvolume_check(subvolumes_find(disks, 0), false) && may_have_changed(disks))
+    bool is_checked = subvolume_check(subvolumes_find(disks, 0), false);
+    if (is_checked && may_have_changed(disks))
         discover(disks);
 
     for (unsigned i = 1; i < disks->end; i++) {

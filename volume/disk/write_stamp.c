@@ -57,7 +57,8 @@ static enum status raise_stamp(struct write_stamp *stamp, struct disk_queue *que
 
     stamp->unsynced = 0;
     stamp->last = next;
-    stamp->first = stamp->first ? stamp->first : next;
+    if (!stamp->first)
+        stamp->first = next;
     stamp->writes_covered = writes;
     return ST_OK;
 }
@@ -73,7 +74,8 @@ enum status write_stamp_update(struct write_stamp *stamp, struct disk_queue *que
 
     enum status st = read_stamp(meta, &value);
     if (!st) {
-        if (value != stamp->last && !(stamp->unsynced && value == stamp->unsynced))
+        bool is_expected = value == stamp->last || (stamp->unsynced && value == stamp->unsynced);
+        if (!is_expected)
             *stamp = (struct write_stamp){.found = value, .last = value};
 
         if (is_due(stamp, writes) && disk_queue_stamp_begin(queue)) {

@@ -64,7 +64,12 @@ static void posted(void *arg, struct http_call *call, enum status st)
     struct missing *missing = arg;
     const char *location = st ? NULL : http_call_header(call, "Location");
     missing->call = NULL;
-    if (location && master_request_may_follow(http_call_status(call), missing->redirects++))
+    if (!location)
+        return;
+
+    bool may_follow = master_request_may_follow(http_call_status(call), missing->redirects);
+    missing->redirects++;
+    if (may_follow)
         post(missing, location);
 }
 
