@@ -35,6 +35,7 @@ static void raise_limits(const struct config *config)
     struct rlimit files;
     if (getrlimit(RLIMIT_NOFILE, &files))
         return;
+
     files.rlim_cur = files.rlim_max;
     rlim_t wanted = (rlim_t)config->max_connections * 3 + (rlim_t)config->pool_threads * 4 + 64;
     if (setrlimit(RLIMIT_NOFILE, &files) || files.rlim_max < wanted)
@@ -51,6 +52,7 @@ static void prepare_signals(sigset_t *wanted)
 {
     (void)signal(SIGPIPE, SIG_IGN);
     (void)signal(SIGXFSZ, SIG_IGN);
+
     (void)sigemptyset(wanted);
     (void)sigaddset(wanted, SIGTERM);
     (void)sigaddset(wanted, SIGINT);
@@ -93,20 +95,24 @@ static int run(const struct config *config, const sigset_t *wanted)
     http_local_use_directory(config->socket_dir);
     if (server_start(&server, config, disk))
         return EXIT_FAILED;
+
     notify_manager("READY=1");
     int number = wait_for_stop(config, wanted);
     notify_manager("STOPPING=1");
     log_event(LOG_INFO, "volume", "signal=%d doing=\"finish the requests in progress\"", number);
+
     /* A second SIGTERM or SIGINT ends the process immediately. */
     (void)signal(SIGHUP, SIG_IGN);
     (void)signal(SIGTERM, SIG_DFL);
     (void)signal(SIGINT, SIG_DFL);
     (void)pthread_sigmask(SIG_UNBLOCK, wanted, NULL);
+
     unsigned drain_ms = DRAIN_MS + wake_hours_spin_up_ms(config->wake_hours);
     if (server_stop(server, drain_ms)) {
         server_free(server);
         return 0;
     }
+
     log_event(LOG_WARN, "volume", "error=\"requests were still in progress after %u s\"",
               drain_ms / 1000);
     log_finish();
@@ -120,12 +126,14 @@ int main(int argc, char **argv)
     enum options_result result = config_parse(&config, argc, argv);
     if (result != OPTIONS_OK)
         return result == OPTIONS_EXIT ? 0 : EXIT_USAGE;
+
     log_set_level((enum log_level)config.log_level);
     /* Keep object files readable for other servers, such as nginx. */
     (void)umask(022);
     prepare_signals(&wanted);
     log_start();
     raise_limits(&config);
+
     int code = run(&config, &wanted);
     config_free(&config);
     return code;

@@ -22,6 +22,7 @@ struct peers *peers_new(int meta_fd)
     if (!peers)
         return NULL;
     *peers = (struct peers){.lock = PTHREAD_MUTEX_INITIALIZER};
+
     if (!durable_read(meta_fd, PEERS_FILE, &list) && peers_set(peers, &list)) {
         peers_free(peers);
         peers = NULL;
@@ -51,6 +52,7 @@ enum status peers_set(struct peers *peers, const struct buf *list)
         buf_free(&addresses);
         return ST_NO_MEMORY;
     }
+
     (void)pthread_mutex_lock(&peers->lock);
     buf_free(&peers->addresses);
     peers->addresses = addresses;
@@ -58,10 +60,12 @@ enum status peers_set(struct peers *peers, const struct buf *list)
     return ST_OK;
 }
 
+/* Returns true if `location` is the volume at `address`, or one of its subvolumes. */
 static bool is_at(const char *location, const char *address, size_t len)
 {
     if (!len || strncmp(location, address, len) != 0)
         return false;
+
     const char *rest = location + len;
     return !rest[0] || (rest[0] == '/' && path_subvolume(rest + 1, strlen(rest + 1)));
 }

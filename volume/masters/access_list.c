@@ -82,12 +82,14 @@ static bool peer_address(const char *peer, char address[ADDRESS_SIZE])
         peer++;
         len -= 2;
     }
+
     static const char mapped[] = "::ffff:"; /* prefix of IPv4 peers on an IPv6 socket */
     if (len > sizeof mapped && !strncmp(peer, mapped, sizeof mapped - 1) &&
         memchr(peer, '.', len)) {
         peer += sizeof mapped - 1;
         len -= sizeof mapped - 1;
     }
+
     if (len == 0 || len >= ADDRESS_SIZE)
         return false;
     memcpy(address, peer, len);
@@ -191,6 +193,7 @@ static void resolve(struct access_list *masters, size_t index)
     if (address_parse(&master, name, strlen(name), ADDRESS_PATH) ||
         getaddrinfo(master.host, NULL, &hints, &list))
         return;
+
     for (const struct addrinfo *at = list; at; at = at->ai_next) {
         if (getnameinfo(at->ai_addr, at->ai_addrlen, address, sizeof address, NULL, 0,
                         NI_NUMERICHOST))
@@ -229,8 +232,10 @@ static void resolve_all(struct access_list *masters)
     (void)pthread_mutex_unlock(&masters->lock);
     if (!due)
         return;
+
     for (size_t i = 0; i < access_list_count(masters); i++)
         resolve(masters, i);
+
     (void)pthread_mutex_lock(&masters->lock);
     masters->resolving = false;
     masters->resolved_ms = loop_now_ms();
@@ -242,6 +247,7 @@ bool access_list_contains(struct access_list *masters, const char *peer)
     char address[ADDRESS_SIZE];
     if (!peer_address(peer, address))
         return false;
+
     (void)pthread_mutex_lock(&masters->lock);
     bool known = is_known(masters, address);
     (void)pthread_mutex_unlock(&masters->lock);
@@ -305,12 +311,14 @@ void access_list_note_check(struct access_list *masters, const char *peer, const
     masters->checked_ms = now;
     if (!peer_address(peer, address) || !is_safe_address(advertised))
         return;
+
     (void)pthread_mutex_lock(&masters->lock);
     for (size_t i = 0; i < masters->list->count; i++)
         if (matches_listed(masters, i, address, advertised)) {
             masters->seen_ms[i] = now;
             listed = true;
         }
+
     const char *shard = match_shard_master(masters, address, advertised);
     if (shard && !listed) {
         (void)snprintf(masters->unlisted, sizeof masters->unlisted, "%s", shard);
@@ -335,16 +343,19 @@ bool access_list_live_master(struct access_list *masters, char address[ACCESS_LI
 {
     const struct option_list *list = masters->list;
     const char *found = NULL;
+
     (void)pthread_mutex_lock(&masters->lock);
     /* The clock is read under the lock, so that no master can have been seen after `now`. */
     uint64_t now = loop_now_ms();
     for (size_t i = 0; i < list->count && !found; i++)
         if (masters->seen_ms[i] && now - masters->seen_ms[i] < ALIVE_MS)
             found = list->items[i];
+
     if (!found && masters->unlisted[0] && (!list->count || now - masters->unlisted_ms < ALIVE_MS))
         found = masters->unlisted;
     if (!found && list->count)
         found = list->items[0];
+
     (void)snprintf(address, ACCESS_LIST_ADDRESS, "%s", found ? found : "");
     (void)pthread_mutex_unlock(&masters->lock);
     return found;
@@ -387,6 +398,7 @@ void access_list_trust_first(struct access_list *masters, const char *peer)
     if (!peer_address(peer, address) || access_list_resolve_peer(masters, peer) ||
         access_list_count(masters))
         return;
+
     (void)pthread_mutex_lock(&masters->save_lock);
     if (!atomic_load(&masters->saved))
         save_first_master(masters, address);
@@ -405,6 +417,7 @@ static enum status parse_shards(struct access_list *masters, const char *text)
     struct shard_master *shards = calloc(max, sizeof *shards);
     if (!shards)
         return ST_NO_MEMORY;
+
     (void)pthread_mutex_lock(&masters->lock);
     for (size_t len; *text && count < max; text += len + (text[len] == ',')) {
         struct shard_master *master = &shards[count];
@@ -415,6 +428,7 @@ static enum status parse_shards(struct access_list *masters, const char *text)
             *master = *before;
         count += is_safe_address(master->name);
     }
+
     free(masters->shards);
     masters->shards = shards;
     masters->shard_count = count;
@@ -453,10 +467,12 @@ struct access_list *access_list_new(const struct option_list *list, int dir_fd)
         calloc(1, sizeof *masters + list->count * sizeof masters->seen_ms[0]);
     if (!masters)
         return NULL;
+
     (void)pthread_mutex_init(&masters->lock, NULL);
     (void)pthread_mutex_init(&masters->save_lock, NULL);
     masters->list = list;
     masters->dir_fd = dir_fd;
+
     if (!list->count)
         load_first_master(masters);
     read_shards(masters);
@@ -477,8 +493,8 @@ void access_list_free(struct access_list *masters)
 
 /* --- Refused peers --- */
 
-/* Returns true the first time that an address is refused, for up to REFUSED_MAX addresses. This
- * keeps repeated requests or forged addresses from flooding the log. */
+/* Remembers that an address was refused. Returns true the first time, for up to REFUSED_MAX
+ * addresses. This keeps repeated requests or forged addresses from flooding the log. */
 static bool should_log(struct access_list *masters, const char *address)
 {
     bool first = true;
@@ -499,6 +515,7 @@ void access_list_refuse(struct access_list *masters, const char *peer,
     char address[ADDRESS_SIZE];
     if (!peer_address(peer, address))
         (void)snprintf(address, sizeof address, "%.60s", peer);
+
     if (masters->list->count)
         (void)snprintf(advice, ACCESS_LIST_ADVICE,
                        "this volume copies replicas only for its masters, and %s matches no entry "
@@ -516,6 +533,7 @@ void access_list_refuse(struct access_list *masters, const char *peer,
                        "this volume has no --master and is not part of a store yet, so it does not "
                        "copy replicas for %s; set --master, or run 'larder add-volume'",
                        address);
+
     if (should_log(masters, address))
         log_event(LOG_WARN, "pull", "peer=%s error=\"refused\" advice=\"%s\"", address, advice);
 }

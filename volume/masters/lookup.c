@@ -60,6 +60,7 @@ struct lookups *lookups_new(struct access_list *masters)
     struct lookups *lookups = calloc(1, sizeof *lookups);
     if (!lookups)
         return NULL;
+
     (void)pthread_mutex_init(&lookups->lock, NULL);
     lookups->masters = masters;
     lookups->pool = pool_new(THREADS, THREADS);
@@ -73,6 +74,7 @@ void lookups_free(struct lookups *lookups)
 {
     if (!lookups)
         return;
+
     pool_free(lookups->pool);
     while (lookups->idle_count)
         http_fetcher_free(lookups->idle[--lookups->idle_count]);
@@ -112,6 +114,7 @@ bool lookup_is_needed(struct lookups *lookups, const struct lookup *lookup)
     if (store_content_hash(attributes)[0] || attributes->malformed ||
         is_skipped(lookups, hash_file(lookup->object), &status))
         return false;
+
     subvolume_report(subvolumes_find(lookup->op->disks, lookup->op->subvolume), &disk);
     return !disk.no_attributes || label_is_fragment(path_label(lookup->op->file));
 }
@@ -150,12 +153,14 @@ static int send_to(const struct master_request *request, const struct http_call_
 {
     struct lookups *lookups = request->arg;
     const char *url = spec->url;
-    /* ignore the query, which holds a redirect's short-lived signature */
+
+    /* Ignore the query, which holds a redirect's short-lived signature. */
     size_t len = strcspn(url, "?");
     uint64_t hash = hash_bytes(0, url, len), began = loop_now_ms();
     int status;
     if (is_skipped(lookups, hash, &status))
         return status;
+
     status = http_fetch(request->fetcher, spec) ? 0 : http_fetch_status(request->fetcher);
     bool hangs = !status && master_request_hung(request, began);
     if (hangs || status == 401 || status == 403 || status == 404) {
@@ -196,6 +201,7 @@ static bool restore_headers(struct store_object *object, const char *text)
 {
     SCOPED_BUF copy = BUF_INIT, kept = BUF_INIT;
     buf_adds(&copy, text);
+
     char *at = buf_ok(&copy) ? copy.data : NULL;
     for (const char *name, *line; at && stored_headers_next(&at, &name, &line);) {
         if (strcmp(name, "Content-Type") != 0)
@@ -203,12 +209,14 @@ static bool restore_headers(struct store_object *object, const char *text)
         else if (!object->attributes.type[0] && store_is_header_value(line))
             (void)snprintf(object->attributes.type, sizeof object->attributes.type, "%s", line);
     }
+
     if (!object->headers[0])
         (void)snprintf(object->headers, sizeof object->headers, "%s", buf_text(&kept));
     object->attributes.has_headers = object->headers[0];
     return buf_ok(&copy) && buf_ok(&kept);
 }
 
+/* The response has the MD5 on its first line, which may be followed by the object's metadata. */
 static void parse_response(struct lookup *lookup, const char *text, uint64_t generation)
 {
     char line[MD5_HEX + 1] = "", md5[MD5_HEX + 1];
@@ -218,6 +226,7 @@ static void parse_response(struct lookup *lookup, const char *text, uint64_t gen
     memcpy(line, text, MD5_HEX);
     if (md5_parse(line, md5))
         return;
+
     if (meta_decode(&meta, text + MD5_HEX + 1, generation, md5)) {
         if (!restore_headers(lookup->object, meta.headers))
             return;
@@ -225,6 +234,7 @@ static void parse_response(struct lookup *lookup, const char *text, uint64_t gen
         lookup->has_size = true;
         lookup->other_size = meta.stored_size != lookup->object->size;
     }
+
     memcpy(lookup->object->attributes.md5, md5, sizeof md5);
     lookup->found = true;
 }
@@ -236,6 +246,7 @@ static bool take_manifest(struct lookup *lookup, const char *text, struct label 
     struct manifest manifest;
     if (!text || !manifest_parse(text, strlen(text), &manifest))
         return false;
+
     (void)snprintf(lookup->object->attributes.manifest, MANIFEST_TEXT, "%s", text);
     lookup->has_size = true;
     lookup->other_size = label_file_size(label, manifest.size) != lookup->object->size;
@@ -251,13 +262,16 @@ void lookup_run(struct lookups *lookups, struct lookup *lookup)
     enum naming naming;
     struct label label;
     size_t len;
+
     if (name_parse(op->file, strlen(op->file), &key, &generation, &naming, &label))
         return;
+
     json_begin(&body);
     json_put_text(&body, "id", subvolumes_id(op->disks));
     master_request_add_replica(&body, op->subvolume, op->file);
     json_close_object(&body);
     json_break(&body);
+
     struct http_fetcher *fetcher = take_fetcher(lookups);
     int status = fetcher && buf_ok(&body) ? send_request(lookups, fetcher, &body) : 0;
     if (status == 200 &&
@@ -266,6 +280,7 @@ void lookup_run(struct lookups *lookups, struct lookup *lookup)
         parse_response(lookup, http_fetch_body(fetcher, &len), generation);
     else if (status == 204)
         skip(lookups, hash_file(lookup->object), SKIP_FILE_MS, status);
+
     if (!lookup->found)
         lookup->object->attributes.manifest[0] = '\0';
     if (lookup->found && http_fetch_header(fetcher, HEADER_UNLINKED))

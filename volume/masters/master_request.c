@@ -44,6 +44,7 @@ int master_request_send(const struct master_request *request, const char *master
     SCOPED_BUF url = BUF_INIT;
     url_begin(&url, master, request->path);
     int status = send_to(request, &url);
+
     for (unsigned followed = 0; master_request_may_follow(status, followed); followed++) {
         const char *location = http_fetch_header(request->fetcher, "Location");
         if (!location)

@@ -95,6 +95,7 @@ static bool choose_shard(struct registration *reg)
             return false;
     if (shards == 0)
         return false;
+
     registrar->shard = (registrar->shard + !reg->registered) % shards;
     access_list_master(registrar->masters, listed + registrar->shard, reg->master);
     return true;
@@ -105,6 +106,7 @@ static void registration_due(void *arg)
 {
     struct registration *reg = arg;
     bool for_shards = reg == &reg->registrar->list[reg->registrar->count - 1];
+
     if (reg->registered && !reg->redirect && loop_now_ms() < reg->registered_ms + RENEW_MS &&
         !checks_stopped(reg)) {
         loop_timer_set(reg->timer, beat_delay_ms(POLL_MS));
@@ -114,6 +116,7 @@ static void registration_due(void *arg)
         loop_timer_set(reg->timer, RETRY_MIN_MS);
         return;
     }
+
     SCOPED_BUF url = BUF_INIT;
     if (reg->redirect)
         buf_adds(&url, reg->redirect);
@@ -131,6 +134,7 @@ static void registration_due(void *arg)
         .arg = reg,
         .timeout_ms = TIMEOUT_MS,
     };
+
     reg->call = buf_ok(&url) ? http_call_start(reg->registrar->client, &spec) : NULL;
     free(reg->redirect);
     reg->redirect = NULL;
@@ -148,6 +152,7 @@ static void explain(char *text, size_t size, struct http_call *call, enum status
         (void)snprintf(text, size, "%s", http_call_why(call));
         return;
     }
+
     size_t len = 0;
     const char *body = st ? "" : http_call_body(call, &len);
     (void)snprintf(text, size, "%s%.*s",
@@ -168,10 +173,12 @@ static bool is_harmless(const struct registration *reg, int status)
     if (status == 0 && reg->registered_ms &&
         loop_now_ms() - reg->failing_ms < reg->registrar->spin_up_ms)
         return true;
+
     size_t listed = reg->registrar->count - 1;
     bool has_other = false;
     for (size_t i = 0; i < listed; i++)
         has_other |= &reg->registrar->list[i] != reg && reg->registrar->list[i].registered;
+
     return listed > 1 && (status == 0 || status == 503) &&
            (has_other || loop_now_ms() - reg->failing_ms < ELECTION_MS);
 }
@@ -183,26 +190,31 @@ static void registration_done(void *arg, struct http_call *call, enum status st)
     bool may_follow = master_request_may_follow(status, reg->redirects);
     const char *location = may_follow ? http_call_header(call, "Location") : NULL;
     reg->call = NULL;
+
     if (location && (reg->redirect = strdup(location))) {
         reg->redirects++;
         loop_timer_set(reg->timer, 0);
         return;
     }
     reg->redirects = 0;
+
     if (st == ST_UNAVAILABLE && !reg->registered &&
         loop_now_ms() < reg->registrar->started_ms + STARTUP_MS) {
         loop_timer_set(reg->timer, POLL_MS);
         return;
     }
+
     bool registered = status == 200;
     if (registered && !reg->registered)
         log_event(LOG_INFO, "register", "master=%s base=%s result=registered", reg->master,
                   reg->registrar->base);
+
     char why[sizeof reg->why] = "";
     if (registered || !reg->failing_ms)
         reg->failing_ms = registered ? 0 : loop_now_ms();
     if (!registered && !is_harmless(reg, status))
         explain(why, sizeof why, call, st);
+
     /* Log a failure only if its reason has changed. */
     if (*why && strcmp(why, reg->why) != 0) {
         log_event(LOG_WARN, "register",
@@ -211,6 +223,7 @@ static void registration_done(void *arg, struct http_call *call, enum status st)
                   status / 100 == 4 ? "" /* The master's response says what to do. */
                                     : "; check that the master is up and can reach this address");
     }
+
     memcpy(reg->why, why, sizeof why);
     reg->registered = registered;
     if (registered) {
@@ -245,12 +258,14 @@ struct registrar *registrar_new(struct loop *loop, const struct config *config,
     struct registrar *new = calloc(1, sizeof *new + (count + 1) * sizeof new->list[0]);
     if (!new)
         return NULL;
+
     (void)snprintf(new->header, sizeof new->header, HEADER_IDENTITY ": %s", id);
     new->masters = masters;
     new->spin_up_ms = wake_hours_spin_up_ms(config->wake_hours);
     new->started_ms = loop_now_ms();
     new->base = config_base(config, port);
     new->client = http_client_new(loop, 1);
+
     bool ok = new->base != NULL &&new->client != NULL;
     for (size_t i = 0; i <= count && ok; i++)
         ok = add_master(new, loop, i < count ? config->masters.items[i] : "");
@@ -266,6 +281,7 @@ void registrar_free(struct registrar *registrar)
 {
     if (!registrar)
         return;
+
     for (size_t i = 0; i < registrar->count; i++) {
         struct registration *reg = &registrar->list[i];
         if (reg->call)
@@ -273,6 +289,7 @@ void registrar_free(struct registrar *registrar)
         loop_timer_free(reg->timer);
         free(reg->redirect);
     }
+
     http_client_free(registrar->client);
     free(registrar->base);
     free(registrar);

@@ -42,10 +42,12 @@ struct shard_list *shard_list_new(struct subvolumes *disks, struct access_list *
     struct shard_list *shards = calloc(1, sizeof *shards);
     if (!shards)
         return NULL;
+
     shards->disks = disks;
     shards->masters = masters;
     (void)pthread_mutex_init(&shards->writing, NULL);
     (void)pthread_mutex_init(&shards->lock, NULL);
+
     enum status st = durable_read(subvolumes_meta_fd(disks), OWNER_LIST_FILE, &shards->text);
     if (!st && !owner_parse_list(&shards->list, buf_text(&shards->text)))
         st = ST_CORRUPT;
@@ -61,6 +63,7 @@ void shard_list_free(struct shard_list *shards)
 {
     if (!shards)
         return;
+
     (void)pthread_mutex_destroy(&shards->lock);
     (void)pthread_mutex_destroy(&shards->writing);
     buf_free(&shards->text);
@@ -104,6 +107,7 @@ bool shard_list_admits(struct shard_list *shards, const struct owner_claim *clai
                    (claim->shard ? owner_has_left(list, claim->shard)
                                  : list->count > 1 || owner_has_left(list, 1));
     (void)pthread_mutex_unlock(&shards->lock);
+
     if (refused)
         (void)snprintf(why, OWNERS_WHY, "%s",
                        claim->shard ? "this shard has left the store"
@@ -121,17 +125,20 @@ static enum status replace(struct shard_list *shards, const struct owner_list *l
     struct buf text = BUF_INIT, masters = BUF_INIT;
     int meta = subvolumes_meta_fd(shards->disks);
     enum status st = ST_OK;
+
     owner_write_list(list, &text);
     buf_addc(&text, '\n');
     for (size_t i = 0; list->number && i < list->count; i++)
         if (list->shards[i].masters_len)
             buf_addf(&masters, "%.*s,", (int)list->shards[i].masters_len, list->shards[i].masters);
+
     if (!buf_ok(&text) || !buf_ok(&masters))
         st = ST_NO_MEMORY;
     else if (!list->count)
         st = unlinkat(meta, OWNER_LIST_FILE, 0) && errno != ENOENT ? status_of_errno(errno) : ST_OK;
     else if (strcmp(buf_text(&text), buf_text(&shards->text)) != 0)
         st = durable_write(meta, OWNER_LIST_FILE, text.data, text.len);
+
     if (!st || st == ST_NO_SPACE) {
         struct buf before = shards->text;
         (void)pthread_mutex_lock(&shards->lock);
@@ -141,10 +148,12 @@ static enum status replace(struct shard_list *shards, const struct owner_list *l
         (void)pthread_mutex_unlock(&shards->lock);
         text = before;
         st = ST_OK;
+
         if (trusted || !list->number)
             access_list_set_shards(shards->masters, buf_text(&masters));
         log_event(LOG_INFO, "shards", "list=%" PRIu64 " shards=%zu", list->number, list->count);
     }
+
     buf_free(&text);
     buf_free(&masters);
     return st;
@@ -174,6 +183,7 @@ static const char *refusal(struct shard_list *shards, const struct owner_list *l
     const struct owner_list *now = &shards->list;
     struct sender sender = {.store = list->store, .epoch = epoch};
     owners_each(shards->disks, 0, compare_owner, &sender);
+
     if (!sender.of_store || (list->number && !sender.owns))
         return "only an owner of this volume can set its shard list";
     if (!list->number && sender.other_active)
@@ -193,15 +203,19 @@ enum status shard_list_set(struct shard_list *shards, const char *text, const st
                        "invalid shard list; see larder-protocol(7) for its format");
         return ST_BAD_REQUEST;
     }
+
     bool known = secret_is_set() || access_list_resolve_peer(shards->masters, peer);
+
     /* Apply the old list first. A shard that has left according to the old list may appear in the
      * new one, and would otherwise keep its former ownership of the disks. */
     shard_list_enforce(shards);
+
     (void)pthread_mutex_lock(&shards->writing);
     const char *refused = refusal(shards, &list, epoch);
     enum status st = refused ? ST_CONFLICT : replace(shards, &list, known);
     (void)pthread_mutex_unlock(&shards->writing);
     (void)snprintf(why, OWNERS_WHY, "%s", refused ? refused : "");
+
     shard_list_enforce(shards);
     return st;
 }
@@ -214,6 +228,7 @@ void shard_list_follow_owner(struct shard_list *shards)
     owners_each(shards->disks, 0, compare_owner, &sender);
     enum status st = shards->list.count && !sender.of_store ? replace(shards, &none, false) : ST_OK;
     (void)pthread_mutex_unlock(&shards->writing);
+
     if (st)
         log_event(LOG_WARN, "shards", "doing=\"remove .larder/shards\" error=\"%s\"",
                   status_text(st));

@@ -30,6 +30,7 @@ static void read_name(struct store_name *stored)
         len--;
     if (!st)
         st = placement_volume_name(buf_text(&text), len, stored->name) ? ST_CORRUPT : ST_OK;
+
     if (st && st != ST_NOT_FOUND)
         log_event(LOG_WARN, "called",
                   "doing=\"read .larder/name\" error=\"%s\" advice=\"none needed; a master will "
@@ -72,6 +73,7 @@ enum status store_name_set(struct store_name *stored, const char *name)
 {
     char before[VOLUME_NAME_MAX + 1], line[VOLUME_NAME_MAX + 2];
     int len = snprintf(line, sizeof line, "%s\n", name);
+
     (void)pthread_mutex_lock(&stored->writing);
     store_name_get(stored, before);
     bool changed = strcmp(before, name) != 0;
@@ -82,6 +84,7 @@ enum status store_name_set(struct store_name *stored, const char *name)
         (void)pthread_mutex_unlock(&stored->lock);
     }
     (void)pthread_mutex_unlock(&stored->writing);
+
     if (!st && changed)
         log_event(LOG_INFO, "called", "name=%s before=%s", name, before[0] ? before : "-");
     return st;

@@ -19,8 +19,10 @@ void attribute_fields_parse(struct compact_fields fields, bool compact,
     if (strlen(fields.md5) != MD5_HEX || md5_parse(fields.md5, attributes->md5))
         attributes->md5[0] = '\0';
     attributes->has_size = read_decimal(fields.size, &attributes->size);
+
     attributes->malformed = ((compact || fields.md5[0]) && !attributes->md5[0]) ||
                             ((compact || fields.size[0]) && !attributes->has_size);
+
     if (!read_decimal(fields.created, &attributes->created))
         attributes->created = 0;
     attributes->no_epoch = fields.created[0] == '0';

@@ -57,6 +57,7 @@ static struct backfill *backfill_new(struct backfills *all, const struct verifie
     struct backfill *backfill = malloc(sizeof *backfill);
     if (!backfill)
         return NULL;
+
     *backfill = (struct backfill){.all = all,
                                   .file = *file,
                                   .result = CHECK_AGAIN,
@@ -80,6 +81,7 @@ void backfills_free(struct backfills *all)
 {
     if (!all)
         return;
+
     while (all->first) {
         struct backfill *backfill = all->first;
         all->first = backfill->next;
@@ -92,6 +94,7 @@ void backfills_free(struct backfills *all)
 struct backfill *backfill_join(struct backfills *all, const struct store_object *object)
 {
     const struct verified_file file = store_identify(object);
+
     (void)pthread_mutex_lock(&all->lock);
     struct backfill **link = &all->first;
     while (*link && memcmp(&(*link)->file, &file, sizeof file) != 0)
@@ -101,6 +104,8 @@ struct backfill *backfill_join(struct backfills *all, const struct store_object 
         *link = backfill->next;
     else
         backfill = backfill_new(all, &file);
+
+    /* The backfill is now the most recently used one. */
     if (backfill) {
         backfill->users++;
         backfill->next = all->first;
@@ -122,6 +127,7 @@ static void free_unused(struct backfills *all)
             kept_bytes += backfill_checksums(backfill)->len;
             keep = ++kept == 1 || (kept <= KEPT_MAX && kept_bytes <= KEPT_BYTES);
         }
+
         if (keep) {
             link = &backfill->next;
         } else {
@@ -135,6 +141,7 @@ void backfill_leave(struct backfill *backfill)
 {
     if (!backfill)
         return;
+
     struct backfills *all = backfill->all;
     (void)pthread_mutex_lock(&all->lock);
     if (--backfill->users == 0)
@@ -160,6 +167,7 @@ static enum check_result finish(struct backfill *backfill, const struct store_op
         pending ? finish_pending(backfill, op, object) : check_md5(op, object, backfill->md5);
     if (result != CHECK_GOOD)
         return result;
+
     if (!pending) {
         /* A copy may know the MD5 from its master while other users still see it as pending. */
         memcpy(backfill->late_md5, object->attributes.md5, sizeof backfill->late_md5);
@@ -167,6 +175,7 @@ static enum check_result finish(struct backfill *backfill, const struct store_op
     }
     if (!buf_ok(backfill_checksums(backfill)))
         return CHECK_FAILED;
+
     backfill->saved = checksum_file_commit(&draft, op, backfill_checksums(backfill));
     log_event(LOG_INFO, "checksums",
               "request=%s subvolume=%u path=\"%s\" bytes=%" PRIu64
@@ -181,9 +190,11 @@ static enum check_result read_more(struct backfill *backfill, const struct store
 {
     char *buffer = malloc(READ_BYTES);
     enum check_result result = buffer ? CHECK_GOOD : CHECK_FAILED;
+
     /* The kernel reads the next step's bytes while this step hashes. */
     (void)posix_fadvise(object->fd, (off_t)(object->base + backfill->offset + STEP_BYTES),
                         STEP_BYTES, POSIX_FADV_WILLNEED);
+
     for (int i = 0; i < STEP_READS && result == CHECK_GOOD && backfill->offset < object->size;
          i++) {
         uint64_t left = object->size - backfill->offset;
@@ -196,6 +207,7 @@ static enum check_result read_more(struct backfill *backfill, const struct store
         }
     }
     free(buffer);
+
     if (result != CHECK_GOOD)
         return result;
     return backfill->offset < object->size ? CHECK_AGAIN : finish(backfill, op, object);
@@ -212,6 +224,7 @@ enum check_result backfill_step(struct backfill *backfill, const struct store_op
     (void)pthread_mutex_unlock(lock);
     if (result != CHECK_AGAIN)
         return result;
+
     result = read_more(backfill, op, object);
     (void)pthread_mutex_lock(lock);
     backfill->result = result;

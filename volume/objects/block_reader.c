@@ -70,6 +70,7 @@ static bool load_page(struct block_reader *reader, uint64_t number)
     uint64_t offset = number * CHECKSUM_PAGE;
     if (reader->page_number == number)
         return true;
+
     reader->page_number = NO_PAGE;
     if (reader->backfill)
         memcpy(reader->page, backfill_checksums(reader->backfill)->data + offset, CHECKSUM_PAGE);
@@ -93,6 +94,7 @@ static bool read_directly(struct block_reader *reader, uint64_t offset, char *to
 {
     if (!reader->direct || reader->backfill || len % BLOCK_READER_ALIGNMENT)
         return false;
+
     const struct store_op *op = reader->op;
     const struct disk *disk = subvolume_disk(subvolumes_find(op->disks, op->subvolume));
     int fd = reader->object->fd;
@@ -107,12 +109,14 @@ enum check_result block_reader_read(struct block_reader *reader, uint64_t offset
 {
     if (reader->file < 0 && !reader->backfill)
         return start_backfill(reader);
+
     enum check_result result =
         reader->backfill ? backfill_step(reader->backfill, reader->op, reader->object) : CHECK_GOOD;
     if (result == CHECK_GOOD && !read_directly(reader, offset, to, len))
         result = check_read(reader->op, reader->object, offset, to, len);
     if (result != CHECK_GOOD)
         return result;
+
     for (size_t done = 0; done < len; done += CHECKSUM_BLOCK) {
         uint64_t block = (offset + done) / CHECKSUM_BLOCK;
         size_t block_len = len - done < CHECKSUM_BLOCK ? len - done : CHECKSUM_BLOCK;
@@ -144,6 +148,7 @@ bool block_reader_read_cached(const struct store_op *op, const struct store_obje
         read_from_cache(disk, object->fd, offset, to, len) ? checksum_file_open_cached(op) : -1;
     if (file < 0)
         return false;
+
     bool good = true;
     for (size_t done = 0; good && done < len; done += CHECKSUM_BLOCK) {
         uint64_t block = (offset + done) / CHECKSUM_BLOCK, number = block / CHECKSUM_PAGE_BLOCKS;

@@ -28,6 +28,7 @@ enum check_result check_md5(const struct store_op *op, const struct store_object
     char hex[MD5_HEX + 1];
     if (md5_finish_hex(md5, hex))
         return CHECK_FAILED;
+
     if (!strcmp(hex, object->attributes.md5) || planted("skip-read-check"))
         return CHECK_GOOD;
     check_log(op, object->size, "the object is corrupt and is not sent. Its MD5 is ", hex);
@@ -39,6 +40,7 @@ enum check_result check_digest(const struct store_op *op, const struct store_obj
 {
     char digest[BLOCK_DIGEST_HEX + 1];
     checksums_digest(sums, digest);
+
     if (!strcmp(digest, object->attributes.digest))
         return CHECK_GOOD;
     check_log(op, object->size, "the object is corrupt and is not sent. Its block digest is ",
@@ -66,6 +68,7 @@ enum check_result check_read(const struct store_op *op, const struct store_objec
     const struct disk *disk = subvolume_disk(subvolumes_find(op->disks, op->subvolume));
     for (size_t got = 0; got < len;) {
         ssize_t n = disk->read(object->fd, to + got, len - got, object->base + offset + got);
+
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0 && errno == ENOMEM)
@@ -78,6 +81,7 @@ enum check_result check_read(const struct store_op *op, const struct store_objec
             check_log(op, offset + got, "the object became shorter while it was read", "");
             return CHECK_CORRUPT;
         }
+
         got += (size_t)n;
     }
     return CHECK_GOOD;

@@ -55,6 +55,7 @@ static int open_draft(struct checksum_draft *draft, struct subvolume *sub, int r
     const int flags = O_WRONLY | O_APPEND | O_NOFOLLOW | O_CLOEXEC;
     if (draft->temp[0])
         return openat(root, draft->temp, flags);
+
     subvolume_name_temp(sub, draft->temp);
     /* A disk that has never been written to lacks this directory. */
     (void)mkdirat(root, ".larder/tmp", 0755);
@@ -67,6 +68,7 @@ static bool append(struct checksum_draft *draft, struct subvolume *sub, int root
     int fd = open_draft(draft, sub, root);
     if (fd < 0)
         return false;
+
     bool written = write_all(fd, output) && (!sync || subvolume_disk(sub)->sync(fd) == 0);
     return close(fd) == 0 && written;
 }
@@ -77,6 +79,7 @@ static bool rename_into_place(int root, const char *temp, char *path)
         return true;
     if (errno != ENOENT)
         return false;
+
     (void)mkdirat(root, DIRECTORY, 0755); /* If either mkdirat() fails, the rename fails too. */
     path[SUBDIRECTORY_LEN] = '\0';
     (void)mkdirat(root, path, 0755);
@@ -91,6 +94,7 @@ static bool sync_directories(const struct store_op *op, int root)
     char path[FILE_PATH];
     bool synced = true;
     file_path(op, path);
+
     for (char *slash; synced && (slash = strrchr(path, '/'));) {
         *slash = '\0';
         int fd = openat(root, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -113,6 +117,7 @@ static bool publish(struct checksum_draft *draft, const struct store_op *op, int
     if (!rename_into_place(root, draft->temp, path))
         return false;
     draft->temp[0] = '\0';
+
     if (fstatat(root, op->file, &object, AT_SYMLINK_NOFOLLOW) && errno == ENOENT)
         (void)unlinkat(root, path, 0);
     return !draft->durable || sync_directories(op, root);
@@ -132,6 +137,7 @@ static void write_draft(struct checksum_draft *draft, const struct store_op *op,
     draft->failed = root < 0;
     if (draft->failed)
         return;
+
     draft->failed = !append(draft, sub, root, output, last && draft->durable) ||
                     (last && !publish(draft, op, root));
     if (draft->failed)
@@ -139,6 +145,7 @@ static void write_draft(struct checksum_draft *draft, const struct store_op *op,
                   "request=%s subvolume=%u path=\"%s\" error=\"cannot save the block checksums in "
                   "%s: %s\" advice=\"check the disk; the next read computes them again\"",
                   op->request, op->subvolume, op->file, DIRECTORY, strerror(errno));
+
     if (!draft->root)
         (void)subvolume_disk(sub)->close(root);
 }
@@ -193,6 +200,7 @@ static int open_for_reading(const struct store_op *op)
     int root = store_enter(op, SUBVOLUME_READ, &sub, &st);
     if (root < 0)
         return -1;
+
     int fd = open_in(op, root, O_RDONLY);
     (void)subvolume_disk(sub)->close(root);
     return fd;
@@ -245,6 +253,7 @@ void checksum_file_add_md5(const struct store_op *op, int root, const char *dige
     int fd = open_in(op, root, O_RDWR);
     if (fd < 0)
         return;
+
     if (has_trailer(fd, digest, size) && !has_trailer(fd, md5, size) &&
         pwrite(fd, trailer, len, (off_t)(checksums_trailer_offset(size) + len)) == (ssize_t)len)
         (void)subvolume_disk(subvolumes_find(op->disks, op->subvolume))->sync(fd);
@@ -259,6 +268,7 @@ void checksum_file_read_pending(const struct store_op *op, char digest[BLOCK_DIG
     int fd = open_for_reading(op);
     if (fd < 0)
         return;
+
     if (fstat(fd, &file) == 0 &&
         pread(fd, text, sizeof text - 1, file.st_size - file.st_size % CHECKSUM_PAGE) > 0)
         checksums_parse_pending(text, digest);
@@ -281,6 +291,7 @@ void checksum_file_move(const struct store_op *op, int root, const char *path)
     int fd = open_path(root, from, O_RDONLY);
     if (fd < 0)
         return;
+
     (void)subvolume_disk(subvolumes_find(op->disks, op->subvolume))->sync(fd);
     (void)close(fd);
     (void)renameat(root, from, root, path);
@@ -314,6 +325,7 @@ void checksum_files_remove_older(const struct store_op *op, uint64_t before_ms,
     int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st);
     if (root < 0)
         return;
+
     bool proceeds = true;
     for (unsigned i = 0; i < SUBDIRECTORIES && proceeds; i++) {
         char path[FILE_PATH];
@@ -324,5 +336,6 @@ void checksum_files_remove_older(const struct store_op *op, uint64_t before_ms,
         proceeds = remove_older_in(dir, before_ms, proceed, arg);
         (void)closedir(dir);
     }
+
     (void)subvolume_disk(sub)->close(root);
 }

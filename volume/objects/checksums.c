@@ -58,6 +58,7 @@ struct checksums *checksums_new(void)
         free(sums);
         return NULL;
     }
+
     block_digest_observe(sums->digest, end_block, sums);
     return sums;
 }

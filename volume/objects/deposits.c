@@ -92,6 +92,7 @@ enum status deposits_add(struct deposits *deposits, const char *id, const struct
         writing_abort(upload->writing);
         return ST_NO_MEMORY;
     }
+
     *entry = (struct entry){
         .upload = *upload,
         .op = {.disks = op->disks, .subvolume = op->subvolume, .file = "a deposit", .request = "-"},
@@ -108,6 +109,7 @@ enum status deposits_add(struct deposits *deposits, const char *id, const struct
         deposits->counts.waiting++;
     }
     (void)pthread_mutex_unlock(&deposits->lock);
+
     if (!fits)
         remove_entry(entry);
     return fits ? ST_OK : ST_BUSY;
@@ -119,6 +121,7 @@ bool deposits_take(struct deposits *deposits, const char *id, const struct store
     struct entry *entry = unlist_by_id(deposits, id, op->subvolume, &deposits->counts.adopted);
     if (!entry)
         return false;
+
     *upload = entry->upload;
     writing_reassign(upload->writing, op);
     free(entry);

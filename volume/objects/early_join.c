@@ -97,6 +97,7 @@ static enum status progress(void *arg, size_t added)
     struct early_join *join = arg;
     join->size += added;
     subvolume_add_reclaimable(join->sub, (int64_t)added);
+
     (void)pthread_mutex_lock(&join->joins->lock);
     bool dropped = join->dropped;
     (void)pthread_mutex_unlock(&join->joins->lock);
@@ -119,6 +120,7 @@ static bool begin(struct early_join *join)
     join->copy.chunk = aligned_alloc(WRITING_BLOCK, LOCAL_COPY_CHUNK);
     if (!join->copy.chunk || writing_begin(&join->copy.writing, &join->op))
         return false;
+
     writing_bypass_cache(join->copy.writing);
     writing_defer_md5(join->copy.writing, UINT64_MAX);
     return true;
@@ -131,15 +133,18 @@ static bool append(struct early_join *join, const char *file)
     op.file = file;
     if (local_copy_open(&join->copy, &op, "", &part))
         return false;
+
     join->full = part.size > SIZE_LIMIT - join->size;
     if (join->full) {
         local_copy_close(&op, &part);
         return join->copy.writing != NULL;
     }
+
     struct early_part identity = early_part_of(&part);
     (void)pthread_mutex_lock(&join->joins->lock);
     buf_add(&join->held, &identity, sizeof identity);
     (void)pthread_mutex_unlock(&join->joins->lock);
+
     /* The size of the first part guarantees that the MD5 of the result may be deferred. */
     bool ok = buf_ok(&join->held) && identity.md5[0] &&
               (join->copy.writing || (part.size > CHECKSUMS_ABOVE && begin(join))) &&
@@ -165,9 +170,11 @@ static void append_parts(struct early_join *join)
         else
             wait_briefly(joins);
         bool idle = !file && loop_now_ms() > join->arrived_ms + IDLE_MS;
+
         (void)pthread_mutex_unlock(&joins->lock);
         bool ok = !idle && has_space(join) && (!file || append(join, file));
         free(file);
+
         (void)pthread_mutex_lock(&joins->lock);
         join->dropped = join->dropped || !ok;
     }
@@ -187,6 +194,8 @@ static void *run(void *arg)
     struct early_joins *joins = join->joins;
     (void)pthread_mutex_lock(&joins->lock);
     append_parts(join);
+
+    /* Hand the write over to the claim, if the claim's list begins with the parts in the file. */
     if (!join->dropped && is_prefix(join, join->claim)) {
         writing_reassign(join->copy.writing, join->claim->op);
         join->claim->writing = join->copy.writing;
@@ -196,11 +205,13 @@ static void *run(void *arg)
     join->dropped = true;
     bool measure = join->copy.writing && !joins->stopped;
     (void)pthread_mutex_unlock(&joins->lock);
+
     writing_abort(join->copy.writing);
     free(join->copy.chunk);
     if (measure) /* Count the file's space as free before it stops counting as reclaimable. */
         (void)subvolume_check(join->sub, true);
     subvolume_add_reclaimable(join->sub, -(int64_t)join->size);
+
     (void)pthread_mutex_lock(&joins->lock);
     for (size_t i = 0; i < WINDOW; i++)
         free(join->waiting[i]);
@@ -222,6 +233,7 @@ struct early_joins *early_joins_new(struct backfills *backfills)
     struct early_joins *joins = calloc(1, sizeof *joins);
     if (!joins)
         return NULL;
+
     joins->backfills = backfills;
     (void)pthread_mutex_init(&joins->lock, NULL);
     (void)pthread_condattr_init(&monotonic);
@@ -275,6 +287,7 @@ void early_joins_free(struct early_joins *joins)
 {
     if (!joins)
         return;
+
     early_joins_stop(joins);
     for (size_t i = 0; i < JOINS; i++)
         clear_slot(joins, i);
@@ -312,6 +325,7 @@ static struct early_join *start(struct early_joins *joins, struct subvolumes *di
     struct early_join *join = slot < JOINS ? calloc(1, sizeof *join) : NULL;
     if (!join)
         return NULL;
+
     clear_slot(joins, slot);
     join->joins = joins;
     join->upload = *upload;
@@ -324,6 +338,7 @@ static struct early_join *start(struct early_joins *joins, struct subvolumes *di
                                      .report = ignore_corruption,
                                      .is_reported = is_reported,
                                      .arg = join};
+
     if (pthread_create(&joins->threads[slot], NULL, run, join)) {
         free(join);
         return NULL;
@@ -332,7 +347,8 @@ static struct early_join *start(struct early_joins *joins, struct subvolumes *di
     return join;
 }
 
-/* Keeps the keys of most objects from being decoded. */
+/* Returns true if an early join is running. Callers ask this first, so that the keys of most
+ * objects need not be decoded. */
 static bool any_running(struct early_joins *joins)
 {
     (void)pthread_mutex_lock(&joins->lock);
@@ -349,6 +365,7 @@ void early_joins_note_put(struct early_joins *joins, struct subvolumes *disks,
     uint64_t number = may_start || any_running(joins) ? parse_part(path, &upload) : 0;
     if (!number || (is_placed && number == 1))
         return;
+
     (void)pthread_mutex_lock(&joins->lock);
     struct early_join *join = find(joins, path->subvolume, &upload);
     if (!join && may_start && number <= FIRST && !joins->stopped)
@@ -371,6 +388,7 @@ void early_joins_note_delete(struct early_joins *joins, const struct path *path)
     struct key upload;
     if (!any_running(joins) || !parse_part(path, &upload))
         return;
+
     (void)pthread_mutex_lock(&joins->lock);
     struct early_join *join = find(joins, path->subvolume, &upload);
     if (join) {
@@ -390,9 +408,11 @@ struct writing *early_joins_take(struct early_joins *joins, const struct store_o
         if (!join || join->dropped || join->claim || join->op.subvolume != op->subvolume ||
             !held_count(join) || !holds(join, 0, parts))
             continue;
+
         join->dropped = !is_prefix(join, &claim);
         if (join->dropped)
             continue;
+
         join->claim = &claim;
         (void)pthread_cond_broadcast(&joins->changed);
         while (!claim.answered)

@@ -20,6 +20,7 @@ enum status fragment_file_read_seal(struct subvolume *sub, int fd, const struct 
     char *manifest = attributes->manifest;
     if (!label_is_fragment(label))
         return ST_OK;
+
     enum status st = store_read_attribute(sub, fd, op, MANIFEST_ATTRIBUTE, manifest, MANIFEST_TEXT);
     attributes->is_draft = !strcmp(manifest, MANIFEST_OF_DRAFT);
     if (!attributes->has_size ||
@@ -38,6 +39,7 @@ static enum status add_seal(struct subvolume *sub, const struct store_op *op,
     if (!attributes->has_size || attributes->size != object->size ||
         !fragment_file_matches(manifest, path_label(op->file), attributes->md5, object->size))
         return ST_DIGEST;
+
     if (attributes->manifest[0])
         return strcmp(attributes->manifest, manifest) ? ST_CONFLICT : ST_OK;
     return store_add_attribute(sub, object->fd, op, MANIFEST_ATTRIBUTE, manifest);

@@ -54,12 +54,15 @@ static enum status with_part(struct join *join, const char *line, size_t len, pa
     struct store_op op = *join->op;
     struct store_object part;
     struct path path;
+
+    /* A line of the list has the part's MD5, a space, and the part's path. */
     if (len <= MD5_HEX || line[MD5_HEX] != ' ' ||
         path_parse(&path, line + MD5_HEX + 1, len - MD5_HEX - 1))
         return ST_BAD_REQUEST;
     memcpy(text, line, MD5_HEX);
     if (md5_parse(text, md5))
         return ST_BAD_REQUEST;
+
     op.file = path.file;
     enum status st = local_copy_open(join->copy, &op, md5, &part);
     if (st)
@@ -95,6 +98,7 @@ struct writing *join_adopt(struct join *join, struct early_joins *early)
     const struct early_part *parts = (const void *)join->identities.data;
     if (!buf_ok(&join->identities))
         return NULL;
+
     struct writing *writing = early_joins_take(early, join->op, parts, join->parts, &join->adopted);
     for (size_t i = 0; i < join->adopted; i++)
         join->adopted_size += parts[i].file.size;

@@ -32,6 +32,7 @@ static enum status set_md5(const struct store_op *op, const struct store_object 
     int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st); /* A full disk allows this use. */
     if (root < 0)
         return st;
+
     checksum_file_add_md5(op, root, digest, md5, object->size);
     st = object->attributes.md5[0] ? ST_OK : store_write_md5(sub, object->fd, op, md5);
     (void)subvolume_disk(sub)->close(root);
@@ -47,13 +48,16 @@ static enum status store_in(const struct store_op *op, const struct store_object
     enum status st = late_md5_read_digest(op, object, found);
     if (st)
         return st;
+
     if (attributes->malformed || (found[0] && strcmp(found, digest) != 0) ||
         (attributes->md5[0] && strcmp(attributes->md5, md5) != 0))
         return ST_DIGEST;
     if (!found[0])
         return attributes->md5[0] ? ST_OK : ST_CONFLICT;
+
     if ((st = set_md5(op, object, digest, md5)))
         return st;
+
     /* Sync even if the MD5 was there, because another request may not have synced it yet. */
     if (subvolume_disk(sub)->sync(object->fd))
         return subvolume_sync_error(sub, op->request, "fsync", op->file, errno);
@@ -66,6 +70,7 @@ enum status late_md5_store(const struct store_op *op, const char *digest, const 
     enum status st = store_open(op, &object);
     if (st)
         return st;
+
     st = store_in(op, &object, digest, md5);
     (void)subvolume_disk(subvolumes_find(op->disks, op->subvolume))->close(object.fd);
     return st;

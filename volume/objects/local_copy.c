@@ -45,6 +45,7 @@ enum status local_copy_open(const struct local_copy *copy, const struct store_op
         copy->report(copy->arg, op);
     if (st)
         return st;
+
     if (md5[0]) {
         memcpy(attributes->md5, md5, sizeof attributes->md5);
         attributes->digest[0] = '\0';
@@ -136,16 +137,22 @@ static bool is_cached(const struct range *range, uint64_t offset, size_t len)
 static enum status copy_blocks_step(struct range *range, struct block_reader *reader, char *buffer)
 {
     const struct local_copy *copy = range->copy;
+
+    /*
+     * Only whole blocks can be verified, so the read may begin before the range and end after it.
+     */
     size_t skip = (size_t)(range->next % CHECKSUM_BLOCK);
     uint64_t start = range->next - skip;
     uint64_t end = (range->end + CHECKSUM_BLOCK - 1) / CHECKSUM_BLOCK * CHECKSUM_BLOCK;
     uint64_t left = (end < range->source->size ? end : range->source->size) - start;
     size_t len = left < HUGE_PAGE ? (size_t)left : HUGE_PAGE;
     size_t wanted = range->end - start < len ? (size_t)(range->end - start) : len;
+
     block_reader_bypass_cache(reader, !is_cached(range, start, len));
     enum check_result result = block_reader_read(reader, start, buffer, len);
     if (result == CHECK_GOOD)
         return append(range, buffer + skip, wanted - skip);
+
     if (result == CHECK_WAIT)
         (void)nanosleep(&(struct timespec){.tv_nsec = WAIT_NS}, NULL);
     if (result == CHECK_WAIT || result == CHECK_AGAIN)
@@ -192,6 +199,7 @@ static enum status share_blocks(struct range *range, int checksums)
             !writing_share(copy->writing, range->source->fd, range->source->base + range->next,
                            copy->chunk, blocks))
             break;
+
         range->next += blocks * CHECKSUM_BLOCK;
         st = copy->progress(copy->arg, blocks * CHECKSUM_BLOCK);
     }
@@ -207,10 +215,12 @@ enum status local_copy_append(const struct local_copy *copy, const struct store_
         return copy_chunks(&range, NULL);
     if (source->size <= CHECKSUMS_ABOVE)
         return copy_small(&range);
+
     int checksums = checksum_file_open(op, hash, source->size);
     if (checksums < 0)
         return length == source->size && source->attributes.md5[0] ? copy_by_md5(&range)
                                                                    : copy_by_blocks(&range);
+
     enum status st = ST_OK;
     if (offset == 0 && !copy->is_reported(copy->arg, op))
         st = share_blocks(&range, checksums);

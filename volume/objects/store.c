@@ -45,6 +45,7 @@ enum subvolume_use store_use_of_reserve(const struct store_op *op)
     struct label label;
     if (name_parse(op->file, strlen(op->file), &key, &generation, &naming, &label))
         return SUBVOLUME_WRITE;
+
     if (label_is_fragment(label)) /* The request may allow less; see struct flow. */
         return SUBVOLUME_REPAIR;
     return reserve_is_open_to(&key, naming) ? SUBVOLUME_WRITE_RESERVE : SUBVOLUME_WRITE;
@@ -57,9 +58,12 @@ int store_enter(const struct store_op *op, int use, struct subvolume **sub, enum
         *st = ST_NO_MEMORY;
         return -1;
     }
+
     int root = subvolume_enter(*sub, (enum subvolume_use)use, op->request, st);
     if (root >= 0 || *st != ST_NO_SPACE || use != SUBVOLUME_WRITE)
         return root;
+
+    /* Some files may use the reserve of a full disk. */
     enum subvolume_use with_reserve = store_use_of_reserve(op);
     return with_reserve == SUBVOLUME_WRITE ? -1
                                            : subvolume_enter(*sub, with_reserve, op->request, st);
@@ -107,6 +111,7 @@ static enum status read_bytes(const struct source *file, const char *name, char 
     ssize_t got = may_have(file, name)
                       ? subvolume_disk(file->sub)->get_attribute(file->fd, name, to, max)
                       : 0;
+
     *len = got < 0 ? 0 : (size_t)got;
     if (got >= 0 || errno == ENODATA || errno == EOPNOTSUPP || errno == ERANGE || errno == EPERM)
         return ST_OK;
@@ -170,6 +175,7 @@ static enum status read_headers(const struct source *file, const struct compact_
     } else if (!(st = read_attribute(file, "user.larder.type", type, META_TYPE_MAX + 1))) {
         st = read_attribute(file, "user.larder.fields", headers, STORED_HEADERS_MAX + 1);
     }
+
     if (!store_is_header_value(type))
         type[0] = '\0';
     attributes->has_headers = !st && headers[0];
@@ -181,6 +187,7 @@ static enum status read_digest(const struct source *file, struct store_attribute
     char text[64];
     if (attributes->md5[0] || attributes->malformed)
         return ST_OK;
+
     enum status st = read_attribute(file, STORE_DIGEST_ATTRIBUTE, text, sizeof text);
     if (strlen(text) == BLOCK_DIGEST_HEX && strspn(text, "0123456789abcdef") == BLOCK_DIGEST_HEX)
         memcpy(attributes->digest, text, sizeof attributes->digest);
@@ -204,12 +211,14 @@ enum status store_read_attributes(struct subvolume *sub, int fd, const struct st
     struct compact_content compact;
     char unlinked[64];
     enum status st;
+
     memset(attributes, 0, sizeof *attributes);
     file.names_len = subvolume_disk(sub)->list_attributes(fd, file.names, sizeof file.names);
     if ((st = read_compact_attribute(&file, &compact)) ||
         (st = read_attribute(&file, STORE_UNLINKED_ATTRIBUTE, unlinked, sizeof unlinked)))
         return st;
     attributes->unlinked = unlinked[0] == '1';
+
     if (compact.packed || compact.text[0])
         attribute_fields_parse(compact_attribute_split(compact.text), true, attributes);
     else
@@ -230,6 +239,7 @@ static int open_file(struct subvolume *sub, int root, const struct store_op *op,
     *st = op->file[0] ? ST_OK : ST_CONFLICT;
     if (*st)
         return -1;
+
     int fd = disk->open(root, op->file, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY, 0);
     if (fd < 0) {
         bool missing =
@@ -237,12 +247,14 @@ static int open_file(struct subvolume *sub, int root, const struct store_op *op,
         *st = missing ? ST_NOT_FOUND : subvolume_error(sub, op->request, "open", op->file, errno);
         return -1;
     }
+
     if (disk->stat(fd, info))
         *st = subvolume_error(sub, op->request, "stat", op->file, errno);
     else if (S_ISDIR(info->st_mode))
         *st = ST_CONFLICT;
     else if (!S_ISREG(info->st_mode))
         *st = ST_NOT_FOUND;
+
     if (!*st)
         return fd;
     (void)disk->close(fd);
@@ -373,6 +385,7 @@ static bool is_in_cache(const struct disk *disk, struct verified_cache *cache,
     struct stat info;
     if (disk->stat(object->fd, &info) || !S_ISREG(info.st_mode))
         return false;
+
     copy_stat(object, &info);
     struct verified_file file = store_identify(object);
     return verified_cache_attributes(cache, &file, object);
@@ -384,12 +397,14 @@ bool store_open_cached(const struct store_op *op, struct verified_cache *cache,
     struct subvolume *sub = subvolumes_find(op->disks, op->subvolume);
     const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY;
     object->corrupt = false;
-    if (label_is_fragment(path_label(op->file))) /* The cache has no room for a manifest. */
+    if (label_is_fragment(path_label(op->file))) /* The cache cannot hold a manifest. */
         return false;
+
     object->attributes.manifest[0] = '\0';
     object->fd = sub && op->file[0] ? subvolume_open_cached(sub, op->file, flags) : -1;
     if (object->fd < 0)
         return false;
+
     const struct disk *disk = subvolume_disk(sub);
     if (is_in_cache(disk, cache, object))
         return true;
@@ -451,6 +466,7 @@ void store_restore_attributes(const struct store_op *op, const struct store_obje
     if (stored_headers_find(object->headers, STORED_ENCRYPTED, &len) &&
         store_mark_volume(op, FORMAT_CLIENT_KEYS))
         return;
+
     int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st);
     if (root < 0)
         return;
@@ -459,6 +475,7 @@ void store_restore_attributes(const struct store_op *op, const struct store_obje
     (void)disk->close(root);
     if (fd < 0)
         return;
+
     const struct verified_file now = store_identify_file(&info);
     (void)snprintf(size, sizeof size, "%" PRIu64, object->size);
     if (!memcmp(&now, &verified, sizeof now) &&
@@ -508,16 +525,19 @@ static enum status remove_file(const struct store_op *op, struct deletion *d)
     d->root = store_enter(op, SUBVOLUME_DELETE, &d->sub, &st);
     if (d->root < 0)
         return st;
+
     st = op->file[0] ? parents_open(&d->parents, d->sub, d->root, op->file, false, op->request)
                      : ST_CONFLICT;
     if (st)
         return st;
     d->has_parents = true;
+
     st = store_begin_change(op, d->root);
     if (!st) {
         st = remove_in(d->sub, &d->parents, op);
         owners_end_change(d->sub);
     }
+
     /* Sync even if the file was already gone, because another request may have removed it and not
      * synced yet. */
     d->parents.changed = st == ST_OK || st == ST_NOT_FOUND;
@@ -532,13 +552,16 @@ void store_delete_many(const struct store_op *const *ops, enum status *results, 
     struct deletion list[STORE_DELETE_MANY];
     struct parents *opened[STORE_DELETE_MANY];
     unsigned n = 0;
+
     for (unsigned i = 0; i < count; i++) {
         results[i] = remove_file(ops[i], &list[i]);
         if (list[i].has_parents)
             opened[n++] = &list[i].parents;
     }
+
     if (n > 0)
         parents_close_many(opened, n);
+
     for (unsigned i = 0; i < count; i++) {
         const struct deletion *d = &list[i];
         if (d->has_parents && d->parents.result)
@@ -571,6 +594,7 @@ enum status store_update(const struct store_op *op, store_updater *update, const
     int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st);
     if (root < 0)
         return st;
+
     const struct disk *disk = subvolume_disk(sub);
     int fd = open_file(sub, root, op, &info, &st);
     if (fd >= 0) {
@@ -584,6 +608,7 @@ enum status store_update(const struct store_op *op, store_updater *update, const
         (void)disk->close(fd);
     }
     (void)disk->close(root);
+
     if (!st && subvolume_failed(sub))
         st = ST_IO;
     return st;

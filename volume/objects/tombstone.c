@@ -75,11 +75,13 @@ static enum status write_temp(struct tombstone *tomb)
     char line[32];
     size_t len = (size_t)snprintf(line, sizeof line, "%" PRIu64 "\n", tomb->generation);
     enum status st = ST_OK;
+
     int fd = subvolume_make_temp(tomb->sub, tomb->root, tomb->temp);
     if (fd < 0) {
         tomb->temp[0] = '\0';
         return failed(tomb, "create a temp file", errno);
     }
+
     for (size_t done = 0; done < len && !st;) {
         ssize_t n = disk->write(fd, line + done, len - done);
         if (n > 0)
@@ -87,6 +89,7 @@ static enum status write_temp(struct tombstone *tomb)
         else if (n == 0 || errno != EINTR)
             st = failed(tomb, "write", n < 0 ? errno : EIO);
     }
+
     if (!st && disk->sync(fd))
         st = subvolume_sync_error(tomb->sub, tomb->op->request, "fsync", tomb->path, errno);
     if (disk->close(fd) && !st)
@@ -104,6 +107,7 @@ static enum status replace(struct tombstone *tomb, int dir)
     bool exists = !subvolume_disk(tomb->sub)->stat_at(dir, parents_name(tomb->path), &info);
     if (!exists && errno != ENOENT)
         return failed(tomb, "stat", errno);
+
     enum status st = exists ? read_generation(tomb->root, tomb->path, &current) : ST_NOT_FOUND;
     if (!st && current >= tomb->generation)
         return ST_OK;
@@ -112,6 +116,7 @@ static enum status replace(struct tombstone *tomb, int dir)
                   tomb->op->request, tomb->path, status_text(st));
         return st;
     }
+
     if (subvolume_disk(tomb->sub)->rename(tomb->root, tomb->temp, dir, parents_name(tomb->path)))
         return failed(tomb, "rename", errno);
     tomb->temp[0] = '\0';
@@ -135,6 +140,7 @@ static enum status change(struct tombstone *tomb,
     enum status st = parents_open(&p, tomb->sub, tomb->root, tomb->path, create, tomb->op->request);
     if (st)
         return st;
+
     st = store_begin_change(tomb->op, tomb->root);
     if (!st) {
         subvolume_lock(tomb->sub);
@@ -142,6 +148,7 @@ static enum status change(struct tombstone *tomb,
         subvolume_unlock(tomb->sub);
         owners_end_change(tomb->sub);
     }
+
     enum status closed = parents_close(&p, st == ST_OK || st == ST_NOT_FOUND);
     return closed ? closed : st;
 }
@@ -160,15 +167,18 @@ static enum status update_tombstone(const struct store_op *op, const struct key 
     if (!st && !buf_ok(&path))
         st = ST_NO_MEMORY;
     tomb.path = buf_text(&path);
+
     if (!st)
         tomb.root = store_enter(op, SUBVOLUME_DELETE, &tomb.sub, &st);
     /* If the disk has no directory yet, create it, because the deletion must still be recorded. */
     if (tomb.root < 0 && st == ST_NOT_FOUND && writes)
         tomb.root = store_enter(op, SUBVOLUME_WRITE, &tomb.sub, &st);
+
     if (tomb.root >= 0) {
         st = writes ? write_temp(&tomb) : ST_OK;
         if (!st)
             st = change(&tomb, writes ? replace : drop, writes);
+
         if (tomb.temp[0] && subvolume_disk(tomb.sub)->unlink(tomb.root, tomb.temp)) {
             (void)failed(&tomb, "remove the temp file", errno);
             subvolume_remove_temp_later(tomb.sub, tomb.temp);
@@ -225,6 +235,7 @@ static enum status descend(struct tombstone_walk *walk)
     DIR *dir = disk_list(walk->root, buf_text(&walk->path), 0);
     if (!dir)
         return list_error(walk, errno);
+
     walk->open[walk->depth].dir = dir;
     walk->open[walk->depth++].len = walk->path.len;
     return ST_OK;
@@ -236,6 +247,7 @@ enum status tombstone_walk_begin(struct tombstone_walk **walk, const struct stor
     struct tombstone_walk *w = calloc(1, sizeof *w);
     if (!w)
         return ST_NO_MEMORY;
+
     w->op = op;
     w->prefix = "{\"tombstones\":[\n";
     w->root = store_enter(op, SUBVOLUME_READ, &w->sub, &st);
@@ -243,10 +255,12 @@ enum status tombstone_walk_begin(struct tombstone_walk **walk, const struct stor
         buf_adds(&w->path, TOMBSTONES);
         st = buf_ok(&w->path) ? descend(w) : ST_NO_MEMORY;
     }
+
     if (st && st != ST_NOT_FOUND) {
         tombstone_walk_free(w);
         return st;
     }
+
     *walk = w;
     return ST_OK;
 }
@@ -255,6 +269,7 @@ static enum status visit(struct tombstone_walk *walk, struct buf *out, const cha
 {
     struct stat info;
     uint64_t generation = 0;
+
     buf_addf(&walk->path, "/%s", name);
     if (!buf_ok(&walk->path))
         return ST_NO_MEMORY;
@@ -262,6 +277,7 @@ static enum status visit(struct tombstone_walk *walk, struct buf *out, const cha
         return list_error(walk, errno);
     if (!S_ISREG(info.st_mode))
         return S_ISDIR(info.st_mode) ? descend(walk) : ST_OK;
+
     const char *path = buf_text(&walk->path) + sizeof TOMBSTONES; /* "aa/bb/NAME" */
     enum status st = read_generation(walk->root, buf_text(&walk->path), &generation);
     if (st == ST_CORRUPT) {
@@ -272,6 +288,7 @@ static enum status visit(struct tombstone_walk *walk, struct buf *out, const cha
     } else if (st) {
         return st == ST_NOT_FOUND ? ST_OK : st;
     }
+
     buf_adds(out, walk->prefix);
     json_begin(out);
     json_put_text(out, "path", path);
@@ -295,6 +312,7 @@ enum status tombstone_walk_next(struct tombstone_walk *walk, struct buf *out, bo
             st = visit(walk, out, entry->d_name);
         }
     }
+
     *more = walk->depth > 0;
     if (!st && !*more)
         buf_adds(out, walk->prefix[0] == ',' ? "]}\n" : "{\"tombstones\":[]}\n");
@@ -305,6 +323,7 @@ void tombstone_walk_free(struct tombstone_walk *walk)
 {
     if (!walk)
         return;
+
     while (walk->depth > 0)
         (void)closedir(walk->open[--walk->depth].dir);
     buf_free(&walk->path);

@@ -61,6 +61,7 @@ static struct entry *lock_and_find(struct verified_cache *cache, const struct ve
     unsigned number = set_of(file);
     struct entry *set = cache->sets[number];
     (void)pthread_mutex_lock(&cache->locks[number % LOCKS]);
+
     *victim = set;
     for (struct entry *entry = set; entry < set + WAYS; entry++) {
         if (entry->file.inode == file->inode && entry->file.device == file->device)
@@ -94,6 +95,7 @@ static void set_attributes(struct entry *entry, const struct store_object *objec
     size_t type = strlen(attributes->type) + 1, headers = strlen(object->headers) + 1;
     if (attributes->malformed || type + headers > TEXT_SIZE)
         return;
+
     memcpy(entry->md5, attributes->md5, sizeof entry->md5);
     memcpy(mempcpy(entry->text, attributes->type, type), object->headers, headers);
     entry->has_attributes = true;
@@ -105,6 +107,7 @@ void verified_cache_add(struct verified_cache *cache, const struct verified_file
     struct entry *victim;
     if (file->inode == 0)
         return;
+
     struct entry *entry = lock_and_find(cache, file, &victim);
     entry = entry ? entry : victim;
     *entry = (struct entry){.file = *file, .expires = now_ms + VERIFIED_CACHE_MS};
@@ -132,6 +135,7 @@ bool verified_cache_attributes(struct verified_cache *cache, const struct verifi
         size_t type = strlen(entry->text) + 1;
         memcpy(attributes->type, entry->text, type);
         memcpy(object->headers, entry->text + type, strlen(entry->text + type) + 1);
+
         attributes->has_headers = object->headers[0] != '\0';
         attributes->size = file->size;
         attributes->has_size = true;

@@ -113,6 +113,7 @@ enum status writing_begin(struct writing **writing, const struct store_op *op)
         return ST_NO_MEMORY;
     *w = (struct writing){
         .op = op, .fd = -1, .place.fd = -1, .md5 = md5_new(), .sums = checksums_new()};
+
     w->root = w->md5 && w->sums ? store_enter(op, SUBVOLUME_WRITE, &w->sub, &st) : -1;
     if (w->root >= 0) {
         w->disk = subvolume_disk(w->sub);
@@ -123,6 +124,7 @@ enum status writing_begin(struct writing **writing, const struct store_op *op)
     }
     if (w->has_temp && label_is_fragment(path_label(op->file)))
         st = fragment_file_prepare(w->sub, op);
+
     if (w->has_temp && !st)
         *writing = w;
     else
@@ -205,6 +207,7 @@ static enum status write_all(struct writing *w, const char *data, size_t len)
         if (w->direct && ((uintptr_t)data | len) % WRITING_BLOCK != 0)
             end_direct(w);
         ssize_t n = w->disk->write(data_file(w), data, len);
+
         /* The file system does not support O_DIRECT. */
         if (n < 0 && errno == EINVAL && w->direct) {
             end_direct(w);
@@ -214,6 +217,7 @@ static enum status write_all(struct writing *w, const char *data, size_t len)
             continue;
         if (n <= 0)
             return failed(w, "write", n < 0 ? errno : EIO);
+
         data += n;
         len -= (size_t)n;
         w->written += (uint64_t)n;
@@ -313,6 +317,7 @@ bool writing_share(struct writing *w, int fd, uint64_t offset, const char *pages
     if (w->md5 || w->written % CHECKSUM_BLOCK != 0 ||
         !share_range(w, fd, offset, blocks * CHECKSUM_BLOCK))
         return false;
+
     checksums_add_known(w->sums, pages, blocks);
     checksum_file_spill(&w->sums_file, w->op, checksums_output(w->sums));
     return true;
@@ -406,11 +411,13 @@ static enum status set_separate_attributes(struct writing *w, const struct writi
     char number[32];
     (void)snprintf(number, sizeof number, "%" PRIu64, w->written);
     enum status st = set_attribute(w, "user.larder.size", number, supported);
+
     if (!st) { /* A leading 0 marks an object written without an epoch (volume/disk/owner.h). */
         (void)snprintf(number, sizeof number, "%s%" PRIu64, w->op->epoch.id[0] ? "" : "0",
                        loop_wall_ms());
         st = set_attribute(w, "user.larder.created", number, supported);
     }
+
     if (!st && w->pending) { /* Without its digest, the object could not be verified. */
         st = set_attribute(w, STORE_DIGEST_ATTRIBUTE, end->digest, supported);
         return st || *supported ? st : ST_NOT_IMPLEMENTED;
@@ -434,6 +441,7 @@ static enum status set_attributes(struct writing *w, const struct writing_end *e
     bool is_compact = compact_attribute_format(text, end->md5, w->written, w->op->epoch.id[0]);
     size_t packed_len =
         is_compact && end->headers ? compact_attribute_pack(packed, text, type, end->headers) : 0;
+
     bool supported = true;
     enum status st;
     if (packed_len)
@@ -445,6 +453,7 @@ static enum status set_attributes(struct writing *w, const struct writing_end *e
     w->has_md5 = supported;
     if (st || packed_len) /* The packed form includes the type and the headers. */
         return st;
+
     if (type[0])
         st = set_attribute(w, "user.larder.type", type, &supported);
     return st || !end->headers ? st : set_headers(w, end->headers);
@@ -460,6 +469,7 @@ static enum status set_marks(struct writing *w, const struct writing_end *end)
                  : ST_DIGEST;
     else if (w->op->converts && label_is_fragment(path_label(w->op->file)))
         st = store_add_attribute(w->sub, w->fd, w->op, MANIFEST_ATTRIBUTE, MANIFEST_OF_DRAFT);
+
     if (!st && end->unlinked)
         st = store_add_attribute(w->sub, w->fd, w->op, STORE_UNLINKED_ATTRIBUTE, "1");
     return st;
@@ -485,6 +495,7 @@ static enum status check_digest(struct writing *w, struct writing_end *end)
     checksums_digest(w->sums, end->digest);
     if (end->expected_digest && strcmp(end->expected_digest, end->digest) != 0)
         return ST_DIGEST;
+
     if (w->md5) {
         enum status st = md5_finish_hex(w->md5, end->md5);
         if (st)
@@ -495,6 +506,7 @@ static enum status check_digest(struct writing *w, struct writing_end *end)
     } else if (!end->given_md5 || md5_parse(end->given_md5, end->md5)) {
         return ST_BAD_REQUEST;
     }
+
     if (end->expected && strcmp(end->expected, end->md5) != 0)
         return ST_DIGEST;
     return ST_OK;
@@ -532,8 +544,10 @@ static void sync_files(struct writing_item *list, unsigned count)
             files[n] = (struct disk_sync){.fd = list[i].writing->fd};
             items[n++] = &list[i];
         }
+
     if (n > 0 && !planted("skip-fsync"))
         disk_queue_sync(subvolume_queue(items[0]->writing->sub), items[0]->writing->disk, files, n);
+
     for (unsigned i = 0; i < n; i++) {
         struct writing *w = items[i]->writing;
         items[i]->result = files[i].err ? subvolume_sync_error(w->sub, w->op->request, "fsync",
@@ -563,8 +577,10 @@ static enum status write_out(struct writing *w)
                   : disk_queue_write_out(subvolume_queue(w->sub), w->disk, w->fd);
     if (!err && is_placed(w))
         err = disk_queue_write_out(subvolume_queue(w->sub), w->disk, w->place.fd);
+
     if (err)
         return subvolume_sync_error(w->sub, w->op->request, "sync_file_range", w->op->file, err);
+
     note_inode(w);
     w->ready = w->written_out = true;
     return ST_OK;
@@ -585,6 +601,7 @@ static enum status check_leftover(struct writing *w, const struct stat *info,
     if (!S_ISREG(info->st_mode) || info->st_mtim.tv_sec != w->info.st_mtim.tv_sec ||
         info->st_mtim.tv_nsec != w->info.st_mtim.tv_nsec)
         return ST_CONFLICT;
+
     int fd = w->disk->open(w->root, w->op->file, O_RDONLY | O_NOFOLLOW | O_NONBLOCK, 0);
     if (fd < 0)
         return failed(w, "open", errno);
@@ -592,8 +609,10 @@ static enum status check_leftover(struct writing *w, const struct stat *info,
     (void)w->disk->close(fd);
     if (st)
         return st;
+
     if (strcmp(old.attributes.md5, end->md5) != 0 || (old.attributes.unlinked && !end->unlinked))
         return ST_CONFLICT;
+
     *keep = label_is_fragment(path_label(w->op->file));
     bool is_complete = old.size == w->written && old.attributes.unlinked == end->unlinked &&
                        !strcmp(old.attributes.type, type_to_store(end->type)) &&
@@ -619,10 +638,12 @@ static enum status rename_into(struct writing *w, const struct parents *p, struc
     } else if (errno != ENOENT) {
         return failed(w, "stat", errno);
     }
+
     if (w->disk->rename(w->root, w->temp, p->fd, name) == 0) {
         w->has_temp = false;
         return ST_OK;
     }
+
     if (errno == ENOENT)
         return ST_NOT_FOUND;
     if (errno == EISDIR || errno == ENOTEMPTY || errno == EEXIST)
@@ -672,8 +693,10 @@ static void close_parents(struct writing_item *list, unsigned count)
             placed[n]->is_committed = list[i].writing->written_out;
             placed[n++]->changed = list[i].result == ST_OK;
         }
+
     if (n > 0)
         parents_close_many(placed, n);
+
     for (unsigned i = 0; i < count; i++) {
         struct writing *w = list[i].writing;
         if (w->has_parents && w->parents.result)
@@ -692,6 +715,7 @@ static void publish_all(struct writing_item *list, unsigned count)
         sync_files(list, count); /* Only a file that was written out is still open. */
         close_parents(list, count);
     }
+
     for (unsigned i = 0; i < count; i++)
         if (list[i].writing->ready && list[i].result == ST_NOT_FOUND) {
             (void)failed(list[i].writing, "rename", ENOENT);
@@ -707,6 +731,7 @@ static enum status save_checksums(struct writing *w, const struct writing_end *e
         return checksum_file_commit(&w->sums_file, w->op, checksums_output(w->sums)) ? ST_OK
                                                                                      : ST_IO;
     }
+
     if (w->written > CHECKSUMS_ABOVE && w->has_md5) {
         checksums_finish(w->sums, end->md5);
         (void)checksum_file_commit(&w->sums_file, w->op, checksums_output(w->sums));
@@ -720,6 +745,7 @@ void writing_abort(struct writing *w)
 {
     if (!w)
         return;
+
     if (w->fd >= 0)
         (void)w->disk->close(w->fd); /* The file is being discarded, so an error does not matter. */
     if (is_placed(w))
@@ -728,6 +754,7 @@ void writing_abort(struct writing *w)
         (void)failed(w, "remove the temp file", errno);
         subvolume_remove_temp_later(w->sub, w->temp);
     }
+
     if (w->root >= 0)
         (void)w->disk->close(w->root);
     checksum_file_discard(&w->sums_file, w->op);
@@ -752,11 +779,13 @@ void writing_finish_many(struct writing_item *list, unsigned count)
         if (!item->result)
             item->result = set_time(item->writing, item->end->time_ms);
     }
+
     if (count == 1 && !list->result && may_sync_after_rename(list->writing))
         list->result = write_out(list->writing);
     else
         sync_files(list, count);
     publish_all(list, count);
+
     for (unsigned i = 0; i < count; i++) {
         struct writing *w = list[i].writing;
         if (!list[i].result) {

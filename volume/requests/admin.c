@@ -63,6 +63,7 @@ void admin_scrub_start(struct service *service, struct http_request *req)
     uint64_t rate;
     struct scrub_report report;
     struct buf text = BUF_INIT;
+
     if (http_request_method(req) == HTTP_POST) {
         if (!read_rate(req, &rate)) {
             http_reply_status(req, ST_BAD_REQUEST,
@@ -71,6 +72,7 @@ void admin_scrub_start(struct service *service, struct http_request *req)
         }
         scrub_force(service->scrub, rate);
     }
+
     scrub_report(service->scrub, &report);
     scrub_report_write(&text, report);
     reply(req, HTTP_TEXT_JSON, &text);
@@ -86,8 +88,8 @@ struct health_check {
     unsigned device_count;
 };
 
-/* Returns true if the file system has already been counted, and otherwise remembers it. A file
- * system that several disks share must be counted only once. */
+/* Remembers a file system, and returns false if it has been counted already. A file system that
+ * several disks share must be counted only once. */
 static bool is_counted(struct health_check *health, dev_t device)
 {
     for (unsigned i = 0; i < health->device_count; i++)
@@ -120,6 +122,7 @@ static const char *printable(struct wire_memory *memory, const char *text)
     char *copy = wire_allocate(memory, len + 1, 1);
     if (!copy)
         return "";
+
     memcpy(copy, text, len + 1);
     for (size_t i = 0, step; i < len; i += step ? step : 1) {
         step = text_utf8(copy + i, len - i);
@@ -177,6 +180,7 @@ static void collect_epoch(void *arg, const struct shard_owner *entry, bool heard
             seen->owner = entry->owner;
         return;
     }
+
     struct seen_epoch *grown = realloc(epochs->list, (epochs->count + 1) * sizeof *grown);
     if (!grown) {
         epochs->failed = true;
@@ -195,8 +199,10 @@ static void add_shards(struct volume_health *report, struct service *service,
     struct epoch_set epochs = {.count = 0};
     SCOPED_BUF list = BUF_INIT;
     bool lists_others = !http_request_header(req, HEADER_SHARD);
+
     for (unsigned i = 0; i < subvolumes_end(service->disks); i++)
         owners_each(service->disks, i, collect_epoch, &epochs);
+
     report->shards = wire_allocate(memory, epochs.count, sizeof *report->shards);
     report->others = wire_allocate(memory, epochs.count, sizeof *report->others);
     for (size_t i = 0; i < epochs.count && !memory->failed; i++) {
@@ -207,6 +213,7 @@ static void add_shards(struct volume_health *report, struct service *service,
             report->others[report->other_count++] = (struct other_owner){
                 .owner = owner_line(memory, &epoch->owner), .heard = epoch->heard};
     }
+
     report->resend_list =
         shard_list_get(service->shards, &list) &&
         (secret_is_set() || access_list_contains(service->masters, http_request_peer(req)));
@@ -224,6 +231,7 @@ static void add_ownership(struct health_check *health, struct disk_health *disk,
     bool is_owned = owners_report(health->disks, path_subvolume(disk->name, strlen(disk->name)),
                                   (unsigned)health->report->shard, &owner, &disk->heard);
     const char *line = owner_line(memory, &owner);
+
     disk->has_owners = true;
     disk->stamps.found = found->stamp.found;
     disk->stamps.first = found->stamp.first;
@@ -245,6 +253,7 @@ static void add_disk(struct health_check *health, struct subvolume *sub)
     subvolume_report(sub, &found);
     if (!found.present)
         return;
+
     struct disk_health *disk = &report->disks[report->disk_count++];
     *disk = (struct disk_health){.name = wire_copy(&report->memory, found.name),
                                  .state = found.state,
@@ -280,12 +289,14 @@ static void add_disks(struct volume_health *report, struct subvolumes *disks)
         if (sub)
             add_disk(&health, sub);
     }
+
     const struct disk_health *top = volume_health_disk(report, "");
     if (!top)
         return;
     /* The state of DIR is reported as the state of the whole volume server, because DIR holds the
      * server's identity and lock file. */
     report->state = top->state;
+
     /* If DIR is the only disk, the objects are stored there, so report its space. */
     if (report->disk_count == 1 && top->state != SUBVOLUME_MISSING) {
         report->free = top->free;
@@ -316,12 +327,14 @@ void admin_health_start(struct service *service, struct http_request *req)
     size_t len;
     const char *path = http_request_path(req, &len);
     buf_add(&base, path, len - strlen(ROUTE_HEALTH));
+
     if (sender)
         access_list_note_check(service->masters, http_request_peer(req), sender);
     if (http_request_header(req, HEADER_SPIN_UP))
         service->spin_up_noted_ms = loop_coarse_ms();
     if (http_request_has(req, "wake"))
         subvolumes_each(service->disks, wake_disk, NULL);
+
     if (!access_list_live_master(service->masters, master))
         master[0] = '\0';
     store_name_get(service->name, name);
@@ -339,12 +352,14 @@ void admin_health_start(struct service *service, struct http_request *req)
                                    .certificate_expires = tls_expiry_announced(),
                                    .has_shards = http_request_has(req, "owners"),
                                    .shard = flow_shard(req)};
+
     add_disks(&report, service->disks);
     scrub_report(service->scrub, &report.scrub);
     if (report.has_shards) {
         add_location(&report, service->config);
         add_shards(&report, service, req);
     }
+
     volume_health_write(&text, &report);
     text.failed |= report.memory.failed || !buf_ok(&base);
     reply(req, HTTP_TEXT_JSON, &text);
@@ -386,6 +401,7 @@ static void name_saved(void *arg)
     if (st && st != ST_BUSY)
         log_event(LOG_WARN, "called", "name=%s doing=\"write .larder/name\" error=\"%s\"",
                   request->name, status_text(st));
+
     if (st)
         http_reply_status(request->flow.req, st, NULL);
     else
@@ -405,6 +421,7 @@ void admin_name_start(struct service *service, struct http_request *req)
         http_reply_status(req, ST_BAD_REQUEST, "expected ?name=host:port[/path], percent-encoded");
         return;
     }
+
     struct name_request *request = flow_new(sizeof *request, service, req, NULL);
     if (!request)
         return;
@@ -431,11 +448,13 @@ static bool read_claim(const struct http_request *req, struct claim_request *req
     claim->shard = owner_parse_shard(http_request_header(req, HEADER_SHARD));
     claim->only_if_empty = http_request_header(req, HEADER_EMPTY) != NULL;
     request->releases = gone || (owner && strcmp(owner, "none") == 0);
+
     if (gone)
         /* `gone` ends this master's claim but keeps the disks in the store, whereas `none` also
          * removes them from the store. A non-empty `owner.store` tells owners_release() to leave
          * them in the store. Only emptiness is tested, so a placeholder is enough. */
         claim->owner.store[0] = '-';
+
     return owner && (request->releases || owner_parse(&claim->owner, owner)) &&
            (!saw || owner_parse_epoch(&claim->expected, saw)) && epoch_header &&
            owner_parse_epoch(&claim->epoch, epoch_header);
@@ -464,6 +483,7 @@ static void apply_claim(void *arg)
         flow->result = owners_claim(owners, flow->op.subvolume, &request->claim, request->why);
     else
         flow->result = ST_CONFLICT;
+
     if (!flow->result && flow->op.subvolume == 0)
         shard_list_follow_owner(flow->service->shards);
 }
@@ -489,10 +509,12 @@ void admin_owner_start(struct service *service, struct http_request *req)
         http_reply_status(req, ST_BAD_REQUEST, "expected ?disk=svXX");
         return;
     }
+
     if (http_request_method(req) != HTTP_POST) {
         reply_owner(service, req, subvolume);
         return;
     }
+
     struct claim_request *request = flow_new(sizeof *request, service, req, NULL);
     if (!request)
         return;
@@ -546,6 +568,7 @@ void admin_shards_start(struct service *service, struct http_request *req)
         reply_shards(service, req);
         return;
     }
+
     struct shards_request *request = flow_new(sizeof *request, service, req, NULL);
     if (request)
         flow_read_body(&request->flow, OWNER_LIST_MAX, shards_read);
