@@ -38,7 +38,8 @@ static void raise_limits(const struct config *config)
 
     files.rlim_cur = files.rlim_max;
     rlim_t wanted = (rlim_t)config->max_connections * 3 + (rlim_t)config->pool_threads * 4 + 64;
-    if (setrlimit(RLIMIT_NOFILE, &files) || files.rlim_max < wanted)
+    bool is_raised = setrlimit(RLIMIT_NOFILE, &files) == 0;
+    if (!is_raised || files.rlim_max < wanted)
         log_event(LOG_WARN, "volume",
                   "open_files=%llu wanted=%llu advice=\"raise the limit (ulimit -Hn), or lower "
                   "--max-connections\"",
@@ -66,20 +67,23 @@ static int wait_for_stop(const struct config *config, const sigset_t *wanted)
 {
     const struct timespec interval = {.tv_sec = FILE_WATCH_SLOW_POLL_MS / 1000};
     siginfo_t info;
-    int number;
-    while ((number = sigtimedwait(wanted, &info, &interval)) < 0 || number == SIGHUP)
-        if (number == SIGHUP) {
-            SCOPED_BUF failures = BUF_INIT;
-            log_reopen();
-            const char *paths[] = {config->tls.cert, config->tls.key, config->tls.ca};
-            if (file_watch_may_reload(paths, &failures))
-                http_tls_reload(&config->tls, &failures);
-            secret_check_file(config->secret, &failures);
-            reload_respond(&info, &failures);
-        } else {
+    for (;;) {
+        int number = sigtimedwait(wanted, &info, &interval);
+        if (number < 0) {
             http_tls_reload_if_changed(&config->tls);
+            continue;
         }
-    return number;
+        if (number != SIGHUP)
+            return number;
+
+        SCOPED_BUF failures = BUF_INIT;
+        log_reopen();
+        const char *paths[] = {config->tls.cert, config->tls.key, config->tls.ca};
+        if (file_watch_may_reload(paths, &failures))
+            http_tls_reload(&config->tls, &failures);
+        secret_check_file(config->secret, &failures);
+        reload_respond(&info, &failures);
+    }
 }
 
 /* Runs the server until a signal stops it, and returns the exit status. The status is 0 even if

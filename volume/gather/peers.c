@@ -23,9 +23,10 @@ struct peers *peers_new(int meta_fd)
         return NULL;
     *peers = (struct peers){.lock = PTHREAD_MUTEX_INITIALIZER};
 
-    if (!durable_read(meta_fd, PEERS_FILE, &list) && peers_set(peers, &list)) {
+    bool has_list = durable_read(meta_fd, PEERS_FILE, &list) == ST_OK;
+    if (has_list && peers_set(peers, &list)) {
         peers_free(peers);
-        peers = NULL;
+        return NULL;
     }
     return peers;
 }

@@ -209,8 +209,10 @@ static void resolve(struct access_list *masters, size_t index)
 /* Returns true if the names may be resolved again. The caller holds the lock. */
 static bool is_due(const struct access_list *masters)
 {
-    return (masters->list->count || masters->shard_count) && !masters->resolving &&
-           (!masters->resolved_ms || loop_now_ms() - masters->resolved_ms >= RESOLVE_EVERY_MS);
+    bool has_names = masters->list->count || masters->shard_count;
+    if (!has_names || masters->resolving)
+        return false;
+    return !masters->resolved_ms || loop_now_ms() - masters->resolved_ms >= RESOLVE_EVERY_MS;
 }
 
 bool access_list_may_resolve(struct access_list *masters)
@@ -280,9 +282,12 @@ static bool matches_listed(const struct access_list *masters, size_t index, cons
                            const char *advertised)
 {
     const char *item = masters->list->items[index];
+    if (strcmp(item, advertised) == 0)
+        return true;
+
     const char *port = strrchr(item, ':');
-    return strcmp(item, advertised) == 0 || (port && strcmp(port, strrchr(advertised, ':')) == 0 &&
-                                             belongs_to(masters, address, index));
+    return port && strcmp(port, strrchr(advertised, ':')) == 0 &&
+           belongs_to(masters, address, index);
 }
 
 /* Returns the name of the shard master that a health check comes from, or NULL if there is none. */
@@ -395,8 +400,10 @@ static void save_first_master(struct access_list *masters, const char *address)
 void access_list_trust_first(struct access_list *masters, const char *peer)
 {
     char address[ADDRESS_SIZE];
-    if (!peer_address(peer, address) || access_list_resolve_peer(masters, peer) ||
-        access_list_count(masters))
+    if (!peer_address(peer, address))
+        return;
+    bool is_master = access_list_resolve_peer(masters, peer);
+    if (is_master || access_list_count(masters))
         return;
 
     (void)pthread_mutex_lock(&masters->save_lock);
@@ -426,7 +433,8 @@ static enum status parse_shards(struct access_list *masters, const char *text)
         const struct shard_master *before = find_shard_master(masters, master->name);
         if (before)
             *master = *before;
-        count += is_safe_address(master->name);
+        if (is_safe_address(master->name))
+            count++;
     }
 
     free(masters->shards);
@@ -495,7 +503,7 @@ void access_list_free(struct access_list *masters)
 
 /* Remembers that an address was refused. Returns true the first time, for up to REFUSED_MAX
  * addresses. This keeps repeated requests or forged addresses from flooding the log. */
-static bool should_log(struct access_list *masters, const char *address)
+static bool note_refusal(struct access_list *masters, const char *address)
 {
     bool first = true;
     (void)pthread_mutex_lock(&masters->lock);
@@ -534,6 +542,7 @@ void access_list_refuse(struct access_list *masters, const char *peer,
                        "copy replicas for %s; set --master, or run 'larder add-volume'",
                        address);
 
-    if (should_log(masters, address))
+    bool is_first = note_refusal(masters, address);
+    if (is_first)
         log_event(LOG_WARN, "pull", "peer=%s error=\"refused\" advice=\"%s\"", address, advice);
 }

@@ -64,10 +64,11 @@ struct lookups *lookups_new(struct access_list *masters)
     (void)pthread_mutex_init(&lookups->lock, NULL);
     lookups->masters = masters;
     lookups->pool = pool_new(THREADS, THREADS);
-    if (lookups->pool)
-        return lookups;
-    lookups_free(lookups);
-    return NULL;
+    if (!lookups->pool) {
+        lookups_free(lookups);
+        return NULL;
+    }
+    return lookups;
 }
 
 void lookups_free(struct lookups *lookups)
@@ -123,11 +124,15 @@ bool lookup_is_needed(struct lookups *lookups, const struct lookup *lookup)
 
 static struct http_fetcher *take_fetcher(struct lookups *lookups)
 {
+    struct http_fetcher *fetcher = NULL;
     (void)pthread_mutex_lock(&lookups->lock);
-    struct http_fetcher *fetcher =
-        lookups->idle_count ? lookups->idle[--lookups->idle_count] : NULL;
+    if (lookups->idle_count)
+        fetcher = lookups->idle[--lookups->idle_count];
     (void)pthread_mutex_unlock(&lookups->lock);
-    return fetcher ? fetcher : http_fetcher_new();
+
+    if (!fetcher)
+        fetcher = http_fetcher_new();
+    return fetcher;
 }
 
 /* Keeps the fetcher, with its open connections, for the next lookup. */
@@ -161,7 +166,8 @@ static int send_to(const struct master_request *request, const struct http_call_
     if (is_skipped(lookups, hash, &status))
         return status;
 
-    status = http_fetch(request->fetcher, spec) ? 0 : http_fetch_status(request->fetcher);
+    enum status st = http_fetch(request->fetcher, spec);
+    status = st ? 0 : http_fetch_status(request->fetcher);
     bool hangs = !status && master_request_hung(request, began);
     if (hangs || status == 401 || status == 403 || status == 404) {
         skip(lookups, hash, SKIP_MASTER_MS, status);
@@ -273,13 +279,19 @@ void lookup_run(struct lookups *lookups, struct lookup *lookup)
     json_break(&body);
 
     struct http_fetcher *fetcher = take_fetcher(lookups);
-    int status = fetcher && buf_ok(&body) ? send_request(lookups, fetcher, &body) : 0;
-    if (status == 200 &&
-        (!label_is_fragment(label) ||
-         take_manifest(lookup, http_fetch_header(fetcher, HEADER_MANIFEST), label)))
-        parse_response(lookup, http_fetch_body(fetcher, &len), generation);
-    else if (status == 204)
+    int status = 0;
+    if (fetcher && buf_ok(&body))
+        status = send_request(lookups, fetcher, &body);
+
+    if (status == 200) {
+        bool is_usable = true;
+        if (label_is_fragment(label))
+            is_usable = take_manifest(lookup, http_fetch_header(fetcher, HEADER_MANIFEST), label);
+        if (is_usable)
+            parse_response(lookup, http_fetch_body(fetcher, &len), generation);
+    } else if (status == 204) {
         skip(lookups, hash_file(lookup->object), SKIP_FILE_MS, status);
+    }
 
     if (!lookup->found)
         lookup->object->attributes.manifest[0] = '\0';

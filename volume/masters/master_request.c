@@ -36,7 +36,10 @@ static int send_to(const struct master_request *request, const struct buf *url)
         .name_timeout_ms = request->name_timeout_ms,
         .timeout_ms = request->timeout_ms,
     };
-    return buf_ok(url) ? request->send(request, &spec) : 0;
+
+    if (!buf_ok(url))
+        return 0;
+    return request->send(request, &spec);
 }
 
 int master_request_send(const struct master_request *request, const char *master)

@@ -107,14 +107,18 @@ static void registration_due(void *arg)
     struct registration *reg = arg;
     bool for_shards = reg == &reg->registrar->list[reg->registrar->count - 1];
 
-    if (reg->registered && !reg->redirect && loop_now_ms() < reg->registered_ms + RENEW_MS &&
-        !checks_stopped(reg)) {
+    bool is_current = reg->registered && !reg->redirect &&
+                      loop_now_ms() < reg->registered_ms + RENEW_MS && !checks_stopped(reg);
+    if (is_current) {
         loop_timer_set(reg->timer, beat_delay_ms(POLL_MS));
         return;
     }
-    if (for_shards && !reg->redirect && !choose_shard(reg)) {
-        loop_timer_set(reg->timer, RETRY_MIN_MS);
-        return;
+    if (for_shards && !reg->redirect) {
+        bool has_master = choose_shard(reg);
+        if (!has_master) {
+            loop_timer_set(reg->timer, RETRY_MIN_MS);
+            return;
+        }
     }
 
     SCOPED_BUF url = BUF_INIT;
@@ -135,7 +139,9 @@ static void registration_due(void *arg)
         .timeout_ms = TIMEOUT_MS,
     };
 
-    reg->call = buf_ok(&url) ? http_call_start(reg->registrar->client, &spec) : NULL;
+    reg->call = NULL;
+    if (buf_ok(&url))
+        reg->call = http_call_start(reg->registrar->client, &spec);
     free(reg->redirect);
     reg->redirect = NULL;
     if (!reg->call) {
@@ -153,14 +159,17 @@ static void explain(char *text, size_t size, struct http_call *call, enum status
         return;
     }
 
+    const char *reason = "the connection was lost";
+    if (st == ST_OK)
+        reason = "the master refused: ";
+    else if (st == ST_UNAVAILABLE)
+        reason = "no connection";
+    else if (st == ST_PEER_TIMEOUT)
+        reason = "timed out";
+
     size_t len = 0;
     const char *body = st ? "" : http_call_body(call, &len);
-    (void)snprintf(text, size, "%s%.*s",
-                   st == ST_OK             ? "the master refused: "
-                   : st == ST_UNAVAILABLE  ? "no connection"
-                   : st == ST_PEER_TIMEOUT ? "timed out"
-                                           : "the connection was lost",
-                   (int)(len < size ? len : size), body);
+    (void)snprintf(text, size, "%s%.*s", reason, (int)(len < size ? len : size), body);
     text[strcspn(text, "\r\n")] = 0;
 }
 
@@ -191,15 +200,19 @@ static void registration_done(void *arg, struct http_call *call, enum status st)
     const char *location = may_follow ? http_call_header(call, "Location") : NULL;
     reg->call = NULL;
 
-    if (location && (reg->redirect = strdup(location))) {
-        reg->redirects++;
-        loop_timer_set(reg->timer, 0);
-        return;
+    if (location) {
+        reg->redirect = strdup(location);
+        if (reg->redirect) {
+            reg->redirects++;
+            loop_timer_set(reg->timer, 0);
+            return;
+        }
     }
     reg->redirects = 0;
 
-    if (st == ST_UNAVAILABLE && !reg->registered &&
-        loop_now_ms() < reg->registrar->started_ms + STARTUP_MS) {
+    bool master_may_be_starting = st == ST_UNAVAILABLE && !reg->registered &&
+                                  loop_now_ms() < reg->registrar->started_ms + STARTUP_MS;
+    if (master_may_be_starting) {
         loop_timer_set(reg->timer, POLL_MS);
         return;
     }
@@ -210,8 +223,10 @@ static void registration_done(void *arg, struct http_call *call, enum status st)
                   reg->registrar->base);
 
     char why[sizeof reg->why] = "";
-    if (registered || !reg->failing_ms)
-        reg->failing_ms = registered ? 0 : loop_now_ms();
+    if (registered)
+        reg->failing_ms = 0;
+    else if (!reg->failing_ms)
+        reg->failing_ms = loop_now_ms();
     if (!registered && !is_harmless(reg, status))
         explain(why, sizeof why, call, st);
 
@@ -269,10 +284,11 @@ struct registrar *registrar_new(struct loop *loop, const struct config *config,
     bool ok = new->base != NULL &&new->client != NULL;
     for (size_t i = 0; i <= count && ok; i++)
         ok = add_master(new, loop, i < count ? config->masters.items[i] : "");
-    if (ok)
-        return new;
-    registrar_free(new);
-    return NULL;
+    if (!ok) {
+        registrar_free(new);
+        return NULL;
+    }
+    return new;
 }
 
 /* Requests are cancelled before their client is freed. A cancelled request does not call its

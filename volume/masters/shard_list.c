@@ -103,9 +103,13 @@ bool shard_list_admits(struct shard_list *shards, const struct owner_claim *clai
 {
     const struct owner_list *list = &shards->list;
     (void)pthread_mutex_lock(&shards->lock);
-    bool refused = strcmp(list->store, claim->owner.store) == 0 &&
-                   (claim->shard ? owner_has_left(list, claim->shard)
-                                 : list->count > 1 || owner_has_left(list, 1));
+    bool refused = false;
+    if (strcmp(list->store, claim->owner.store) == 0) {
+        if (claim->shard)
+            refused = owner_has_left(list, claim->shard);
+        else
+            refused = list->count > 1 || owner_has_left(list, 1);
+    }
     (void)pthread_mutex_unlock(&shards->lock);
 
     if (refused)
@@ -132,12 +136,14 @@ static enum status replace(struct shard_list *shards, const struct owner_list *l
         if (list->shards[i].masters_len)
             buf_addf(&masters, "%.*s,", (int)list->shards[i].masters_len, list->shards[i].masters);
 
-    if (!buf_ok(&text) || !buf_ok(&masters))
+    if (!buf_ok(&text) || !buf_ok(&masters)) {
         st = ST_NO_MEMORY;
-    else if (!list->count)
-        st = unlinkat(meta, OWNER_LIST_FILE, 0) && errno != ENOENT ? status_of_errno(errno) : ST_OK;
-    else if (strcmp(buf_text(&text), buf_text(&shards->text)) != 0)
+    } else if (!list->count) {
+        if (unlinkat(meta, OWNER_LIST_FILE, 0) && errno != ENOENT)
+            st = status_of_errno(errno);
+    } else if (strcmp(buf_text(&text), buf_text(&shards->text)) != 0) {
         st = durable_write(meta, OWNER_LIST_FILE, text.data, text.len);
+    }
 
     if (!st || st == ST_NO_SPACE) {
         struct buf before = shards->text;
@@ -212,7 +218,9 @@ enum status shard_list_set(struct shard_list *shards, const char *text, const st
 
     (void)pthread_mutex_lock(&shards->writing);
     const char *refused = refusal(shards, &list, epoch);
-    enum status st = refused ? ST_CONFLICT : replace(shards, &list, known);
+    enum status st = ST_CONFLICT;
+    if (!refused)
+        st = replace(shards, &list, known);
     (void)pthread_mutex_unlock(&shards->writing);
     (void)snprintf(why, OWNERS_WHY, "%s", refused ? refused : "");
 
@@ -226,7 +234,9 @@ void shard_list_follow_owner(struct shard_list *shards)
     struct sender sender = {.store = shards->list.store};
     (void)pthread_mutex_lock(&shards->writing);
     owners_each(shards->disks, 0, compare_owner, &sender);
-    enum status st = shards->list.count && !sender.of_store ? replace(shards, &none, false) : ST_OK;
+    enum status st = ST_OK;
+    if (shards->list.count && !sender.of_store)
+        st = replace(shards, &none, false);
     (void)pthread_mutex_unlock(&shards->writing);
 
     if (st)

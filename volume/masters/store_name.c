@@ -77,7 +77,9 @@ enum status store_name_set(struct store_name *stored, const char *name)
     (void)pthread_mutex_lock(&stored->writing);
     store_name_get(stored, before);
     bool changed = strcmp(before, name) != 0;
-    enum status st = changed ? durable_write(stored->dir_fd, FILE_NAME, line, (size_t)len) : ST_OK;
+    enum status st = ST_OK;
+    if (changed)
+        st = durable_write(stored->dir_fd, FILE_NAME, line, (size_t)len);
     if (!st) {
         (void)pthread_mutex_lock(&stored->lock);
         memcpy(stored->name, name, strlen(name) + 1);

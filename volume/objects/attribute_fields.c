@@ -20,8 +20,9 @@ void attribute_fields_parse(struct compact_fields fields, bool compact,
         attributes->md5[0] = '\0';
     attributes->has_size = read_decimal(fields.size, &attributes->size);
 
-    attributes->malformed = ((compact || fields.md5[0]) && !attributes->md5[0]) ||
-                            ((compact || fields.size[0]) && !attributes->has_size);
+    bool has_bad_md5 = (compact || fields.md5[0]) && !attributes->md5[0];
+    bool has_bad_size = (compact || fields.size[0]) && !attributes->has_size;
+    attributes->malformed = has_bad_md5 || has_bad_size;
 
     if (!read_decimal(fields.created, &attributes->created))
         attributes->created = 0;

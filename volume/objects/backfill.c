@@ -63,10 +63,11 @@ static struct backfill *backfill_new(struct backfills *all, const struct verifie
                                   .result = CHECK_AGAIN,
                                   .md5 = md5_new(),
                                   .sums = checksums_new()};
-    if (backfill->md5 && backfill->sums)
-        return backfill;
-    backfill_free(backfill);
-    return NULL;
+    if (!backfill->md5 || !backfill->sums) {
+        backfill_free(backfill);
+        return NULL;
+    }
+    return backfill;
 }
 
 struct backfills *backfills_new(void)
@@ -125,7 +126,8 @@ static void free_unused(struct backfills *all)
         bool keep = backfill->users > 0;
         if (!keep && backfill->result == CHECK_GOOD && !backfill->saved) {
             kept_bytes += backfill_checksums(backfill)->len;
-            keep = ++kept == 1 || (kept <= KEPT_MAX && kept_bytes <= KEPT_BYTES);
+            kept++;
+            keep = kept == 1 || (kept <= KEPT_MAX && kept_bytes <= KEPT_BYTES);
         }
 
         if (keep) {
@@ -144,7 +146,8 @@ void backfill_leave(struct backfill *backfill)
 
     struct backfills *all = backfill->all;
     (void)pthread_mutex_lock(&all->lock);
-    if (--backfill->users == 0)
+    backfill->users--;
+    if (backfill->users == 0)
         free_unused(all);
     (void)pthread_mutex_unlock(&all->lock);
 }
@@ -210,7 +213,9 @@ static enum check_result read_more(struct backfill *backfill, const struct store
 
     if (result != CHECK_GOOD)
         return result;
-    return backfill->offset < object->size ? CHECK_AGAIN : finish(backfill, op, object);
+    if (backfill->offset < object->size)
+        return CHECK_AGAIN;
+    return finish(backfill, op, object);
 }
 
 enum check_result backfill_step(struct backfill *backfill, const struct store_op *op,

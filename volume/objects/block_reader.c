@@ -72,11 +72,13 @@ static bool load_page(struct block_reader *reader, uint64_t number)
         return true;
 
     reader->page_number = NO_PAGE;
-    if (reader->backfill)
+    if (reader->backfill) {
         memcpy(reader->page, backfill_checksums(reader->backfill)->data + offset, CHECKSUM_PAGE);
-    else if (pread(reader->file, reader->page, CHECKSUM_PAGE, (off_t)offset) != CHECKSUM_PAGE ||
-             !checksums_page_is_intact(reader->page, number))
-        return false;
+    } else {
+        ssize_t got = pread(reader->file, reader->page, CHECKSUM_PAGE, (off_t)offset);
+        if (got != CHECKSUM_PAGE || !checksums_page_is_intact(reader->page, number))
+            return false;
+    }
     reader->page_number = number;
     return true;
 }
@@ -99,7 +101,10 @@ static bool read_directly(struct block_reader *reader, uint64_t offset, char *to
     const struct disk *disk = subvolume_disk(subvolumes_find(op->disks, op->subvolume));
     int fd = reader->object->fd;
     offset += reader->object->base;
-    reader->direct = !disk->set_direct(fd, true) && disk->read(fd, to, len, offset) == (ssize_t)len;
+
+    reader->direct = disk->set_direct(fd, true) == 0;
+    if (reader->direct)
+        reader->direct = disk->read(fd, to, len, offset) == (ssize_t)len;
     (void)disk->set_direct(fd, false);
     return reader->direct;
 }
@@ -110,9 +115,13 @@ enum check_result block_reader_read(struct block_reader *reader, uint64_t offset
     if (reader->file < 0 && !reader->backfill)
         return start_backfill(reader);
 
-    enum check_result result =
-        reader->backfill ? backfill_step(reader->backfill, reader->op, reader->object) : CHECK_GOOD;
-    if (result == CHECK_GOOD && !read_directly(reader, offset, to, len))
+    enum check_result result = CHECK_GOOD;
+    if (reader->backfill)
+        result = backfill_step(reader->backfill, reader->op, reader->object);
+    if (result != CHECK_GOOD)
+        return result;
+
+    if (!read_directly(reader, offset, to, len))
         result = check_read(reader->op, reader->object, offset, to, len);
     if (result != CHECK_GOOD)
         return result;
@@ -135,8 +144,9 @@ enum check_result block_reader_read(struct block_reader *reader, uint64_t offset
 /* Asks the kernel first, because even a non-blocking read makes it fetch missing pages. */
 static bool read_from_cache(const struct disk *disk, int fd, uint64_t offset, char *to, size_t len)
 {
-    return disk->cached(fd, offset, len) == 1 &&
-           disk->read_cached(fd, to, len, offset) == (ssize_t)len;
+    if (disk->cached(fd, offset, len) != 1)
+        return false;
+    return disk->read_cached(fd, to, len, offset) == (ssize_t)len;
 }
 
 bool block_reader_read_cached(const struct store_op *op, const struct store_object *object,
@@ -144,8 +154,9 @@ bool block_reader_read_cached(const struct store_op *op, const struct store_obje
 {
     const struct disk *disk = subvolume_disk(subvolumes_find(op->disks, op->subvolume));
     char page[CHECKSUM_PAGE];
-    int file =
-        read_from_cache(disk, object->fd, offset, to, len) ? checksum_file_open_cached(op) : -1;
+    if (!read_from_cache(disk, object->fd, offset, to, len))
+        return false;
+    int file = checksum_file_open_cached(op);
     if (file < 0)
         return false;
 

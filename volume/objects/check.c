@@ -91,8 +91,9 @@ enum check_result check_small(const struct store_op *op, const struct store_obje
                               char *to)
 {
     struct md5 *md5 = md5_new();
-    enum check_result result =
-        md5 ? check_read(op, object, 0, to, (size_t)object->size) : CHECK_FAILED;
+    enum check_result result = CHECK_FAILED;
+    if (md5)
+        result = check_read(op, object, 0, to, (size_t)object->size);
     if (result == CHECK_GOOD) {
         md5_update(md5, to, (size_t)object->size);
         result = check_md5(op, object, md5);

@@ -43,9 +43,10 @@ static bool write_all(int fd, const struct buf *output)
 {
     for (size_t done = 0; done < output->len;) {
         ssize_t n = write(fd, output->data + done, output->len - done);
-        if (n <= 0 && (n == 0 || errno != EINTR))
+        if (n > 0)
+            done += (size_t)n;
+        else if (n == 0 || errno != EINTR)
             return false;
-        done += n > 0 ? (size_t)n : 0;
     }
     return true;
 }
@@ -69,8 +70,11 @@ static bool append(struct checksum_draft *draft, struct subvolume *sub, int root
     if (fd < 0)
         return false;
 
-    bool written = write_all(fd, output) && (!sync || subvolume_disk(sub)->sync(fd) == 0);
-    return close(fd) == 0 && written;
+    bool written = write_all(fd, output);
+    if (written && sync)
+        written = subvolume_disk(sub)->sync(fd) == 0;
+    bool closed = close(fd) == 0;
+    return written && closed;
 }
 
 static bool rename_into_place(int root, const char *temp, char *path)
@@ -120,7 +124,9 @@ static bool publish(struct checksum_draft *draft, const struct store_op *op, int
 
     if (fstatat(root, op->file, &object, AT_SYMLINK_NOFOLLOW) && errno == ENOENT)
         (void)unlinkat(root, path, 0);
-    return !draft->durable || sync_directories(op, root);
+    if (!draft->durable)
+        return true;
+    return sync_directories(op, root);
 }
 
 /* Appends `output` to the draft, and publishes the draft if `last` is set. Checksum files are tiny,
@@ -138,8 +144,10 @@ static void write_draft(struct checksum_draft *draft, const struct store_op *op,
     if (draft->failed)
         return;
 
-    draft->failed = !append(draft, sub, root, output, last && draft->durable) ||
-                    (last && !publish(draft, op, root));
+    bool is_saved = append(draft, sub, root, output, last && draft->durable);
+    if (is_saved && last)
+        is_saved = publish(draft, op, root);
+    draft->failed = !is_saved;
     if (draft->failed)
         log_event(LOG_WARN, "checksums",
                   "request=%s subvolume=%u path=\"%s\" error=\"cannot save the block checksums in "
@@ -169,13 +177,19 @@ bool checksum_file_commit(struct checksum_draft *draft, const struct store_op *o
 
 void checksum_file_discard(struct checksum_draft *draft, const struct store_op *op)
 {
+    if (!draft->temp[0])
+        return;
+
     struct subvolume *sub = NULL;
     enum status st;
-    int root = draft->temp[0] ? store_enter(op, SUBVOLUME_READ, &sub, &st) : -1;
-    if (sub && (root < 0 || unlinkat(root, draft->temp, 0)))
-        subvolume_remove_temp_later(sub, draft->temp);
-    if (root >= 0)
+    int root = store_enter(op, SUBVOLUME_READ, &sub, &st);
+    if (root >= 0) {
+        if (unlinkat(root, draft->temp, 0))
+            subvolume_remove_temp_later(sub, draft->temp);
         (void)subvolume_disk(sub)->close(root);
+    } else if (sub) {
+        subvolume_remove_temp_later(sub, draft->temp);
+    }
     draft->temp[0] = '\0';
 }
 
@@ -254,9 +268,11 @@ void checksum_file_add_md5(const struct store_op *op, int root, const char *dige
     if (fd < 0)
         return;
 
-    if (has_trailer(fd, digest, size) && !has_trailer(fd, md5, size) &&
-        pwrite(fd, trailer, len, (off_t)(checksums_trailer_offset(size) + len)) == (ssize_t)len)
-        (void)subvolume_disk(subvolumes_find(op->disks, op->subvolume))->sync(fd);
+    if (has_trailer(fd, digest, size) && !has_trailer(fd, md5, size)) {
+        ssize_t written = pwrite(fd, trailer, len, (off_t)(checksums_trailer_offset(size) + len));
+        if (written == (ssize_t)len)
+            (void)subvolume_disk(subvolumes_find(op->disks, op->subvolume))->sync(fd);
+    }
     (void)close(fd);
 }
 
@@ -269,9 +285,11 @@ void checksum_file_read_pending(const struct store_op *op, char digest[BLOCK_DIG
     if (fd < 0)
         return;
 
-    if (fstat(fd, &file) == 0 &&
-        pread(fd, text, sizeof text - 1, file.st_size - file.st_size % CHECKSUM_PAGE) > 0)
-        checksums_parse_pending(text, digest);
+    if (fstat(fd, &file) == 0) {
+        off_t offset = file.st_size - file.st_size % CHECKSUM_PAGE;
+        if (pread(fd, text, sizeof text - 1, offset) > 0)
+            checksums_parse_pending(text, digest);
+    }
     (void)close(fd);
 }
 

@@ -44,7 +44,8 @@ static void end_block(void *arg, const char sum[SUM])
 {
     struct checksums *sums = arg;
     memcpy(sums->page + sums->blocks % CHECKSUM_PAGE_BLOCKS * SUM, sum, SUM);
-    if (++sums->blocks % CHECKSUM_PAGE_BLOCKS == 0)
+    sums->blocks++;
+    if (sums->blocks % CHECKSUM_PAGE_BLOCKS == 0)
         end_page(sums);
 }
 

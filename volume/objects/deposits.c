@@ -61,7 +61,9 @@ static struct entry *unlist_by_id(struct deposits *deposits, const char *id, uns
     struct entry **link = &deposits->first;
     while (*link && ((*link)->op.subvolume != subvolume || strcmp((*link)->id, id) != 0))
         link = &(*link)->next;
-    struct entry *entry = *link ? unlist(deposits, link, outcome) : NULL;
+    struct entry *entry = NULL;
+    if (*link)
+        entry = unlist(deposits, link, outcome);
     (void)pthread_mutex_unlock(&deposits->lock);
     return entry;
 }

@@ -118,7 +118,9 @@ static bool is_reported(UNUSED void *arg, UNUSED const struct store_op *part)
 static bool begin(struct early_join *join)
 {
     join->copy.chunk = aligned_alloc(WRITING_BLOCK, LOCAL_COPY_CHUNK);
-    if (!join->copy.chunk || writing_begin(&join->copy.writing, &join->op))
+    if (!join->copy.chunk)
+        return false;
+    if (writing_begin(&join->copy.writing, &join->op))
         return false;
 
     writing_bypass_cache(join->copy.writing);
@@ -145,10 +147,12 @@ static bool append(struct early_join *join, const char *file)
     buf_add(&join->held, &identity, sizeof identity);
     (void)pthread_mutex_unlock(&join->joins->lock);
 
+    bool ok = buf_ok(&join->held) && identity.md5[0];
     /* The size of the first part guarantees that the MD5 of the result may be deferred. */
-    bool ok = buf_ok(&join->held) && identity.md5[0] &&
-              (join->copy.writing || (part.size > CHECKSUMS_ABOVE && begin(join))) &&
-              !local_copy_append(&join->copy, &op, &part, 0, part.size);
+    if (ok && !join->copy.writing)
+        ok = part.size > CHECKSUMS_ABOVE && begin(join);
+    if (ok)
+        ok = local_copy_append(&join->copy, &op, &part, 0, part.size) == ST_OK;
     local_copy_close(&op, &part);
     return ok && !writing_may_share(join->copy.writing);
 }
@@ -172,7 +176,9 @@ static void append_parts(struct early_join *join)
         bool idle = !file && loop_now_ms() > join->arrived_ms + IDLE_MS;
 
         (void)pthread_mutex_unlock(&joins->lock);
-        bool ok = !idle && has_space(join) && (!file || append(join, file));
+        bool ok = !idle && has_space(join);
+        if (ok && file)
+            ok = append(join, file);
         free(file);
 
         (void)pthread_mutex_lock(&joins->lock);
@@ -322,7 +328,9 @@ static struct early_join *start(struct early_joins *joins, struct subvolumes *di
     size_t slot = 0;
     while (slot < JOINS && joins->slots[slot] && !joins->slots[slot]->ended)
         slot++;
-    struct early_join *join = slot < JOINS ? calloc(1, sizeof *join) : NULL;
+    if (slot == JOINS)
+        return NULL;
+    struct early_join *join = calloc(1, sizeof *join);
     if (!join)
         return NULL;
 
@@ -362,7 +370,9 @@ void early_joins_note_put(struct early_joins *joins, struct subvolumes *disks,
 {
     struct key upload;
     bool may_start = size > CHECKSUMS_ABOVE && !is_placed;
-    uint64_t number = may_start || any_running(joins) ? parse_part(path, &upload) : 0;
+    if (!may_start && !any_running(joins))
+        return;
+    uint64_t number = parse_part(path, &upload);
     if (!number || (is_placed && number == 1))
         return;
 

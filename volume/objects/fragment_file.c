@@ -50,7 +50,9 @@ static enum status seal(struct subvolume *sub, int fd, const struct store_op *op
 {
     struct store_object object;
     enum status st = store_describe(sub, fd, op, &object);
-    return st ? st : add_seal(sub, op, &object, manifest);
+    if (st)
+        return st;
+    return add_seal(sub, op, &object, manifest);
 }
 
 enum status fragment_file_seal(const struct store_op *op, const char *manifest)
@@ -62,5 +64,7 @@ enum status fragment_file_prepare(struct subvolume *sub, const struct store_op *
 {
     struct subvolume_report disk;
     subvolume_report(sub, &disk);
-    return disk.no_attributes ? ST_NOT_IMPLEMENTED : store_mark_volume(op, FORMAT_FRAGMENTS);
+    if (disk.no_attributes)
+        return ST_NOT_IMPLEMENTED;
+    return store_mark_volume(op, FORMAT_FRAGMENTS);
 }

@@ -110,7 +110,9 @@ struct writing *join_adopt(struct join *join, struct early_joins *early)
 enum status join_take_placed(struct join *join, struct writing *writing)
 {
     int lock = writing_lock_upload(writing, join->upload);
-    enum status st = lock < 0 ? ST_NOT_FOUND : join_measure(join);
+    enum status st = ST_NOT_FOUND;
+    if (lock >= 0)
+        st = join_measure(join);
     if (!st)
         st = writing_take_placed(writing, lock, join->placed, join->size);
     if (lock >= 0)

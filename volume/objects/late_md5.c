@@ -34,7 +34,9 @@ static enum status set_md5(const struct store_op *op, const struct store_object 
         return st;
 
     checksum_file_add_md5(op, root, digest, md5, object->size);
-    st = object->attributes.md5[0] ? ST_OK : store_write_md5(sub, object->fd, op, md5);
+    st = ST_OK;
+    if (!object->attributes.md5[0])
+        st = store_write_md5(sub, object->fd, op, md5);
     (void)subvolume_disk(sub)->close(root);
     return st;
 }
@@ -49,13 +51,15 @@ static enum status store_in(const struct store_op *op, const struct store_object
     if (st)
         return st;
 
-    if (attributes->malformed || (found[0] && strcmp(found, digest) != 0) ||
-        (attributes->md5[0] && strcmp(attributes->md5, md5) != 0))
+    bool has_other_digest = found[0] && strcmp(found, digest) != 0;
+    bool has_other_md5 = attributes->md5[0] && strcmp(attributes->md5, md5) != 0;
+    if (attributes->malformed || has_other_digest || has_other_md5)
         return ST_DIGEST;
     if (!found[0])
         return attributes->md5[0] ? ST_OK : ST_CONFLICT;
 
-    if ((st = set_md5(op, object, digest, md5)))
+    st = set_md5(op, object, digest, md5);
+    if (st)
         return st;
 
     /* Sync even if the MD5 was there, because another request may not have synced it yet. */

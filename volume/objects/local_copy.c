@@ -36,8 +36,8 @@ enum status local_copy_open(const struct local_copy *copy, const struct store_op
 {
     struct store_attributes *attributes = &source->attributes;
     enum status st = store_open(op, source);
-    if (!st && (attributes->malformed ||
-                (md5[0] && attributes->md5[0] && strcmp(md5, attributes->md5) != 0))) {
+    bool has_other_md5 = !st && md5[0] && attributes->md5[0] && strcmp(md5, attributes->md5) != 0;
+    if (!st && (attributes->malformed || has_other_md5)) {
         local_copy_close(op, source);
         st = ST_DIGEST;
     }
@@ -73,7 +73,9 @@ static enum status append(struct range *range, const char *data, size_t len)
     enum status st = writing_copy(copy->writing, range->source->fd,
                                   range->source->base + range->next, data, len);
     range->next += len;
-    return st ? st : copy->progress(copy->arg, len);
+    if (st)
+        return st;
+    return copy->progress(copy->arg, len);
 }
 
 static size_t chunk_length(uint64_t start, uint64_t end)
@@ -93,7 +95,9 @@ static enum status copy_small(struct range *range)
 {
     char *chunk = range->copy->chunk;
     enum status st = status_of(range, check_small(range->op, range->source, chunk));
-    return st ? st : append(range, chunk + range->next, (size_t)(range->end - range->next));
+    if (st)
+        return st;
+    return append(range, chunk + range->next, (size_t)(range->end - range->next));
 }
 
 /* Copies the range without verifying it, and adds its bytes to `md5` unless that is NULL. */
@@ -117,7 +121,10 @@ static enum status copy_chunks(struct range *range, struct md5 *md5)
 static enum status copy_by_md5(struct range *range)
 {
     struct md5 *md5 = md5_new();
-    enum status st = md5 ? copy_chunks(range, md5) : ST_NO_MEMORY;
+    if (!md5)
+        return ST_NO_MEMORY;
+
+    enum status st = copy_chunks(range, md5);
     if (!st)
         st = status_of(range, check_md5(range->op, range->source, md5));
     md5_free(md5);
@@ -180,8 +187,9 @@ static bool load_pages(const struct range *range, int checksums, size_t blocks)
     char *pages = range->copy->chunk;
     uint64_t first = range->next / CHECKSUM_BLOCK / CHECKSUM_PAGE_BLOCKS;
     size_t count = (blocks + CHECKSUM_PAGE_BLOCKS - 1) / CHECKSUM_PAGE_BLOCKS;
-    bool intact = pread(checksums, pages, count * CHECKSUM_PAGE, (off_t)(first * CHECKSUM_PAGE)) ==
-                  (ssize_t)(count * CHECKSUM_PAGE);
+    ssize_t got = pread(checksums, pages, count * CHECKSUM_PAGE, (off_t)(first * CHECKSUM_PAGE));
+
+    bool intact = got == (ssize_t)(count * CHECKSUM_PAGE);
     for (size_t i = 0; i < count && intact; i++)
         intact = checksums_page_is_intact(pages + i * CHECKSUM_PAGE, first + i);
     return intact;
@@ -195,8 +203,9 @@ static enum status share_blocks(struct range *range, int checksums)
     while (!st && range->end - range->next >= CHECKSUM_BLOCK) {
         uint64_t left = (range->end - range->next) / CHECKSUM_BLOCK;
         size_t blocks = left < SHARE_BLOCKS ? (size_t)left : SHARE_BLOCKS;
-        if (!load_pages(range, checksums, blocks) ||
-            !writing_share(copy->writing, range->source->fd, range->source->base + range->next,
+        if (!load_pages(range, checksums, blocks))
+            break;
+        if (!writing_share(copy->writing, range->source->fd, range->source->base + range->next,
                            copy->chunk, blocks))
             break;
 
@@ -217,13 +226,16 @@ enum status local_copy_append(const struct local_copy *copy, const struct store_
         return copy_small(&range);
 
     int checksums = checksum_file_open(op, hash, source->size);
+    if (checksums < 0 && length == source->size && source->attributes.md5[0])
+        return copy_by_md5(&range);
     if (checksums < 0)
-        return length == source->size && source->attributes.md5[0] ? copy_by_md5(&range)
-                                                                   : copy_by_blocks(&range);
+        return copy_by_blocks(&range);
 
     enum status st = ST_OK;
     if (offset == 0 && !copy->is_reported(copy->arg, op))
         st = share_blocks(&range, checksums);
     (void)close(checksums);
-    return st || range.next == range.end ? st : copy_by_blocks(&range);
+    if (st || range.next == range.end)
+        return st;
+    return copy_by_blocks(&range);
 }

@@ -65,8 +65,9 @@ int store_enter(const struct store_op *op, int use, struct subvolume **sub, enum
 
     /* Some files may use the reserve of a full disk. */
     enum subvolume_use with_reserve = store_use_of_reserve(op);
-    return with_reserve == SUBVOLUME_WRITE ? -1
-                                           : subvolume_enter(*sub, with_reserve, op->request, st);
+    if (with_reserve == SUBVOLUME_WRITE)
+        return -1;
+    return subvolume_enter(*sub, with_reserve, op->request, st);
 }
 
 /* owners_begin_change() rejects a replaced master by its epoch. Masters of older releases send a
@@ -108,9 +109,9 @@ static bool may_have(const struct source *file, const char *name)
 static enum status read_bytes(const struct source *file, const char *name, char *to, size_t max,
                               size_t *len)
 {
-    ssize_t got = may_have(file, name)
-                      ? subvolume_disk(file->sub)->get_attribute(file->fd, name, to, max)
-                      : 0;
+    ssize_t got = 0;
+    if (may_have(file, name))
+        got = subvolume_disk(file->sub)->get_attribute(file->fd, name, to, max);
 
     *len = got < 0 ? 0 : (size_t)got;
     if (got >= 0 || errno == ENODATA || errno == EOPNOTSUPP || errno == ERANGE || errno == EPERM)
@@ -155,11 +156,14 @@ static enum status read_separate_attributes(const struct source *file,
                                             struct store_attributes *attributes)
 {
     char md5[64], size[64], created[64];
-    enum status st;
-    if ((st = read_attribute(file, "user.larder.md5", md5, sizeof md5)) ||
-        (st = read_attribute(file, "user.larder.size", size, sizeof size)) ||
-        (st = read_attribute(file, "user.larder.created", created, sizeof created)))
+    enum status st = read_attribute(file, "user.larder.md5", md5, sizeof md5);
+    if (!st)
+        st = read_attribute(file, "user.larder.size", size, sizeof size);
+    if (!st)
+        st = read_attribute(file, "user.larder.created", created, sizeof created);
+    if (st)
         return st;
+
     attribute_fields_parse((struct compact_fields){md5, size, created}, false, attributes);
     return ST_OK;
 }
@@ -172,8 +176,10 @@ static enum status read_headers(const struct source *file, const struct compact_
     if (compact->packed) {
         memcpy(type, compact->type, strlen(compact->type) + 1);
         memcpy(headers, compact->headers, strlen(compact->headers) + 1);
-    } else if (!(st = read_attribute(file, "user.larder.type", type, META_TYPE_MAX + 1))) {
-        st = read_attribute(file, "user.larder.fields", headers, STORED_HEADERS_MAX + 1);
+    } else {
+        st = read_attribute(file, "user.larder.type", type, META_TYPE_MAX + 1);
+        if (!st)
+            st = read_attribute(file, "user.larder.fields", headers, STORED_HEADERS_MAX + 1);
     }
 
     if (!store_is_header_value(type))
@@ -214,8 +220,11 @@ enum status store_read_attributes(struct subvolume *sub, int fd, const struct st
 
     memset(attributes, 0, sizeof *attributes);
     file.names_len = subvolume_disk(sub)->list_attributes(fd, file.names, sizeof file.names);
-    if ((st = read_compact_attribute(&file, &compact)) ||
-        (st = read_attribute(&file, STORE_UNLINKED_ATTRIBUTE, unlinked, sizeof unlinked)))
+
+    st = read_compact_attribute(&file, &compact);
+    if (!st)
+        st = read_attribute(&file, STORE_UNLINKED_ATTRIBUTE, unlinked, sizeof unlinked);
+    if (st)
         return st;
     attributes->unlinked = unlinked[0] == '1';
 
@@ -225,7 +234,9 @@ enum status store_read_attributes(struct subvolume *sub, int fd, const struct st
         st = read_separate_attributes(&file, attributes);
     if (!st)
         st = read_digest(&file, attributes);
-    return st || !headers ? st : read_headers(&file, &compact, attributes, headers);
+    if (!st && headers)
+        st = read_headers(&file, &compact, attributes, headers);
+    return st;
 }
 
 /* --- Reading --- */
@@ -315,7 +326,9 @@ static enum status describe(struct subvolume *sub, const struct stat *info,
     struct store_attributes *attributes = &object->attributes;
     copy_stat(object, info);
     enum status st = store_read_attributes(sub, object->fd, op, attributes, object->headers);
-    return st ? st : fragment_file_read_seal(sub, object->fd, op, path_label(op->file), attributes);
+    if (st)
+        return st;
+    return fragment_file_read_seal(sub, object->fd, op, path_label(op->file), attributes);
 }
 
 enum status store_describe(struct subvolume *sub, int fd, const struct store_op *op,
@@ -401,7 +414,9 @@ bool store_open_cached(const struct store_op *op, struct verified_cache *cache,
         return false;
 
     object->attributes.manifest[0] = '\0';
-    object->fd = sub && op->file[0] ? subvolume_open_cached(sub, op->file, flags) : -1;
+    object->fd = -1;
+    if (sub && op->file[0])
+        object->fd = subvolume_open_cached(sub, op->file, flags);
     if (object->fd < 0)
         return false;
 
@@ -447,6 +462,21 @@ bool store_set_time(int fd, uint64_t time_ms)
     return futimens(fd, times) == 0;
 }
 
+/* Writes the object's attributes, except for its MD5. Returns false at the first failure. */
+static bool write_all_but_md5(const struct disk *disk, int fd, const struct store_object *object)
+{
+    const struct store_attributes *attributes = &object->attributes;
+    char size[32];
+    (void)snprintf(size, sizeof size, "%" PRIu64, object->size);
+
+    return write_attribute(disk, fd, STORE_UNLINKED_ATTRIBUTE, attributes->unlinked ? "1" : "") &&
+           write_attribute(disk, fd, PART_STUB_ATTRIBUTE, object->is_stub ? "1" : "") &&
+           write_attribute(disk, fd, "user.larder.size", size) &&
+           write_attribute(disk, fd, MANIFEST_ATTRIBUTE, attributes->manifest) &&
+           write_attribute(disk, fd, "user.larder.type", attributes->type) &&
+           write_attribute(disk, fd, "user.larder.fields", object->headers);
+}
+
 /*
  * The MD5 is written last, and nothing is synced. If a failure or a crash interrupts this function,
  * the file still lacks its MD5, so the master is asked again.
@@ -461,11 +491,13 @@ void store_restore_attributes(const struct store_op *op, const struct store_obje
     struct subvolume *sub;
     struct stat info;
     enum status st;
-    char size[32];
     size_t len;
-    if (stored_headers_find(object->headers, STORED_ENCRYPTED, &len) &&
-        store_mark_volume(op, FORMAT_CLIENT_KEYS))
-        return;
+
+    if (stored_headers_find(object->headers, STORED_ENCRYPTED, &len)) {
+        st = store_mark_volume(op, FORMAT_CLIENT_KEYS);
+        if (st)
+            return;
+    }
 
     int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st);
     if (root < 0)
@@ -477,15 +509,8 @@ void store_restore_attributes(const struct store_op *op, const struct store_obje
         return;
 
     const struct verified_file now = store_identify_file(&info);
-    (void)snprintf(size, sizeof size, "%" PRIu64, object->size);
-    if (!memcmp(&now, &verified, sizeof now) &&
-        write_attribute(disk, fd, STORE_UNLINKED_ATTRIBUTE,
-                        object->attributes.unlinked ? "1" : "") &&
-        write_attribute(disk, fd, PART_STUB_ATTRIBUTE, object->is_stub ? "1" : "") &&
-        write_attribute(disk, fd, "user.larder.size", size) &&
-        write_attribute(disk, fd, MANIFEST_ATTRIBUTE, object->attributes.manifest) &&
-        write_attribute(disk, fd, "user.larder.type", object->attributes.type) &&
-        write_attribute(disk, fd, "user.larder.fields", object->headers)) {
+    bool is_unchanged = !memcmp(&now, &verified, sizeof now);
+    if (is_unchanged && write_all_but_md5(disk, fd, object)) {
         /* A file that was copied without its attributes usually has the time of the copy. */
         if (object->index_time_ms && (time_t)(object->index_time_ms / 1000) < info.st_mtime)
             (void)store_set_time(fd, object->index_time_ms);
@@ -526,8 +551,9 @@ static enum status remove_file(const struct store_op *op, struct deletion *d)
     if (d->root < 0)
         return st;
 
-    st = op->file[0] ? parents_open(&d->parents, d->sub, d->root, op->file, false, op->request)
-                     : ST_CONFLICT;
+    if (!op->file[0])
+        return ST_CONFLICT;
+    st = parents_open(&d->parents, d->sub, d->root, op->file, false, op->request);
     if (st)
         return st;
     d->has_parents = true;
@@ -619,9 +645,9 @@ static enum status mark_unlinked(struct subvolume *sub, int fd, const struct sto
 {
     if (write_attribute(subvolume_disk(sub), fd, STORE_UNLINKED_ATTRIBUTE, value))
         return ST_OK;
-    return errno == EOPNOTSUPP
-               ? ST_NOT_IMPLEMENTED
-               : subvolume_error(sub, op->request, "set attribute", op->file, errno);
+    if (errno == EOPNOTSUPP)
+        return ST_NOT_IMPLEMENTED;
+    return subvolume_error(sub, op->request, "set attribute", op->file, errno);
 }
 
 enum status store_unlink(const struct store_op *op)
@@ -632,6 +658,7 @@ enum status store_unlink(const struct store_op *op)
 enum status store_mark_volume(const struct store_op *op, enum format_mark mark)
 {
     enum status st = subvolume_add_mark(subvolumes_find(op->disks, 0), mark, op->request);
-    return st ? st
-              : subvolume_add_mark(subvolumes_find(op->disks, op->subvolume), mark, op->request);
+    if (st)
+        return st;
+    return subvolume_add_mark(subvolumes_find(op->disks, op->subvolume), mark, op->request);
 }

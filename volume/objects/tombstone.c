@@ -92,7 +92,8 @@ static enum status write_temp(struct tombstone *tomb)
 
     if (!st && disk->sync(fd))
         st = subvolume_sync_error(tomb->sub, tomb->op->request, "fsync", tomb->path, errno);
-    if (disk->close(fd) && !st)
+    bool is_closed = disk->close(fd) == 0;
+    if (!is_closed && !st)
         st = failed(tomb, "close", errno);
     return st;
 }
@@ -175,7 +176,9 @@ static enum status update_tombstone(const struct store_op *op, const struct key 
         tomb.root = store_enter(op, SUBVOLUME_WRITE, &tomb.sub, &st);
 
     if (tomb.root >= 0) {
-        st = writes ? write_temp(&tomb) : ST_OK;
+        st = ST_OK;
+        if (writes)
+            st = write_temp(&tomb);
         if (!st)
             st = change(&tomb, writes ? replace : drop, writes);
 
@@ -190,7 +193,9 @@ static enum status update_tombstone(const struct store_op *op, const struct key 
 
 enum status tombstone_put(const struct store_op *op, const struct key *key, uint64_t generation)
 {
-    return planted("forget-tombstone") ? ST_OK : update_tombstone(op, key, true, generation);
+    if (planted("forget-tombstone"))
+        return ST_OK;
+    return update_tombstone(op, key, true, generation);
 }
 
 enum status tombstone_drop(const struct store_op *op, const struct key *key)
@@ -223,9 +228,9 @@ struct tombstone_walk {
  * a tombstone would bring back a deleted key. */
 static enum status list_error(const struct tombstone_walk *walk, int err)
 {
-    return err == ENOENT
-               ? ST_OK
-               : subvolume_error(walk->sub, walk->op->request, "list", buf_text(&walk->path), err);
+    if (err == ENOENT)
+        return ST_OK;
+    return subvolume_error(walk->sub, walk->op->request, "list", buf_text(&walk->path), err);
 }
 
 static enum status descend(struct tombstone_walk *walk)
@@ -275,8 +280,10 @@ static enum status visit(struct tombstone_walk *walk, struct buf *out, const cha
         return ST_NO_MEMORY;
     if (fstatat(walk->root, buf_text(&walk->path), &info, AT_SYMLINK_NOFOLLOW))
         return list_error(walk, errno);
+    if (S_ISDIR(info.st_mode))
+        return descend(walk);
     if (!S_ISREG(info.st_mode))
-        return S_ISDIR(info.st_mode) ? descend(walk) : ST_OK;
+        return ST_OK;
 
     const char *path = buf_text(&walk->path) + sizeof TOMBSTONES; /* "aa/bb/NAME" */
     enum status st = read_generation(walk->root, buf_text(&walk->path), &generation);
@@ -314,9 +321,11 @@ enum status tombstone_walk_next(struct tombstone_walk *walk, struct buf *out, bo
     }
 
     *more = walk->depth > 0;
-    if (!st && !*more)
+    if (st)
+        return st;
+    if (!*more)
         buf_adds(out, walk->prefix[0] == ',' ? "]}\n" : "{\"tombstones\":[]}\n");
-    return st ? st : buf_ok(out) ? ST_OK : ST_NO_MEMORY;
+    return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
 }
 
 void tombstone_walk_free(struct tombstone_walk *walk)

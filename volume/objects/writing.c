@@ -114,7 +114,9 @@ enum status writing_begin(struct writing **writing, const struct store_op *op)
     *w = (struct writing){
         .op = op, .fd = -1, .place.fd = -1, .md5 = md5_new(), .sums = checksums_new()};
 
-    w->root = w->md5 && w->sums ? store_enter(op, SUBVOLUME_WRITE, &w->sub, &st) : -1;
+    w->root = -1;
+    if (w->md5 && w->sums)
+        w->root = store_enter(op, SUBVOLUME_WRITE, &w->sub, &st);
     if (w->root >= 0) {
         w->disk = subvolume_disk(w->sub);
         w->sums_file.root = &w->root;
@@ -158,7 +160,9 @@ enum status writing_take_placed(struct writing *w, int lock, size_t count, uint6
     w->fd = shared;
     w->has_placed_parts = true;
     writing_bypass_cache(w);
-    return w->disk->truncate(shared, (off_t)size) ? failed(w, "truncate", errno) : ST_OK;
+    if (w->disk->truncate(shared, (off_t)size))
+        return failed(w, "truncate", errno);
+    return ST_OK;
 }
 
 /* --- Adding --- */
@@ -253,9 +257,12 @@ static enum status after_write(struct writing *w)
         return ST_OK;
 
     uint64_t start = w->spread + (is_placed(w) ? w->place.offset : 0);
-    if (w->disk->start_writeback(data_file(w), start, w->written - w->spread) && errno != ENOSYS &&
-        errno != EINVAL && errno != ESPIPE && errno != EOPNOTSUPP && errno != EPERM)
-        return failed(w, "sync_file_range", errno);
+    if (w->disk->start_writeback(data_file(w), start, w->written - w->spread)) {
+        bool is_unsupported = errno == ENOSYS || errno == EINVAL || errno == ESPIPE ||
+                              errno == EOPNOTSUPP || errno == EPERM;
+        if (!is_unsupported)
+            return failed(w, "sync_file_range", errno);
+    }
     w->spread = w->written;
     return ST_OK;
 }
@@ -270,7 +277,9 @@ enum status writing_add(struct writing *w, const void *data, size_t len)
     w->has_just_shared = false;
     hash(w, data, len);
     enum status st = write_all(w, data, len);
-    return st ? st : after_write(w);
+    if (st)
+        return st;
+    return after_write(w);
 }
 
 /* Returns true if the bytes at `offset` in `fd` are the very ones that come next in this file. */
@@ -314,8 +323,9 @@ enum status writing_copy(struct writing *w, int fd, uint64_t offset, const void 
 
 bool writing_share(struct writing *w, int fd, uint64_t offset, const char *pages, size_t blocks)
 {
-    if (w->md5 || w->written % CHECKSUM_BLOCK != 0 ||
-        !share_range(w, fd, offset, blocks * CHECKSUM_BLOCK))
+    if (w->md5 || w->written % CHECKSUM_BLOCK != 0)
+        return false;
+    if (!share_range(w, fd, offset, blocks * CHECKSUM_BLOCK))
         return false;
 
     checksums_add_known(w->sums, pages, blocks);
@@ -420,17 +430,20 @@ static enum status set_separate_attributes(struct writing *w, const struct writi
 
     if (!st && w->pending) { /* Without its digest, the object could not be verified. */
         st = set_attribute(w, STORE_DIGEST_ATTRIBUTE, end->digest, supported);
-        return st || *supported ? st : ST_NOT_IMPLEMENTED;
+        return !st && !*supported ? ST_NOT_IMPLEMENTED : st;
     }
-    return st ? st : set_attribute(w, "user.larder.md5", end->md5, supported);
+    if (st)
+        return st;
+    return set_attribute(w, "user.larder.md5", end->md5, supported);
 }
 
 /* Returns the Content-Type to store, or "". The default is not stored. On ext4, that saves 5 of the
  * 90 microseconds that a write takes. */
 static const char *type_to_store(const char *type)
 {
-    return type && strcmp(type, META_TYPE_DEFAULT) != 0 && strlen(type) <= META_TYPE_MAX ? type
-                                                                                         : "";
+    if (!type || strcmp(type, META_TYPE_DEFAULT) == 0 || strlen(type) > META_TYPE_MAX)
+        return "";
+    return type;
 }
 
 /* The compact attribute comes first, so that it gets the space in the inode. */
@@ -439,8 +452,9 @@ static enum status set_attributes(struct writing *w, const struct writing_end *e
     char text[COMPACT_ATTRIBUTE_SIZE], packed[COMPACT_INODE_MAX];
     const char *type = type_to_store(end->type);
     bool is_compact = compact_attribute_format(text, end->md5, w->written, w->op->epoch.id[0]);
-    size_t packed_len =
-        is_compact && end->headers ? compact_attribute_pack(packed, text, type, end->headers) : 0;
+    size_t packed_len = 0;
+    if (is_compact && end->headers)
+        packed_len = compact_attribute_pack(packed, text, type, end->headers);
 
     bool supported = true;
     enum status st;
@@ -456,19 +470,22 @@ static enum status set_attributes(struct writing *w, const struct writing_end *e
 
     if (type[0])
         st = set_attribute(w, "user.larder.type", type, &supported);
-    return st || !end->headers ? st : set_headers(w, end->headers);
+    if (!st && end->headers)
+        st = set_headers(w, end->headers);
+    return st;
 }
 
 /* Marks the file as sealed or as a draft (fragment_file.h), and as unlinked. */
 static enum status set_marks(struct writing *w, const struct writing_end *end)
 {
     enum status st = ST_OK;
-    if (end->manifest)
-        st = fragment_file_matches(end->manifest, path_label(w->op->file), end->md5, w->written)
-                 ? store_add_attribute(w->sub, w->fd, w->op, MANIFEST_ATTRIBUTE, end->manifest)
-                 : ST_DIGEST;
-    else if (w->op->converts && label_is_fragment(path_label(w->op->file)))
+    if (end->manifest) {
+        if (!fragment_file_matches(end->manifest, path_label(w->op->file), end->md5, w->written))
+            return ST_DIGEST;
+        st = store_add_attribute(w->sub, w->fd, w->op, MANIFEST_ATTRIBUTE, end->manifest);
+    } else if (w->op->converts && label_is_fragment(path_label(w->op->file))) {
         st = store_add_attribute(w->sub, w->fd, w->op, MANIFEST_ATTRIBUTE, MANIFEST_OF_DRAFT);
+    }
 
     if (!st && end->unlinked)
         st = store_add_attribute(w->sub, w->fd, w->op, STORE_UNLINKED_ATTRIBUTE, "1");
@@ -478,8 +495,11 @@ static enum status set_marks(struct writing *w, const struct writing_end *end)
 /* A file system that lets nobody set times, such as FAT mounted for another user, keeps its own. */
 static enum status set_time(struct writing *w, uint64_t time_ms)
 {
-    if (!time_ms || store_set_time(w->fd, time_ms) || errno == EPERM || errno == EOPNOTSUPP ||
-        errno == ENOSYS)
+    if (!time_ms)
+        return ST_OK;
+    if (store_set_time(w->fd, time_ms))
+        return ST_OK;
+    if (errno == EPERM || errno == EOPNOTSUPP || errno == ENOSYS)
         return ST_OK;
     return failed(w, "set the time", errno);
 }
@@ -524,7 +544,9 @@ static enum status close_file(struct writing *w)
     note_inode(w);
     int fd = w->fd;
     w->fd = -1;
-    return w->disk->close(fd) ? failed(w, "close", errno) : ST_OK;
+    if (w->disk->close(fd))
+        return failed(w, "close", errno);
+    return ST_OK;
 }
 
 static enum status sync_place(struct writing *w)
@@ -550,9 +572,11 @@ static void sync_files(struct writing_item *list, unsigned count)
 
     for (unsigned i = 0; i < n; i++) {
         struct writing *w = items[i]->writing;
-        items[i]->result = files[i].err ? subvolume_sync_error(w->sub, w->op->request, "fsync",
-                                                               w->op->file, files[i].err)
-                                        : close_file(w);
+        if (files[i].err)
+            items[i]->result =
+                subvolume_sync_error(w->sub, w->op->request, "fsync", w->op->file, files[i].err);
+        else
+            items[i]->result = close_file(w);
         if (!items[i]->result && is_placed(w))
             items[i]->result = sync_place(w);
         w->ready = items[i]->result == ST_OK;
@@ -564,17 +588,19 @@ static void sync_files(struct writing_item *list, unsigned count)
  * journal's order then cannot tear an acknowledged file. */
 static bool may_sync_after_rename(const struct writing *w)
 {
+    if (!w->op->has_intent || !disk_queue_may_write_out(subvolume_queue(w->sub), w->disk, w->fd))
+        return false;
+
     struct stat info;
-    return w->op->has_intent && disk_queue_may_write_out(subvolume_queue(w->sub), w->disk, w->fd) &&
-           w->disk->stat_at(w->root, w->op->file, &info) && errno == ENOENT;
+    return w->disk->stat_at(w->root, w->op->file, &info) && errno == ENOENT;
 }
 
 /* Makes the file ready for its rename without flushing the disk's cache. */
 static enum status write_out(struct writing *w)
 {
-    int err = planted("skip-write-out")
-                  ? 0
-                  : disk_queue_write_out(subvolume_queue(w->sub), w->disk, w->fd);
+    int err = 0;
+    if (!planted("skip-write-out"))
+        err = disk_queue_write_out(subvolume_queue(w->sub), w->disk, w->fd);
     if (!err && is_placed(w))
         err = disk_queue_write_out(subvolume_queue(w->sub), w->disk, w->place.fd);
 
@@ -632,7 +658,9 @@ static enum status rename_into(struct writing *w, const struct parents *p, struc
             return ST_CONFLICT;
         end->replaced = true;
         bool keep = false;
-        enum status st = w->op->converts ? check_leftover(w, &info, end, &keep) : ST_OK;
+        enum status st = ST_OK;
+        if (w->op->converts)
+            st = check_leftover(w, &info, end, &keep);
         if (st || keep)
             return st;
     } else if (errno != ENOENT) {
@@ -728,8 +756,8 @@ static enum status save_checksums(struct writing *w, const struct writing_end *e
     if (w->pending) {
         checksums_finish_pending(w->sums);
         w->sums_file.durable = true;
-        return checksum_file_commit(&w->sums_file, w->op, checksums_output(w->sums)) ? ST_OK
-                                                                                     : ST_IO;
+        bool is_saved = checksum_file_commit(&w->sums_file, w->op, checksums_output(w->sums));
+        return is_saved ? ST_OK : ST_IO;
     }
 
     if (w->written > CHECKSUMS_ABOVE && w->has_md5) {

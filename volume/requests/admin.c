@@ -90,14 +90,15 @@ struct health_check {
 
 /* Remembers a file system, and returns false if it has been counted already. A file system that
  * several disks share must be counted only once. */
-static bool is_counted(struct health_check *health, dev_t device)
+static bool add_device(struct health_check *health, dev_t device)
 {
     for (unsigned i = 0; i < health->device_count; i++)
         if (health->devices[i] == device)
-            return true;
+            return false;
+
     if (health->device_count < sizeof health->devices / sizeof health->devices[0])
         health->devices[health->device_count++] = device;
-    return false;
+    return true;
 }
 
 /* Returns an ID for a file system that is the same for all volume servers on this machine, until
@@ -106,11 +107,14 @@ static uint64_t device_id(dev_t device)
 {
     static _Thread_local char text[36];
     static _Thread_local ssize_t len;
-    int fd = len > 0 ? -1 : open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
-    if (fd >= 0) {
-        len = read(fd, text, sizeof text);
-        (void)close(fd);
+    if (len <= 0) {
+        int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
+        if (fd >= 0) {
+            len = read(fd, text, sizeof text);
+            (void)close(fd);
+        }
     }
+
     return hash_bytes((uint64_t)device, text, len > 0 ? (size_t)len : 0);
 }
 
@@ -186,7 +190,9 @@ static void collect_epoch(void *arg, const struct shard_owner *entry, bool heard
         epochs->failed = true;
         return;
     }
-    memmove(grown + i + 1, grown + i, (epochs->count++ - i) * sizeof *grown);
+
+    memmove(grown + i + 1, grown + i, (epochs->count - i) * sizeof *grown);
+    epochs->count++;
     grown[i] = (struct seen_epoch){.shard = entry->shard, .heard = heard, .owner = entry->owner};
     epochs->list = grown;
 }
@@ -214,8 +220,9 @@ static void add_shards(struct volume_health *report, struct service *service,
                 .owner = owner_line(memory, &epoch->owner), .heard = epoch->heard};
     }
 
+    bool is_untrusted = shard_list_get(service->shards, &list);
     report->resend_list =
-        shard_list_get(service->shards, &list) &&
+        is_untrusted &&
         (secret_is_set() || access_list_contains(service->masters, http_request_peer(req)));
     report->shard_list = wire_copy(memory, buf_text(&list));
     memory->failed |= epochs.failed || !buf_ok(&list);
@@ -273,7 +280,10 @@ static void add_disk(struct health_check *health, struct subvolume *sub)
     if (read_age_ms >= report->read_age_ms)
         report->read_age_ms = read_age_ms + 1;
 
-    if (found.name[0] && found.state != SUBVOLUME_MISSING && !is_counted(health, found.device)) {
+    if (!found.name[0] || found.state == SUBVOLUME_MISSING)
+        return;
+    bool is_new_device = add_device(health, found.device);
+    if (is_new_device) {
         report->free += found.free;
         report->total += found.total;
     }
@@ -455,9 +465,13 @@ static bool read_claim(const struct http_request *req, struct claim_request *req
          * them in the store. Only emptiness is tested, so a placeholder is enough. */
         claim->owner.store[0] = '-';
 
-    return owner && (request->releases || owner_parse(&claim->owner, owner)) &&
-           (!saw || owner_parse_epoch(&claim->expected, saw)) && epoch_header &&
-           owner_parse_epoch(&claim->epoch, epoch_header);
+    if (!owner)
+        return false;
+    if (!request->releases && !owner_parse(&claim->owner, owner))
+        return false;
+    if (saw && !owner_parse_epoch(&claim->expected, saw))
+        return false;
+    return epoch_header && owner_parse_epoch(&claim->epoch, epoch_header);
 }
 
 static void reply_owner(struct service *service, struct http_request *req, unsigned subvolume)
@@ -519,8 +533,8 @@ void admin_owner_start(struct service *service, struct http_request *req)
     if (!request)
         return;
     request->flow.op.subvolume = subvolume;
-    flow_run(&request->flow, read_claim(req, request) ? ST_OK : ST_BAD_REQUEST, apply_claim,
-             claim_applied);
+    enum status st = read_claim(req, request) ? ST_OK : ST_BAD_REQUEST;
+    flow_run(&request->flow, st, apply_claim, claim_applied);
 }
 
 /* --- /admin/shards --- */
