@@ -33,6 +33,7 @@ static enum status check_headers(struct adoption *adoption)
         return ST_CONFLICT;
     if (http_request_has_body(flow->req) || (time && !decimal_parse(time, &adoption->end.time_ms)))
         return ST_BAD_REQUEST;
+
     enum status st = flow_headers(flow, &adoption->headers);
     adoption->id = http_request_header(flow->req, HEADER_ADOPT);
     adoption->end.type = http_request_header(flow->req, "Content-Type");
@@ -52,6 +53,7 @@ static void adopt(void *arg)
         flow->result = ST_NOT_FOUND;
         return;
     }
+
     adoption->end.given_md5 = upload->trailer.md5;
     adoption->end.expected_digest = upload->trailer.digest;
     flow->result = writing_finish(upload->writing, &adoption->end);
@@ -71,6 +73,7 @@ static void respond(void *arg)
         http_reply_header(flow->req, "Content-MD5", adoption->end.md5);
         http_reply(flow->req, adoption->end.replaced ? 204 : 201, NULL, 0);
     }
+
     buf_free(&adoption->headers);
     flow_free(flow);
 }

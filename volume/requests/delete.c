@@ -9,7 +9,8 @@
  *   turns up later cannot bring the key back. It then returns 204 even if there is no such object.
  * - With `Larder-Tombstone: drop`, DELETE removes only the tombstone.
  *
- * A DELETE of a directory gets 409. Directories that become empty are not removed.
+ * A DELETE of a directory gets 409. Directories that become empty are removed only if the disk is
+ * short of inodes (volume/disk/parents.h).
  */
 #include <string.h>
 
@@ -62,6 +63,7 @@ static void delete_objects(void *const *requests, unsigned count, struct disk_qu
     const struct store_op *ops[DISK_QUEUE_BATCH] = {0};
     enum status results[DISK_QUEUE_BATCH];
     disk_queue_yield(queue);
+
     for (unsigned i = 0; i < count; i++)
         ops[i] = &((struct delete_request *)requests[i])->flow.op;
     store_delete_many(ops, results, count);
@@ -80,6 +82,7 @@ static void delete_with_tombstone(void *arg)
      * written. It must not be mistaken for a missing object below. */
     if (st == ST_NOT_FOUND)
         st = ST_IO;
+
     if (!st)
         st = tell_quarantine(&del->flow.op, store_delete(&del->flow.op));
     del->flow.result = st == ST_NOT_FOUND ? ST_OK : st;
@@ -101,24 +104,28 @@ void delete_start(struct service *service, struct http_request *req, struct path
     if (!del)
         return;
     atomic_fetch_add(&service->counters.deletes, 1);
+
     bool drops_tombstone = tombstone && strcmp(tombstone, "drop") == 0;
     bool writes_tombstone = tombstone && !drops_tombstone;
     if (drops_tombstone)
         run = delete_tombstone;
     else if (writes_tombstone)
         run = delete_with_tombstone;
+
     if (path->directory || path->file[0] == '\0')
-        st = ST_CONFLICT; /* Directories are never removed. */
+        st = ST_CONFLICT; /* A request cannot remove a directory. */
     else if (tombstone && path_key(path, &del->key, &prefix))
         st = ST_BAD_REQUEST; /* The file name must encode a key. */
     else if (writes_tombstone && !decimal_parse(tombstone, &del->generation))
         st = ST_BAD_REQUEST;
     else
         st = flow_admit(&del->flow, SUBVOLUME_DELETE, 0);
+
     if (!st && !pull_cancel(&del->flow))
         st = ST_BUSY;
     if (!st)
         early_joins_note_delete(service->early_joins, path);
+
     if (tombstone)
         flow_run(&del->flow, st, run, delete_finish);
     else
@@ -139,6 +146,7 @@ void unlink_start(struct service *service, struct http_request *req, struct path
     struct delete_request *del = flow_new(sizeof *del, service, req, path);
     if (!del)
         return;
+
     atomic_fetch_add(&service->counters.unlinks, 1);
     flow_run(&del->flow,
              path->directory ? ST_NOT_FOUND : flow_admit(&del->flow, SUBVOLUME_DELETE, 0),

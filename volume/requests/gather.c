@@ -62,6 +62,7 @@ static void gather_free(struct gather *gather)
     if (gather->gatherer && gather->goal == GATHER_OBJECT &&
         gatherer_found_missing(gather->gatherer))
         missing_report(gather->lane->missing, gather->name);
+
     gatherer_free(gather->gatherer);
     buf_free(&gather->unsent);
     md5_free(gather->md5);
@@ -121,6 +122,7 @@ static void send_start(struct gather *gather)
     const struct store_object *object = &gather->object;
     struct response_plan plan;
     plan_response(&plan, gather->flow.req, object);
+
     gather->offset = plan.sends ? plan.offset : 0;
     gather->length = plan.sends ? plan.length : object->size > 0;
     gatherer_read(gather->gatherer, gather->offset, gather->length, &sink, gather);
@@ -137,6 +139,7 @@ static void send_opened(void *arg)
         send_start(gather);
         return;
     }
+
     response_headers(&plan, req, object);
     if (plan.sends) {
         http_limit_unsent(req, UNSENT_MAX);
@@ -146,6 +149,7 @@ static void send_opened(void *arg)
         gather->started = true;
         return;
     }
+
     if (plan.status / 100 == 2) {
         http_reply_start_length(req, plan.status, plan.length);
         http_reply_end(req, true);
@@ -163,6 +167,7 @@ static void send_rest(void *arg, bool alive)
         finish(gather, false);
         return;
     }
+
     gather->sent += http_reply_piece_now(gather->flow.req, unsent->data + gather->sent,
                                          unsent->len - gather->sent, send_rest, gather);
     if (gather->sent == unsent->len)
@@ -179,6 +184,7 @@ static bool send_data(void *arg, const char *data, size_t len)
     size_t sent = http_reply_piece_now(gather->flow.req, data, len, send_rest, gather);
     if (sent == len)
         return true;
+
     buf_clear(&gather->unsent);
     buf_add(&gather->unsent, data + sent, len - sent);
     gather->sent = 0;
@@ -242,6 +248,7 @@ static void proof_ended(void *arg, enum status st)
         fail(gather, st);
         return;
     }
+
     if (!st)
         st = md5_finish_hex(gather->md5, md5);
     if (st)
@@ -249,9 +256,11 @@ static void proof_ended(void *arg, enum status st)
     else
         buf_adds(&gather->unsent, md5);
     buf_addc(&gather->unsent, '\n');
+
     gatherer_free(gather->gatherer);
     gather->gatherer = NULL;
     loop_timer_clear(gather->heartbeat);
+
     if (!gather->is_sending)
         proof_continue(gather, true);
 }
@@ -284,8 +293,10 @@ static struct http_call *call_source(void *arg, const char *address, const char 
     const char *headers[4] = {HEADER_INTERNAL ": 1"};
     for (size_t i = 0; i < 2 && spec->headers && spec->headers[i]; i++)
         headers[i + 1] = spec->headers[i];
+
     SCOPED_BUF url = BUF_INIT;
     url_begin(&url, address, path);
+
     struct http_call_spec full = *spec;
     full.url = buf_text(&url);
     full.headers = headers;
@@ -311,6 +322,7 @@ static bool take_metadata(void *arg, const struct http_call *call)
     struct store_object *object = &((struct gather *)arg)->object;
     SCOPED_BUF headers = BUF_INIT;
     const char *type = http_call_header(call, "Content-Type");
+
     http_call_each_header(call, stored_headers_collect, &headers);
     (void)snprintf(object->headers, sizeof object->headers, "%s", buf_text(&headers));
     (void)snprintf(object->attributes.type, sizeof object->attributes.type, "%s", type ? type : "");
@@ -338,6 +350,7 @@ static enum status create_gatherer(struct gather *gather, const struct gather_pl
     enum naming naming;
     struct label label;
     size_t prefix;
+
     enum status st = path_key(path, &key, &prefix);
     if (!st)
         st =
@@ -346,6 +359,7 @@ static enum status create_gatherer(struct gather *gather, const struct gather_pl
         return st == ST_NOT_FOUND ? ST_BAD_REQUEST : st;
     if (path->directory || label_is_fragment(label) || naming_is_marker(naming))
         return ST_BAD_REQUEST;
+
     if (plan->goal == GATHER_FRAGMENT)
         label = (struct label){plan->manifest.code, (uint8_t)plan->fragment};
     else
@@ -353,6 +367,7 @@ static enum status create_gatherer(struct gather *gather, const struct gather_pl
     gather->object.size = label_file_size(label, plan->manifest.size);
     gather->object.fd = -1;
     gather->name = path->text + prefix + 1;
+
     /* Held streams may use half as many connections as this server accepts, on the assumption that
      * the sources' servers have the same limit. */
     const struct gather_host host = {.loop = gather->lane->loop,
@@ -380,6 +395,7 @@ void gather_start(struct service *service, struct http_request *req, struct path
     struct gather *gather = flow_new(sizeof *gather, service, req, path);
     if (!gather)
         return;
+
     gather->lane = flow_lane(service, req);
     enum status st = ST_BAD_REQUEST;
     if (gather_plan_parse(query, len, &plan) &&
@@ -396,6 +412,7 @@ void gather_start(struct service *service, struct http_request *req, struct path
         gather_free(gather);
         return;
     }
+
     atomic_fetch_add(&service->counters.gathers, 1);
     gather->goal = plan.goal;
     gather->votes = plan.vote;

@@ -143,13 +143,16 @@ void get_start(struct service *service, struct http_request *req, struct path *p
     struct get *get = flow_new(sizeof *get, service, req, path);
     if (!get)
         return;
+
     get->object.fd = -1;
     atomic_fetch_add(&service->counters.gets, 1);
+
     /* A gatherer leaves a fragment unread until its client has received all earlier ones. */
     if (label_is_fragment(path_label(path->file)) && http_request_header(req, HEADER_INTERNAL)) {
         http_request_allow_pause(req, CONFIG_PAUSE_MAX_MS);
         get->wants_hold = http_request_header(req, HEADER_HOLD) && !http_request_is_embedded(req);
     }
+
     enum status st = flow_admit(&get->flow, SUBVOLUME_READ, 0);
     if (st || get->wants_hold || !get_cached(get))
         flow_run(&get->flow, st, get_open, get_opened);
@@ -223,6 +226,7 @@ static bool get_cached(struct get *get)
         object->fd = -1;
         return false;
     }
+
     plan_response(&get->plan, get->flow.req, object);
     len = (size_t)plan->length;
     if (is_other_object(get) ||
@@ -230,10 +234,12 @@ static bool get_cached(struct get *get)
         get_close(get);
         return false;
     }
+
     if (get->reading.data) {
         get_send_chunk(get);
         return true;
     }
+
     /* A short body is sent in one write with the headers. */
     if (plan->sends && plan->length <= COPY_MAX &&
         get_disk(get)->read_cached(object->fd, bytes, len, plan->offset) == (ssize_t)len) {
@@ -264,6 +270,7 @@ static bool needs_verification(const struct get *get)
     if (!get->plan.sends ||
         !(store_content_hash(&object->attributes)[0] || object->attributes.malformed))
         return false;
+
     if (!is_large(get) && verified_cache_has(cache, &file, loop_now_ms())) {
         if (is_still_verified(get)) {
             verified_cache_describe(cache, &file, object);
@@ -303,6 +310,7 @@ static bool plan_reading_ahead(struct get *get)
     struct memory_budget *budget = get->flow.service->budget;
     if (get->plan.length < LONG_RESPONSE || !memory_budget_is_plentiful(budget))
         return false;
+
     uint64_t start = get->object.base + block_start(get->plan.offset);
     bool cold = get_disk(get)->cached(get->object.fd, start, CHECKSUM_BLOCK) == 0;
     size_t capacity = cold ? DIRECT_CHUNK : CHUNK;
@@ -310,6 +318,7 @@ static bool plan_reading_ahead(struct get *get)
         capacity = HUGE_CHUNK;
     if (!memory_budget_take(budget, 2 * capacity))
         return false;
+
     get->held = 2 * capacity;
     get->capacity = capacity;
     get->reads_ahead = true;
@@ -337,6 +346,7 @@ static bool allocate_chunks(struct get *get)
         else if (is_large(get))
             get->capacity = CHECKSUM_BLOCK;
     }
+
     get->reading.data = new_buffer(get);
     get->sending.data = get->reads_ahead ? new_buffer(get) : get->reading.data;
     return get->reading.data && get->sending.data;
@@ -361,12 +371,14 @@ static bool get_cached_blocks(struct get *get)
         scrub_is_suspect(service->scrub, op->subvolume, op->file) ||
         !memory_budget_take(service->budget, (size_t)len))
         return false;
+
     char *data = malloc((size_t)len);
     if (!data || !block_reader_read_cached(op, &get->object, start, data, (size_t)len)) {
         free(data);
         memory_budget_release(service->budget, (size_t)len);
         return false;
     }
+
     size_t from = (size_t)(get->plan.offset - start);
     get->held = get->capacity = (size_t)len;
     get->reading = (struct chunk){data, from, from + (size_t)get->plan.length};
@@ -388,6 +400,7 @@ static void get_open(void *arg)
                            quarantine_can_salvage(&get->flow.op);
         return;
     }
+
     get->lookup = (struct lookup){.op = &get->flow.op, .object = &get->object};
     get->needs_lookup = lookup_is_needed(get->flow.service->lookups, &get->lookup);
     if (!get->needs_lookup)
@@ -404,6 +417,8 @@ static void apply_check_result(struct get *get, enum check_result check)
         get->flow.result = ST_IO;
     else if (check == CHECK_FAILED)
         get->flow.result = ST_NO_MEMORY;
+
+    /* Restore lost attributes only after the whole file has matched the master's MD5. */
     if (check == CHECK_GOOD && get->lookup.found &&
         (!get->blocks || block_reader_verified_all(get->blocks))) {
         store_restore_attributes(&get->flow.op, &get->object);
@@ -454,12 +469,14 @@ static void get_plan(void *arg)
     detect_ciphertext(get);
     if (get->flow.result)
         return;
+
     late_md5_recover_digest(&get->flow.op, &get->object);
     plan_response(&get->plan, get->flow.req, &get->object);
     if (get->lookup.found && !get->plan.sends)
         check_size(get);
     if (!needs_verification(get))
         return;
+
     if (is_large(get))
         get->blocks = block_reader_new(get->flow.service->backfills, &get->flow.op, &get->object);
     if ((get->blocks || !is_large(get)) && allocate_chunks(get))
@@ -473,8 +490,10 @@ static enum check_result read_small(struct get *get)
     struct verified_file file = store_identify(&get->object);
     get->reading.from = (size_t)(get->plan.offset + get->streamed);
     get->reading.to = (size_t)(get->plan.offset + get->plan.length);
+
     if (get->wants_hold && is_still_verified(get))
         return check_read(&get->flow.op, &get->object, 0, get->reading.data, get->reading.to);
+
     /* The pages may be read from the disk again; see needs_verification(). */
     if (get->started || get->wants_hold)
         verified_cache_remove(get->flow.service->verified, &file);
@@ -502,6 +521,7 @@ static enum check_result read_blocks(struct get *get)
      * none, it computes them, which compares the whole file with its MD5. */
     if (!get->plan.sends)
         return block_reader_read(get->blocks, 0, NULL, 0);
+
     uint64_t next = get->plan.offset + get->streamed, start = block_start(next);
     uint64_t wanted = get->plan.offset + get->plan.length - start;
     size_t max = next_read_max(get);
@@ -514,14 +534,18 @@ static enum check_result read_blocks(struct get *get)
 static void get_read(void *arg)
 {
     struct get *get = arg;
+
+    /* A response that has stalled has lost its buffers; see get_stalled(). */
     if (!get->reading.data && get->started)
         get->reading.data = get->sending.data = new_buffer(get);
+
     if (!get->reading.data && get->plan.sends)
         apply_check_result(get, CHECK_FAILED);
     else
         apply_check_result(get, get->blocks ? read_blocks(get) : read_small(get));
     if (get->check != CHECK_GOOD || get->started)
         return;
+
     atomic_fetch_add(&get->flow.service->counters.reads_verified, 1);
     /* The checksum file has matched the file's own MD5 attribute, so get_cached() may use it. */
     if (get->blocks && !block_reader_verified_all(get->blocks) && !get->needs_lookup &&
@@ -574,6 +598,7 @@ static void get_next(void *arg)
     /* This follows the first read, so that a corrupt MD5 attribute is reported as corruption. */
     if (!get->flow.result && !get->started && is_other_object(get))
         get->flow.result = ST_NOT_FOUND;
+
     if (get->flow.result)
         get_fail(get);
     else if (redirect_if_suspect(get))
@@ -600,6 +625,7 @@ static void get_wait(struct get *get)
         get_free(get);
         return;
     }
+
     if (!get->retry)
         get->retry = loop_timer_new(http_request_loop(req), read_again, get);
     if (get->retry) {
@@ -641,11 +667,13 @@ static bool get_hold(struct get *get)
     if (get->plan.length <= CHECKSUM_BLOCK ||
         !hold_begin(get->flow.service, req, get_released, get))
         return false;
+
     http_reply_start_length(req, get->plan.status, get->plan.length);
     http_reply_piece(req, get->reading.data + get->reading.from, 1, get_first_sent, get);
     get->started = true;
     get->streamed = 1;
     get->steps = 2;
+
     free_chunks(get);
     memory_budget_release(get->flow.service->budget, get->held);
     get->held = 0;
@@ -658,6 +686,7 @@ static void get_send_chunk(struct get *get)
     struct http_request *req = get->flow.req;
     const struct response_plan *plan = &get->plan;
     const struct chunk *chunk = &get->reading;
+
     limit_unsent(get);
     response_headers(plan, req, &get->object);
     /* This header tells a master that every byte is verified before it is sent. If this response
@@ -665,8 +694,10 @@ static void get_send_chunk(struct get *get)
      * replica. */
     if (is_large(get))
         http_reply_header(req, HEADER_VERIFIED, "blocks");
+
     if (get->wants_hold && get_hold(get))
         return;
+
     /* A larger buffer is streamed, so that it can be freed if the client stalls. */
     if (chunk->to - chunk->from == plan->length &&
         (get->capacity <= CHUNK || http_request_is_embedded(req))) {
@@ -675,6 +706,7 @@ static void get_send_chunk(struct get *get)
                                chunk->to - chunk->from, get_sent, get);
         return;
     }
+
     http_reply_start_length(req, plan->status, plan->length);
     get->started = true;
     if (get->direct)
@@ -691,6 +723,7 @@ static void get_stream(struct get *get)
     get->sending = get->reading;
     get->reading.data = unused;
     get->streamed += get->sending.to - get->sending.from;
+
     get->steps = 1;
     if (get->reads_ahead && get->streamed < get->plan.length) {
         get->steps++;
@@ -722,6 +755,7 @@ static void get_send(void *arg, bool alive)
             return;
         }
     }
+
     if (get->stall)
         loop_timer_clear(get->stall);
     get->disconnected = !alive;
@@ -751,12 +785,14 @@ static void get_stalled(void *arg)
         watch_for_stall(get);
         return;
     }
+
     get->streamed -= get->sending.to - get->sending.from;
     get->flow.result = ST_OK;
     drop_pages(get->sending.data, get->capacity);
     if (get->reads_ahead)
         drop_pages(get->reading.data, get->capacity);
     free_chunks(get);
+
     if (get->reads_ahead) {
         memory_budget_release(get->flow.service->budget, get->held - CHUNK);
         get->held = get->capacity = CHUNK;
@@ -802,6 +838,7 @@ static void get_send_file(struct get *get)
     const struct response_plan *plan = &get->plan;
     struct http_request *req = get->flow.req;
     int fd = get->object.fd;
+
     free_chunks(get);
     limit_unsent(get);
     response_headers(plan, req, &get->object);
@@ -813,6 +850,7 @@ static void get_send_file(struct get *get)
         http_reply_header(req, HEADER_UNVERIFIED, "size");
     else if (get->lookup.found && get->object.attributes.manifest[0])
         disclaim_seal(get);
+
     if (plan->status / 100 == 2) {
         get->object.fd = -1;
         http_reply_file_eager(req, plan->status, fd, get->object.base + plan->offset, plan->length,
@@ -840,6 +878,7 @@ static void get_redirect_to_directory(struct get *get)
     SCOPED_BUF location = BUF_INIT;
     size_t len;
     const char *query = http_request_query(get->flow.req, &len);
+
     key_encode(&location, get->flow.path->text, get->flow.path->len);
     buf_adds(&location, len ? "/?" : "/");
     buf_add(&location, query, len);
@@ -859,12 +898,14 @@ static void get_fail(struct get *get)
     struct service *service = get->flow.service;
     enum status st = get->flow.result;
     bool is_lost = st == ST_NOT_FOUND || st == ST_UNAVAILABLE || get->suspect;
+
     if (get->suspect) {
         atomic_fetch_add(&service->counters.reads_corrupt, 1);
         scrub_suspect(service->scrub, get->flow.op.subvolume, get->flow.op.file);
     }
     if (get->can_salvage)
         http_reply_header(get->flow.req, HEADER_QUARANTINED, "1");
+
     if (get->started)
         http_reply_end(get->flow.req, false);
     else if (st == ST_CONFLICT)

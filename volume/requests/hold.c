@@ -60,6 +60,7 @@ static void release(struct holds *holds, uint64_t number)
     if (hold)
         LIST_REMOVE(hold, entry);
     (void)pthread_mutex_unlock(&holds->lock);
+
     if (hold)
         loop_post(hold->lane->loop, &hold->message);
 }
@@ -96,6 +97,7 @@ bool hold_begin(struct service *service, struct http_request *req,
     struct hold *hold = malloc(sizeof *hold);
     if (!hold)
         return false;
+
     *hold = (struct hold){.service = service,
                           .lane = flow_lane(service, req),
                           .req = req,
@@ -107,10 +109,12 @@ bool hold_begin(struct service *service, struct http_request *req,
         free(hold);
         return false;
     }
+
     (void)pthread_mutex_lock(&holds->lock);
     hold->number = ++holds->last_number;
     LIST_INSERT_HEAD(&holds->list, hold, entry);
     (void)pthread_mutex_unlock(&holds->lock);
+
     http_reply_headerf(req, HEADER_HOLD, "%" PRIu64, hold->number);
     loop_timer_set(hold->timer, CHECK_MS);
     return true;
@@ -122,6 +126,7 @@ void release_start(struct service *service, struct http_request *req, struct pat
     uint64_t number;
     bool is_valid =
         flow_query(req, RELEASE_PARAMETER, text, sizeof text) > 0 && decimal_parse(text, &number);
+
     if (is_valid)
         release(service->holds, number);
     http_reply_outcome(req, is_valid ? ST_OK : ST_BAD_REQUEST);

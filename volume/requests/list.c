@@ -57,6 +57,7 @@ static void begin(struct service *service, struct http_request *req, struct path
     struct list *list = flow_new(sizeof *list, service, req, path);
     if (!list)
         return;
+
     list->kind = kind;
     /* Without `meta`, the output has nginx's format, and `below` is ignored. */
     list->form = !http_request_has(req, "meta")   ? LISTING_PLAIN
@@ -66,6 +67,7 @@ static void begin(struct service *service, struct http_request *req, struct path
     list->unsorted = http_request_has(req, "unsorted");
     list->allowed_marks = (http_request_has(req, "fragments") ? FORMAT_FRAGMENTS : 0U) |
                           (http_request_has(req, "client-keys") ? FORMAT_CLIENT_KEYS : 0U);
+
     atomic_fetch_add(&service->counters.lists, 1);
     flow_run(&list->flow, flow_admit(&list->flow, SUBVOLUME_READ, 0), list_fill, list_filled);
 }
@@ -75,8 +77,8 @@ void list_start(struct service *service, struct http_request *req, struct path *
     begin(service, req, path, LIST_DIRECTORY);
 }
 
-/* Starts a listing for the disk that the `location` parameter names, such as "/svXX". The default
- * is the volume's top directory (--dir). */
+/* Starts a listing for the disk that the `place` parameter names, such as "/svXX". The default is
+ * the volume's top directory (--dir). */
 static void begin_for_disk(struct service *service, struct http_request *req, enum list_kind kind)
 {
     char location[PATH_LIMIT] = "";
@@ -111,6 +113,7 @@ static void list_fill(void *arg)
     struct list *list = arg;
     const struct store_op *op = &list->flow.op;
     enum status st = ST_OK;
+
     buf_clear(&list->piece);
     switch (list->kind) {
     case LIST_DIRECTORY:
@@ -138,6 +141,7 @@ static void list_fill(void *arg)
             st = quarantine_walk_next(list->quarantine, &list->piece, &list->more);
         break;
     }
+
     list->flow.result = st;
 }
 
@@ -151,6 +155,7 @@ static void list_filled(void *arg)
         flow_continue(&list->flow, list_close, list_finish);
         return;
     }
+
     if (!list->started) {
         http_reply_header(req, "Content-Type", "application/json");
         http_reply_start(req, 200);

@@ -126,10 +126,12 @@ static enum status open_outer(struct listing *l)
     int root = store_enter(op, SUBVOLUME_READ, &l->sub, &st);
     if (root < 0)
         return st;
+
     const struct disk *disk = subvolume_disk(l->sub);
     int fd = disk->open(root, op->file[0] ? op->file : ".", O_RDONLY | O_DIRECTORY, 0);
     int err = errno;
     (void)disk->close(root);
+
     if (fd >= 0)
         return level_open(&l->outer, fd);
     return err == ENOENT || err == ENOTDIR || err == ELOOP || err == ENAMETOOLONG
@@ -143,6 +145,7 @@ enum status listing_begin(struct listing **listing, const struct store_op *op,
     struct listing *l = calloc(1, sizeof *l);
     if (!l)
         return ST_NO_MEMORY;
+
     l->op = op;
     l->form = form;
     l->started_ms = loop_now_ms();
@@ -205,6 +208,7 @@ static enum status follow_link(const struct listing *l, int dir, const char *nam
     int err = fd < 0 || disk->stat(fd, &target) ? errno : 0;
     if (fd >= 0)
         (void)disk->close(fd);
+
     if (!err)
         *info = target;
     if (!err || err == ENOENT || err == ENOTDIR || err == ELOOP || err == ENAMETOOLONG)
@@ -240,6 +244,7 @@ static enum status add_entry(struct listing *l, struct level *level, const struc
             return st == ST_NOT_FOUND ? ST_OK : st;
         kind = kind_of(&info);
     }
+
     struct entry *run = grow_list(level->run, level->count, &level->capacity, sizeof level->run[0]);
     if (!run)
         return ST_NO_MEMORY;
@@ -278,6 +283,7 @@ static enum status read_run(struct listing *l, struct level *level)
     enum status st = ST_OK;
     level->count = level->next = 0;
     buf_clear(&level->names);
+
     while (!st && level->count < RUN_ENTRIES) {
         errno = 0;
         const struct dirent *found = readdir(level->dir);
@@ -290,6 +296,7 @@ static enum status read_run(struct listing *l, struct level *level)
         if (!is_hidden(found->d_name))
             st = add_entry(l, level, found);
     }
+
     if (level->count)
         qsort_r(level->run, level->count, sizeof level->run[0],
                 l->by_inode ? compare_inodes : compare, level);
@@ -336,10 +343,12 @@ static enum status read_attributes(struct listing *l, int dir, const char *name,
         (void)disk->close(fd);
         return st;
     }
+
     if (errno == ENOENT || errno == ELOOP)
         return ST_NOT_FOUND;
     if (errno != EACCES && errno != EPERM)
         return subvolume_error(l->sub, l->op->request, "open", name, errno);
+
     if (!l->warned)
         log_event(LOG_WARN, "listing",
                   "request=%s subvolume=%u path=\"%s\" file=\"%s\" error=\"permission denied\" "
@@ -362,10 +371,12 @@ static void add_meta(const struct details *details, struct buf *out)
         buf_addf(out, ", \"md5\":\"%s\"", attributes->md5);
     if (attributes->digest[0])
         buf_addf(out, ", \"pending\":true, \"digest\":\"%s\"", attributes->digest);
+
     if (attributes->manifest[0])
         buf_addf(out, ", \"manifest\":\"%s\"", attributes->manifest);
     if (attributes->is_draft)
         buf_adds(out, ", \"draft\":true");
+
     if (attributes->created)
         buf_addf(out, ", \"created\":%" PRIu64, attributes->created);
     if (attributes->no_epoch)
@@ -385,6 +396,7 @@ static void add_headers(const struct details *details, char *headers, struct buf
     for (const char *name, *value; stored_headers_next(&headers, &name, &value);)
         if (store_is_header_value(name) && store_is_header_value(value))
             stored_headers_collect(&lines, name, value);
+
     meta_add_type(&type, details->attributes.type);
     if (type.len || lines.len) {
         buf_adds(out, ", \"headers\":\"");
@@ -392,6 +404,7 @@ static void add_headers(const struct details *details, char *headers, struct buf
         key_encode(out, buf_text(&lines), lines.len);
         buf_addc(out, '"');
     }
+
     if (lines.len != len)
         buf_adds(out, ", \"bad_headers\":true");
     out->failed |= !buf_ok(&type) || !buf_ok(&lines);
@@ -413,6 +426,7 @@ static void begin_below(struct listing *l, const char *name, struct buf *out)
     int fd = subvolume_disk(l->sub)->open(dirfd(l->outer.dir), name, flags, 0);
     if (fd < 0 || level_open(&l->inner, fd))
         return;
+
     if (read_run(l, &l->inner))
         level_close(&l->inner);
     else
@@ -443,16 +457,19 @@ static void add_details(struct listing *l, struct level *level, const char *name
 {
     static const char *const kinds[] = {"directory", "file", "other"};
     enum kind kind = kind_of(&details->info);
+
     buf_adds(out, level->has_output ? ",\r\n{ \"name\":" : "{ \"name\":");
     json_add_string(out, name, strlen(name));
     buf_addf(out, ", \"type\":\"%s\"", kinds[kind]);
     add_time(l->with_headers, &details->info, out);
+
     if (kind == KIND_FILE)
         buf_addf(out, ", \"size\":%" PRIu64, (uint64_t)details->info.st_size);
     if (kind == KIND_FILE && l->form != LISTING_PLAIN)
         add_meta(details, out);
     if (kind == KIND_FILE && l->with_headers && !details->unreadable)
         add_headers(details, l->headers, out);
+
     level->has_output = true;
     l->entries++;
 }
@@ -462,6 +479,7 @@ void listing_describe(struct store_object *object, struct buf *out)
     struct details details = {.attributes = object->attributes};
     if (fstat(object->fd, &details.info))
         return;
+
     add_time(true, &details.info, out);
     buf_addf(out, ", \"size\":%" PRIu64, object->size);
     add_meta(&details, out);
@@ -491,6 +509,7 @@ static enum status add_text(struct listing *l, struct level *level, const struct
     const char *name = name_of(level, entry);
     int dir = dirfd(level->dir);
     struct details details = {.attributes = {.has_size = false}};
+
     enum status st = ST_OK;
     if (l->with_headers && entry->kind == KIND_DIRECTORY) /* It has no time; see add_time(). */
         details.info.st_mode = S_IFDIR;
@@ -500,14 +519,18 @@ static enum status add_text(struct listing *l, struct level *level, const struct
         st = read_attributes(l, dir, name, &details);
     if (st)
         return st == ST_NOT_FOUND ? ST_OK : st;
+
     if (S_ISREG(details.info.st_mode) && label_is_fragment(path_label(name)))
         note_mark(l, FORMAT_FRAGMENTS);
     size_t len;
     if (l->with_headers && stored_headers_find(l->headers, STORED_ENCRYPTED, &len))
         note_mark(l, FORMAT_CLIENT_KEYS);
+
     add_details(l, level, name, &details, out);
     if (S_ISDIR(details.info.st_mode) && may_show_below(l, level))
         begin_below(l, name, out);
+
+    /* If a nested listing has just begun, listing_next() closes the entry after that listing. */
     if (!l->inner.dir || level == &l->inner)
         buf_adds(out, " }");
     return ST_OK;
@@ -521,6 +544,7 @@ enum status listing_next(struct listing *l, struct buf *out, bool *more)
         buf_adds(out, "[\r\n");
     l->begun = true;
     *more = true;
+
     while (!st && *more && out->len < PIECE_BYTES) {
         struct level *level = l->inner.dir ? &l->inner : &l->outer;
         if (level->next < level->count) {
@@ -534,6 +558,7 @@ enum status listing_next(struct listing *l, struct buf *out, bool *more)
             level_close(level);
         }
     }
+
     if (is_refused(l))
         return ST_CONDITION;
     if (!st && !*more)

@@ -76,16 +76,19 @@ static enum status begin(struct md5_request *request)
     enum status st = late_md5_read_digest(&flow->op, &request->object, digest);
     if (st)
         return st;
+
     if (attributes->malformed)
         report(flow);
     if (attributes->malformed ||
         (digest[0] && request->digest[0] && strcmp(digest, request->digest) != 0))
         return ST_DIGEST;
+
     memcpy(request->digest, digest, sizeof digest);
     if (!request->md5[0])
         memcpy(request->md5, attributes->md5, sizeof request->md5);
     if (request->md5[0])
         return late_md5_store(&flow->op, digest, request->md5);
+
     if (!digest[0])
         return ST_CONFLICT;
     request->backfill = backfill_join(flow->service->backfills, &request->object);
@@ -111,6 +114,7 @@ static void md5_open(void *arg)
         flow->result = ST_FORBIDDEN;
     else
         flow->result = store_open(&flow->op, &request->object);
+
     if (request->object.corrupt)
         report(flow);
     if (flow->result)
@@ -147,6 +151,7 @@ static void respond(struct md5_request *request)
             http_reply_header(req, HEADER_DIGEST, request->digest);
         http_reply(req, 200, NULL, 0);
     }
+
     if (request->object.fd >= 0)
         (void)close(request->object.fd);
     backfill_leave(request->backfill);
@@ -182,6 +187,7 @@ static enum status parse_request(struct md5_request *request)
     const struct http_request *req = request->flow.req;
     const char *md5 = http_request_header(req, HEADER_MD5);
     const char *digest = http_request_header(req, HEADER_DIGEST);
+
     if (http_request_has_body(req) || (digest && !parse_hash(digest, request->digest)))
         return ST_BAD_REQUEST;
     if (!strcasecmp(md5, "compute"))
@@ -194,6 +200,7 @@ void md5_request_start(struct service *service, struct http_request *req, struct
     struct md5_request *request = flow_new(sizeof *request, service, req, path);
     if (!request)
         return;
+
     request->object.fd = -1;
     request->retry = loop_timer_new(http_request_loop(req), step_again, request);
     enum status st = request->retry ? parse_request(request) : ST_NO_MEMORY;

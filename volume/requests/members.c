@@ -28,6 +28,7 @@ static void write_file(void *arg)
      * file. */
     static pthread_mutex_t writing = PTHREAD_MUTEX_INITIALIZER;
     struct flow *flow = arg;
+
     (void)pthread_mutex_lock(&writing);
     /* The peers come first, so that a full or read-only disk can still gather. */
     flow->result = peers_set(flow->service->peers, &flow->body);

@@ -57,16 +57,19 @@ static void add_requests(struct buf *text, const struct service_counters *counte
                  {"delete", counters->deletes},
                  {"unlink", counters->unlinks},
                  {"list", counters->lists}};
+
     add_head(text, "operations_total", "counter", "Operations started, by kind.");
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
         buf_addf(text, "larder_volume_operations_total{kind=\"%s\"} %" PRIu64 "\n", kinds[i].kind,
                  kinds[i].count);
+
     add_metric(text, "value_bytes_written_total", "counter",
                "Bytes of objects that were stored and acknowledged.", counters->bytes_written);
     add_metric(text, "batches_total", "counter", "Batches of small requests that were accepted.",
                counters->batches);
     add_metric(text, "batched_requests_total", "counter", "Requests that arrived inside a batch.",
                counters->batched_requests);
+
     add_metric(text, "holes_total", "counter",
                "Reads redirected to a master because the replica was missing or corrupt.",
                counters->sent_to_master);
@@ -78,6 +81,7 @@ static void add_requests(struct buf *text, const struct service_counters *counte
                counters->lookups_failed);
     add_metric(text, "reads_damaged_total", "counter",
                "Reads that found a corrupt or unreadable replica.", counters->reads_corrupt);
+
     add_metric(text, "gathers_total", "counter", "Requests that read an object from its fragments.",
                counters->gathers);
     add_metric(text, "gathers_failed_total", "counter",
@@ -95,16 +99,19 @@ static void add_http(struct buf *text, const struct service_lane *lanes)
         http_stats_add(&sum, http_server_stats(lane->http));
         http_latency_add(&latency, lane->latency);
     }
+
     add_head(text, "answers_total", "counter", "Responses by status class.");
     for (unsigned i = 2; i < sizeof sum.responses / sizeof *sum.responses; i++)
         buf_addf(text, "larder_volume_answers_total{class=\"%uxx\"} %" PRIu64 "\n", i,
                  (uint64_t)sum.responses[i]);
+
     add_metric(text, "requests_total", "counter", "HTTP requests received.", sum.requests);
     add_metric(text, "connections", "gauge", "Open connections.", sum.connections);
     add_metric(text, "connections_total", "counter", "Connections accepted.", sum.accepted);
     add_metric(text, "connections_refused_total", "counter", "Connections refused.", sum.refused);
     add_metric(text, "received_bytes_total", "counter", "Bytes received.", sum.bytes_in);
     add_metric(text, "sent_bytes_total", "counter", "Bytes sent.", sum.bytes_out);
+
     add_head(text, "request_duration_seconds", "histogram", HTTP_LATENCY_HELP);
     http_latency_metrics(&latency, "larder_volume_request_duration_seconds", "", text);
 }
@@ -145,6 +152,7 @@ static void add_subvolume(void *arg, struct subvolume *sub)
     subvolume_report(sub, &report);
     if (!report.present)
         return;
+
     report.stalled_ms /= 1000; /* The metric is in seconds. */
     if (offset)
         buf_addf(pass->text, "larder_volume_%s{subvolume=\"%s\"} %" PRIu64 "\n", name, report.name,
@@ -172,16 +180,19 @@ void admin_metrics_start(struct service *service, struct http_request *req)
     SCOPED_BUF text = BUF_INIT;
     struct scrub_report scrub;
     scrub_report(service->scrub, &scrub);
+
     add_head(&text, "build_info", "gauge", "Always 1; the label gives the version.");
     buf_adds(&text, "larder_volume_build_info{version=\"" LARDER_VERSION "\"} 1\n");
     add_requests(&text, &service->counters);
     add_deposits(&text, deposits_count(service->deposits));
     add_http(&text, service->lanes);
+
     for (size_t i = 0; i < sizeof disk_metrics / sizeof *disk_metrics; i++) {
         struct pass pass = {&text, i};
         add_head(&text, disk_metrics[i].name, disk_metrics[i].type, disk_metrics[i].help);
         subvolumes_each(service->disks, add_subvolume, &pass);
     }
+
     add_metric(&text, "scrub_running", "gauge", "1 while a scrub round is in progress.",
                scrub.running);
     add_metric(&text, "scrub_values", "gauge", "Objects read in the current or last round.",
@@ -194,6 +205,7 @@ void admin_metrics_start(struct service *service, struct http_request *req)
                scrub_corrupt_total(service->scrub));
     add_metric(&text, "damaged_values_untold", "gauge",
                "Corrupt replicas not yet reported to a master.", scrub.unreported);
+
     add_metric(&text, "pool_queued", "gauge", "Jobs waiting for a disk.",
                disk_queues_waiting(service->queues));
     add_metric(&text, "log_lines_lost_total", "counter",
@@ -201,5 +213,6 @@ void admin_metrics_start(struct service *service, struct http_request *req)
     add_metric(&text, "start_time_seconds", "gauge", "Unix time at which the process started.",
                service->started_ms / 1000);
     http_tls_metrics("larder_volume_", &text);
+
     http_text_reply(req, 200, HTTP_TEXT_METRICS, &text);
 }

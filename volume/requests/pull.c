@@ -180,6 +180,7 @@ struct pulls *pulls_new(void)
     struct pulls *pulls = calloc(1, sizeof *pulls);
     if (!pulls)
         return NULL;
+
     (void)pthread_mutex_init(&pulls->lock, NULL);
     pulls->queues = disk_queues_new(THREADS, WAITING, NULL);
     if (pulls->queues)
@@ -199,6 +200,7 @@ void pulls_free(struct pulls *pulls)
 {
     if (!pulls)
         return;
+
     pulls_stop(pulls);
     disk_queues_free(pulls->queues);
     while (pulls->fetchers) {
@@ -228,11 +230,13 @@ bool pull_cancel(const struct flow *flow)
 {
     struct pulls *pulls = flow->service->pulls;
     bool cancelled = true;
+
     (void)pthread_mutex_lock(&pulls->lock);
     for (struct pull *pull = pulls->first; pull; pull = pull->next) {
         if (pull->flow.op.subvolume != flow->op.subvolume ||
             strcmp(pull->flow.op.file, flow->op.file) != 0)
             continue;
+
         if (pull->state == PULL_RUNNING)
             pull->state = PULL_CANCELLED;
         cancelled = cancelled && pull->state == PULL_CANCELLED;
@@ -299,6 +303,7 @@ static void parts_ended(void *arg, enum status st)
     /* Any client that may PUT may also join. Copies are restricted to masters because they make
      * this server connect to another address, but a join opens no connection. */
     pull->authorized = true;
+
     if (pull->flow.body.len > PARTS_BYTES ||
         (!st && (pull->flow.path->directory || !pull->flow.path->file[0])))
         st = ST_BAD_REQUEST;
@@ -308,6 +313,7 @@ static void parts_ended(void *arg, enum status st)
         st = take_request_headers(pull);
     if (!st)
         st = flow_admit(&pull->flow, SUBVOLUME_WRITE, 0);
+
     flow_run(&pull->flow, st, pull_work, pull_finish);
 }
 
@@ -317,12 +323,15 @@ void pull_start(struct service *service, struct http_request *req, struct path *
     struct pull *pull = flow_new(sizeof *pull, service, req, path);
     if (!pull)
         return;
+
     pull->flow.queues = pulls->queues;
     atomic_fetch_add(&service->counters.puts, 1);
+
     (void)pthread_mutex_lock(&pulls->lock);
     pull->next = pulls->first;
     pulls->first = pull;
     (void)pthread_mutex_unlock(&pulls->lock);
+
     if (http_request_method(req) == HTTP_POST)
         flow_read_body(&pull->flow, PARTS_BYTES, parts_ended);
     else
@@ -341,6 +350,7 @@ static const char *target_of(const char *url)
     if (!scheme || strpbrk(url, "@# \t") ||
         (query && !gather_plan_parse(query + 1, strlen(query + 1), &plan)))
         return NULL;
+
     const char *host = url + scheme, *path = host + strcspn(host, "/?");
     return path > host && *path == '/' ? path : NULL;
 }
@@ -365,17 +375,21 @@ static enum status parse_copy_from(struct pull *pull)
         pull->own_headers = true;
         return ST_OK;
     }
+
     size_t md5_len = strcspn(header, " ");
     bool has_md5 = md5_len == MD5_HEX && header[MD5_HEX] == ' ';
     if (!has_md5 && strncmp(header, "- ", 2) != 0)
         return ST_BAD_REQUEST;
     memcpy(md5, header, md5_len);
     pull->url = header + md5_len + 1;
+
     bool local = pull->url[0] == '/', gathers = source_gathers(pull);
     pull->own_headers = local || header_is(pull, HEADER_COPY_HEADERS, "request");
     const char *target = local ? pull->url : target_of(pull->url);
     if (!target || (has_md5 ? md5_parse(md5, pull->expected) != ST_OK : !gathers))
         return ST_BAD_REQUEST;
+
+    /* Check the source's path. */
     struct path *source = malloc(sizeof *source);
     if (!source)
         return ST_NO_MEMORY;
@@ -396,6 +410,7 @@ static enum status parse_range(struct pull *pull)
     const char *range = http_request_header(pull->flow.req, HEADER_COPY_RANGE);
     if (!range)
         return ST_OK;
+
     const char *dash = strchr(range, '-');
     pull->has_range = dash && decimal_parse_bytes(range, (size_t)(dash - range), &pull->first) &&
                       decimal_parse(dash + 1, &pull->last) && pull->first <= pull->last;
@@ -408,6 +423,7 @@ static enum status parse_timeout(struct pull *pull)
     uint64_t ms = 0;
     if (header && !decimal_parse(header, &ms))
         return ST_BAD_REQUEST;
+
     ms = ms < COPY_TIMEOUT_MIN_MS ? COPY_TIMEOUT_MIN_MS : ms;
     pull->timeout_ms = ms > COPY_TIMEOUT_MAX_MS ? COPY_TIMEOUT_MAX_MS : (unsigned)ms;
     return ST_OK;
@@ -424,6 +440,7 @@ static enum status parse_erasure_headers(struct pull *pull)
             pull->flow.fragment_use = SUBVOLUME_REPAIR;
         return ST_OK;
     }
+
     if (label_is_fragment(path_label(pull->flow.op.file)))
         pull->flow.fragment_use = SUBVOLUME_REPAIR; /* claim_space() may allow less. */
     pull->watch = loop_timer_new(http_request_loop(pull->flow.req), watch_master, pull);
@@ -438,13 +455,16 @@ static enum status pull_check_headers(struct pull *pull)
     struct http_request *req = pull->flow.req;
     const struct path *path = pull->flow.path;
     struct access_list *masters = pull->flow.service->masters;
+
     /* Only masters may request a copy. Otherwise, any client could make this server connect to any
      * address. If there is a cluster secret, routes.c has already authenticated the request. */
     pull->authorized = secret_is_set() || access_list_contains(masters, http_request_peer(req));
     if (!pull->authorized && !access_list_may_resolve(masters))
         return ST_FORBIDDEN;
+
     if (http_request_has_body(req) || path->directory || path->file[0] == '\0')
         return ST_BAD_REQUEST;
+
     enum status st = parse_copy_from(pull);
     if (!st)
         st = parse_range(pull);
@@ -477,7 +497,8 @@ static bool has_replica(const struct pull *pull)
     struct label label;
     if (name_parse(op.file, strlen(op.file), &key, &generation, &naming, &label))
         return false;
-    /* A fragment's name does not show whether the replica has minikeyvalue's. */
+
+    /* A fragment's name does not show whether the replica is named as minikeyvalue names it. */
     const enum naming namings[] = {naming, NAMING_MKV};
     bool found = false;
     for (size_t i = 0; i < (generation ? 1U : 2U) && !found; i++) {
@@ -493,7 +514,7 @@ static bool has_replica(const struct pull *pull)
     return found;
 }
 
-/* Sets aside the space for a fragment that may use the reserve; see volume/requests/pull.c. */
+/* Sets aside the space for a fragment that may use the reserve; see the top of this file. */
 static enum status claim_space(struct pull *pull, uint64_t size)
 {
     const struct store_op *op = &pull->flow.op;
@@ -514,12 +535,14 @@ static enum status begin_writing(struct pull *pull, uint64_t size)
 {
     if (is_too_large(pull, size))
         return ST_TOO_LARGE;
+
     bool claims = pull->flow.fragment_use != SUBVOLUME_WRITE;
     enum status st = claims ? ST_OK : flow_admit(&pull->flow, SUBVOLUME_WRITE, size);
     if (!st)
         st = writing_begin(&pull->writing, &pull->flow.op);
     if (!st)
         st = claims ? claim_space(pull, size) : flow_check_space(&pull->flow, size);
+
     /* Bypass the page cache. Copying the data into it would cost more CPU time than hashing the
      * data, and would evict data that clients need. The object is therefore not added to the
      * verified cache, which applies only to data in the page cache. */
@@ -540,6 +563,7 @@ static enum status check_range_response(const struct pull *pull, const struct ht
         return ST_PEER;
     if (pull->last >= size)
         return ST_RANGE;
+
     if (http_call_status(source) != 206 || pull->length != pull->last - pull->first + 1 ||
         (size > CHECKSUMS_ABOVE && !http_call_header(source, HEADER_VERIFIED)))
         return ST_PEER;
@@ -562,18 +586,21 @@ static enum status begin_object(struct pull *pull, const struct http_call *sourc
     const char *unreachable = http_call_header(source, HEADER_UNREACHABLE);
     if (unreachable && store_is_header_value(unreachable))
         (void)snprintf(pull->unreachable, sizeof pull->unreachable, "%s", unreachable);
+
     if (!decimal_parse(http_call_header(source, "Content-Length"), &pull->length) ||
         (!pull->has_range && http_call_status(source) != 200))
         return ST_PEER;
     enum status st = pull->has_range ? check_range_response(pull, source) : ST_OK;
     if (st)
         return st;
+
     if (!pull->own_headers) {
         set_type(pull, http_call_header(source, "Content-Type"));
         http_call_each_header(source, stored_headers_collect, &pull->headers);
         if (!pull->end.time_ms)
             pull->end.time_ms = last_modified_ms(source);
     }
+
     pull->end.expected = pull->has_range || !pull->expected[0] ? NULL : pull->expected;
     set_deadline(pull);
     return buf_ok(&pull->headers) ? begin_writing(pull, pull->length) : ST_NO_MEMORY;
@@ -592,6 +619,7 @@ static bool source_data(void *arg, const char *data, size_t len)
     enum status *st = &pull->flow.result;
     if (!pull->writing)
         *st = begin_object(pull, pull->fetcher->call);
+
     while (len && !*st) {
         size_t more = CHUNK_BYTES - pull->filled;
         more = more < len ? more : len;
@@ -615,10 +643,12 @@ static void source_ended(void *arg, struct http_call *source, enum status st)
         (void)snprintf(pull->unreachable, sizeof pull->unreachable, "%.*s", (int)strcspn(host, "/"),
                        host);
     }
+
     if (!pull->flow.result && st)
         pull->flow.result = st == ST_PEER_TIMEOUT || st == ST_NO_MEMORY ? st : ST_PEER;
     else if (!pull->flow.result && !pull->writing)
         pull->flow.result = begin_object(pull, source);
+
     pull->fetcher->call = NULL;
     loop_quit(pull->fetcher->loop);
 }
@@ -630,6 +660,7 @@ static void check_fetch(void *arg)
     struct pull *pull = fetcher->pull;
     if (!fetcher->call) /* The transfer has just ended. */
         return;
+
     enum status st =
         loop_now_ms() >= pull->deadline_ms ? ST_PEER_TIMEOUT : advance(pull, PULL_RUNNING);
     if (!st) {
@@ -681,12 +712,14 @@ static void fetch(struct pull *pull)
         .connect_timeout_ms = pull->timeout_ms,
         .stall_ms = pull->timeout_ms,
     };
+
     struct pulls *pulls = pull->flow.service->pulls;
     struct fetcher *fetcher = take_fetcher(pulls);
     if (!fetcher) {
         pull->flow.result = ST_NO_MEMORY;
         return;
     }
+
     pull->fetcher = fetcher;
     fetcher->pull = pull;
     fetcher->call = http_call_start(fetcher->client, &spec);
@@ -700,6 +733,8 @@ static void fetch(struct pull *pull)
     }
     if (fetcher->call)
         http_call_cancel(fetcher->call);
+
+    /* Keep the fetcher, with its open connections, for a later pull. */
     (void)pthread_mutex_lock(&pulls->lock);
     fetcher->next = pulls->fetchers;
     pulls->fetchers = fetcher;
@@ -803,6 +838,7 @@ static enum status copy_open_object(struct pull *pull, struct local_copy *copy,
     enum status st = begin_writing(pull, length);
     if (st)
         return st;
+
     copy->writing = pull->writing;
     if (length == source->size && source->attributes.md5[0])
         inherit_md5(pull, source->attributes.md5);
@@ -817,11 +853,13 @@ static enum status copy_local_object(struct pull *pull)
     struct path path;
     if (path_parse(&path, pull->url, strlen(pull->url)) || path.directory)
         return ST_BAD_REQUEST;
+
     op.subvolume = path.subvolume;
     op.file = path.file;
     enum status st = local_copy_open(&copy, &op, pull->expected, &source);
     if (st)
         return st;
+
     st = copy_open_object(pull, &copy, &op, &source);
     local_copy_close(&op, &source);
     return st;
@@ -843,12 +881,14 @@ static void pull_work(void *arg)
     pull->plan = query ? query + 1 : NULL;
     pull->chunk = aligned_alloc(WRITING_BLOCK, CHUNK_BYTES);
     *st = pull->chunk ? advance(pull, PULL_RUNNING) : ST_NO_MEMORY;
+
     if (!*st && !pull->url)
         *st = join_local_parts(pull);
     else if (!*st && pull->url[0] == '/')
         *st = copy_local_object(pull);
     else if (!*st)
         fetch(pull);
+
     if (!*st && pull->filled)
         *st = write_chunk(pull);
     if (!*st)
@@ -857,6 +897,7 @@ static void pull_work(void *arg)
         writing_abort(pull->writing);
         return;
     }
+
     pull->end.type = pull->type[0] ? pull->type : NULL;
     pull->end.headers = pull->headers.len ? buf_text(&pull->headers) : NULL;
     *st = writing_finish(pull->writing, &pull->end);
@@ -903,6 +944,7 @@ static void pull_finish(void *arg)
 
     if (pull->claimed_disk)
         subvolume_release(pull->claimed_disk, pull->claimed);
+
     if (pull->flow.result == ST_FORBIDDEN && !pull->authorized) {
         /* After a 403, the master silently falls back to copying objects itself. So explain the
          * fix, both in the log and in the response. */
@@ -921,6 +963,7 @@ static void pull_finish(void *arg)
         http_reply_header(req, HEADER_DIGEST, pull->end.digest);
         http_reply(req, pull->end.replaced ? 204 : 201, NULL, 0);
     }
+
     loop_timer_free(pull->watch);
     buf_free(&pull->headers);
     free(pull->chunk);
