@@ -38,9 +38,12 @@ static enum status check_headers(struct adoption *adoption)
     adoption->id = http_request_header(flow->req, HEADER_ADOPT);
     adoption->end.type = http_request_header(flow->req, "Content-Type");
     adoption->end.headers = adoption->headers.len ? buf_text(&adoption->headers) : NULL;
+    if (st)
+        return st;
+
     /* Admit the request like a deletion, so that it works on a full disk. The deposit itself may
      * have filled the disk. */
-    return st ? st : flow_admit(flow, SUBVOLUME_DELETE, 0);
+    return flow_admit(flow, SUBVOLUME_DELETE, 0);
 }
 
 /* Runs on the pool. */

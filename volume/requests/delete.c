@@ -46,7 +46,10 @@ static void delete_finish(void *arg)
 /* Completes a deletion that had the result `st`, and returns its final result. */
 static enum status tell_quarantine(const struct store_op *op, enum status st)
 {
-    enum status noted = st && st != ST_NOT_FOUND ? ST_OK : quarantine_note_delete(op);
+    if (st && st != ST_NOT_FOUND)
+        return st;
+
+    enum status noted = quarantine_note_delete(op);
     return noted ? noted : st;
 }
 
@@ -121,8 +124,10 @@ void delete_start(struct service *service, struct http_request *req, struct path
     else
         st = flow_admit(&del->flow, SUBVOLUME_DELETE, 0);
 
-    if (!st && !pull_cancel(&del->flow))
-        st = ST_BUSY;
+    if (!st) {
+        bool pulls_cancelled = pull_cancel(&del->flow);
+        st = pulls_cancelled ? ST_OK : ST_BUSY;
+    }
     if (!st)
         early_joins_note_delete(service->early_joins, path);
 
@@ -148,7 +153,6 @@ void unlink_start(struct service *service, struct http_request *req, struct path
         return;
 
     atomic_fetch_add(&service->counters.unlinks, 1);
-    flow_run(&del->flow,
-             path->directory ? ST_NOT_FOUND : flow_admit(&del->flow, SUBVOLUME_DELETE, 0),
-             unlink_object, delete_finish);
+    enum status st = path->directory ? ST_NOT_FOUND : flow_admit(&del->flow, SUBVOLUME_DELETE, 0);
+    flow_run(&del->flow, st, unlink_object, delete_finish);
 }

@@ -98,7 +98,14 @@ static void fail(struct gather *gather, enum status st)
 
     if (gather->started) {
         http_reply_end(req, false);
-    } else if (gather->goal != GATHER_OBJECT || !redirect_to_replica(&gather->flow)) {
+        gather_free(gather);
+        return;
+    }
+
+    bool is_redirected = false;
+    if (gather->goal == GATHER_OBJECT)
+        is_redirected = redirect_to_replica(&gather->flow);
+    if (!is_redirected) {
         if (unreachable)
             http_reply_header(req, HEADER_UNREACHABLE, unreachable);
         http_reply_status(req, st, buf_ok(&why) ? buf_text(&why) : NULL);
@@ -304,7 +311,10 @@ static struct http_call *call_source(void *arg, const char *address, const char 
         full.timeout_ms += full.timeout_ms ? SPIN_UP_MS : 0;
         full.stall_ms += full.stall_ms ? SPIN_UP_MS : 0;
     }
-    return buf_ok(&url) ? http_call_start(gather->lane->client, &full) : NULL;
+
+    if (!buf_ok(&url))
+        return NULL;
+    return http_call_start(gather->lane->client, &full);
 }
 
 /* With a cluster secret, any source is allowed, because the request's signature or ticket covers
@@ -312,9 +322,9 @@ static struct http_call *call_source(void *arg, const char *address, const char 
 static const char *refuse_source(void *arg, const char *address)
 {
     const struct gather *gather = arg;
-    return secret_is_set() || peers_include(gather->flow.service->peers, address)
-               ? NULL
-               : "its server is not in this volume's member list";
+    if (secret_is_set() || peers_include(gather->flow.service->peers, address))
+        return NULL;
+    return "its server is not in this volume's member list";
 }
 
 static bool take_metadata(void *arg, const struct http_call *call)
@@ -387,6 +397,16 @@ static enum status create_gatherer(struct gather *gather, const struct gather_pl
 
 /* --- The request --- */
 
+/* A proof needs a GET. Only another server may ask for a vote, and not for a range. */
+static bool suits_request(const struct gather_plan *plan, const struct http_request *req)
+{
+    if (plan->goal == GATHER_PROOF && http_request_method(req) != HTTP_GET)
+        return false;
+    if (!plan->vote)
+        return true;
+    return http_request_header(req, HEADER_INTERNAL) && !http_request_header(req, "Range");
+}
+
 void gather_start(struct service *service, struct http_request *req, struct path *path)
 {
     struct gather_plan plan;
@@ -398,10 +418,7 @@ void gather_start(struct service *service, struct http_request *req, struct path
 
     gather->lane = flow_lane(service, req);
     enum status st = ST_BAD_REQUEST;
-    if (gather_plan_parse(query, len, &plan) &&
-        (plan.goal != GATHER_PROOF || http_request_method(req) == HTTP_GET) &&
-        (!plan.vote ||
-         (http_request_header(req, HEADER_INTERNAL) && !http_request_header(req, "Range"))))
+    if (gather_plan_parse(query, len, &plan) && suits_request(&plan, req))
         st = create_gatherer(gather, &plan);
     if (st) {
         http_reply_status(req, st,

@@ -154,8 +154,12 @@ void get_start(struct service *service, struct http_request *req, struct path *p
     }
 
     enum status st = flow_admit(&get->flow, SUBVOLUME_READ, 0);
-    if (st || get->wants_hold || !get_cached(get))
-        flow_run(&get->flow, st, get_open, get_opened);
+    if (!st && !get->wants_hold) {
+        bool has_responded = get_cached(get);
+        if (has_responded)
+            return;
+    }
+    flow_run(&get->flow, st, get_open, get_opened);
 }
 
 static const struct disk *get_disk(const struct get *get)
@@ -229,8 +233,14 @@ static bool get_cached(struct get *get)
 
     plan_response(&get->plan, get->flow.req, object);
     len = (size_t)plan->length;
-    if (is_other_object(get) ||
-        (plan->sends && !(is_large(get) ? get_cached_blocks(get) : is_still_verified(get)))) {
+    bool is_usable = !is_other_object(get);
+    if (is_usable && plan->sends) {
+        if (is_large(get))
+            is_usable = get_cached_blocks(get);
+        else
+            is_usable = is_still_verified(get);
+    }
+    if (!is_usable) {
         get_close(get);
         return false;
     }
@@ -241,8 +251,11 @@ static bool get_cached(struct get *get)
     }
 
     /* A short body is sent in one write with the headers. */
-    if (plan->sends && plan->length <= COPY_MAX &&
-        get_disk(get)->read_cached(object->fd, bytes, len, plan->offset) == (ssize_t)len) {
+    bool is_copied = false;
+    if (plan->sends && plan->length <= COPY_MAX)
+        is_copied =
+            get_disk(get)->read_cached(object->fd, bytes, len, plan->offset) == (ssize_t)len;
+    if (is_copied) {
         response_headers(plan, get->flow.req, object);
         http_reply(get->flow.req, plan->status, bytes, len);
         get_free(get);
@@ -267,8 +280,8 @@ static bool needs_verification(const struct get *get)
     const struct store_object *object = &get->object;
     struct verified_cache *cache = get->flow.service->verified;
     struct verified_file file = store_identify(object);
-    if (!get->plan.sends ||
-        !(store_content_hash(&object->attributes)[0] || object->attributes.malformed))
+    bool has_hash = store_content_hash(&object->attributes)[0] || object->attributes.malformed;
+    if (!get->plan.sends || !has_hash)
         return false;
 
     if (!is_large(get) && verified_cache_has(cache, &file, loop_now_ms())) {
@@ -330,14 +343,17 @@ static char *new_buffer(const struct get *get)
 {
     if (get->direct && get->capacity == HUGE_CHUNK)
         return huge_pages_new(HUGE_CHUNK);
-    /* The extra byte avoids malloc(0). */
-    return get->direct ? aligned_alloc(BLOCK_READER_ALIGNMENT, get->capacity)
-                       : malloc(get->capacity + 1);
+    if (get->direct)
+        return aligned_alloc(BLOCK_READER_ALIGNMENT, get->capacity);
+    return malloc(get->capacity + 1); /* The extra byte avoids malloc(0). */
 }
 
 static bool allocate_chunks(struct get *get)
 {
-    if (get->wants_hold || !plan_reading_ahead(get)) {
+    bool is_planned = false;
+    if (!get->wants_hold)
+        is_planned = plan_reading_ahead(get);
+    if (!is_planned) {
         get->capacity = (size_t)get->object.size;
         if (is_large(get))
             get->capacity = blocks_left(get) < CHUNK ? (size_t)blocks_left(get) : CHUNK;
@@ -368,8 +384,9 @@ static bool get_cached_blocks(struct get *get)
     const struct store_op *op = &get->flow.op;
     uint64_t start = block_start(get->plan.offset), len = blocks_left(get);
     if (len > CHUNK || declines_check(get) ||
-        scrub_is_suspect(service->scrub, op->subvolume, op->file) ||
-        !memory_budget_take(service->budget, (size_t)len))
+        scrub_is_suspect(service->scrub, op->subvolume, op->file))
+        return false;
+    if (!memory_budget_take(service->budget, (size_t)len))
         return false;
 
     char *data = malloc((size_t)len);
@@ -433,9 +450,10 @@ static void apply_check_result(struct get *get, enum check_result check)
 static void check_size(struct get *get)
 {
     if (!is_large(get)) {
-        apply_check_result(get, allocate_chunks(get)
-                                    ? check_small(&get->flow.op, &get->object, get->reading.data)
-                                    : CHECK_FAILED);
+        enum check_result check = CHECK_FAILED;
+        if (allocate_chunks(get))
+            check = check_small(&get->flow.op, &get->object, get->reading.data);
+        apply_check_result(get, check);
     } else if (get->lookup.other_size) {
         get->blocks = block_reader_new(get->flow.service->backfills, &get->flow.op, &get->object);
         apply_check_result(get, get->blocks ? CHECK_AGAIN : CHECK_FAILED);
@@ -477,9 +495,14 @@ static void get_plan(void *arg)
     if (!needs_verification(get))
         return;
 
-    if (is_large(get))
+    if (is_large(get)) {
         get->blocks = block_reader_new(get->flow.service->backfills, &get->flow.op, &get->object);
-    if ((get->blocks || !is_large(get)) && allocate_chunks(get))
+        if (!get->blocks) {
+            get->flow.result = ST_NO_MEMORY;
+            return;
+        }
+    }
+    if (allocate_chunks(get))
         get_read(get);
     else
         get->flow.result = ST_NO_MEMORY;
@@ -541,8 +564,10 @@ static void get_read(void *arg)
 
     if (!get->reading.data && get->plan.sends)
         apply_check_result(get, CHECK_FAILED);
+    else if (get->blocks)
+        apply_check_result(get, read_blocks(get));
     else
-        apply_check_result(get, get->blocks ? read_blocks(get) : read_small(get));
+        apply_check_result(get, read_small(get));
     if (get->check != CHECK_GOOD || get->started)
         return;
 
@@ -587,9 +612,11 @@ static void read_again(void *arg)
 static bool redirect_if_suspect(struct get *get)
 {
     const struct store_op *op = &get->flow.op;
-    return get->blocks && !get->started &&
-           scrub_is_suspect(get->flow.service->scrub, op->subvolume, op->file) &&
-           redirect_to_replica(&get->flow);
+    if (!get->blocks || get->started)
+        return false;
+    if (!scrub_is_suspect(get->flow.service->scrub, op->subvolume, op->file))
+        return false;
+    return redirect_to_replica(&get->flow);
 }
 
 static void get_next(void *arg)
@@ -664,8 +691,9 @@ static void get_released(void *arg, bool alive)
 static bool get_hold(struct get *get)
 {
     struct http_request *req = get->flow.req;
-    if (get->plan.length <= CHECKSUM_BLOCK ||
-        !hold_begin(get->flow.service, req, get_released, get))
+    if (get->plan.length <= CHECKSUM_BLOCK)
+        return false;
+    if (!hold_begin(get->flow.service, req, get_released, get))
         return false;
 
     http_reply_start_length(req, get->plan.status, get->plan.length);
@@ -695,12 +723,15 @@ static void get_send_chunk(struct get *get)
     if (is_large(get))
         http_reply_header(req, HEADER_VERIFIED, "blocks");
 
-    if (get->wants_hold && get_hold(get))
-        return;
+    if (get->wants_hold) {
+        bool is_held = get_hold(get);
+        if (is_held)
+            return;
+    }
 
     /* A larger buffer is streamed, so that it can be freed if the client stalls. */
-    if (chunk->to - chunk->from == plan->length &&
-        (get->capacity <= CHUNK || http_request_is_embedded(req))) {
+    bool is_only_chunk = chunk->to - chunk->from == plan->length;
+    if (is_only_chunk && (get->capacity <= CHUNK || http_request_is_embedded(req))) {
         get_close(get);
         http_reply_block_eager(req, plan->status, chunk->data + chunk->from,
                                chunk->to - chunk->from, get_sent, get);
@@ -806,8 +837,10 @@ static void get_stalled(void *arg)
 static void get_step_done(void *arg)
 {
     struct get *get = arg;
-    if (--get->steps > 0)
+    get->steps--;
+    if (get->steps > 0)
         return;
+
     if (get->flow.result) {
         get_fail(get);
     } else if (get->disconnected || get->streamed == get->plan.length) {
@@ -906,12 +939,17 @@ static void get_fail(struct get *get)
     if (get->can_salvage)
         http_reply_header(get->flow.req, HEADER_QUARANTINED, "1");
 
-    if (get->started)
+    if (get->started) {
         http_reply_end(get->flow.req, false);
-    else if (st == ST_CONFLICT)
+    } else if (st == ST_CONFLICT) {
         get_redirect_to_directory(get);
-    else if (!is_lost || !redirect_to_replica(&get->flow))
-        flow_refuse(get->flow.req, st);
+    } else {
+        bool is_redirected = false;
+        if (is_lost)
+            is_redirected = redirect_to_replica(&get->flow);
+        if (!is_redirected)
+            flow_refuse(get->flow.req, st);
+    }
     get_free(get);
 }
 

@@ -60,9 +60,12 @@ static void begin(struct service *service, struct http_request *req, struct path
 
     list->kind = kind;
     /* Without `meta`, the output has nginx's format, and `below` is ignored. */
-    list->form = !http_request_has(req, "meta")   ? LISTING_PLAIN
-                 : http_request_has(req, "below") ? LISTING_BELOW
-                                                  : LISTING_META;
+    if (!http_request_has(req, "meta"))
+        list->form = LISTING_PLAIN;
+    else if (http_request_has(req, "below"))
+        list->form = LISTING_BELOW;
+    else
+        list->form = LISTING_META;
     list->with_headers = http_request_has(req, "headers");
     list->unsorted = http_request_has(req, "unsorted");
     list->allowed_marks = (http_request_has(req, "fragments") ? FORMAT_FRAGMENTS : 0U) |
@@ -84,16 +87,23 @@ static void begin_for_disk(struct service *service, struct http_request *req, en
     char location[PATH_LIMIT] = "";
     long location_len = flow_query(req, "place", location, sizeof location);
     struct path *path = malloc(sizeof *path);
-    enum status st = !path               ? ST_NO_MEMORY
-                     : location_len < -1 ? ST_BAD_REQUEST
-                     : location_len > 0  ? path_parse(path, location, (size_t)location_len)
-                                         : path_parse(path, "/", 1);
-    if (!st) {
-        begin(service, req, path, kind);
+
+    enum status st;
+    if (!path)
+        st = ST_NO_MEMORY;
+    else if (location_len < -1)
+        st = ST_BAD_REQUEST;
+    else if (location_len > 0)
+        st = path_parse(path, location, (size_t)location_len);
+    else
+        st = path_parse(path, "/", 1);
+    if (st) {
+        free(path);
+        flow_refuse(req, st);
         return;
     }
-    free(path);
-    flow_refuse(req, st);
+
+    begin(service, req, path, kind);
 }
 
 void admin_tombstones_start(struct service *service, struct http_request *req)

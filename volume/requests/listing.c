@@ -134,9 +134,9 @@ static enum status open_outer(struct listing *l)
 
     if (fd >= 0)
         return level_open(&l->outer, fd);
-    return err == ENOENT || err == ENOTDIR || err == ELOOP || err == ENAMETOOLONG
-               ? ST_NOT_FOUND
-               : subvolume_error(l->sub, op->request, "open", op->file, err);
+    if (err == ENOENT || err == ENOTDIR || err == ELOOP || err == ENAMETOOLONG)
+        return ST_NOT_FOUND;
+    return subvolume_error(l->sub, op->request, "open", op->file, err);
 }
 
 enum status listing_begin(struct listing **listing, const struct store_op *op,
@@ -190,9 +190,9 @@ static const char *name_of(const struct level *level, const struct entry *entry)
 
 static enum kind kind_of(const struct stat *info)
 {
-    return S_ISDIR(info->st_mode)   ? KIND_DIRECTORY
-           : S_ISREG(info->st_mode) ? KIND_FILE
-                                    : KIND_OTHER;
+    if (S_ISDIR(info->st_mode))
+        return KIND_DIRECTORY;
+    return S_ISREG(info->st_mode) ? KIND_FILE : KIND_OTHER;
 }
 
 /* Replaces *info with the status of the link's target, if that is a directory. A dangling link is
@@ -205,7 +205,9 @@ static enum status follow_link(const struct listing *l, int dir, const char *nam
     const struct disk *disk = subvolume_disk(l->sub);
     struct stat target;
     int fd = disk->open(dir, name, O_PATH | O_DIRECTORY, 0);
-    int err = fd < 0 || disk->stat(fd, &target) ? errno : 0;
+    int err = 0;
+    if (fd < 0 || disk->stat(fd, &target))
+        err = errno;
     if (fd >= 0)
         (void)disk->close(fd);
 
@@ -225,11 +227,15 @@ static enum status follow_link(const struct listing *l, int dir, const char *nam
  * ST_NOT_FOUND if the entry is gone. */
 static enum status stat_entry(struct listing *l, int dir, const char *name, struct stat *info)
 {
-    if (subvolume_disk(l->sub)->stat_at(dir, name, info))
-        return errno == ENOENT
-                   ? ST_NOT_FOUND
-                   : subvolume_error(l->sub, l->op->request, "stat", l->op->file, errno);
-    return S_ISLNK(info->st_mode) ? follow_link(l, dir, name, info) : ST_OK;
+    if (subvolume_disk(l->sub)->stat_at(dir, name, info)) {
+        if (errno == ENOENT)
+            return ST_NOT_FOUND;
+        return subvolume_error(l->sub, l->op->request, "stat", l->op->file, errno);
+    }
+
+    if (S_ISLNK(info->st_mode))
+        return follow_link(l, dir, name, info);
+    return ST_OK;
 }
 
 /* Adds an entry to the run, unless it has just been removed. Sorting needs the entry's type, which
@@ -333,9 +339,8 @@ static enum status read_attributes(struct listing *l, int dir, const char *name,
     int fd = disk->open(dir, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK, 0);
     if (fd >= 0) {
         bool has_client_keys = subvolume_marks(l->sub) & FORMAT_CLIENT_KEYS;
-        enum status st =
-            store_read_attributes(l->sub, fd, l->op, &details->attributes,
-                                  l->with_headers || has_client_keys ? l->headers : NULL);
+        char *headers = l->with_headers || has_client_keys ? l->headers : NULL;
+        enum status st = store_read_attributes(l->sub, fd, l->op, &details->attributes, headers);
         if (!st)
             st = fragment_file_read_seal(l->sub, fd, l->op, path_label(name), &details->attributes);
         if (!st && has_client_keys)
@@ -424,7 +429,9 @@ static void begin_below(struct listing *l, const char *name, struct buf *out)
 {
     const int flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW;
     int fd = subvolume_disk(l->sub)->open(dirfd(l->outer.dir), name, flags, 0);
-    if (fd < 0 || level_open(&l->inner, fd))
+    if (fd < 0)
+        return;
+    if (level_open(&l->inner, fd))
         return;
 
     if (read_run(l, &l->inner))
@@ -498,8 +505,9 @@ static void note_mark(struct listing *l, enum format_mark mark)
 
 static bool is_refused(const struct listing *l)
 {
-    return ~l->allowed_marks & (l->found_marks | subvolume_marks(l->sub) |
-                                subvolume_marks(subvolumes_find(l->op->disks, 0)));
+    unsigned marks = l->found_marks | subvolume_marks(l->sub) |
+                     subvolume_marks(subvolumes_find(l->op->disks, 0));
+    return marks & ~l->allowed_marks;
 }
 
 /* Writes one entry, unless it has been removed in the meantime. */
@@ -561,7 +569,9 @@ enum status listing_next(struct listing *l, struct buf *out, bool *more)
 
     if (is_refused(l))
         return ST_CONDITION;
-    if (!st && !*more)
+    if (st)
+        return st;
+    if (!*more)
         buf_adds(out, l->outer.has_output ? "\r\n]" : "]");
-    return st ? st : buf_ok(out) ? ST_OK : ST_NO_MEMORY;
+    return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
 }

@@ -79,8 +79,8 @@ static enum status begin(struct md5_request *request)
 
     if (attributes->malformed)
         report(flow);
-    if (attributes->malformed ||
-        (digest[0] && request->digest[0] && strcmp(digest, request->digest) != 0))
+    bool has_other_digest = digest[0] && request->digest[0] && strcmp(digest, request->digest) != 0;
+    if (attributes->malformed || has_other_digest)
         return ST_DIGEST;
 
     memcpy(request->digest, digest, sizeof digest);

@@ -63,8 +63,11 @@ static void body_ended(void *arg, enum status st)
 void admin_members_start(struct service *service, struct http_request *req)
 {
     struct flow *flow = flow_new(sizeof *flow, service, req, NULL);
-    if (flow && http_request_method(req) == HTTP_PUT)
+    if (!flow)
+        return;
+
+    if (http_request_method(req) == HTTP_PUT)
         flow_read_body(flow, LIST_MAX, body_ended);
-    else if (flow)
+    else
         flow_run(flow, ST_OK, read_file, respond);
 }

@@ -183,10 +183,11 @@ struct pulls *pulls_new(void)
 
     (void)pthread_mutex_init(&pulls->lock, NULL);
     pulls->queues = disk_queues_new(THREADS, WAITING, NULL);
-    if (pulls->queues)
-        return pulls;
-    pulls_free(pulls);
-    return NULL;
+    if (!pulls->queues) {
+        pulls_free(pulls);
+        return NULL;
+    }
+    return pulls;
 }
 
 void pulls_stop(struct pulls *pulls)
@@ -304,8 +305,8 @@ static void parts_ended(void *arg, enum status st)
      * this server connect to another address, but a join opens no connection. */
     pull->authorized = true;
 
-    if (pull->flow.body.len > PARTS_BYTES ||
-        (!st && (pull->flow.path->directory || !pull->flow.path->file[0])))
+    bool is_directory = pull->flow.path->directory || !pull->flow.path->file[0];
+    if (pull->flow.body.len > PARTS_BYTES || (!st && is_directory))
         st = ST_BAD_REQUEST;
     if (!st)
         st = take_time(pull);
@@ -386,7 +387,11 @@ static enum status parse_copy_from(struct pull *pull)
     bool local = pull->url[0] == '/', gathers = source_gathers(pull);
     pull->own_headers = local || header_is(pull, HEADER_COPY_HEADERS, "request");
     const char *target = local ? pull->url : target_of(pull->url);
-    if (!target || (has_md5 ? md5_parse(md5, pull->expected) != ST_OK : !gathers))
+    if (!target)
+        return ST_BAD_REQUEST;
+    if (has_md5 && md5_parse(md5, pull->expected))
+        return ST_BAD_REQUEST;
+    if (!has_md5 && !gathers)
         return ST_BAD_REQUEST;
 
     /* Check the source's path. */
@@ -396,10 +401,14 @@ static enum status parse_copy_from(struct pull *pull)
     enum status st = path_parse(source, target, gathers ? strcspn(target, "?") : strlen(target));
     if (!st && !local && path_key(source, &key, &source_prefix))
         st = ST_BAD_REQUEST;
-    if (!st && !pull->own_headers && !gathers &&
-        (path_key(pull->flow.path, &key, &prefix) ||
-         strcmp(pull->flow.path->text + prefix, source->text + source_prefix) != 0))
-        st = ST_BAD_REQUEST;
+    bool needs_same_name = !pull->own_headers && !gathers;
+    if (!st && needs_same_name) {
+        bool has_same_name =
+            path_key(pull->flow.path, &key, &prefix) == ST_OK &&
+            strcmp(pull->flow.path->text + prefix, source->text + source_prefix) == 0;
+        if (!has_same_name)
+            st = ST_BAD_REQUEST;
+    }
     free(source);
     return st;
 }
@@ -476,7 +485,9 @@ static enum status pull_check_headers(struct pull *pull)
         st = take_time(pull);
     if (!st && pull->own_headers)
         st = take_request_headers(pull);
-    return st ? st : flow_admit(&pull->flow, SUBVOLUME_WRITE, 0);
+    if (!st)
+        st = flow_admit(&pull->flow, SUBVOLUME_WRITE, 0);
+    return st;
 }
 
 /* --- On the pull's thread --- */
@@ -540,8 +551,10 @@ static enum status begin_writing(struct pull *pull, uint64_t size)
     enum status st = claims ? ST_OK : flow_admit(&pull->flow, SUBVOLUME_WRITE, size);
     if (!st)
         st = writing_begin(&pull->writing, &pull->flow.op);
-    if (!st)
-        st = claims ? claim_space(pull, size) : flow_check_space(&pull->flow, size);
+    if (!st && claims)
+        st = claim_space(pull, size);
+    else if (!st)
+        st = flow_check_space(&pull->flow, size);
 
     /* Bypass the page cache. Copying the data into it would cost more CPU time than hashing the
      * data, and would evict data that clients need. The object is therefore not added to the
@@ -603,14 +616,18 @@ static enum status begin_object(struct pull *pull, const struct http_call *sourc
 
     pull->end.expected = pull->has_range || !pull->expected[0] ? NULL : pull->expected;
     set_deadline(pull);
-    return buf_ok(&pull->headers) ? begin_writing(pull, pull->length) : ST_NO_MEMORY;
+    if (!buf_ok(&pull->headers))
+        return ST_NO_MEMORY;
+    return begin_writing(pull, pull->length);
 }
 
 static enum status write_chunk(struct pull *pull)
 {
     enum status st = writing_add(pull->writing, pull->chunk, pull->filled);
     pull->filled = 0;
-    return st ? st : advance(pull, PULL_RUNNING);
+    if (st)
+        return st;
+    return advance(pull, PULL_RUNNING);
 }
 
 static bool source_data(void *arg, const char *data, size_t len)
@@ -661,8 +678,9 @@ static void check_fetch(void *arg)
     if (!fetcher->call) /* The transfer has just ended. */
         return;
 
-    enum status st =
-        loop_now_ms() >= pull->deadline_ms ? ST_PEER_TIMEOUT : advance(pull, PULL_RUNNING);
+    enum status st = ST_PEER_TIMEOUT;
+    if (loop_now_ms() < pull->deadline_ms)
+        st = advance(pull, PULL_RUNNING);
     if (!st) {
         loop_timer_set(fetcher->timer, CHECK_MS);
         return;
@@ -679,17 +697,23 @@ static struct fetcher *take_fetcher(struct pulls *pulls)
     if (fetcher)
         pulls->fetchers = fetcher->next;
     (void)pthread_mutex_unlock(&pulls->lock);
-    if (fetcher || !(fetcher = calloc(1, sizeof *fetcher)))
+    if (fetcher)
         return fetcher;
+
+    fetcher = calloc(1, sizeof *fetcher);
+    if (!fetcher)
+        return NULL;
+
     fetcher->loop = loop_new();
     if (fetcher->loop) {
         fetcher->client = http_client_new(fetcher->loop, IDLE_CONNECTIONS);
         fetcher->timer = loop_timer_new(fetcher->loop, check_fetch, fetcher);
     }
-    if (fetcher->client && fetcher->timer)
-        return fetcher;
-    fetcher_free(fetcher);
-    return NULL;
+    if (!fetcher->client || !fetcher->timer) {
+        fetcher_free(fetcher);
+        return NULL;
+    }
+    return fetcher;
 }
 
 /* Downloads the object into the temporary file. The MD5 of a whole object is checked on this side,
@@ -752,7 +776,9 @@ static enum status copy_progress(void *arg, size_t added)
 
     size_t needed = writing_has_just_shared(pull->writing) ? 0 : added;
     enum status st = flow_admit(&pull->flow, SUBVOLUME_WRITE, needed);
-    return st ? st : advance(pull, PULL_RUNNING);
+    if (st)
+        return st;
+    return advance(pull, PULL_RUNNING);
 }
 
 static void report_source(void *arg, const struct store_op *source)
@@ -805,7 +831,9 @@ static enum status begin_join(struct pull *pull, struct join *join, bool defers_
     enum status st = begin_writing(pull, join->size - join->placed_size);
     if (!st)
         st = join_take_placed(join, pull->writing);
-    return st ? st : flow_check_space(&pull->flow, join->size - join->placed_size);
+    if (!st)
+        st = flow_check_space(&pull->flow, join->size - join->placed_size);
+    return st;
 }
 
 static enum status join_local_parts(struct pull *pull)
@@ -870,8 +898,8 @@ static void pull_work(void *arg)
     struct pull *pull = arg;
     enum status *st = &pull->flow.result;
     const char *peer = http_request_peer(pull->flow.req); /* Valid until the response is sent. */
-    pull->authorized =
-        pull->authorized || access_list_resolve_peer(pull->flow.service->masters, peer);
+    if (!pull->authorized)
+        pull->authorized = access_list_resolve_peer(pull->flow.service->masters, peer);
     if (!pull->authorized) {
         *st = ST_FORBIDDEN;
         return;
