@@ -136,8 +136,10 @@ static void start_check(void *arg)
     struct server *server = arg;
     struct check *next = NULL;
     uint64_t now = loop_now_ms();
+
     loop_timer_set(server->check_timer, beat_delay_ms(CHECK_EVERY_MS));
     deposits_expire(server->service.deposits, now);
+
     for (struct check *check = server->checks; check < server->checks + CHECKS; check++) {
         uint64_t since = atomic_load(&check->since);
         if (since != 0 && now - since < CHECK_SLOW_MS)
@@ -146,6 +148,7 @@ static void start_check(void *arg)
     }
     if (!next)
         return;
+
     next->server = server;
     next->job = (struct pool_job){.run = check_disks, .arg = next};
     atomic_store(&next->since, now);
@@ -213,9 +216,11 @@ static enum status listen_locally(struct server *server)
     const struct config *config = server->service.config;
     if (!config->socket_dir || *config->base_path || sysconf(_SC_OPEN_MAX) < FEW_DESCRIPTORS)
         return ST_OK;
+
     char *base = config_base(config, server_port(server));
     if (!base)
         return ST_NO_MEMORY;
+
     int fd = 0;
     for (unsigned i = 0; i < server->lanes && (fd = http_local_listen(base, i)) >= 0; i++)
         http_server_add_local(server->lane[i].shared.http, fd);
@@ -242,11 +247,13 @@ static enum status make_lanes(struct server *server)
         lane->shared.latency = http_latency_new();
         if (!lane->shared.loop || !lane->shared.latency)
             return ST_NO_MEMORY;
+
         lane->idle_timer = loop_timer_new(lane->shared.loop, stop_if_idle, lane);
         lane->shared.client = http_client_new(lane->shared.loop, IDLE_CONNECTIONS);
         lane->shared.missing = missing_new(lane->shared.client, server->service.masters);
         if (!lane->idle_timer || !lane->shared.client || !lane->shared.missing)
             return ST_NO_MEMORY;
+
         /* With --port 0, the other lanes must use the port that the first one got. */
         enum status st =
             start_lane(server, i, i ? server_port(server) : (uint16_t)server->service.config->port);
@@ -286,6 +293,7 @@ static enum status start_scrub(struct server *server)
         .period_ms = server->service.config->scrub_days * day_ms,
         .hours = server->service.config->wake_hours,
     };
+
     if (!options.base)
         return ST_NO_MEMORY;
     server->service.scrub = scrub_new(&options);
@@ -301,12 +309,15 @@ static enum status start_services(struct server *server)
     server->owner_timer = loop_timer_new(loop, tick_owners, server);
     if (!server->check_pool || !server->check_timer || !server->owner_timer)
         return ST_NO_MEMORY;
+
     tick_owners(server);
+
     /* The event loop is not running yet, so the checks are started directly. */
     uint64_t until = loop_now_ms() + CHECK_FIRST_MS;
     do
         start_check(server);
     while (!wait_for_checks(server, CHECK_EVERY_MS) && loop_now_ms() < until);
+
     if (server->service.config->masters.count == 0)
         return ST_OK;
     server->registrar = registrar_new(loop, server->service.config, server->service.masters,
@@ -319,6 +330,7 @@ static enum status open_directory(struct server *server, const struct disk *disk
     const struct config *config = server->service.config;
     unsigned threads = config->pool_threads;
     char *error = NULL;
+
     server->service.queues =
         disk_queues_new(threads, (size_t)threads * JOBS_PER_THREAD, flow_run_batch);
     struct subvolumes_options options = {
@@ -329,6 +341,7 @@ static enum status open_directory(struct server *server, const struct disk *disk
         .sync = config->sync == CONFIG_SYNC_FULL,
         .spin_up_ms = wake_hours_spin_up_ms(config->wake_hours),
     };
+
     enum status st =
         options.queues ? subvolumes_open(&server->service.disks, &options, &error) : ST_NO_MEMORY;
     if (st)
@@ -356,6 +369,7 @@ static enum status make_service(struct service *service)
     service->backfills = backfills_new();
     service->early_joins = early_joins_new(service->backfills);
     service->deposits = deposits_new();
+
     bool ok = service->name && service->pulls && service->masters && service->shards &&
               service->lookups && service->verified && service->budget && service->chunks &&
               service->huge_chunks && service->backfills && service->early_joins &&
@@ -369,17 +383,20 @@ static enum status start_all(struct server *server, const struct disk *disk)
     enum status st = open_directory(server, disk);
     if (st)
         return st;
+
     st = make_service(&server->service);
     if (!st)
         st = make_lanes(server);
     if (st == ST_IO)
         return st; /* the HTTP server has printed the error */
+
     if (!st)
         st = start_scrub(server);
     if (!st)
         st = start_services(server);
     if (!st && !start_threads(server))
         st = ST_BUSY;
+
     if (st)
         (void)fprintf(stderr, "larder-volume: cannot start on %s port %u: %s\n",
                       server->service.config->listen, server->service.config->port,
@@ -395,6 +412,7 @@ enum status server_start(struct server **server, const struct config *config,
         (void)fprintf(stderr, "larder-volume: out of memory\n");
         return ST_NO_MEMORY;
     }
+
     new->service.config = config;
     new->lanes = config->threads;
     new->service.started_ms = loop_wall_ms();
@@ -404,6 +422,7 @@ enum status server_start(struct server **server, const struct config *config,
             server_free(new);
         return st;
     }
+
     log_event(LOG_INFO, "volume", "listen=%s port=%u dir=\"%s\" id=%s threads=%u", config->listen,
               server_port(new), config->dir, subvolumes_id(new->service.disks), config->threads);
     *server = new;
@@ -432,6 +451,7 @@ static void drain_lane(void *arg)
         registrar_free(server->registrar);
         server->registrar = NULL;
     }
+
     lane->shared.is_stopping = true;
     http_server_drain(lane->shared.http);
     stop_if_idle(lane);
@@ -440,17 +460,20 @@ static void drain_lane(void *arg)
 bool server_stop(struct server *server, unsigned timeout_ms)
 {
     bool idle = true;
+
     server->drain_until = loop_now_ms() + timeout_ms;
     if (server->service.pulls)
         pulls_stop(server->service.pulls);
     if (server->service.early_joins)
         early_joins_stop(server->service.early_joins);
+
     for (unsigned i = 0; i < server->lanes; i++) {
         struct lane *lane = &server->lane[i];
         lane->drain = (struct loop_message){.fn = drain_lane, .arg = lane};
         if (lane->running)
             loop_post(lane->shared.loop, &lane->drain);
     }
+
     for (unsigned i = 0; i < server->lanes; i++) {
         struct lane *lane = &server->lane[i];
         if (!lane->running)
@@ -459,11 +482,14 @@ bool server_stop(struct server *server, unsigned timeout_ms)
         lane->running = false;
         idle = idle && lane->idle;
     }
+
     if (idle && server->service.early_joins)
         idle = early_joins_wait(server->service.early_joins, CHECK_STOP_MS);
+
     bool checked = wait_for_checks(server, CHECK_STOP_MS);
     if (!checked && disk_queues_stamping(server->service.queues))
         checked = wait_for_checks(server, STAMP_STOP_MS);
+
     if (idle && checked && server->service.disks)
         owners_save(server->service.disks);
     return scrub_stop(server->service.scrub, SCRUB_STOP_MS) && checked && idle;
@@ -473,6 +499,7 @@ void server_free(struct server *server)
 {
     if (!server)
         return;
+
     /* Free the thread pools before the event loops. Freeing a pool waits for its jobs, and a
      * finished job posts a message to its loop, so the loop must still exist. loop_free() then
      * delivers those messages. */
@@ -482,9 +509,11 @@ void server_free(struct server *server)
     early_joins_free(server->service.early_joins);
     deposits_free(server->service.deposits);
     disk_queues_free(server->service.queues);
+
     registrar_free(server->registrar);
     loop_timer_free(server->check_timer);
     loop_timer_free(server->owner_timer);
+
     for (unsigned i = 0; i < server->lanes; i++) {
         struct lane *lane = &server->lane[i];
         http_server_free(lane->shared.http);
@@ -494,6 +523,7 @@ void server_free(struct server *server)
         loop_free(lane->shared.loop);
         free(lane->shared.latency);
     }
+
     scrub_free(server->service.scrub);
     shard_list_free(server->service.shards);
     access_list_free(server->service.masters);

@@ -141,6 +141,7 @@ void put_start(struct service *service, struct http_request *req, struct path *p
     struct put *put = flow_new(sizeof *put, service, req, path);
     if (!put)
         return;
+
     atomic_fetch_add(&service->counters.puts, 1);
     enum status st = put_check_headers(put);
     if (st) {
@@ -148,6 +149,7 @@ void put_start(struct service *service, struct http_request *req, struct path *p
         put_finish(put);
         return;
     }
+
     /* Allow long pauses in the body if the request comes from a master. The master is relaying the
      * upload of a client, which may pause, and the master enforces the timeout itself. */
     if (http_request_header(req, HEADER_INTERNAL))
@@ -176,12 +178,14 @@ static enum status put_expect_trailer(struct put *put)
     const char *format = http_request_header(put->flow.req, HEADER_TRAILER);
     if (!format)
         return ST_OK;
+
     if (strcasecmp(format, TRAILER_FORMAT) == 0)
         put->trailer_size = TRAILER_SIZE;
     else if (strcasecmp(format, TRAILER_FORMAT_CHECKSUM) == 0)
         put->trailer_size = TRAILER_SIZE + TRAILER_CHECKSUM_SIZE;
     if (!put->trailer_size || put->length < (int64_t)put->trailer_size)
         return ST_BAD_REQUEST;
+
     put->length -= (int64_t)put->trailer_size;
     put->end.given_md5 = put->trailer.md5;
     put->end.expected_digest = put->trailer.digest;
@@ -194,6 +198,7 @@ static enum status put_check_headers(struct put *put)
     const struct path *path = put->flow.path;
     const char *digest = http_request_header(req, "Content-MD5");
     const char *time = http_request_header(req, HEADER_TIME);
+
     if (http_request_no_length(req))
         return ST_LENGTH_REQUIRED;
     /* A partial PUT must be refused (RFC 9110, 14.5). */
@@ -204,20 +209,24 @@ static enum status put_check_headers(struct put *put)
     if ((digest && md5_parse(digest, put->expected)) ||
         (time && !decimal_parse(time, &put->end.time_ms)))
         return ST_BAD_REQUEST;
+
     enum status st = is_framed(req) ? ST_NOT_IMPLEMENTED : flow_headers(&put->flow, &put->headers);
     if (st)
         return st;
     put->end.type = http_request_header(req, "Content-Type");
     put->end.headers = put->headers.len ? buf_text(&put->headers) : NULL;
     put->end.expected = digest ? put->expected : NULL;
+
     put->length = http_request_body_length(req);
     st = put_expect_trailer(put);
     if (st)
         return st;
+
     if (http_request_method(req) == HTTP_POST)
         put->deposit = http_request_header(req, HEADER_DEPOSIT);
     if (put->deposit && (!put->trailer_size || !deposit_id_is_valid(put->deposit)))
         return ST_BAD_REQUEST;
+
     unsigned long long max_size = put->flow.service->config->max_value;
     put->max_size = max_size ? max_size : UINT64_MAX;
     if (put->length > 0 && (uint64_t)put->length > put->max_size)
@@ -227,7 +236,7 @@ static enum status put_check_headers(struct put *put)
 
 /* --- The body --- */
 
-/* Returns false if `data` is NULL. */
+/* Gives the chunk its memory, unless `data` is NULL. */
 static bool set_chunk(struct chunk *chunk, char *data, size_t size, struct buffer_pool *pool)
 {
     if (data)
@@ -273,15 +282,18 @@ static size_t put_collect(struct put *put, const char *data, size_t len)
                 break; /* Both chunks are full, so reading pauses until put_written(). */
             put_write_next(put, false);
         }
+
         if (put->received == put->max_size || !ensure_chunk(put)) {
             put_fail(put, put->received == put->max_size ? ST_TOO_LARGE : ST_NO_MEMORY);
             break;
         }
+
         size_t more = put->filling.size - put->filling.len;
         if (more > len - taken)
             more = len - taken;
         if (more > put->max_size - put->received)
             more = (size_t)(put->max_size - put->received);
+
         char *to = put->filling.data + put->filling.len;
         if (to != data + taken) /* The bytes are already there if put_space() was used. */
             memcpy(to, data + taken, more);
@@ -300,11 +312,13 @@ static char *put_space(void *arg, size_t *len)
     uint64_t missing = (uint64_t)put->length - put->received;
     if (put->failure || !missing)
         return NULL;
+
     if (chunk->data && chunk->len == chunk->size) {
         if (put->working)
             return NULL;
         put_write_next(put, false);
     }
+
     if (!ensure_chunk(put))
         return NULL;
     *len = chunk->size - chunk->len < missing ? chunk->size - chunk->len : (size_t)missing;
@@ -318,6 +332,7 @@ static size_t put_received(void *arg, const char *data, size_t len)
     size_t taken = put_collect(put, data, missing < len ? (size_t)missing : len);
     if (taken < missing)
         return taken;
+
     /* The rest fits, because the body ends at its Content-Length. */
     memcpy(put->trailer_bytes + put->trailer_len, data + taken, len - taken);
     put->trailer_len += len - taken;
@@ -332,6 +347,7 @@ static enum status put_read_trailer(struct put *put)
         (put->trailer_size > TRAILER_SIZE &&
          !trailer_parse_checksum(checksum, put->trailer_bytes + TRAILER_SIZE)))
         return ST_DIGEST;
+
     /* The checksum is left out if the other headers leave no space for it. */
     if (checksum[0] && !stored_headers_add(&put->headers, STORED_CHECKSUM, checksum))
         put->end.headers = buf_text(&put->headers);
@@ -343,6 +359,7 @@ static void put_body_ended(void *arg, enum status st)
     struct put *put = arg;
     if (put->failure)
         return;
+
     if (!st && put->trailer_size)
         st = put_read_trailer(put);
     put->complete = !st;
@@ -362,6 +379,7 @@ static void put_write_next(struct put *put, bool last)
     put->filling = (struct chunk){0};
     put->last = last;
     put->working = true;
+
     if (put->writing)
         flow_continue(&put->flow, put_write, put_written);
     else if (!last || put->deposit || put->flushing.len > SMALL ||
@@ -384,11 +402,13 @@ static enum status put_write_chunk(struct put *put)
             writing_bypass_cache(put->writing);
         }
     }
+
     /* If the length is unknown, free space must be checked for every chunk. */
     if (!st && put->length < 0)
         st = flow_check_space(&put->flow, put->flushing.len);
     if (!st && put->flushing.len > 0)
         st = writing_add(put->writing, put->flushing.data, put->flushing.len);
+
     if (st) {
         writing_abort(put->writing);
         put->writing = NULL;
@@ -414,6 +434,7 @@ static void prepare_huge_chunk(struct put *put, uint64_t write_ms)
     put->suits_huge = put->length >= HUGE_MIN && write_ms < HUGE_WRITE_MS;
     if (!put->suits_huge || put->flushing.pool == pool)
         return;
+
     char *page = buffer_pool_take(pool, HUGE_PAGE);
     if (page)
         *page = 0;
@@ -435,6 +456,7 @@ static void put_write(void *arg)
     put->flow.result = put_write_chunk(put);
     if (put->flow.result)
         return;
+
     if (!put->last) {
         prepare_huge_chunk(put, loop_coarse_ms() - began_ms);
         return;
@@ -443,6 +465,7 @@ static void put_write(void *arg)
         keep_deposit(put);
         return;
     }
+
     put->flow.result = writing_finish(put->writing, &put->end);
     put->writing = NULL;
     mark_verified(put);
@@ -454,6 +477,7 @@ void put_write_many(void *const *puts, unsigned count, struct disk_queue *queue)
     struct put *items[DISK_QUEUE_BATCH];
     unsigned n = 0;
     _Static_assert((int)DISK_QUEUE_BATCH <= (int)WRITING_MANY, "a group must fit in one call");
+
     for (unsigned i = 0; i < count; i++) {
         struct put *put = puts[i];
         put->flow.result = put_write_chunk(put);
@@ -462,6 +486,7 @@ void put_write_many(void *const *puts, unsigned count, struct disk_queue *queue)
         list[n] = (struct writing_item){.writing = put->writing, .end = &put->end};
         items[n++] = put;
     }
+
     disk_queue_yield(queue);
     writing_finish_many(list, n);
     for (unsigned i = 0; i < n; i++) {
@@ -477,6 +502,7 @@ static void put_written(void *arg)
     put->working = false;
     put->takes_huge = put->suits_huge;
     drop_chunk(&put->flushing); /* Release it now, in case the client pauses. */
+
     if (put->failure || put->flow.result)
         put_fail(put, put->failure ? put->failure : put->flow.result);
     else if (put->last)
@@ -541,6 +567,7 @@ static void put_finish(void *arg)
         http_reply_header(req, "Content-MD5", put->end.md5);
         http_reply(req, put->end.replaced ? 204 : 201, NULL, 0);
     }
+
     drop_chunk(&put->filling);
     drop_chunk(&put->flushing);
     buf_free(&put->headers);

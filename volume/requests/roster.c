@@ -41,6 +41,7 @@ static void note_stored(const struct roster *roster)
     stored.log = roster->log;
     stored.revision = roster->revision;
     (void)pthread_mutex_unlock(&lock);
+
     if (is_new_log)
         log_event(LOG_INFO, "roster", "event=received log=%" PRIu64, roster->log);
 }
@@ -55,6 +56,7 @@ static void write_file(void *arg)
         flow->result = ST_BUSY;
         return;
     }
+
     if (is_news(request->roster)) {
         flow->result = durable_write(subvolumes_meta_fd(flow->service->disks), ROSTER_FILE,
                                      flow->body.data, flow->body.len);
@@ -81,6 +83,7 @@ static void body_ended(void *arg, enum status st)
     struct flow *flow = &request->flow;
     if (!st && !(request->roster = roster_parse(flow->body.data, flow->body.len)))
         st = ST_BAD_REQUEST;
+
     if (st || is_news(request->roster))
         flow_run(flow, st, write_file, respond);
     else
@@ -93,6 +96,7 @@ void admin_roster_start(struct service *service, struct http_request *req)
         http_reply_status(req, ST_FORBIDDEN, "only the cluster secret may announce a roster");
         return;
     }
+
     struct roster_request *request = flow_new(sizeof *request, service, req, NULL);
     if (request)
         flow_read_body(&request->flow, ROSTER_TEXT_MAX, body_ended);

@@ -72,6 +72,7 @@ static enum status read_intact_blocks(struct salvage *salvage, int checksums)
             break;
         at += len;
     }
+
     if (at == start)
         return ST_NOT_FOUND;
     plan->length = (at < end ? at : end) - plan->offset;
@@ -86,11 +87,13 @@ static enum status read_open_file(struct salvage *salvage)
     char *md5 = object->attributes.md5;
     if (md5[0] && strcmp(md5, salvage->md5) != 0)
         return ST_NOT_FOUND;
+
     memcpy(md5, salvage->md5, sizeof salvage->md5);
     object->size = salvage->size;
     plan_response(&salvage->plan, salvage->flow.req, object);
     if (salvage->plan.status != 206)
         return ST_BAD_REQUEST;
+
     if (!salvage->verifies)
         return read_intact_blocks(salvage, -1);
     int checksums = checksum_file_open(&salvage->flow.op, md5, salvage->size);
@@ -132,6 +135,7 @@ static void salvage_finish(void *arg)
     struct salvage *salvage = arg;
     struct http_request *req = salvage->flow.req;
     const struct response_plan *plan = &salvage->plan;
+
     if (salvage->flow.result == ST_BAD_REQUEST) {
         http_reply_status(req, ST_BAD_REQUEST,
                           "salvaging needs a GET with the file's size, its MD5 and one range");
@@ -157,8 +161,10 @@ static enum status prepare(struct salvage *salvage)
         flow_query(req, SALVAGE_PARAMETER, size, sizeof size) <= 0 ||
         !decimal_parse(size, &salvage->size) || salvage->size > INT64_MAX)
         return ST_BAD_REQUEST;
+
     salvage->verifies =
         !http_request_has(req, UNVERIFIED_PARAMETER) || !http_request_header(req, HEADER_INTERNAL);
+
     if (memory_budget_take(salvage->flow.service->budget, CHUNK))
         salvage->held = CHUNK;
     salvage->capacity = salvage->held ? CHUNK : CHECKSUM_BLOCK;

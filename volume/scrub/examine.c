@@ -53,6 +53,7 @@ static bool describe(struct description *description, const struct examine *exam
     struct lookup *lookup = &description->lookup;
     if (lookup->found || !examine->lookups)
         return true;
+
     description->object = *object;
     *lookup = (struct lookup){.op = examine->op, .object = &description->object};
     if (lookup_is_needed(examine->lookups, lookup))
@@ -101,6 +102,7 @@ static enum examine_result open_failed(struct examine *examine, struct subvolume
                            object->attributes.size);
         return EXAMINE_CORRUPT;
     }
+
     if (st == ST_NOT_FOUND || st == ST_CONFLICT)
         return EXAMINE_GONE;
     return st == ST_IO && subvolume_failed(sub) ? unreadable(examine, EIO) : EXAMINE_LATER;
@@ -114,12 +116,14 @@ static ssize_t read_some(const struct disk *disk, int fd, char *buffer, uint64_t
     if (!direct)
         disk->drop_cache(fd, offset, EXAMINE_STEP);
     direct = direct && !disk->set_direct(fd, true);
+
     ssize_t n = disk->read(fd, buffer, EXAMINE_STEP, offset);
     if (n < 0 && errno == EINVAL && direct) {
         direct = false;
         (void)disk->set_direct(fd, false);
         n = disk->read(fd, buffer, EXAMINE_STEP, offset);
     }
+
     int err = errno;
     if (!direct)
         disk->drop_cache(fd, offset, EXAMINE_STEP);
@@ -135,11 +139,13 @@ static enum examine_result compare(struct examine *examine, struct md5 *md5,
     char hex[MD5_HEX + 1];
     if (md5_finish_hex(md5, hex))
         return EXAMINE_LATER;
+
     if (attributes->malformed) {
         (void)snprintf(examine->reason, sizeof examine->reason,
                        "its MD5 or size attribute is malformed");
         return EXAMINE_CORRUPT;
     }
+
     /* If there is no MD5 to compare with, a readable file counts as intact. */
     if (!attributes->md5[0] || !strcmp(attributes->md5, hex))
         return EXAMINE_GOOD;
@@ -160,11 +166,14 @@ static enum examine_result complete_pending(struct examine *examine, struct pass
                        "its block digest is %s but should be %s", digest, expected);
         return EXAMINE_CORRUPT;
     }
+
     if (md5_finish_hex(pass->md5, hex))
         return EXAMINE_LATER;
+
     checksums_finish_pending(pass->sums);
     pass->sums_file.durable = true;
     (void)checksum_file_commit(&pass->sums_file, examine->op, checksums_output(pass->sums));
+
     enum status st = late_md5_store(examine->op, digest, hex);
     if (st)
         log_event(LOG_WARN, "scrub", "path=\"%s\" error=\"cannot store the pending MD5: %s\"",
@@ -186,12 +195,14 @@ static enum examine_result read_all(struct examine *examine, struct subvolume *s
         enum status st = store_open(examine->op, &object);
         if (st)
             return open_failed(examine, sub, &object, st);
+
         bool same =
             offset == 0 || (object.device == examine->device && object.inode == examine->inode &&
                             object.size == examine->bytes);
         examine->device = object.device;
         examine->inode = object.inode;
         examine->bytes = object.size;
+
         ssize_t n = same && object.size > 0
                         ? read_some(disk, object.fd, examine->buffer, object.base + offset, direct)
                         : 0;
@@ -199,12 +210,14 @@ static enum examine_result read_all(struct examine *examine, struct subvolume *s
             n = (ssize_t)(object.size - offset);
         int err = errno;
         (void)disk->close(object.fd);
+
         if (n < 0)
             return err == ENOMEM || err == EINTR ? EXAMINE_LATER : unreadable(examine, err);
         if (!same || (n == 0 && object.size > 0))
             return EXAMINE_GONE;
         if (offset == 0 && !describe(description, examine, &object))
             return EXAMINE_LATER;
+
         md5_update(pass->md5, examine->buffer, (size_t)n);
         checksums_add(pass->sums, examine->buffer, (size_t)n);
         checksum_file_spill(&pass->sums_file, examine->op, checksums_output(pass->sums));
@@ -212,14 +225,18 @@ static enum examine_result read_all(struct examine *examine, struct subvolume *s
         if (!examine->pause(examine->arg, (uint64_t)n))
             return EXAMINE_STOPPED;
     } while (offset < object.size);
+
+    /* If a master has supplied the MD5, it applies only to the file that it was asked about. */
     bool described = description->lookup.found && !object.attributes.md5[0];
     if (described && !is_same_file(&object, &description->object))
         return EXAMINE_LATER;
     if (described)
         object = description->object;
+
     late_md5_recover_digest(examine->op, &object);
     if (object.attributes.digest[0])
         return complete_pending(examine, pass, object.attributes.digest);
+
     enum examine_result result = compare(examine, pass->md5, &object.attributes);
     if (result == EXAMINE_GOOD && described)
         store_restore_attributes(examine->op, &object);
@@ -237,11 +254,13 @@ enum examine_result examine_object(struct examine *examine)
     struct subvolume *sub = subvolumes_find(examine->op->disks, examine->op->subvolume);
     enum examine_result result = sub ? EXAMINE_CORRUPT : EXAMINE_GONE;
     struct description description = {0};
+
     examine->bytes = 0;
     examine->device = 0;
     examine->inode = 0;
     examine->err = 0;
     examine->reason[0] = '\0';
+
     for (int reading = 1; reading <= 2 && result == EXAMINE_CORRUPT; reading++) {
         struct pass pass = {.md5 = md5_new(), .sums = checksums_new()};
         result = pass.md5 && pass.sums ? read_all(examine, sub, &pass, &description, reading == 1)
@@ -250,6 +269,7 @@ enum examine_result examine_object(struct examine *examine)
         checksums_free(pass.sums);
         md5_free(pass.md5);
     }
+
     if (result == EXAMINE_GOOD && examine->reason[0])
         log_event(LOG_WARN, "scrub",
                   "subvolume=\"%s\" path=\"%s\" error=\"the first read failed verification but the "

@@ -125,12 +125,14 @@ static enum status write_note(const struct store_op *op, struct subvolume *sub, 
 {
     struct parents p;
     SCOPED_BUF text = BUF_INIT;
+
     json_begin(&text);
     json_put_text(&text, "path", op->file);
     json_put_text(&text, "reason", reason);
     json_put_uint(&text, "found", loop_wall_ms());
     json_close_object(&text);
     json_break(&text);
+
     enum status st =
         buf_ok(&text) ? parents_open(&p, sub, root, note, true, op->request) : ST_NO_MEMORY;
     if (!st) {
@@ -164,6 +166,7 @@ static enum status move_object(const struct store_op *op, struct subvolume *sub,
     const struct disk *disk = subvolume_disk(sub);
     const char *file = parents_name(op->file);
     struct stat info;
+
     /* No PUT can replace the file until owners_end_change(). */
     owners_stop_changes(sub);
     int failed = disk->stat_at(from, file, &info);
@@ -175,6 +178,7 @@ static enum status move_object(const struct store_op *op, struct subvolume *sub,
     if (!failed && !replaced)
         subvolume_add_quarantined(sub);
     owners_end_change(sub);
+
     if (replaced || (failed && err == ENOENT))
         return ST_NOT_FOUND;
     if (failed)
@@ -191,15 +195,18 @@ static enum status move_with_note(const struct store_op *op, struct subvolume *s
     struct parents from, to;
     unreported_path(id, note);
     object_name(id, strlen(id), op->file, name);
+
     enum status st = write_note(op, sub, root, note, examine->reason);
     if (st)
         return st;
     st = parents_open(&to, sub, root, note, false, op->request);
     if (st)
         return st;
+
     bool moved = false;
     write_latest(op, to.fd, name);
     write_needed(op, to.fd, name);
+
     st = parents_open(&from, sub, root, op->file, false, op->request);
     if (!st) {
         st = move_object(op, sub, from.fd, to.fd, name, examine);
@@ -207,12 +214,14 @@ static enum status move_with_note(const struct store_op *op, struct subvolume *s
         enum status closed = parents_close(&from, moved);
         st = st ? st : closed;
     }
+
     if (moved) {
         hashed_path(op, CHECKSUMS, checksums);
         checksum_file_move(op, root, checksums);
     } else if (subvolume_disk(sub)->unlink(to.fd, parents_name(note))) {
         (void)subvolume_error(sub, op->request, "remove the quarantine note for", op->file, errno);
     }
+
     enum status closed = parents_close(&to, true);
     return st ? st : closed;
 }
@@ -228,8 +237,10 @@ enum status quarantine_add(const struct store_op *op, const struct examine *exam
     int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st);
     if (root < 0)
         return st;
+
     (void)snprintf(id, QUARANTINE_ID, "%012" PRIx64 "-%x", loop_wall_ms(),
                    atomic_fetch_add(&count, 1));
+
     /* A second check of a file that is in quarantine must not redirect that file's marks. */
     st = is_gone(op, root, examine) ? ST_NOT_FOUND : move_with_note(op, sub, root, examine, id);
     if (st)
@@ -300,6 +311,7 @@ int quarantine_open_checksums(const struct store_op *op, const char *md5, uint64
     int root = store_enter(op, SUBVOLUME_READ, &sub, &st);
     if (root < 0)
         return -1;
+
     hashed_path(op, CHECKSUMS, path);
     int fd = checksum_file_open_moved(root, path, md5, size);
     (void)subvolume_disk(sub)->close(root);
@@ -327,9 +339,11 @@ static enum status mark_deleted(const struct store_op *op, struct subvolume *sub
     char needed[FILE_PATH], deleted[FILE_PATH], latest[FILE_PATH];
     hashed_path(op, NEEDED, needed);
     hashed_path(op, DELETED, deleted);
+
     enum status st = store_begin_change(op, root);
     if (st)
         return st;
+
     int failed = subvolume_disk(sub)->rename(quarantine, parents_name(needed), quarantine,
                                              parents_name(deleted));
     int err = errno;
@@ -350,16 +364,19 @@ enum status quarantine_note_delete(const struct store_op *op)
     int root = enter_if_used(op, &sub, &st);
     if (root < 0)
         return st == ST_NOT_FOUND ? ST_OK : st;
+
     bool is_listed = find_latest(op, root, path);
     hashed_path(op, NEEDED, path);
     st = is_listed || faccessat(root, path, F_OK, 0) == 0
              ? parents_open(&p, sub, root, path, false, op->request)
              : ST_NOT_FOUND;
+
     if (!st) {
         st = mark_deleted(op, sub, root, p.fd);
         enum status closed = parents_close(&p, !st);
         st = st ? st : closed;
     }
+
     (void)subvolume_disk(sub)->close(root);
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
@@ -372,8 +389,10 @@ enum status quarantine_unlink(const struct store_op *op)
     int root = enter_if_used(op, &sub, &st);
     if (root < 0)
         return st;
+
     bool exists = find_latest(op, root, path);
     (void)subvolume_disk(sub)->close(root);
+
     struct store_op moved = *op;
     moved.file = path;
     return exists ? store_unlink(&moved) : ST_NOT_FOUND;
@@ -391,6 +410,7 @@ enum status quarantine_mark_reported(const struct store_op *op, const char *id)
     int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st);
     if (root < 0)
         return st;
+
     unreported_path(id, path);
     (void)snprintf(reported, sizeof reported, "%s" REPORTED, id);
     st = parents_open(&p, sub, root, path, false, op->request);
@@ -402,6 +422,7 @@ enum status quarantine_mark_reported(const struct store_op *op, const char *id)
         enum status closed = parents_close(&p, !st);
         st = st ? st : closed;
     }
+
     (void)subvolume_disk(sub)->close(root);
     return st;
 }
@@ -414,6 +435,7 @@ static DIR *open_quarantine(const struct store_op *op, struct subvolume **sub, e
         *st = *st == ST_NOT_FOUND ? ST_OK : *st; /* The disk has never been written to. */
         return NULL;
     }
+
     DIR *dir = disk_list(root, DIRECTORY, 0);
     int err = dir ? 0 : errno;
     (void)subvolume_disk(*sub)->close(root);
@@ -430,10 +452,12 @@ static bool read_note(const struct subvolume *sub, DIR *dir, const char *note, s
     char name[FILE_NAME];
     struct stat info;
     SCOPED_BUF text = BUF_INIT;
+
     enum status st = durable_read(dirfd(dir), note, &text);
     SCOPED_JSON *json = st ? NULL : json_parse(buf_text(&text), text.len, NULL);
     const char *found = json_text(json_member(json, "path"));
     *found_ms = (uint64_t)json_int(json_member(json, "found"), 0);
+
     buf_clear(path);
     if (found)
         buf_adds(path, found);
@@ -441,6 +465,7 @@ static bool read_note(const struct subvolume *sub, DIR *dir, const char *note, s
         log_event(LOG_ERROR, "quarantine",
                   "subvolume=\"%s\" note=\"%s\" error=\"cannot read the note\"",
                   subvolume_name(sub), note);
+
     object_name(note, note_id(note), buf_text(path), name);
     *present = fstatat(dirfd(dir), name, &info, AT_SYMLINK_NOFOLLOW) == 0;
     return found && buf_ok(path);
@@ -462,12 +487,14 @@ void quarantine_scan(const struct store_op *op,
         if (!id_before(entry->d_name, UNREPORTED) || len >= sizeof id ||
             !read_note(sub, dir, entry->d_name, &path, &found_ms, &present))
             continue;
+
         if (present)
             memcpy(id, entry->d_name, len);
         found(arg, id, buf_text(&path));
         if (!present && !subvolume_admit(sub, SUBVOLUME_DELETE, 0))
             (void)subvolume_disk(sub)->unlink(dirfd(dir), entry->d_name);
     }
+
     if (dir)
         (void)closedir(dir);
 }
@@ -479,6 +506,7 @@ static void complete_move(const struct store_op *op, int root, int quarantine, c
     char path[FILE_PATH];
     if (!find_latest(op, root, path) || strcmp(parents_name(path), name) < 0)
         write_latest(op, quarantine, name);
+
     hashed_path(op, CHECKSUMS, path);
     if (faccessat(root, op->file, F_OK, 0) && errno == ENOENT)
         checksum_file_move(op, root, path);
@@ -492,6 +520,7 @@ void quarantine_complete(const struct store_op *op)
     int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st);
     if (root < 0)
         return;
+
     DIR *dir = disk_list(root, DIRECTORY, 0);
     const struct dirent *entry;
     while (dir && (entry = readdir(dir))) {
@@ -501,11 +530,13 @@ void quarantine_complete(const struct store_op *op)
         bool present;
         if (!len || !read_note(sub, dir, entry->d_name, &path, &found_ms, &present) || !present)
             continue;
+
         struct store_op file = *op;
         file.file = buf_text(&path);
         object_name(entry->d_name, len, file.file, name);
         complete_move(&file, root, dirfd(dir), name);
     }
+
     if (dir)
         (void)closedir(dir);
     (void)subvolume_disk(sub)->close(root);
@@ -556,11 +587,13 @@ static void add_details(struct quarantine_walk *walk, const char *note, const ch
     struct store_op op = *walk->op;
     op.file = path;
     object_name(note, note_id(note), path, name);
+
     int order = compare_name(&op, walk->dir, NEEDED, name);
     if (order == 0)
         json_put_bool(out, "needed", true);
     else if (order < 0 || compare_name(&op, walk->dir, DELETED, name) <= 0)
         json_put_bool(out, "obsolete", true);
+
     int fd =
         openat(dirfd(walk->dir), name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
     if (fd < 0)
@@ -577,6 +610,7 @@ enum status quarantine_walk_begin(struct quarantine_walk **walk, const struct st
     struct quarantine_walk *w = calloc(1, sizeof *w);
     if (!w)
         return st;
+
     w->op = op;
     w->describe = describe;
     w->prefix = "{\"quarantine\":[\n";
@@ -595,10 +629,12 @@ enum status quarantine_walk_next(struct quarantine_walk *walk, struct buf *out, 
     const struct dirent *entry = NULL;
     uint64_t found_ms;
     bool present;
+
     while (walk->dir && out->len < PIECE_BYTES && (errno = 0, entry = readdir(walk->dir))) {
         if (!note_id(entry->d_name) ||
             !read_note(walk->sub, walk->dir, entry->d_name, &path, &found_ms, &present) || !present)
             continue;
+
         buf_adds(out, walk->prefix);
         json_begin(out);
         json_put_bytes(out, "path", path.data, path.len);
@@ -607,6 +643,7 @@ enum status quarantine_walk_next(struct quarantine_walk *walk, struct buf *out, 
         json_close_object(out);
         walk->prefix = ",\n";
     }
+
     *more = entry != NULL;
     if (walk->dir && !entry && errno)
         st = subvolume_error(walk->sub, walk->op->request, "readdir", DIRECTORY, errno);

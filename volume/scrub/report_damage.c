@@ -35,11 +35,13 @@ static int post(const struct master_request *request, const struct http_call_spe
     for (size_t i = 0; i < REPORT_DAMAGE_HANGING; i++)
         if (reporter->hanging[i].url == hash && began < reporter->hanging[i].until_ms)
             return 0;
+
     if (!http_fetch(request->fetcher, spec)) {
         int status = http_fetch_status(request->fetcher);
         reporter->shard_only |= status == 307 || status == 503;
         return status;
     }
+
     if (master_request_hung(request, began) && access_list_count(reporter->masters) > 1) {
         size_t i = reporter->hung_count++ % REPORT_DAMAGE_HANGING;
         reporter->hanging[i].url = hash;
@@ -62,13 +64,16 @@ bool report_damage(struct report_damage *reporter, unsigned subvolume, const cha
         .send = post,
         .arg = reporter,
     };
+
     bool done = false;
     reporter->shard_only = false;
+
     json_begin(&body);
     master_request_add_replica(&body, subvolume, path);
     json_put_text(&body, "host", reporter->base);
     json_close_object(&body);
     json_break(&body);
+
     /* A volume without --master reports to the master that checks its health. */
     char master[ACCESS_LIST_ADDRESS];
     size_t first = reporter->current, listed = access_list_count(reporter->masters);
@@ -79,6 +84,7 @@ bool report_damage(struct report_damage *reporter, unsigned subvolume, const cha
             access_list_master(reporter->masters, reporter->current, master);
         int status = master_request_send(&request, master);
         done = (status >= 200 && status < 300) || status == 400 || status == 422;
+
         /* Log only the first failure of an outage. */
         if (!done && reporter->logged)
             continue;

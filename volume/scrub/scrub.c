@@ -204,6 +204,7 @@ static struct lane *lane_of(struct scrub *scrub, dev_t device)
     struct lane *lane = &scrub->lanes[i < LANES ? i : device % LANES];
     if (lane->running || scrub->stopping)
         return lane;
+
     lane->scrub = scrub;
     lane->device = device;
     if (!lane->buffer)
@@ -222,6 +223,7 @@ static void update_disk(void *arg, struct subvolume *sub)
     bool present = report.present && report.state != SUBVOLUME_MISSING && report.device != 0;
     unsigned subvolume = path_subvolume(report.name, strlen(report.name));
     struct scrub_disk *disk = scrub->disks[subvolume];
+
     if (!disk && present) {
         disk = scrub->disks[subvolume] = calloc(1, sizeof *disk);
         if (disk)
@@ -229,8 +231,10 @@ static void update_disk(void *arg, struct subvolume *sub)
     }
     if (!disk)
         return;
+
     disk->used = report.used;
     disk->files = report.files;
+
     if (present && (!disk->present || disk->device != report.device || !disk->lane->running)) {
         disk->device = report.device;
         disk->lane = lane_of(scrub, disk->device);
@@ -300,6 +304,7 @@ static void add_finding(struct scrub *scrub, struct scrub_disk *disk, const char
         known = f->state == REMEMBERED && !known ? link : known;
         count++;
     }
+
     if (count >= FINDINGS && known)
         free(unlink_finding(known));
     size_t size = strlen(path) + 1;
@@ -336,6 +341,7 @@ static struct finding *next_to_report(struct scrub *scrub, uint64_t earliest, un
         *wait_ms = REPORT_FIRST_MS; /* A master may make contact at any time. */
         return NULL;
     }
+
     for (struct finding *f = scrub->findings; f; f = f->next) {
         uint64_t due = f->reported_ms + f->pause_ms;
         due = due > earliest ? due : earliest;
@@ -374,19 +380,24 @@ static void *run_reporter(void *arg)
             wait_until(scrub, now_us() + wait_ms * 1000ULL);
             continue;
         }
+
         finding->state = REPORTING; /* No other thread changes or frees it in this state. */
         (void)pthread_mutex_unlock(&scrub->lock);
         bool done = report_damage(&scrub->report, finding->disk->subvolume, finding->path);
         (void)pthread_mutex_lock(&scrub->lock);
+
         finding->reported_ms = loop_now_ms();
         if (done)
             finding->state = finding->id[0] ? REPORTED : REMEMBERED;
         else
             finding->state = UNREPORTED;
+
+        /* Move the finding to the end of the list. */
         struct finding **link = &scrub->findings;
         while (*link != finding)
             link = &(*link)->next;
         append(scrub, unlink_finding(link));
+
         finding->pause_ms = done ? 0 : next_backoff(finding->pause_ms);
         all_pause_ms = done || scrub->report.shard_only ? 0 : next_backoff(all_pause_ms);
         earliest = finding->reported_ms + all_pause_ms;
@@ -412,6 +423,7 @@ static enum examine_result check(struct lane *lane, struct scrub_disk *disk, con
                               .pause = pause,
                               .arg = lane};
     char id[QUARANTINE_ID] = "";
+
     enum examine_result result = examine_object(&examine);
     enum status st = ST_OK;
     if (result == EXAMINE_CORRUPT)
@@ -419,6 +431,7 @@ static enum examine_result check(struct lane *lane, struct scrub_disk *disk, con
     *bytes = examine.bytes;
     if (st == ST_NOT_FOUND)
         result = EXAMINE_GONE;
+
     if (result == EXAMINE_CORRUPT) {
         log_event(LOG_ERROR, "scrub",
                   "subvolume=\"%s\" path=\"%s\" error=\"the replica is corrupt: %s\" "
@@ -430,6 +443,7 @@ static enum examine_result check(struct lane *lane, struct scrub_disk *disk, con
         add_finding(scrub, disk, path, st ? "" : id, UNREPORTED);
         (void)pthread_mutex_unlock(&scrub->lock);
     }
+
     if (examine.err)
         (void)subvolume_error(sub, "scrub", "read", path, examine.err);
     return result;
@@ -457,6 +471,7 @@ static bool handle_finding(struct lane *lane, struct finding *finding)
         finding->state = REMEMBERED;
         return st == ST_OK || st == ST_NOT_FOUND;
     }
+
     if (check(lane, disk, finding->path, is_running, &bytes) == EXAMINE_LATER)
         log_event(LOG_WARN, "scrub",
                   "subvolume=%u path=\"%s\" error=\"the file could not be verified\" advice=\"the "
@@ -492,6 +507,7 @@ static bool refresh(struct lane *lane, struct scrub_disk *disk, bool loaded)
         (void)pthread_mutex_unlock(&scrub->lock);
         start_waiting_round(scrub, disk);
     }
+
     struct scrub_disk *reading = lane->disk;
     lane->disk = disk;
     if (has_master(scrub) || scrub->options.hours.minutes) /* The next scan may be a day later. */
@@ -509,6 +525,7 @@ static void refresh_all(struct lane *lane)
     uint64_t now_ms = loop_wall_ms();
     uint64_t day = scrub_pace_day(wake_hours_to_utc(scrub->options.hours, now_ms).start, now_ms);
     bool hours_begin = day != lane->day;
+
     (void)pthread_mutex_lock(&scrub->lock);
     lane->day = day;
     lane->refresh_at = loop_now_ms() + REFRESH_EVERY_MS;
@@ -516,10 +533,12 @@ static void refresh_all(struct lane *lane)
         struct scrub_disk *disk = scrub->disks[i];
         if (!disk || !disk->present || disk->lane != lane)
             continue;
+
         disk->is_refreshed &= disk->loaded && !hours_begin;
         if (disk->is_refreshed &&
             subvolume_is_resting(subvolumes_find(scrub->options.disks, disk->subvolume)))
             continue;
+
         bool loaded = disk->loaded, busy = disk->busy, done = false;
         /* The disk can be refreshed if it is idle, or if this lane is reading it and its position
          * need not be reloaded. Otherwise, try again after RETRY_MS. */
@@ -551,10 +570,12 @@ static void do_chores(struct lane *lane)
         struct finding **link = find_for(lane);
         struct finding *finding = *link ? unlink_finding(link) : NULL;
         lane->examining = finding && finding->state == SUSPECT ? finding : NULL;
+
         (void)pthread_mutex_unlock(&scrub->lock);
         bool done = finding && handle_finding(lane, finding);
         if (!finding)
             refresh_all(lane);
+
         (void)pthread_mutex_lock(&scrub->lock);
         lane->examining = NULL;
         if (done)
@@ -599,17 +620,20 @@ static bool throttle(void *arg, uint64_t bytes)
     struct scrub *scrub = lane->scrub;
     const struct scrub_disk *disk = lane->disk;
     const struct service_counters *counters = scrub->options.counters;
+
     uint64_t requests = atomic_load(&counters->gets) + atomic_load(&counters->puts);
     uint64_t now = now_us(), yield = requests == lane->requests ? 0 : now - lane->step_us;
     yield = yield < YIELD_MAX_US ? yield : YIELD_MAX_US;
     lane->requests = requests;
     subvolume_note_use(subvolumes_find(scrub->options.disks, disk->subvolume));
+
     (void)pthread_mutex_lock(&scrub->lock);
     uint64_t rate = disk->position.forced ? disk->position.rate : periodic_rate(scrub, disk);
     uint64_t paid = scrub_pace_spend(&lane->pace, now, bytes + lane->cost, rate);
     uint64_t until = now + (paid > yield ? paid : yield);
     bool is_first_step = lane->cost != 0;
     lane->cost = 0;
+
     /* scrub_force() may change the rate while this thread waits or does chores. */
     const uint64_t old_rate = disk->position.rate;
     do_chores(lane);
@@ -617,6 +641,7 @@ static bool throttle(void *arg, uint64_t bytes)
         wait_until(scrub, until);
         do_chores(lane);
     }
+
     /* Reads at the old rate do not count against the new one. */
     if (disk->position.rate != old_rate)
         lane->pace = (struct scrub_pace){.free_at_us = 0};
@@ -624,6 +649,7 @@ static bool throttle(void *arg, uint64_t bytes)
         await_hours(lane, disk);
     bool good = may_read(lane, disk) && !is_after_hours(lane, disk);
     (void)pthread_mutex_unlock(&scrub->lock);
+
     lane->step_us = now_us();
     return good;
 }
@@ -644,11 +670,13 @@ static bool read_object(struct lane *lane, struct scrub_disk *disk, const char *
     struct scrub *scrub = lane->scrub;
     struct scrub_position *position = &disk->position;
     uint64_t bytes;
+
     lane->cost = SCRUB_PACE_FILE_COST;
     lane->step_us = now_us();
     enum examine_result result = check(lane, disk, path, throttle, &bytes);
     if (result == EXAMINE_STOPPED || (result == EXAMINE_LATER && ++disk->tries < TRIES))
         return false;
+
     bool read = result == EXAMINE_GOOD || result == EXAMINE_CORRUPT;
     disk->tries = 0;
     if (result == EXAMINE_LATER)
@@ -656,12 +684,14 @@ static bool read_object(struct lane *lane, struct scrub_disk *disk, const char *
                   "subvolume=%u path=\"%s\" error=\"the file could not be verified, and is skipped "
                   "in this round\" advice=\"check that the master and the disk are available\"",
                   disk->subvolume, path);
+
     (void)pthread_mutex_lock(&scrub->lock);
     disk->skipped += result == EXAMINE_LATER;
     position->values += read;
     position->bytes += read ? bytes : 0;
     position->damaged += result == EXAMINE_CORRUPT;
     (void)snprintf(position->after, sizeof position->after, "%s", path);
+
     do_chores(lane);
     bool good = may_read(lane, disk) && !is_after_hours(lane, disk);
     if (good && loop_now_ms() - disk->saved_at > SAVE_EVERY_MS) {
@@ -705,6 +735,7 @@ static void preload_inodes(int dir, struct dirent *const *names, size_t count)
     struct stat info;
     if (!order)
         return;
+
     memcpy(order, names, count * sizeof(struct dirent *));
     qsort(order, count, sizeof(struct dirent *), by_inode);
     for (size_t i = 0; i < count && loop_now_ms() < deadline; i++)
@@ -726,18 +757,22 @@ static int list(const struct scrub *scrub, const struct scrub_disk *disk, const 
     int root = store_enter(&op, SUBVOLUME_READ, &sub, &st);
     if (root < 0)
         return -1;
+
     int fd = openat(root, path[0] ? path : ".", O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     int count = fd < 0 ? -1 : scandirat(fd, ".", names, is_wanted, by_name);
     int err = count < 0 ? errno : 0;
+
     for (int i = 0; i < count; i++) /* Some file systems do not fill in d_type. */
         if ((*names)[i]->d_type == DT_UNKNOWN &&
             !fstatat(fd, (*names)[i]->d_name, &info, AT_SYMLINK_NOFOLLOW))
             (*names)[i]->d_type = (unsigned char)IFTODT(info.st_mode);
     if (count > 0)
         preload_inodes(fd, *names, (size_t)count);
+
     if (fd >= 0)
         (void)close(fd);
     (void)subvolume_disk(sub)->close(root);
+
     if (err == EMFILE || err == ENFILE || err == ENOMEM)
         return -1;
     if (err && err != ENOENT && err != ENOTDIR && err != ELOOP)
@@ -755,6 +790,7 @@ static bool read_directory(struct lane *lane, struct scrub_disk *disk, struct bu
     size_t len = path->len, first = after ? strcspn(after, "/") : 0;
     int count = list(lane->scrub, disk, buf_text(path), &names);
     bool good = count >= 0;
+
     for (int i = 0; i < count; i++) {
         const char *name = names[i]->d_name, *rest_of = NULL;
         int order = after ? strncmp(name, after, first) : 1;
@@ -762,6 +798,7 @@ static bool read_directory(struct lane *lane, struct scrub_disk *disk, struct bu
             rest_of = after + first + 1; /* The round stopped inside this directory. */
         bool done = order < 0 || (order == 0 && !name[first] && !rest_of) ||
                     (disk->subvolume == 0 && depth == 0 && path_subvolume(name, strlen(name)));
+
         buf_adds(path, name);
         if (good && !done && names[i]->d_type == DT_DIR && depth < DEPTH) {
             buf_addc(path, '/');
@@ -769,6 +806,7 @@ static bool read_directory(struct lane *lane, struct scrub_disk *disk, struct bu
         } else if (good && !done && names[i]->d_type == DT_REG && path->len < PATH_LIMIT) {
             good = buf_ok(path) && read_object(lane, disk, buf_text(path));
         }
+
         buf_truncate(path, len);
         free(names[i]);
     }
@@ -810,6 +848,7 @@ static void start_waiting_round(struct scrub *scrub, struct scrub_disk *disk)
         start_round(disk);
     const struct scrub_position p = disk->position;
     (void)pthread_mutex_unlock(&scrub->lock);
+
     if (begins) {
         log_round(disk, &p);
         save(scrub, disk, &p);
@@ -849,6 +888,7 @@ static void read_round(struct lane *lane, struct scrub_disk *disk)
 {
     struct scrub *scrub = lane->scrub;
     SCOPED_BUF path = BUF_INIT;
+
     (void)pthread_mutex_lock(&scrub->lock);
     bool begins = disk->requested || !disk->position.running;
     if (begins)
@@ -859,14 +899,17 @@ static void read_round(struct lane *lane, struct scrub_disk *disk)
         log_round(disk, &p);
         save(scrub, disk, &p);
     }
+
     bool finished = read_directory(lane, disk, &path, p.after[0] ? p.after : NULL, 0);
     if (finished)
         remove_leftovers(lane, disk, p.started);
+
     (void)pthread_mutex_lock(&scrub->lock);
     p = disk->position;
     bool same_disk = disk->present && disk->loaded;
     disk->retry_at = finished || !may_read(lane, disk) ? 0 : loop_now_ms() + RETRY_MS;
     (void)pthread_mutex_unlock(&scrub->lock);
+
     if (finished) {
         p.running = p.forced = 0;
         p.after[0] = '\0';
@@ -874,6 +917,7 @@ static void read_round(struct lane *lane, struct scrub_disk *disk)
         p.total = p.bytes;
         log_round(disk, &p);
     }
+
     /* Save the position before disk->position shows the round as finished. Otherwise, a round that
      * was shown as finished could be running again after a restart. */
     if (same_disk)
@@ -923,10 +967,12 @@ static void *run_lane(void *arg)
 {
     struct lane *lane = arg;
     struct scrub *scrub = lane->scrub;
+
     /* Lower the thread's CPU and I/O priority in favour of client requests. If that fails, or the
      * I/O scheduler ignores it, the pauses in throttle() still apply. */
     (void)setpriority(PRIO_PROCESS, (id_t)gettid(), 10);
     (void)syscall(SYS_ioprio_set, 1, 0, 3 << 13); /* IOPRIO_CLASS_IDLE */
+
     (void)pthread_mutex_lock(&scrub->lock);
     while (!scrub->stopping) {
         do_chores(lane);
@@ -935,6 +981,7 @@ static void *run_lane(void *arg)
             wait_until(scrub, now_us() + RETRY_MS * 1000ULL);
             continue;
         }
+
         disk->busy = true;
         (void)pthread_mutex_unlock(&scrub->lock);
         lane->disk = disk;
@@ -986,6 +1033,7 @@ void scrub_force(struct scrub *scrub, uint64_t rate)
         struct scrub_disk *disk = scrub->disks[i];
         if (!disk || !disk->present)
             continue;
+
         disk->retry_at = 0;
         disk->lane->refresh_at = 0; /* Count the quarantine again. */
         disk->is_refreshed = false;
@@ -996,6 +1044,7 @@ void scrub_force(struct scrub *scrub, uint64_t rate)
         disk->requested = true;
         disk->requested_rate = rate;
     }
+
     (void)pthread_cond_broadcast(&scrub->changed);
     (void)pthread_mutex_unlock(&scrub->lock);
 }
@@ -1023,28 +1072,34 @@ void scrub_report(struct scrub *scrub, struct scrub_report *report)
     uint64_t counted = 0; /* One bit per lane. */
     *report =
         (struct scrub_report){.hours = wake_hours_to_utc(scrub->options.hours, loop_wall_ms())};
+
     (void)pthread_mutex_lock(&scrub->lock);
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++) {
         const struct scrub_disk *disk = scrub->disks[i];
         if (!disk || !disk->present)
             continue;
+
         const struct scrub_position *p = &disk->position;
         uint64_t lane = 1ULL << (disk->lane - scrub->lanes);
         report->running |= disk->requested || p->running;
         report->forced |= disk->requested || (p->running && p->forced);
         report->behind |= is_behind(scrub, disk);
+
         report->objects += disk->requested ? 0 : p->values;
         report->bytes += disk->requested ? 0 : p->bytes;
         report->corrupt += disk->requested ? 0 : p->damaged;
         report->skipped += disk->requested ? 0 : disk->skipped;
+
         if (p->finished)
             report->total += p->total > p->bytes ? p->total : p->bytes;
         else
             report->total += counted & lane ? 0 : disk->used;
         counted |= p->finished ? 0 : lane;
+
         report->started = p->started > report->started ? p->started : report->started;
         report->finished = p->finished > report->finished ? p->finished : report->finished;
     }
+
     for (const struct finding *f = scrub->findings; f; f = f->next)
         report->unreported += f->state == UNREPORTED || f->state == REPORTING;
     (void)pthread_mutex_unlock(&scrub->lock);
@@ -1063,6 +1118,7 @@ struct scrub *scrub_new(const struct scrub_options *options)
     struct scrub *scrub = calloc(1, sizeof *scrub);
     if (!scrub)
         goto no_scrub;
+
     scrub->options = *options;
     scrub->report = (struct report_damage){
         .fetcher = http_fetcher_new(), .masters = options->masters, .base = options->base};
@@ -1070,11 +1126,13 @@ struct scrub *scrub_new(const struct scrub_options *options)
         goto no_lock;
     if (!thread_condition_init(&scrub->changed))
         goto no_condition;
+
     scrub->has_reporter = thread_start(&scrub->reporter, run_reporter, scrub);
     if (scrub->has_reporter) {
         scrub_update_disks(scrub);
         return scrub;
     }
+
     (void)pthread_cond_destroy(&scrub->changed);
 no_condition:
     (void)pthread_mutex_destroy(&scrub->lock);
@@ -1091,11 +1149,13 @@ bool scrub_stop(struct scrub *scrub, unsigned timeout_ms)
     struct timespec until;
     if (!scrub)
         return true;
+
     (void)pthread_mutex_lock(&scrub->lock);
     scrub->stopping = true;
     (void)pthread_cond_broadcast(&scrub->changed);
     (void)pthread_mutex_unlock(&scrub->lock);
     http_fetcher_interrupt(scrub->report.fetcher);
+
     (void)clock_gettime(CLOCK_REALTIME, &until); /* pthread_timedjoin_np() uses this clock. */
     until.tv_sec += timeout_ms / 1000 + 1;
     scrub->has_reporter =
@@ -1113,12 +1173,14 @@ void scrub_free(struct scrub *scrub)
 {
     if (!scrub)
         return;
+
     while (scrub->findings)
         free(unlink_finding(&scrub->findings));
     for (unsigned i = 0; i < LANES; i++)
         free(scrub->lanes[i].buffer);
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++)
         free(scrub->disks[i]);
+
     http_fetcher_free(scrub->report.fetcher);
     free(scrub->options.base);
     (void)pthread_cond_destroy(&scrub->changed);

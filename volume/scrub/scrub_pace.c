@@ -15,6 +15,7 @@ uint64_t scrub_pace_rate(uint64_t used, uint64_t files, uint64_t period_ms)
     uint64_t seconds = period_ms / 1000 * 9 / 10;
     if (seconds == 0)
         return UINT64_MAX;
+
     uint64_t work = used + files * SCRUB_PACE_FILE_COST;
     uint64_t rate = work / seconds;
     return rate > SCRUB_PACE_FLOOR ? rate : SCRUB_PACE_FLOOR;
@@ -38,11 +39,13 @@ uint64_t scrub_pace_spend(struct scrub_pace *pace, uint64_t now_us, uint64_t cos
         pace->free_at_us = now_us;
         return 0;
     }
+
     /* Allow at most one second of credit, so that a long idle period is not followed by a long
      * burst. */
     uint64_t saved = now_us > SECOND_US ? now_us - SECOND_US : 0;
     if (pace->free_at_us < saved)
         pace->free_at_us = saved;
+
     /* Compute whole seconds separately, because cost * SECOND_US could overflow. */
     pace->free_at_us += cost / rate * SECOND_US + cost % rate * SECOND_US / rate;
     return pace->free_at_us > now_us ? pace->free_at_us - now_us : 0;

@@ -63,6 +63,7 @@ static bool parse(struct scrub_position *position, const char *text)
         good = skip(&text, fields[i].name) && decimal_next(&text, number) && skip(&text, "\n");
     }
     good = good && skip(&text, "after ") && position->running <= 1 && position->forced <= 1;
+
     size_t len = good ? strlen(text) : 0;
     if (len == 0 || len > sizeof position->after || text[len - 1] != '\n')
         return false;
@@ -90,8 +91,10 @@ enum status scrub_position_load(struct scrub_position *position, const struct st
     int root = store_enter(op, SUBVOLUME_READ, &sub, &st);
     if (root < 0)
         return st;
+
     st = durable_read(root, ".larder/scrub", &text);
     (void)subvolume_disk(sub)->close(root);
+
     if (!scrub_position_parse(position, buf_text(&text)) && st != ST_NOT_FOUND)
         log_event(LOG_WARN, "scrub",
                   "subvolume=\"%s\" doing=\"read .larder/scrub\" error=\"%s\" advice=\"the round "
@@ -108,10 +111,12 @@ void scrub_position_save(const struct scrub_position *position, const struct sto
     int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st);
     if (root < 0)
         return;
+
     scrub_position_format(position, &text);
     st = buf_ok(&text) ? durable_mkdir(root, ".larder") : ST_NO_MEMORY;
     if (!st)
         st = durable_write(root, ".larder/scrub", text.data, text.len);
+
     if (st == ST_IO) /* This may be a failed fsync, after which the disk cannot be trusted. */
         (void)subvolume_sync_error(sub, "scrub", "write", ".larder/scrub", EIO);
     else if (st)
@@ -119,5 +124,6 @@ void scrub_position_save(const struct scrub_position *position, const struct sto
                   "subvolume=\"%s\" doing=\"write .larder/scrub\" error=\"%s\" "
                   "advice=\"after a restart, the round resumes from an earlier position\"",
                   subvolume_name(sub), status_text(st));
+
     (void)subvolume_disk(sub)->close(root);
 }
