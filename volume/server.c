@@ -144,7 +144,8 @@ static void start_check(void *arg)
         uint64_t since = atomic_load(&check->since);
         if (since != 0 && now - since < CHECK_SLOW_MS)
             return;
-        next = since == 0 ? check : next;
+        if (since == 0)
+            next = check;
     }
     if (!next)
         return;
@@ -222,8 +223,12 @@ static enum status listen_locally(struct server *server)
         return ST_NO_MEMORY;
 
     int fd = 0;
-    for (unsigned i = 0; i < server->lanes && (fd = http_local_listen(base, i)) >= 0; i++)
+    for (unsigned i = 0; i < server->lanes; i++) {
+        fd = http_local_listen(base, i);
+        if (fd < 0)
+            break;
         http_server_add_local(server->lane[i].shared.http, fd);
+    }
     if (fd < 0)
         log_event(LOG_INFO, "volume",
                   "socket_dir=\"%s\" error=\"cannot listen there, so TCP is used: %s\"",
@@ -255,8 +260,8 @@ static enum status make_lanes(struct server *server)
             return ST_NO_MEMORY;
 
         /* With --port 0, the other lanes must use the port that the first one got. */
-        enum status st =
-            start_lane(server, i, i ? server_port(server) : (uint16_t)server->service.config->port);
+        uint16_t port = i ? server_port(server) : (uint16_t)server->service.config->port;
+        enum status st = start_lane(server, i, port);
         if (st)
             return st;
     }
@@ -342,8 +347,9 @@ static enum status open_directory(struct server *server, const struct disk *disk
         .spin_up_ms = wake_hours_spin_up_ms(config->wake_hours),
     };
 
-    enum status st =
-        options.queues ? subvolumes_open(&server->service.disks, &options, &error) : ST_NO_MEMORY;
+    enum status st = ST_NO_MEMORY;
+    if (options.queues)
+        st = subvolumes_open(&server->service.disks, &options, &error);
     if (st)
         (void)fprintf(stderr, "larder-volume: %s\n", error ? error : status_text(st));
     free(error);
@@ -492,7 +498,9 @@ bool server_stop(struct server *server, unsigned timeout_ms)
 
     if (idle && checked && server->service.disks)
         owners_save(server->service.disks);
-    return scrub_stop(server->service.scrub, SCRUB_STOP_MS) && checked && idle;
+
+    bool scrub_stopped = scrub_stop(server->service.scrub, SCRUB_STOP_MS);
+    return scrub_stopped && checked && idle;
 }
 
 void server_free(struct server *server)

@@ -210,7 +210,9 @@ static enum status put_check_headers(struct put *put)
         (time && !decimal_parse(time, &put->end.time_ms)))
         return ST_BAD_REQUEST;
 
-    enum status st = is_framed(req) ? ST_NOT_IMPLEMENTED : flow_headers(&put->flow, &put->headers);
+    if (is_framed(req))
+        return ST_NOT_IMPLEMENTED;
+    enum status st = flow_headers(&put->flow, &put->headers);
     if (st)
         return st;
     put->end.type = http_request_header(req, "Content-Type");
@@ -237,11 +239,10 @@ static enum status put_check_headers(struct put *put)
 /* --- The body --- */
 
 /* Gives the chunk its memory, unless `data` is NULL. */
-static bool set_chunk(struct chunk *chunk, char *data, size_t size, struct buffer_pool *pool)
+static void set_chunk(struct chunk *chunk, char *data, size_t size, struct buffer_pool *pool)
 {
     if (data)
         *chunk = (struct chunk){.data = data, .size = size, .pool = pool};
-    return data != NULL;
 }
 
 /* Allocates the chunk to fill, if there is none. If other uploads have used up the budget, it
@@ -251,16 +252,22 @@ static bool ensure_chunk(struct put *put)
 {
     struct buffer_pool *pool = put->flow.service->chunks, *huge = put->flow.service->huge_chunks;
     struct chunk *chunk = &put->filling;
-    if (chunk->data ||
-        (put->takes_huge && set_chunk(chunk, buffer_pool_take_cached(huge), HUGE_PAGE, huge)))
+    if (!chunk->data && put->takes_huge)
+        set_chunk(chunk, buffer_pool_take_cached(huge), HUGE_PAGE, huge);
+    if (chunk->data)
         return true;
+
     size_t size = is_direct(put) ? DIRECT_CHUNK_BYTES : CHUNK_BYTES;
     if (!is_direct(put) && put->length >= 0 && (uint64_t)put->length - put->received < size)
         size = (size_t)((uint64_t)put->length - put->received);
-    if (size > CHUNK_MIN && set_chunk(chunk, buffer_pool_take(pool, size), size, pool))
+    if (size > CHUNK_MIN)
+        set_chunk(chunk, buffer_pool_take(pool, size), size, pool);
+    if (chunk->data)
         return true;
+
     size = size < CHUNK_MIN ? size : CHUNK_MIN;
-    return set_chunk(chunk, malloc(size), size, NULL);
+    set_chunk(chunk, malloc(size), size, NULL);
+    return chunk->data != NULL;
 }
 
 static void drop_chunk(struct chunk *chunk)
@@ -283,8 +290,12 @@ static size_t put_collect(struct put *put, const char *data, size_t len)
             put_write_next(put, false);
         }
 
-        if (put->received == put->max_size || !ensure_chunk(put)) {
-            put_fail(put, put->received == put->max_size ? ST_TOO_LARGE : ST_NO_MEMORY);
+        if (put->received == put->max_size) {
+            put_fail(put, ST_TOO_LARGE);
+            break;
+        }
+        if (!ensure_chunk(put)) {
+            put_fail(put, ST_NO_MEMORY);
             break;
         }
 
@@ -343,14 +354,18 @@ static size_t put_received(void *arg, const char *data, size_t len)
 static enum status put_read_trailer(struct put *put)
 {
     char checksum[TRAILER_CHECKSUM_TEXT + 1] = "";
-    if (!trailer_parse(&put->trailer, put->trailer_bytes) ||
-        (put->trailer_size > TRAILER_SIZE &&
-         !trailer_parse_checksum(checksum, put->trailer_bytes + TRAILER_SIZE)))
+    if (!trailer_parse(&put->trailer, put->trailer_bytes))
+        return ST_DIGEST;
+    if (put->trailer_size > TRAILER_SIZE &&
+        !trailer_parse_checksum(checksum, put->trailer_bytes + TRAILER_SIZE))
         return ST_DIGEST;
 
     /* The checksum is left out if the other headers leave no space for it. */
-    if (checksum[0] && !stored_headers_add(&put->headers, STORED_CHECKSUM, checksum))
-        put->end.headers = buf_text(&put->headers);
+    if (checksum[0]) {
+        enum status st = stored_headers_add(&put->headers, STORED_CHECKSUM, checksum);
+        if (!st)
+            put->end.headers = buf_text(&put->headers);
+    }
     return buf_ok(&put->headers) ? ST_OK : ST_NO_MEMORY;
 }
 
@@ -380,10 +395,15 @@ static void put_write_next(struct put *put, bool last)
     put->last = last;
     put->working = true;
 
-    if (put->writing)
+    if (put->writing) {
         flow_continue(&put->flow, put_write, put_written);
-    else if (!last || put->deposit || put->flushing.len > SMALL ||
-             !flow_join(&put->flow, put_written))
+        return;
+    }
+
+    bool has_joined = false;
+    if (last && !put->deposit && put->flushing.len <= SMALL)
+        has_joined = flow_join(&put->flow, put_written);
+    if (!has_joined)
         flow_run(&put->flow, ST_OK, put_write, put_written);
 }
 

@@ -81,8 +81,11 @@ static void body_ended(void *arg, enum status st)
 {
     struct roster_request *request = arg;
     struct flow *flow = &request->flow;
-    if (!st && !(request->roster = roster_parse(flow->body.data, flow->body.len)))
-        st = ST_BAD_REQUEST;
+    if (!st) {
+        request->roster = roster_parse(flow->body.data, flow->body.len);
+        if (!request->roster)
+            st = ST_BAD_REQUEST;
+    }
 
     if (st || is_news(request->roster))
         flow_run(flow, st, write_file, respond);

@@ -53,10 +53,12 @@ static bool read_block(const struct salvage *salvage, int checksums, uint64_t of
     uint64_t block = offset / CHECKSUM_BLOCK, number = block / CHECKSUM_PAGE_BLOCKS;
     if (check_read(&salvage->flow.op, &salvage->object, offset, to, len) != CHECK_GOOD)
         return false;
-    return !salvage->verifies ||
-           (pread(checksums, page, sizeof page, (off_t)(number * CHECKSUM_PAGE)) == sizeof page &&
-            checksums_page_is_intact(page, number) &&
-            checksums_block_matches(page, block, to, len));
+    if (!salvage->verifies)
+        return true;
+
+    ssize_t got = pread(checksums, page, sizeof page, (off_t)(number * CHECKSUM_PAGE));
+    return got == (ssize_t)sizeof page && checksums_page_is_intact(page, number) &&
+           checksums_block_matches(page, block, to, len);
 }
 
 /* Reads the planned range, and shortens it to the blocks that are intact. */
@@ -169,7 +171,9 @@ static enum status prepare(struct salvage *salvage)
         salvage->held = CHUNK;
     salvage->capacity = salvage->held ? CHUNK : CHECKSUM_BLOCK;
     salvage->blocks = malloc(salvage->capacity);
-    return salvage->blocks ? flow_admit(&salvage->flow, SUBVOLUME_READ, 0) : ST_NO_MEMORY;
+    if (!salvage->blocks)
+        return ST_NO_MEMORY;
+    return flow_admit(&salvage->flow, SUBVOLUME_READ, 0);
 }
 
 void salvage_start(struct service *service, struct http_request *req, struct path *path)

@@ -57,6 +57,6 @@ void seal_start(struct service *service, struct http_request *req, struct path *
     seal->manifest = http_request_header(req, HEADER_MANIFEST);
     bool is_valid = !path->directory && label_is_fragment(path_label(path->file)) &&
                     manifest_parse(seal->manifest, strlen(seal->manifest), &manifest);
-    flow_run(&seal->flow, is_valid ? flow_admit(&seal->flow, SUBVOLUME_DELETE, 0) : ST_BAD_REQUEST,
-             seal_work, seal_finish);
+    enum status st = is_valid ? flow_admit(&seal->flow, SUBVOLUME_DELETE, 0) : ST_BAD_REQUEST;
+    flow_run(&seal->flow, st, seal_work, seal_finish);
 }

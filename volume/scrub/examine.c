@@ -105,7 +105,9 @@ static enum examine_result open_failed(struct examine *examine, struct subvolume
 
     if (st == ST_NOT_FOUND || st == ST_CONFLICT)
         return EXAMINE_GONE;
-    return st == ST_IO && subvolume_failed(sub) ? unreadable(examine, EIO) : EXAMINE_LATER;
+    if (st == ST_IO && subvolume_failed(sub))
+        return unreadable(examine, EIO);
+    return EXAMINE_LATER;
 }
 
 /* Reads one step. If `direct` is set, it bypasses the page cache when the file system allows that.
@@ -113,9 +115,10 @@ static enum examine_result open_failed(struct examine *examine, struct subvolume
 static ssize_t read_some(const struct disk *disk, int fd, char *buffer, uint64_t offset,
                          bool direct)
 {
-    if (!direct)
+    if (direct)
+        direct = disk->set_direct(fd, true) == 0;
+    else
         disk->drop_cache(fd, offset, EXAMINE_STEP);
-    direct = direct && !disk->set_direct(fd, true);
 
     ssize_t n = disk->read(fd, buffer, EXAMINE_STEP, offset);
     if (n < 0 && errno == EINVAL && direct) {
@@ -203,20 +206,25 @@ static enum examine_result read_all(struct examine *examine, struct subvolume *s
         examine->inode = object.inode;
         examine->bytes = object.size;
 
-        ssize_t n = same && object.size > 0
-                        ? read_some(disk, object.fd, examine->buffer, object.base + offset, direct)
-                        : 0;
+        ssize_t n = 0;
+        if (same && object.size > 0)
+            n = read_some(disk, object.fd, examine->buffer, object.base + offset, direct);
         if (object.is_stub && n > 0 && (uint64_t)n > object.size - offset)
             n = (ssize_t)(object.size - offset);
         int err = errno;
         (void)disk->close(object.fd);
 
+        if (n < 0 && (err == ENOMEM || err == EINTR))
+            return EXAMINE_LATER;
         if (n < 0)
-            return err == ENOMEM || err == EINTR ? EXAMINE_LATER : unreadable(examine, err);
+            return unreadable(examine, err);
         if (!same || (n == 0 && object.size > 0))
             return EXAMINE_GONE;
-        if (offset == 0 && !describe(description, examine, &object))
-            return EXAMINE_LATER;
+        if (offset == 0) {
+            bool can_verify = describe(description, examine, &object);
+            if (!can_verify)
+                return EXAMINE_LATER;
+        }
 
         md5_update(pass->md5, examine->buffer, (size_t)n);
         checksums_add(pass->sums, examine->buffer, (size_t)n);
@@ -263,8 +271,10 @@ enum examine_result examine_object(struct examine *examine)
 
     for (int reading = 1; reading <= 2 && result == EXAMINE_CORRUPT; reading++) {
         struct pass pass = {.md5 = md5_new(), .sums = checksums_new()};
-        result = pass.md5 && pass.sums ? read_all(examine, sub, &pass, &description, reading == 1)
-                                       : EXAMINE_LATER;
+        if (pass.md5 && pass.sums)
+            result = read_all(examine, sub, &pass, &description, reading == 1);
+        else
+            result = EXAMINE_LATER;
         checksum_file_discard(&pass.sums_file, examine->op);
         checksums_free(pass.sums);
         md5_free(pass.md5);

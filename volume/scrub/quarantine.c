@@ -133,17 +133,17 @@ static enum status write_note(const struct store_op *op, struct subvolume *sub, 
     json_close_object(&text);
     json_break(&text);
 
-    enum status st =
-        buf_ok(&text) ? parents_open(&p, sub, root, note, true, op->request) : ST_NO_MEMORY;
-    if (!st) {
-        st = durable_write(p.fd, parents_name(note), text.data, text.len);
-        if (st == ST_IO) /* This may be a failed fsync, after which the disk cannot be trusted. */
-            st = subvolume_sync_error(sub, op->request, "write the quarantine note for", op->file,
-                                      EIO);
-        enum status closed = parents_close(&p, false);
-        st = st ? st : closed;
-    }
-    return st;
+    if (!buf_ok(&text))
+        return ST_NO_MEMORY;
+    enum status st = parents_open(&p, sub, root, note, true, op->request);
+    if (st)
+        return st;
+
+    st = durable_write(p.fd, parents_name(note), text.data, text.len);
+    if (st == ST_IO) /* This may be a failed fsync, after which the disk cannot be trusted. */
+        st = subvolume_sync_error(sub, op->request, "write the quarantine note for", op->file, EIO);
+    enum status closed = parents_close(&p, false);
+    return st ? st : closed;
 }
 
 static bool is_examined(const struct stat *info, const struct examine *examine)
@@ -155,8 +155,9 @@ static bool is_examined(const struct stat *info, const struct examine *examine)
 static bool is_gone(const struct store_op *op, int root, const struct examine *examine)
 {
     struct stat info;
-    return fstatat(root, op->file, &info, AT_SYMLINK_NOFOLLOW) ? errno == ENOENT
-                                                               : !is_examined(&info, examine);
+    if (fstatat(root, op->file, &info, AT_SYMLINK_NOFOLLOW))
+        return errno == ENOENT;
+    return !is_examined(&info, examine);
 }
 
 /* Moves the file if it is still the one that was examined. Otherwise returns ST_NOT_FOUND. */
@@ -242,7 +243,10 @@ enum status quarantine_add(const struct store_op *op, const struct examine *exam
                    atomic_fetch_add(&count, 1));
 
     /* A second check of a file that is in quarantine must not redirect that file's marks. */
-    st = is_gone(op, root, examine) ? ST_NOT_FOUND : move_with_note(op, sub, root, examine, id);
+    if (is_gone(op, root, examine))
+        st = ST_NOT_FOUND;
+    else
+        st = move_with_note(op, sub, root, examine, id);
     if (st)
         checksum_file_touch(op, root);
     (void)subvolume_disk(sub)->close(root);
@@ -265,9 +269,9 @@ static bool find_latest(const struct store_op *op, int root, char path[FILE_PATH
 static int open_latest(const struct store_op *op, int root)
 {
     char path[FILE_PATH];
-    return find_latest(op, root, path)
-               ? openat(root, path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC)
-               : -1;
+    if (!find_latest(op, root, path))
+        return -1;
+    return openat(root, path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
 }
 
 enum status quarantine_open(const struct store_op *op, struct store_object *object)
@@ -328,7 +332,9 @@ static int enter_if_used(const struct store_op *op, struct subvolume **sub, enum
     *sub = subvolumes_get(op->disks, op->subvolume);
     if (*sub)
         subvolume_report(*sub, &report);
-    return report.quarantined ? store_enter(op, SUBVOLUME_DELETE, sub, st) : -1;
+    if (!report.quarantined)
+        return -1;
+    return store_enter(op, SUBVOLUME_DELETE, sub, st);
 }
 
 /* Renames .HASH.needed, which needs no free space. A file from an earlier release lacks it, so
@@ -351,8 +357,10 @@ static enum status mark_deleted(const struct store_op *op, struct subvolume *sub
         (void)!durable_write(quarantine, parents_name(deleted), parents_name(latest),
                              strlen(parents_name(latest)));
     owners_end_change(sub);
-    return failed && err != ENOENT ? subvolume_error(sub, op->request, "rename", needed, err)
-                                   : ST_OK;
+
+    if (failed && err != ENOENT)
+        return subvolume_error(sub, op->request, "rename", needed, err);
+    return ST_OK;
 }
 
 enum status quarantine_note_delete(const struct store_op *op)
@@ -367,9 +375,10 @@ enum status quarantine_note_delete(const struct store_op *op)
 
     bool is_listed = find_latest(op, root, path);
     hashed_path(op, NEEDED, path);
-    st = is_listed || faccessat(root, path, F_OK, 0) == 0
-             ? parents_open(&p, sub, root, path, false, op->request)
-             : ST_NOT_FOUND;
+    if (is_listed || faccessat(root, path, F_OK, 0) == 0)
+        st = parents_open(&p, sub, root, path, false, op->request);
+    else
+        st = ST_NOT_FOUND;
 
     if (!st) {
         st = mark_deleted(op, sub, root, p.fd);
@@ -393,9 +402,11 @@ enum status quarantine_unlink(const struct store_op *op)
     bool exists = find_latest(op, root, path);
     (void)subvolume_disk(sub)->close(root);
 
+    if (!exists)
+        return ST_NOT_FOUND;
     struct store_op moved = *op;
     moved.file = path;
-    return exists ? store_unlink(&moved) : ST_NOT_FOUND;
+    return store_unlink(&moved);
 }
 
 /* --- Reporting and scanning --- */
@@ -415,10 +426,11 @@ enum status quarantine_mark_reported(const struct store_op *op, const char *id)
     (void)snprintf(reported, sizeof reported, "%s" REPORTED, id);
     st = parents_open(&p, sub, root, path, false, op->request);
     if (!st) {
-        if (subvolume_disk(sub)->rename(p.fd, parents_name(path), p.fd, reported))
-            st = errno == ENOENT
-                     ? ST_NOT_FOUND
-                     : subvolume_error(sub, op->request, "mark as reported", path, errno);
+        int failed = subvolume_disk(sub)->rename(p.fd, parents_name(path), p.fd, reported);
+        if (failed && errno == ENOENT)
+            st = ST_NOT_FOUND;
+        else if (failed)
+            st = subvolume_error(sub, op->request, "mark as reported", path, errno);
         enum status closed = parents_close(&p, !st);
         st = st ? st : closed;
     }
@@ -432,14 +444,18 @@ static DIR *open_quarantine(const struct store_op *op, struct subvolume **sub, e
 {
     int root = store_enter(op, SUBVOLUME_READ, sub, st);
     if (root < 0) {
-        *st = *st == ST_NOT_FOUND ? ST_OK : *st; /* The disk has never been written to. */
+        if (*st == ST_NOT_FOUND) /* The disk has never been written to. */
+            *st = ST_OK;
         return NULL;
     }
 
     DIR *dir = disk_list(root, DIRECTORY, 0);
     int err = dir ? 0 : errno;
     (void)subvolume_disk(*sub)->close(root);
-    *st = err && err != ENOENT ? subvolume_error(*sub, op->request, "open", DIRECTORY, err) : ST_OK;
+
+    *st = ST_OK;
+    if (err && err != ENOENT)
+        *st = subvolume_error(*sub, op->request, "open", DIRECTORY, err);
     return dir;
 }
 
@@ -484,8 +500,9 @@ void quarantine_scan(const struct store_op *op,
         size_t len = note_id(entry->d_name);
         uint64_t found_ms;
         bool present;
-        if (!id_before(entry->d_name, UNREPORTED) || len >= sizeof id ||
-            !read_note(sub, dir, entry->d_name, &path, &found_ms, &present))
+        if (!id_before(entry->d_name, UNREPORTED) || len >= sizeof id)
+            continue;
+        if (!read_note(sub, dir, entry->d_name, &path, &found_ms, &present))
             continue;
 
         if (present)
@@ -528,7 +545,10 @@ void quarantine_complete(const struct store_op *op)
         size_t len = note_id(entry->d_name);
         uint64_t found_ms;
         bool present;
-        if (!len || !read_note(sub, dir, entry->d_name, &path, &found_ms, &present) || !present)
+        if (!len)
+            continue;
+        bool is_read = read_note(sub, dir, entry->d_name, &path, &found_ms, &present);
+        if (!is_read || !present)
             continue;
 
         struct store_op file = *op;
@@ -573,8 +593,9 @@ static int compare_name(const struct store_op *op, DIR *dir, const char *suffix,
     char path[FILE_PATH];
     SCOPED_BUF named = BUF_INIT;
     hashed_path(op, suffix, path);
-    if (durable_read(dirfd(dir), parents_name(path), &named) ||
-        (!strcmp(suffix, NEEDED) && faccessat(dirfd(dir), buf_text(&named), F_OK, 0)))
+    if (durable_read(dirfd(dir), parents_name(path), &named))
+        return 1;
+    if (!strcmp(suffix, NEEDED) && faccessat(dirfd(dir), buf_text(&named), F_OK, 0))
         return 1;
     return strcmp(name, buf_text(&named));
 }
@@ -631,8 +652,10 @@ enum status quarantine_walk_next(struct quarantine_walk *walk, struct buf *out, 
     bool present;
 
     while (walk->dir && out->len < PIECE_BYTES && (errno = 0, entry = readdir(walk->dir))) {
-        if (!note_id(entry->d_name) ||
-            !read_note(walk->sub, walk->dir, entry->d_name, &path, &found_ms, &present) || !present)
+        if (!note_id(entry->d_name))
+            continue;
+        bool is_read = read_note(walk->sub, walk->dir, entry->d_name, &path, &found_ms, &present);
+        if (!is_read || !present)
             continue;
 
         buf_adds(out, walk->prefix);
@@ -649,7 +672,9 @@ enum status quarantine_walk_next(struct quarantine_walk *walk, struct buf *out, 
         st = subvolume_error(walk->sub, walk->op->request, "readdir", DIRECTORY, errno);
     if (!*more)
         buf_adds(out, walk->prefix[0] == ',' ? "]}\n" : "{\"quarantine\":[]}\n");
-    return st ? st : buf_ok(out) ? ST_OK : ST_NO_MEMORY;
+    if (st)
+        return st;
+    return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
 }
 
 void quarantine_walk_free(struct quarantine_walk *walk)

@@ -209,7 +209,8 @@ static struct lane *lane_of(struct scrub *scrub, dev_t device)
     lane->device = device;
     if (!lane->buffer)
         lane->buffer = aligned_alloc(EXAMINE_ALIGNMENT, EXAMINE_STEP);
-    lane->running = lane->buffer && thread_start(&lane->thread, run_lane, lane);
+    if (lane->buffer)
+        lane->running = thread_start(&lane->thread, run_lane, lane);
     return lane;
 }
 
@@ -289,7 +290,7 @@ static struct finding **find_for(struct lane *lane)
 static void add_finding(struct scrub *scrub, struct scrub_disk *disk, const char *path,
                         const char *id, enum state state)
 {
-    struct finding **known = NULL;
+    struct finding **replaceable = NULL;
     unsigned count = 0;
     for (struct finding **link = &scrub->findings; *link; link = &(*link)->next) {
         struct finding *f = *link;
@@ -301,14 +302,18 @@ static void add_finding(struct scrub *scrub, struct scrub_disk *disk, const char
             (void)pthread_cond_broadcast(&scrub->changed);
             return;
         }
-        known = f->state == REMEMBERED && !known ? link : known;
+        if (f->state == REMEMBERED && !replaceable)
+            replaceable = link;
         count++;
     }
 
-    if (count >= FINDINGS && known)
-        free(unlink_finding(known));
+    if (count >= FINDINGS && replaceable)
+        free(unlink_finding(replaceable));
+
     size_t size = strlen(path) + 1;
-    struct finding *finding = count < FINDINGS || known ? malloc(sizeof *finding + size) : NULL;
+    struct finding *finding = NULL;
+    if (count < FINDINGS || replaceable)
+        finding = malloc(sizeof *finding + size);
     if (finding) {
         *finding = (struct finding){.disk = disk, .state = state};
         (void)snprintf(finding->id, sizeof finding->id, "%s", id);
@@ -472,7 +477,8 @@ static bool handle_finding(struct lane *lane, struct finding *finding)
         return st == ST_OK || st == ST_NOT_FOUND;
     }
 
-    if (check(lane, disk, finding->path, is_running, &bytes) == EXAMINE_LATER)
+    enum examine_result result = check(lane, disk, finding->path, is_running, &bytes);
+    if (result == EXAMINE_LATER)
         log_event(LOG_WARN, "scrub",
                   "subvolume=%u path=\"%s\" error=\"the file could not be verified\" advice=\"the "
                   "next round tries again\"",
@@ -568,12 +574,16 @@ static void do_chores(struct lane *lane)
     struct scrub *scrub = lane->scrub;
     while (has_chores(lane)) {
         struct finding **link = find_for(lane);
-        struct finding *finding = *link ? unlink_finding(link) : NULL;
+        struct finding *finding = NULL;
+        if (*link)
+            finding = unlink_finding(link);
         lane->examining = finding && finding->state == SUSPECT ? finding : NULL;
 
         (void)pthread_mutex_unlock(&scrub->lock);
-        bool done = finding && handle_finding(lane, finding);
-        if (!finding)
+        bool done = false;
+        if (finding)
+            done = handle_finding(lane, finding);
+        else
             refresh_all(lane);
 
         (void)pthread_mutex_lock(&scrub->lock);
@@ -674,8 +684,13 @@ static bool read_object(struct lane *lane, struct scrub_disk *disk, const char *
     lane->cost = SCRUB_PACE_FILE_COST;
     lane->step_us = now_us();
     enum examine_result result = check(lane, disk, path, throttle, &bytes);
-    if (result == EXAMINE_STOPPED || (result == EXAMINE_LATER && ++disk->tries < TRIES))
+    if (result == EXAMINE_STOPPED)
         return false;
+    if (result == EXAMINE_LATER) {
+        disk->tries++;
+        if (disk->tries < TRIES)
+            return false;
+    }
 
     bool read = result == EXAMINE_GOOD || result == EXAMINE_CORRUPT;
     disk->tries = 0;
@@ -730,8 +745,11 @@ static int by_inode(const void *a, const void *b)
  * examination of the file. */
 static void preload_inodes(int dir, struct dirent *const *names, size_t count)
 {
+    if (count <= 1)
+        return;
+
     uint64_t deadline = loop_now_ms() + PRELOAD_MS;
-    struct dirent **order = count > 1 ? calloc(count, sizeof(struct dirent *)) : NULL;
+    struct dirent **order = calloc(count, sizeof(struct dirent *));
     struct stat info;
     if (!order)
         return;
@@ -796,14 +814,16 @@ static bool read_directory(struct lane *lane, struct scrub_disk *disk, struct bu
         int order = after ? strncmp(name, after, first) : 1;
         if (order == 0 && !name[first] && after[first])
             rest_of = after + first + 1; /* The round stopped inside this directory. */
-        bool done = order < 0 || (order == 0 && !name[first] && !rest_of) ||
-                    (disk->subvolume == 0 && depth == 0 && path_subvolume(name, strlen(name)));
+        bool is_already_read = order < 0 || (order == 0 && !name[first] && !rest_of);
+        bool is_other_disk =
+            disk->subvolume == 0 && depth == 0 && path_subvolume(name, strlen(name));
+        bool visits = good && !is_already_read && !is_other_disk;
 
         buf_adds(path, name);
-        if (good && !done && names[i]->d_type == DT_DIR && depth < DEPTH) {
+        if (visits && names[i]->d_type == DT_DIR && depth < DEPTH) {
             buf_addc(path, '/');
             good = buf_ok(path) && read_directory(lane, disk, path, rest_of, depth + 1);
-        } else if (good && !done && names[i]->d_type == DT_REG && path->len < PATH_LIMIT) {
+        } else if (visits && names[i]->d_type == DT_REG && path->len < PATH_LIMIT) {
             good = buf_ok(path) && read_object(lane, disk, buf_text(path));
         }
 
@@ -855,7 +875,8 @@ static void start_waiting_round(struct scrub *scrub, struct scrub_disk *disk)
     }
 }
 
-static bool may_clean_up(void *arg)
+/* Does the lane's chores, and returns true if the cleanup may continue. */
+static bool pause_cleanup(void *arg)
 {
     struct lane *lane = arg;
     (void)pthread_mutex_lock(&lane->scrub->lock);
@@ -880,7 +901,7 @@ static void remove_leftovers(struct lane *lane, const struct scrub_disk *disk, u
     const struct store_op op = op_for(lane->scrub, disk, "");
     in_place_sweep(&op, quarantine_can_salvage);
     if (started_ms > MARGIN_MS)
-        checksum_files_remove_older(&op, started_ms - MARGIN_MS, may_clean_up, lane);
+        checksum_files_remove_older(&op, started_ms - MARGIN_MS, pause_cleanup, lane);
 }
 
 /* Starts or resumes the disk's round, and runs it until it finishes or is interrupted. */
@@ -957,8 +978,10 @@ static struct scrub_disk *choose(const struct lane *lane)
     for (unsigned i = 0; i < subvolumes_end(lane->scrub->options.disks); i++) {
         struct scrub_disk *disk = lane->scrub->disks[i];
         int urgent = disk ? urgency(lane, disk) : 0;
-        best = urgent > highest ? disk : best;
-        highest = urgent > highest ? urgent : highest;
+        if (urgent > highest) {
+            best = disk;
+            highest = urgent;
+        }
     }
     return best;
 }
@@ -1085,19 +1108,24 @@ void scrub_report(struct scrub *scrub, struct scrub_report *report)
         report->forced |= disk->requested || (p->running && p->forced);
         report->behind |= is_behind(scrub, disk);
 
-        report->objects += disk->requested ? 0 : p->values;
-        report->bytes += disk->requested ? 0 : p->bytes;
-        report->corrupt += disk->requested ? 0 : p->damaged;
-        report->skipped += disk->requested ? 0 : disk->skipped;
+        if (!disk->requested) {
+            report->objects += p->values;
+            report->bytes += p->bytes;
+            report->corrupt += p->damaged;
+            report->skipped += disk->skipped;
+        }
 
-        if (p->finished)
+        if (p->finished) {
             report->total += p->total > p->bytes ? p->total : p->bytes;
-        else
-            report->total += counted & lane ? 0 : disk->used;
-        counted |= p->finished ? 0 : lane;
+        } else if (!(counted & lane)) {
+            report->total += disk->used;
+            counted |= lane;
+        }
 
-        report->started = p->started > report->started ? p->started : report->started;
-        report->finished = p->finished > report->finished ? p->finished : report->finished;
+        if (p->started > report->started)
+            report->started = p->started;
+        if (p->finished > report->finished)
+            report->finished = p->finished;
     }
 
     for (const struct finding *f = scrub->findings; f; f = f->next)
@@ -1122,7 +1150,9 @@ struct scrub *scrub_new(const struct scrub_options *options)
     scrub->options = *options;
     scrub->report = (struct report_damage){
         .fetcher = http_fetcher_new(), .masters = options->masters, .base = options->base};
-    if (!scrub->report.fetcher || pthread_mutex_init(&scrub->lock, NULL))
+    if (!scrub->report.fetcher)
+        goto no_lock;
+    if (pthread_mutex_init(&scrub->lock, NULL))
         goto no_lock;
     if (!thread_condition_init(&scrub->changed))
         goto no_condition;
@@ -1158,12 +1188,13 @@ bool scrub_stop(struct scrub *scrub, unsigned timeout_ms)
 
     (void)clock_gettime(CLOCK_REALTIME, &until); /* pthread_timedjoin_np() uses this clock. */
     until.tv_sec += timeout_ms / 1000 + 1;
-    scrub->has_reporter =
-        scrub->has_reporter && pthread_timedjoin_np(scrub->reporter, NULL, &until) != 0;
+    if (scrub->has_reporter)
+        scrub->has_reporter = pthread_timedjoin_np(scrub->reporter, NULL, &until) != 0;
     bool ended = !scrub->has_reporter;
     for (unsigned i = 0; i < LANES; i++) {
         struct lane *lane = &scrub->lanes[i];
-        lane->running = lane->running && pthread_timedjoin_np(lane->thread, NULL, &until) != 0;
+        if (lane->running)
+            lane->running = pthread_timedjoin_np(lane->thread, NULL, &until) != 0;
         ended = ended && !lane->running;
     }
     return ended;

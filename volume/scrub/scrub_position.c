@@ -51,7 +51,8 @@ static bool skip(const char **text, const char *word)
 {
     size_t len = strlen(word);
     bool same = strncmp(*text, word, len) == 0;
-    *text += same ? len : 0;
+    if (same)
+        *text += len;
     return same;
 }
 
@@ -95,7 +96,8 @@ enum status scrub_position_load(struct scrub_position *position, const struct st
     st = durable_read(root, ".larder/scrub", &text);
     (void)subvolume_disk(sub)->close(root);
 
-    if (!scrub_position_parse(position, buf_text(&text)) && st != ST_NOT_FOUND)
+    bool is_valid = scrub_position_parse(position, buf_text(&text));
+    if (!is_valid && st != ST_NOT_FOUND)
         log_event(LOG_WARN, "scrub",
                   "subvolume=\"%s\" doing=\"read .larder/scrub\" error=\"%s\" advice=\"the round "
                   "starts over\"",
