@@ -191,6 +191,7 @@ static enum status start_lane(struct server *server, unsigned i, uint16_t port)
     const struct config *config = server->service.config;
     struct lane *lane = &server->lane[i];
     unsigned share = (config->max_connections + server->lanes - 1) / server->lanes;
+
     struct http_server_options options = {
         .loop = lane->shared.loop,
         .listen = config->listen,
