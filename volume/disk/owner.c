@@ -807,7 +807,7 @@ enum status owners_claim(struct subvolumes *disks, unsigned subvolume,
                          const struct owner_claim *claim, char why[OWNERS_WHY])
 {
     struct subvolume *sub = subvolumes_find(disks, subvolume);
-    enum status st = ST_NOT_FOUND;
+    enum status st;
     why[0] = '\0';
     if (!sub)
         return ST_NOT_FOUND;
