@@ -33,6 +33,7 @@ static void say_word(const char *word)
     static const char safe[] =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+:@,=";
     const char *quote = word[strspn(word, safe)] ? "'" : "";
+
     say("%s", quote);
     while (*word) {
         size_t len = strcspn(word, "'");
@@ -51,6 +52,7 @@ static void say_state(const struct machine *machine, const struct store_status *
             master_client_why(machine));
         return;
     }
+
     if (!disks_up) {
         say("larder is running, but the master does not use all disks of this machine. 'larder "
             "status' says why. If they are down, check that the master can reach their ports at "
@@ -58,6 +60,7 @@ static void say_state(const struct machine *machine, const struct store_status *
             members->host);
         return;
     }
+
     size_t disks = status->volumes > members->disk_count ? status->volumes : members->disk_count;
     size_t replicas = status->replicas ? status->replicas : members->replicas;
     say("larder %s, with %zu disk%s and %zu replica%s of each object.\n",
@@ -65,6 +68,7 @@ static void say_state(const struct machine *machine, const struct store_status *
         : machine->is_new && !machine->options->token    ? "has created a new store"
                                                          : "is running",
         disks, plural(disks), replicas, plural(replicas));
+
     if (status->problems.count)
         say("Status: %s. 'larder status' has the details.\n", status->verdict);
     if (machine->provisions.is_pending)
@@ -113,6 +117,7 @@ static void say_disks(const struct machine *machine)
                                    : ", NOT IN USE because of --without");
         shared = shared || (directories_uses(disk) && programs_sharing_count(machine, disk) > 1);
     }
+
     if (shared)
         say("Some of these directories are on the same file system, so they will fail together.\n");
 }
@@ -133,15 +138,18 @@ static void say_issuer(const struct machine *machine)
     char address[VOLUME_NAME_MAX + 1];
     if (!issuer || !*issuer)
         return;
+
     say("  Issuer      %s\n", options_redact(issuer));
     (void)address_format(address, sizeof address, machine->members->host, port);
     if (!client || !*client || !port)
         return;
+
     const char *redirect = machine->sso.oidc.redirect_uri;
     redirect = redirect && *redirect ? redirect : OIDC_CALLBACK;
     bool is_path = *redirect == '/';
     say("  Redirect    %s%s%s (register this URI with the issuer)\n", is_path ? url_scheme() : "",
         is_path ? address : "", redirect);
+
     const char *path = oidc_is_url(redirect) ? oidc_url_path(redirect) : redirect;
     if (text_choice(OIDC_CALLBACK "|" OIDC_MINIO_CALLBACK, path,
                     strchr(path, '?') ? strcspn(path, "?") : oidc_issuer_length(path)) < 0)
@@ -157,10 +165,12 @@ static void say_sign_in(const struct machine *machine)
         say("use the root access key and its password.\n");
         return;
     }
+
     say("use an access key and its secret key.\n"
         "They are the first two words of a line in the credentials file:\n  grep -v '^#' ");
     say_word(machine->paths.credentials);
     say("\n");
+
     SCOPED_BUF content = BUF_INIT;
     if (!durable_read(AT_FDCWD, machine->paths.credentials, &content) &&
         strstr(buf_text(&content), " " CREDENTIALS_SPACES_MARK))
@@ -178,6 +188,7 @@ static void say_security(const struct machine *machine)
             machine->options->s3_port ? ", and S3 clients can use any access key" : "");
         return;
     }
+
     say("\n  Credentials %s%s\n", paths->credentials,
         machine->created_credentials ? " (new, with the access key 'admin')" : "");
     if (machine->root_key.name)
@@ -194,6 +205,7 @@ static void say_security(const struct machine *machine)
             say("To add a machine, copy the token to it and run: larder server --token FILE "
                 "DIR...\n");
     }
+
     say("\n");
     say_sign_in(machine);
 }
@@ -217,6 +229,7 @@ static void say_examples(const struct machine *machine)
         say("  curl -L -X PUT -d hello http://%s/greeting\n", machine->master);
         say("  curl -L http://%s/greeting\n", machine->master);
     }
+
     say("  ");
     say_command(machine);
     say(" status\n");
@@ -230,6 +243,7 @@ void banner_print(const struct machine *machine, const struct store_status *stat
     erasure_option_advise(machine);
     say_missing(machine->members);
     own_address_advise(machine);
+
     say("\n  Native API  %s%s\n", url_scheme(), machine->master);
     if (role_of(machine->members) != ROLE_VOLUMES) {
         say_service(machine, "S3", machine->options->s3_port);
@@ -237,6 +251,7 @@ void banner_print(const struct machine *machine, const struct store_status *stat
         say_issuer(machine);
     }
     say_disks(machine);
+
     if (machine->members->joined ? role_of(machine->members) != ROLE_VOLUMES
                                  : !role_missing_home(machine->members))
         say_security(machine);
@@ -250,6 +265,7 @@ bool banner_print_api(struct machine *machine)
     if (master_client_send(machine, machine->master, "GET", ROUTE_READY "?serving", NULL,
                            MASTER_GET_MS) != 200)
         return false;
+
     (void)address_format(address, sizeof address, machine->members->host,
                          machine->options->s3_port);
     say("API: %s%s\n", url_scheme(), address);
@@ -263,6 +279,7 @@ void banner_print_setup(const struct machine *machine)
         machine->provisions.buckets.len ? " That start creates the buckets." : "");
     erasure_option_advise(machine);
     say_disks(machine);
+
     if (!machine->members->joined)
         say_security(machine);
 }

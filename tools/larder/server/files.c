@@ -1,4 +1,4 @@
-/* Implements the file operations of `larder server` on top of common/base/durable.h. */
+/* Reads, writes, renames and deletes the files of `larder server`, and normalizes typed paths. */
 #include "tools/larder/server/files.h"
 
 #include <errno.h>
@@ -59,6 +59,7 @@ static int open_parent(const struct disk *disk, const char *name)
         (void)snprintf(parent, sizeof parent, "%.*s", (int)(slash - name), name);
     if (slash && durable_mkdir(disk->fd, parent))
         return -1;
+
     return openat(disk->fd, parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
 
@@ -72,15 +73,18 @@ bool files_write(const struct disk *disk, const char *name, const struct buf *co
     }
     if (has_content(disk, name, content))
         return true;
+
     const char *slash = strchr(name, '/');
     int parent = open_parent(disk, name);
     mode_t mask = umask(0077);
     if (access == FILE_PUBLIC)
         (void)umask(mask);
+
     bool ok = parent >= 0 &&
               !durable_write(parent, slash ? slash + 1 : name, buf_text(content), content->len);
     if (!ok)
         output_error("cannot write %s/%s: %s", disk->path, name, strerror(errno));
+
     (void)umask(mask);
     if (parent >= 0)
         (void)close(parent);
@@ -133,9 +137,11 @@ bool files_set_aside(const struct disk *disk, const char *name)
     (void)snprintf(old, sizeof old, "%s.old", name);
     if (!files_exist(disk, name))
         return true;
+
     if ((files_exist(disk, old) && !rename_entry(disk, old, older)) ||
         !rename_entry(disk, name, old))
         return false;
+
     say("%s/%s is out of date, and was renamed to %s.\n", disk->path, name, old);
     return true;
 }
@@ -169,6 +175,7 @@ static void add_component(struct buf *path, const char *name, size_t len, bool r
     char real[PATH_MAX];
     if (len == 0 || (len == 1 && *name == '.'))
         return;
+
     buf_addf(path, "/%.*s", (int)len, name);
     if (resolve && realpath(buf_text(path), real)) {
         buf_clear(path);
@@ -192,18 +199,21 @@ const char *files_make_absolute(const char *typed, bool resolve, char path[DISK_
     const char *why = NULL;
     if (*typed != '/' && !getcwd(here, sizeof here))
         why = "the current directory does not exist any more";
+
     buf_adds(&full, strcmp(here, "/") == 0 ? "" : here);
     for (const char *at = typed; *at && full.len < DISK_PATH_SIZE;) {
         size_t len = strcspn(at, "/");
         add_component(&full, at, len, resolve);
         at += len + (at[len] == '/');
     }
+
     if (!*typed)
         why = "the path is empty";
     else if (!buf_ok(&full) || full.len >= DISK_PATH_SIZE)
         why = "the path is longer than 1023 bytes";
     else if (!is_storable(buf_text(&full)))
         why = "a path must be UTF-8, without control characters or double quotes";
+
     if (!why)
         (void)snprintf(path, DISK_PATH_SIZE, "%s", full.len ? buf_text(&full) : "/");
     return why;

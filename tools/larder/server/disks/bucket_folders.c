@@ -19,11 +19,13 @@ static bool is_empty(const char *path)
     const struct dirent *entry = NULL;
     if (!listing)
         return false;
+
     errno = 0;
     while ((entry = readdir(listing)) &&
            (!strcmp(entry->d_name, ".") || !strcmp(entry->d_name, ".."))) {
     }
     bool empty = !entry && !errno;
+
     (void)closedir(listing);
     return empty;
 }
@@ -33,6 +35,7 @@ bool bucket_folders_is_one(const char *path, const char *name)
     char folder[DISK_PATH_SIZE + NAME_MAX + 1], point[DISK_PATH_SIZE];
     struct stat outer, inner;
     (void)snprintf(folder, sizeof folder, "%s/%s", path, name);
+
     return name[0] != '.' && strcmp(name, "lost+found") != 0 && !stat(path, &outer) &&
            !lstat(folder, &inner) && S_ISDIR(inner.st_mode) && inner.st_dev == outer.st_dev &&
            !mounts_find_missing(folder, point) && is_empty(folder);
@@ -46,6 +49,7 @@ bool bucket_folders_list(const char *path, struct buf *names)
         output_file_error("cannot list", path, strerror(errno));
         return false;
     }
+
     for (const struct dirent *entry; !why && (entry = readdir(listing));) {
         if (!bucket_folders_is_one(path, entry->d_name))
             continue;
@@ -56,6 +60,7 @@ bool bucket_folders_list(const char *path, struct buf *names)
         else
             buf_addf(names, "%s\n", entry->d_name);
     }
+
     (void)closedir(listing);
     return !why;
 }

@@ -76,6 +76,7 @@ static bool check_contents(struct membership *members, struct disk *disk, bool r
     bool lacks_volume = was_used && !files_exist(disk, VOLUME_EVIDENCE);
     bool lacks_index = was_used && disk->has_index && !members->needs_rebuild &&
                        !files_exist(disk, INDEX_EVIDENCE);
+
     if ((lacks_volume || (lacks_index && role_of(members) == ROLE_SOLE)) && !replace) {
         output_error("%s/%s is missing or empty. Put it back, or add '--replace %s' to "
                      "%s. " REPLACE_IN_SERVICE,
@@ -85,12 +86,14 @@ static bool check_contents(struct membership *members, struct disk *disk, bool r
                      disk->path);
         return false;
     }
+
     if (lacks_volume) {
         give_up_volume(members, disk);
         disk->replaces = true;
     }
     if (lacks_index && role_of(members) == ROLE_SOLE)
         index_state_set_lost(members, true);
+
     if (replace && !disk->replaces && !members->needs_rebuild && !lacks_index)
         output_error("--replace %s has no effect, because the directory is intact. Leave the "
                      "option out, so that an unmounted disk is noticed in future",
@@ -110,9 +113,11 @@ static bool match_known(struct matching *matching, struct inspected *dir)
                          dir->path);
             return false;
         }
+
         assign(matching, disk, dir);
         return check_contents(members, disk, dir->replace);
     }
+
     output_error("%s is a disk that has been replaced or forgotten, and its objects are outdated. "
                  "Leave it out. Empty it for reuse only after you have run 'larder recover DIR', "
                  "because it may have the last replica or a needed fragment of an object",
@@ -139,6 +144,7 @@ static bool skip_disk(struct matching *matching, const char *typed)
     char path[DISK_PATH_SIZE];
     if (!files_absolute(typed, true, path))
         return false;
+
     struct disk *disk = find_missing(matching, path);
     if (!disk)
         output_error("--without %s: the store has no such disk on this machine", path);
@@ -148,6 +154,7 @@ static bool skip_disk(struct matching *matching, const char *typed)
                      path);
     if (!disk || is_indispensable(matching->members, disk))
         return false;
+
     give_up_index(matching->members, disk);
     disk->has_index = false;
     matching->found[disk - matching->members->disks] = true;
@@ -161,6 +168,7 @@ static bool forget_disk(struct matching *matching, const char *typed)
     char path[DISK_PATH_SIZE];
     if (!files_absolute(typed, true, path))
         return false;
+
     struct disk *disk = find_missing(matching, path);
     struct member_volume *volume = disk ? NULL : member_volumes_find(&members->volumes, typed);
     for (size_t i = 0; volume && i < members->disk_count; i++)
@@ -169,17 +177,20 @@ static bool forget_disk(struct matching *matching, const char *typed)
                          typed, members->disks[i].path);
             return false;
         }
+
     if (volume)
         volume->lost = true;
     else if (!disk)
         output_error("--forget %s has no effect, because the store has no such disk", typed);
     if (!disk)
         return true;
+
     if (!giving_up_note(matching->machine, disk))
         return false;
     giving_up_note_index(matching->machine, disk);
     give_up_volume(members, disk);
     give_up_index(members, disk);
+
     size_t at = (size_t)(disk - members->disks), after = --members->disk_count - at;
     memmove(disk, disk + 1, after * sizeof *disk);
     memmove(&matching->found[at], &matching->found[at + 1], after * sizeof(bool));
@@ -199,8 +210,9 @@ static bool replace_disk(struct matching *matching, struct disk *disk, struct in
     return new_id(disk->id);
 }
 
-/* An operator who prepares the machine or takes over the store is there to decide about the disk.
- */
+/* Marks the disk as missing, so that the machine starts without it. This fails if the disk is
+ * indispensable. It also fails with --setup-only or --sole-master, because an operator is then
+ * present to decide about the disk. */
 static bool run_without(struct matching *matching, struct disk *disk, struct inspected *dir)
 {
     const struct server_options *options = matching->options;
@@ -213,6 +225,7 @@ static bool run_without(struct matching *matching, struct disk *disk, struct ins
                      dir->path, dir->path, suggest_without(matching->members, disk));
         return false;
     }
+
     matching->found[disk - matching->members->disks] = dir->matched = true;
     disk->missing = dir->missing;
     return true;
@@ -225,10 +238,12 @@ static bool match_same_path(struct matching *matching, struct inspected *dir)
     struct disk *disk = find_missing(matching, dir->path);
     if (!disk)
         return true;
+
     if (!disk->initialized) {
         assign(matching, disk, dir);
         return true;
     }
+
     return dir->replace ? replace_disk(matching, disk, dir) : run_without(matching, disk, dir);
 }
 
@@ -243,8 +258,9 @@ static bool match_replacement(struct matching *matching, struct inspected *dir)
     return disk && giving_up_note(matching->machine, disk) && replace_disk(matching, disk, dir);
 }
 
-/* A missing disk would keep a record that lacks the new one. If only that record were found later,
- * the new disk's empty mount point would be added again. */
+/* Adds the directory as a new disk. This is refused while a disk is missing, because that disk
+ * would keep a record that lacks the new disk. If only that record were found later, the new disk's
+ * empty mount point would be added again. */
 static bool add_disk(struct matching *matching, struct inspected *dir)
 {
     struct membership *members = matching->members;
@@ -255,12 +271,18 @@ static bool add_disk(struct matching *matching, struct inspected *dir)
                      dir->path, missing->path);
         return false;
     }
-    if (dir->missing && !inspection_check_new(dir)) /* Its former disk has moved to another path. */
+
+    /*
+     * The disk that used to be at this path has moved, so the directory has not been checked yet.
+     */
+    if (dir->missing && !inspection_check_new(dir))
         return false;
+
     if (members->disk_count == DISKS_MAX) {
         output_error("there are too many disks; the limit is %d per machine", DISKS_MAX);
         return false;
     }
+
     struct disk *disk = &members->disks[members->disk_count++];
     *disk = (struct disk){.slot = members->next_slot++, .replaces = dir->replace};
     assign(matching, disk, dir);
@@ -287,16 +309,22 @@ static bool match_all(struct matching *matching, bool is_new)
     struct inspected *dirs = matching->inspection->dirs;
     size_t count = matching->inspection->count;
     bool ok = true;
+
+    /* Assign the directories that have a record, and then apply --without and --forget. */
     for (size_t i = 0; i < count && ok; i++)
         ok = !dirs[i].id[0] || match_known(matching, &dirs[i]);
     for (size_t i = 0; i < options->without.count && ok; i++)
         ok = skip_disk(matching, options->without.items[i]);
     for (size_t i = 0; i < options->forget.count && ok; i++)
         ok = forget_disk(matching, options->forget.items[i]);
+
+    /* A directory without a record may stand in for a known disk, preferably at the same path. */
     for (size_t i = 0; i < count && ok; i++)
         ok = dirs[i].matched || match_same_path(matching, &dirs[i]);
     for (size_t i = 0; i < count && ok && !is_new; i++)
         ok = dirs[i].matched || !dirs[i].replace || match_replacement(matching, &dirs[i]);
+
+    /* If every known disk is accounted for, the remaining directories are new disks. */
     ok = ok && check_none_missing(matching);
     for (size_t i = 0; i < count && ok; i++)
         ok = dirs[i].matched || add_disk(matching, &dirs[i]);
@@ -314,11 +342,13 @@ static bool create_record(struct machine *machine)
                      options->replace.count ? "refill them from" : "forget");
         return false;
     }
+
     struct membership *members = machine->members = calloc(1, sizeof *members);
     if (!members) {
         output_error("out of memory");
         return false;
     }
+
     members->replicas = 1;
     members->new_failover = options->token ? FAILOVER_UNSET : FAILOVER_ON;
     return new_id(members->store) && new_id(members->machine);
@@ -329,6 +359,7 @@ bool directories_load(struct machine *machine)
     struct inspection *inspection = inspection_run(machine->options);
     if (!inspection)
         return false;
+
     machine->is_new = !inspection->newest;
     machine->members = inspection->newest;
     inspection->newest = NULL;
@@ -336,11 +367,13 @@ bool directories_load(struct machine *machine)
         membership_format(machine->members, "", &machine->saved);
         machine->saved_log = role_cluster_log(machine->members);
     }
+
     bool ok =
         (machine->members || create_record(machine)) &&
         match_all(
             &(struct matching){machine, machine->options, machine->members, inspection, {false}},
             machine->is_new);
+
     inspection_free(inspection);
     return ok;
 }
@@ -358,7 +391,8 @@ bool directories_have_changed(const struct machine *machine)
 
 /* --- Saving --- */
 
-/* The directory did not exist when it was inspected, but a disk may have been mounted since. */
+/* Creates and locks a directory that did not exist when it was inspected. It must still have no
+ * record, because a disk may have been mounted since. */
 static bool open_new_directory(struct disk *disk)
 {
     if (!files_create_directory(disk->path) || (disk->fd = inspection_open(disk->path)) < 0)
@@ -380,6 +414,7 @@ static bool note_change(struct machine *machine)
     membership_format(members, "", &now);
     if (buf_equal(&now, &machine->saved))
         return false;
+
     uint64_t wall_ms = loop_wall_ms();
     members->revision = wall_ms > members->revision ? wall_ms : members->revision + 1;
     buf_clear(&machine->saved);
@@ -397,6 +432,7 @@ static bool write_records(const struct membership *members, bool initialized)
         SCOPED_BUF text = BUF_INIT;
         if (!directories_uses(disk) || disk->initialized != initialized)
             continue;
+
         membership_format(members, disk->id, &text);
         bool written = files_write(disk, RECORD_FILE, &text, FILE_PUBLIC);
         all = all && written;
@@ -415,6 +451,7 @@ static void place_index(struct membership *members)
         if (!first && directories_uses(&members->disks[i]))
             first = &members->disks[i];
     }
+
     if (first && (!members->joined || role_of(members) == ROLE_SOLE))
         first->has_index = true;
 }
@@ -425,6 +462,7 @@ bool directories_initialize(struct machine *machine)
 {
     assert(machine->phase == PHASE_WRITE);
     struct membership *members = machine->members;
+
     for (size_t i = 0; i < members->disk_count; i++) {
         struct disk *disk = &members->disks[i];
         if (disk->fd < 0 && !disk->missing &&
@@ -436,10 +474,13 @@ bool directories_initialize(struct machine *machine)
             return false;
         }
     }
+
     place_index(members);
     (void)note_change(machine);
     if (!write_records(members, false))
         return false;
+
+    /* The new directories have their record now, so all directories can be told to expect it. */
     for (size_t i = 0; i < members->disk_count; i++)
         members->disks[i].initialized |= directories_uses(&members->disks[i]);
     (void)note_change(machine);
@@ -452,8 +493,10 @@ bool directories_save(struct machine *machine)
     enum { RETRY_MS = 10000 };
     assert(machine->phase >= PHASE_WRITE);
     uint64_t now_ms = loop_now_ms();
+
     if (note_change(machine) || (machine->unsaved_ms && now_ms - machine->unsaved_ms >= RETRY_MS))
         machine->unsaved_ms = write_records(machine->members, true) ? 0 : now_ms;
+
     if (!machine->unsaved_ms)
         machine->saved_log = role_cluster_log(machine->members);
     return !machine->unsaved_ms;
@@ -469,6 +512,7 @@ void directories_close(struct machine *machine)
     for (size_t i = 0; machine->members && i < machine->members->disk_count; i++)
         if (directories_uses(&machine->members->disks[i]))
             (void)close(machine->members->disks[i].fd);
+
     membership_free(machine->members);
     machine->members = NULL;
     buf_free(&machine->saved);

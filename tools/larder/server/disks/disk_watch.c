@@ -15,8 +15,9 @@
 
 enum { MINUTE_MS = 60 * 1000, PAUSE_MAX_MINUTES = 64, FORGET_MS = 24 * 60 * MINUTE_MS };
 
-/* Each return of a disk restarts the machine, so a disk that comes and goes must wait longer every
- * time. This outlasts those restarts, which keep the order of the disks. */
+/* When each disk last came back, and how long to wait before probing it again. Each return restarts
+ * the machine, so a disk that comes and goes must wait longer every time. This table outlasts those
+ * restarts, which keep the order of the disks. */
 static struct {
     uint64_t last_ms;
     unsigned pause_minutes;
@@ -37,6 +38,7 @@ static uint64_t schedule_probes(const struct disk *disk, size_t position)
     unsigned *minutes = &returns[position].pause_minutes;
     if (now_ms - returns[position].last_ms >= FORGET_MS)
         *minutes = 0;
+
     if (*minutes)
         output_error("the disk of %s came back and is missing again, so it is not tried for %u "
                      "min. To use it sooner, restart 'larder server'",
@@ -44,29 +46,34 @@ static uint64_t schedule_probes(const struct disk *disk, size_t position)
     return now_ms + (uint64_t)*minutes * MINUTE_MS;
 }
 
-/* This goes by the path, because an open directory stays readable after `umount --lazy`. */
+/* Returns whether the disk's record and volume are at its path. This does not use the open
+ * directory, because that stays readable after `umount --lazy`. */
 static bool is_in_place(const struct disk *disk)
 {
     char path[FILE_PATH_SIZE], id[IDENTITY_SIZE + 1];
     SCOPED_BUF text = BUF_INIT;
     const char *why;
+
     (void)snprintf(path, sizeof path, "%s/" RECORD_FILE, disk->path);
     struct membership *record = durable_read(AT_FDCWD, path, &text)
                                     ? NULL
                                     : membership_parse(buf_text(&text), text.len, id, &why);
     bool is_same = record && strcmp(id, disk->id) == 0;
     membership_free(record);
+
     (void)snprintf(path, sizeof path, "%s/" VOLUME_EVIDENCE, disk->path);
     return is_same && (!disk->name[0] || access(path, F_OK) == 0);
 }
 
-/* A start would refuse any other disk, and the machine would then be down. */
+/* Returns whether a missing disk is back, given the result of its probe. Another disk at that path
+ * is only reported, because a start would refuse it, and the machine would then be down. */
 static bool has_appeared(const struct disk *disk, int error, bool *has_reported)
 {
     if (!error && is_in_place(disk)) {
         output_error("the disk of %s is back, so this machine restarts to use it", disk->path);
         return true;
     }
+
     if (!error && !*has_reported)
         output_error("%s now holds a different disk, or a corrupt one, so it is "
                      "not used. Mount the right disk, or see larder-disks(7), 'Replace a disk'",
@@ -75,15 +82,18 @@ static bool has_appeared(const struct disk *disk, int error, bool *has_reported)
     return false;
 }
 
+/* Returns whether the home directory has failed while another disk can stand in for it. */
 static bool has_failed(const struct machine *machine, const struct disk *home, int error)
 {
     const struct membership *members = machine->members;
     bool has_other = false;
     if (role_of(members) == ROLE_SOLE || (error != ENOENT && !probe_is_disk_failure(error)))
         return false;
+
     for (const struct disk *disk = members->disks; disk < members->disks + members->disk_count;
          disk++)
         has_other = has_other || (disk != home && directories_uses(disk) && is_in_place(disk));
+
     if (has_other)
         output_error("the disk of %s has failed or was unmounted, so this machine restarts to run "
                      "without it",
@@ -91,7 +101,8 @@ static bool has_failed(const struct machine *machine, const struct disk *home, i
     return has_other;
 }
 
-/* A probe writes, so a disk that seems to work is spared. */
+/* Returns whether the disk is the home directory and shows signs of a failure. Only then is it
+ * probed, because a probe writes. */
 static bool is_suspect(const struct machine *machine, const struct disk *disk,
                        bool has_failing_process)
 {
@@ -105,6 +116,7 @@ bool disk_watch_check(struct disk_watch *watch, const struct machine *machine,
     for (size_t i = 0; i < machine->members->disk_count; i++) {
         const struct disk *disk = &machine->members->disks[i];
         struct probe *probe = &watch->probes[i];
+
         if (probe->pid && probe_poll(probe) &&
             (disk->missing ? has_appeared(disk, probe->error, &watch->has_reported[i])
                            : has_failed(machine, disk, probe->error))) {
@@ -112,6 +124,7 @@ bool disk_watch_check(struct disk_watch *watch, const struct machine *machine,
                 note_return(i);
             return true;
         }
+
         if (disk->missing && !watch->due_ms[i])
             watch->due_ms[i] = schedule_probes(disk, i);
         if (!probe->pid && (disk->missing ? loop_now_ms() >= watch->due_ms[i]

@@ -45,6 +45,7 @@ static bool still_works(const struct disk *disk)
     probe_await(&probe);
     if (probe.error == ETIMEDOUT || !files_exist_at_path(disk, VOLUME_EVIDENCE))
         return false;
+
     char path[FILE_PATH_SIZE], id[IDENTITY_SIZE + 1] = "";
     const char *why;
     SCOPED_BUF text = BUF_INIT;
@@ -58,11 +59,13 @@ bool giving_up_note(struct machine *machine, const struct disk *disk)
 {
     if (machine->options->allow_loss || !disk->name[0] || !still_works(disk))
         return true;
+
     struct disk *more = realloc(machine->given_up, (machine->given_up_count + 1) * sizeof *more);
     if (!more) {
         output_error("out of memory");
         return false;
     }
+
     machine->given_up = more;
     more[machine->given_up_count++] = *disk;
     return true;
@@ -112,13 +115,16 @@ static bool remains(const struct counting *counting, const struct key *key,
     const struct membership *members = counting->machine->members;
     const char *location = record->locations[i];
     struct volume_file file = {NULL, key, record->generation, record->naming, record->labels[i]};
+
     const struct disk *disk = find_disk(members->disks, members->disk_count, location);
     if (disk)
         return is_on_disk(disk, &file);
+
     const struct member_volume *volume = member_volumes_find(&members->volumes, location);
     bool *has_failed = volume ? &counting->has_failed[volume - members->volumes.items] : NULL;
     if (!volume || volume->lost || volume->removed || *has_failed)
         return false;
+
     struct volume_copy copy;
     char why[VOLUME_WHY];
     file.address = volume->address;
@@ -126,6 +132,7 @@ static bool remains(const struct counting *counting, const struct key *key,
     if (*has_failed)
         output_error("warning: the files on %s do not count, because a check failed: %s",
                      volume->address, why);
+
     bool is_other_version = !label_is_fragment(file.label) && *copy.md5 && *record->md5 &&
                             strcmp(copy.md5, record->md5) != 0;
     return copy.exists && !copy.is_unsealed && !is_other_version;
@@ -155,6 +162,7 @@ static enum status count_object(const struct counting *counting, const struct ld
     struct record record;
     struct key key;
     record_init(&record);
+
     buf_adds(&work_name, INDEX_WORK);
     buf_add(&work_name, name, name_len);
     enum status st = buf_ok(&work_name)
@@ -162,8 +170,10 @@ static enum status count_object(const struct counting *counting, const struct ld
                          : ST_NO_MEMORY;
     if (!st || st == ST_NOT_FOUND)
         st = record_decode(&record, value, value_len, st ? NULL : buf_text(&work), work.len);
+
     if (!st && uses_given_up(counting->machine, &record) && !record_is_acknowledged_loss(&record))
         *count += key_from_bytes(&key, name, name_len) || !stays_readable(counting, &key, &record);
+
     record_free(&record);
     return st;
 }
@@ -173,10 +183,12 @@ static enum status count_objects(const struct counting *counting, int64_t *count
     struct ldb_iter *iter = ldb_iter_new(counting->db);
     if (!iter)
         return ST_NO_MEMORY;
+
     enum status st = ST_OK;
     for (ldb_iter_seek(iter, "/", 1); !st && ldb_iter_valid(iter); ldb_iter_next(iter))
         st = count_object(counting, iter, count);
     st = st ? st : ldb_iter_status(iter);
+
     ldb_iter_free(iter);
     return st;
 }
@@ -189,6 +201,7 @@ static bool open_client(struct machine *machine)
     if (machine->token.store[0] || !addresses_has_other_volumes(machine->members) ||
         !stored_token_find(machine->members, path))
         return master_client_open(machine);
+
     bool ok = token_read(&machine->token, path) && master_client_open(machine);
     token_free(&machine->token);
     return ok;
@@ -201,6 +214,7 @@ static int64_t count_in_index(const struct machine *machine, const struct disk *
                                 .has_failed =
                                     calloc(machine->members->volumes.count + 1, sizeof(bool))};
     int64_t count = 0;
+
     (void)snprintf(path, sizeof path, "%s/index", disk->path);
     enum status st = counting.has_failed
                          ? ldb_open(&counting.db, path, &(struct ldb_options){0}, &error)
@@ -209,6 +223,7 @@ static int64_t count_in_index(const struct machine *machine, const struct disk *
         st = count_objects(&counting, &count);
     if (st)
         output_error("cannot read the index in %s: %s", path, error ? error : status_text(st));
+
     ldb_close(counting.db);
     free(counting.has_failed);
     free(error);
@@ -226,9 +241,11 @@ static int64_t ask_master(struct machine *machine)
     for (size_t i = 0; i < volumes->count; i++)
         if (volumes->items[i].lost && !volumes->items[i].removed)
             buf_addf(&names, "%s%s", names.len ? "," : "", volumes->items[i].name);
+
     buf_adds(&path, ROUTE_VOLUME_KEYS);
     url_put_text(&path, "volume", machine->given_up->name);
     url_put_text(&path, "leaving", buf_text(&names));
+
     SCOPED_JSON *counts =
         buf_ok(&names) && buf_ok(&path) && master_client_open(machine)
             ? master_client_get_from(machine, machine->master, path.data, SCAN_TIMEOUT_MS)
@@ -253,9 +270,11 @@ static int64_t count_dependent(struct machine *machine)
     const struct membership *members = machine->members;
     if (role_of(members) == ROLE_VOLUMES)
         return ask_master(machine);
+
     const struct disk *disk = find_index(machine->given_up, machine->given_up_count);
     if (!disk)
         disk = find_index(members->disks, members->disk_count);
+
     int64_t count = disk && open_client(machine) ? count_in_index(machine, disk) : UNKNOWN_COUNT;
     master_client_close(machine);
     return count;
@@ -266,9 +285,11 @@ bool giving_up_check(struct machine *machine)
     int64_t count = machine->given_up_count ? count_dependent(machine) : 0;
     if (!count)
         return true;
+
     SCOPED_BUF paths = BUF_INIT;
     for (size_t i = 0; i < machine->given_up_count; i++)
         buf_addf(&paths, "%s%s", i ? ", " : "", machine->given_up[i].path);
+
     const char *disks = machine->given_up_count == 1 ? "that disk" : "those disks";
     if (count > 0)
         output_error("cannot give up %s: %" PRId64 " object%s would be lost, because the other "

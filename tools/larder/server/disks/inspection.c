@@ -31,27 +31,31 @@ bool inspection_is_listed(const struct option_list *list, const char *path)
 
 /* --- Collecting the paths --- */
 
-/* MinIO expands {1...4} itself. Here it would become one directory, and a store with one disk. */
+/* Rejects a range such as {1...4}. MinIO expands that itself, but here it would become one
+ * directory, and a store with one disk. */
 static bool check_no_range(const char *typed, const char *path)
 {
     const char *brace = strchr(typed, '{');
     const char *dots = brace ? strstr(brace, "...") : NULL;
     if (!dots || !strchr(dots, '}') || access(path, F_OK) == 0)
         return true;
+
     output_error("%s: larder does not expand ranges. List the directories, or let the shell do "
                  "that, with two dots and no quotes: %.*s%s",
                  typed, (int)(dots - typed), typed, dots + 1);
     return false;
 }
 
-/* A directory that is named twice is added once, because --replace usually repeats an argument.
- * `error` is the result of its probe. Resolving the links on a disk that hangs would hang too. */
+/* Adds a directory to the inspection. A directory that is named twice is added once, because
+ * --replace usually repeats an argument. `error` is the result of its probe. If that has timed out,
+ * symbolic links are not resolved, because that would hang too. */
 static bool add_path(struct inspection *inspection, const struct server_options *options,
                      const char *typed, bool replace, int error)
 {
     char path[DISK_PATH_SIZE];
     if (!files_absolute(typed, error != ETIMEDOUT, path))
         return false;
+
     if (inspection_is_listed(&options->forget, path)) {
         output_error("--forget %s: the directory is still listed. Remove it from the command line "
                      "or the configuration file first, or the next start would add it again",
@@ -63,8 +67,11 @@ static bool add_path(struct inspection *inspection, const struct server_options 
             output_error("%s cannot be given to both --replace and --without", path);
         return !replace;
     }
+
     if (!check_no_range(typed, path))
         return false;
+
+    /* Compare the directory with those that have been added. */
     for (size_t i = 0; i < inspection->count; i++) {
         struct inspected *dir = &inspection->dirs[i];
         if (strcmp(dir->path, path) == 0) {
@@ -78,10 +85,12 @@ static bool add_path(struct inspection *inspection, const struct server_options 
             return false;
         }
     }
+
     if (inspection->count == DISKS_MAX) {
         output_error("there are too many directories; the limit is %d per machine", DISKS_MAX);
         return false;
     }
+
     struct inspected *dir = &inspection->dirs[inspection->count++];
     *dir = (struct inspected){.fd = -1, .error = error, .replace = replace};
     memcpy(dir->path, path, sizeof dir->path);
@@ -97,14 +106,17 @@ static bool add_paths(struct inspection *inspection, const struct server_options
         output_error("out of memory");
         return false;
     }
+
     for (size_t i = 0; i < list->count && i < DISKS_MAX; i++)
         if (!options_list_has(&options->without, list->items[i]))
             probe_start(&probes[i], list->items[i]);
+
     bool ok = true;
     for (size_t i = 0; i < list->count; i++) {
         probe_await(&probes[i]);
         ok = ok && add_path(inspection, options, list->items[i], replace, probes[i].error);
     }
+
     free(probes);
     return ok;
 }
@@ -117,15 +129,18 @@ static bool is_used_over_nfs(int dir_fd)
     struct statfs info;
     if (fstatfs(dir_fd, &info) || info.f_type != NFS_SUPER_MAGIC)
         return false;
+
     int fd = openat(dir_fd, "volume/.larder/lock", O_RDWR | O_CLOEXEC);
     if (fd < 0)
         return false;
+
     bool is_used = flock(fd, LOCK_EX | LOCK_NB) && errno == EWOULDBLOCK;
     (void)close(fd);
     return is_used;
 }
 
-/* A store outlives its terminal, so its user may have no other way to find it. */
+/* Names the process that has locked the directory. A store outlives its terminal, so its user may
+ * have no other way to find it. */
 static void report_other_server(int dir_fd, const char *path)
 {
     pid_t holder = lock_holder_find(dir_fd);
@@ -143,6 +158,7 @@ int inspection_open(const char *path)
     bool has_lock = fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) == 0;
     if (has_lock && !is_used_over_nfs(fd))
         return fd;
+
     if (has_lock)
         output_error("another server is using %s over NFS. Stop it first. If its machine has "
                      "crashed, wait for the NFS server to release its locks",
@@ -154,6 +170,7 @@ int inspection_open(const char *path)
                      strerror(errno), path);
     else
         files_report_directory("cannot open the directory", path, errno);
+
     if (fd >= 0)
         (void)close(fd);
     return -1;
@@ -173,11 +190,13 @@ static bool is_empty(const struct inspected *dir)
     const struct dirent *entry = NULL;
     if (!listing)
         return false;
+
     while ((entry = readdir(listing)) &&
            (inspection_ignores(entry->d_name) ||
             (dir->founds_store && bucket_folders_is_one(dir->path, entry->d_name)))) {
     }
     bool empty = !entry;
+
     (void)closedir(listing);
     errno = 0;
     return empty;
@@ -187,6 +206,7 @@ static bool check_empty(const struct inspected *dir)
 {
     if (is_empty(dir))
         return true;
+
     if (errno)
         output_file_error("cannot list", dir->path, strerror(errno));
     else if (faccessat(dir->fd, ".minio.sys", F_OK, 0) == 0)
@@ -211,15 +231,18 @@ static bool check_empty(const struct inspected *dir)
     return false;
 }
 
-/* Files that root created here could not be used by the store's usual user afterwards. */
+/* Refuses to run as root in another user's store, because that user could not use the files that
+ * root would create. */
 static bool check_owner(const struct inspected *dir)
 {
     struct stat info;
     if (fstatat(dir->fd, RECORD_FILE, &info, 0) || info.st_uid == geteuid() || geteuid() != 0)
         return true;
+
     const struct passwd *owner = getpwuid(info.st_uid);
     if (!owner)
         return true;
+
     output_error("the store in %s belongs to the user %s. Put 'runuser -u %s --' before the "
                  "command",
                  dir->path, owner->pw_name, owner->pw_name);
@@ -238,6 +261,7 @@ static bool add_record(struct inspection *inspection, const struct inspected *di
                      inspection->newest_path, dir->path,
                      strcmp(newest->store, record->store) == 0 ? "machines of the store"
                                                                : "stores");
+
     if (fits && (!newest || record->revision > newest->revision)) {
         inspection->newest = record;
         inspection->newest_path = dir->path;
@@ -250,13 +274,16 @@ static bool add_record(struct inspection *inspection, const struct inspected *di
 static bool examine(struct inspection *inspection, struct inspected *dir)
 {
     char point[DISK_PATH_SIZE];
-    /* The bare mount point is often closed to everyone but root. */
+    /* check_usable() deals with a directory that cannot be opened because its disk is absent. A
+     * bare mount point is often closed to everyone but root. */
     if (probe_is_disk_failure(dir->error) || (access(dir->path, F_OK) && errno == ENOENT) ||
         (dir->error == EACCES && mounts_find_missing(dir->path, point)))
         return true;
+
     dir->fd = inspection_open(dir->path);
     if (dir->fd < 0)
         return false;
+
     SCOPED_BUF text = BUF_INIT;
     enum status st = durable_read(dir->fd, RECORD_FILE, &text);
     const char *why = st == ST_CORRUPT ? "it is corrupt" : strerror(errno);
@@ -264,6 +291,7 @@ static bool examine(struct inspection *inspection, struct inspected *dir)
         st ? NULL : membership_parse(buf_text(&text), text.len, dir->id, &why);
     if (st == ST_NOT_FOUND)
         return true;
+
     if (!record)
         output_error("cannot read %s/" RECORD_FILE ": %s. If the store has other disks, you can "
                      "start it with '--without %s'",
@@ -271,12 +299,14 @@ static bool examine(struct inspection *inspection, struct inspected *dir)
     return record && add_record(inspection, dir, record) && check_owner(dir);
 }
 
-/* A store that is already below a bare mount point still starts. */
+/* Refuses a new directory below a mount point whose disk is not mounted. A store that is already
+ * there only gets a warning. */
 static bool check_mounted(const struct inspected *dir)
 {
     char point[DISK_PATH_SIZE];
     if (!mounts_find_missing(dir->path, point))
         return true;
+
     if (dir->id[0])
         output_error("warning: %s is in /etc/fstab, but is not mounted. Mounting it would hide the "
                      "objects in %s. Move that directory, or remove the line from /etc/fstab",
@@ -305,6 +335,7 @@ static const char *describe_missing(const struct inspected *dir)
         return dir->error == ETIMEDOUT ? "does not respond"
                : dir->error == EROFS   ? "is read-only"
                                        : "gives I/O errors";
+
     if (mounts_find_missing(dir->path, point))
         return "is not mounted";
     if (dir->fd < 0)
@@ -327,6 +358,7 @@ static bool check_usable(const struct inspection *inspection, struct inspected *
         return check_mounted(dir);
     if (dir->replace || !has_had_disk(inspection->newest, dir->path))
         return inspection_check_new(dir);
+
     dir->missing = describe_missing(dir);
     return true;
 }
@@ -338,19 +370,24 @@ struct inspection *inspection_run(const struct server_options *options)
         output_error("out of memory");
         return NULL;
     }
+
     bool ok = add_paths(inspection, options, &options->dirs, false) &&
               add_paths(inspection, options, &options->replace, true);
     if (ok && !inspection->count) {
         output_error("--without leaves no directory to use");
         ok = false;
     }
+
     for (size_t i = 0; i < inspection->count && ok; i++)
         ok = examine(inspection, &inspection->dirs[i]);
+
+    /* The newest record is known now, and shows which directories ought to have a record. */
     for (size_t i = 0; i < inspection->count && ok; i++) {
         inspection->dirs[i].founds_store =
             !inspection->newest && !options->token && !options->peers.count;
         ok = check_usable(inspection, &inspection->dirs[i]);
     }
+
     if (ok)
         return inspection;
     inspection_free(inspection);

@@ -45,6 +45,7 @@ struct member_volume *member_volumes_add(struct member_volumes *list, const char
     if (!name || !address || address_volume_name(name, strlen(name), volume.name) ||
         address_volume_name(address, strlen(address), volume.address))
         return NULL;
+
     size_t at = 0;
     while (at < list->count && strcmp(list->items[at].name, volume.name) != 0)
         at++;
@@ -55,6 +56,7 @@ struct member_volume *member_volumes_add(struct member_volumes *list, const char
         list->items = more;
         list->count++;
     }
+
     list->items[at] = volume;
     return &list->items[at];
 }
@@ -142,12 +144,15 @@ static bool read_failover(const struct json *json, struct membership *m)
         m->new_failover = read_flag(json, "failover") ? FAILOVER_ON : FAILOVER_OFF;
     m->has_new_replicas = read_flag(json, "new_replicas");
     m->has_new_name = json_member(json, "name") != NULL;
+
     m->roster = roster_read(roster);
     m->index_log = (uint64_t)json_int(json_member(json, "index_log"), 0);
     m->index_is_copy = read_flag(json, "index_is_copy");
+
     m->seat.log = (uint64_t)json_int(json_member(seat, "log"), 0);
     m->seat.is_founding = read_flag(seat, "founding");
     m->seat.has_begun = read_flag(seat, "begun");
+
     return (m->roster || !roster) && m->index_log <= INT64_MAX && m->seat.log <= INT64_MAX &&
            json_copy_text(json, "name", m->new_name, sizeof m->new_name) &&
            json_copy_text(seat, "address", m->seat.address, sizeof m->seat.address) &&
@@ -166,6 +171,7 @@ static bool read_record(const struct json *json, struct membership *m)
     const struct json *disks = json_member(json, "disks");
     int64_t revision = json_int(json_member(json, "revision"), -1);
     m->revision = (uint64_t)revision;
+
     m->joined = read_flag(json, "joined");
     m->fixed_replicas = read_flag(json, "fixed_replicas");
     m->secured = read_flag(json, "secured");
@@ -177,6 +183,7 @@ static bool read_record(const struct json *json, struct membership *m)
     m->minio_openid_full = read_flag(json, "minio_openid_full");
     if (!roster_read_id(json_member(json, "minio_issuer"), m->minio_issuer))
         m->minio_issuer[0] = 0;
+
     m->needs_rebuild = read_flag(json, "needs_rebuild");
     m->needs_rebalance = read_flag(json, "needs_rebalance");
     m->needs_encryption = read_flag(json, "needs_encryption");
@@ -184,6 +191,7 @@ static bool read_record(const struct json *json, struct membership *m)
     m->takes_over = read_flag(json, "takes_over");
     m->awaits_cluster = read_flag(json, "awaits_cluster");
     m->secrets_have_token = read_flag(json, "secrets_have_token");
+
     bool ok = revision >= 0 && revocations_read(&m->revoked, json) &&
               json_copy_text(json, "secrets_at", m->secrets_at, sizeof m->secrets_at) &&
               read_failover(json, m) && read_erasure(json, m) &&
@@ -194,14 +202,18 @@ static bool read_record(const struct json *json, struct membership *m)
               json_copy_text(json, "host", m->host, sizeof m->host) &&
               member_volumes_parse(&m->volumes, json_member(json, "volumes")) &&
               json_count(disks) >= 1 && json_count(disks) <= DISKS_MAX;
+
     for (size_t i = 0; i < SETTINGS && ok; i++)
         ok = json_copy_text(json_member(json, "settings"), setting_names[i], m->settings[i],
                             sizeof m->settings[i]);
+
     size_t indexes = 0;
     for (; ok && m->disk_count < json_count(disks); m->disk_count++) {
         ok = read_disk(json_item(disks, m->disk_count), &m->disks[m->disk_count]);
         indexes += m->disks[m->disk_count].has_index;
     }
+
+    /* Exactly one disk has the index, except that a machine that has joined may have none. */
     return ok && (indexes == 1 || (!indexes && m->joined && role_of(m) != ROLE_SOLE));
 }
 
@@ -211,6 +223,7 @@ struct membership *membership_parse(const char *text, size_t len, char self[IDEN
     SCOPED_JSON *json = json_parse(text, len, NULL);
     struct membership *membership = calloc(1, sizeof *membership);
     int64_t format = json_int(json_member(json, "format"), 0);
+
     if (!membership)
         *why = "there is not enough memory";
     else if (format > FORMAT)
@@ -220,6 +233,7 @@ struct membership *membership_parse(const char *text, size_t len, char self[IDEN
         *why = "it is corrupt";
     else
         *why = NULL;
+
     if (!*why)
         return membership;
     membership_free(membership);
@@ -228,14 +242,15 @@ struct membership *membership_parse(const char *text, size_t len, char self[IDEN
 
 /* --- Writing a record --- */
 
-/* A release that knows only the first format runs the only master unless the machine has joined,
- * and expects an index just there. It must refuse any record for which that is wrong. A release
- * without the third format would create secrets in place of those that have moved, or use revoked
- * secrets. */
+/* Returns the oldest format that suits the record, so that only releases that would misread the
+ * record refuse it. A release that knows only the first format runs the only master unless the
+ * machine has joined, and expects an index only on that master's machine. A release without the
+ * third format would create secrets in place of those that have moved, or use revoked secrets. */
 static int format_of(const struct membership *m)
 {
     if (m->secrets_at[0] || m->settings[SETTING_SECRETS_DIR][0] || m->revoked.hex[0])
         return FORMAT;
+
     bool has_index = false;
     for (size_t i = 0; i < m->disk_count; i++)
         has_index = has_index || m->disks[i].has_index;
@@ -249,6 +264,7 @@ static void add_failover(const struct membership *m, struct buf *out)
         json_put_bool(out, "failover", m->new_failover == FAILOVER_ON);
     if (m->has_new_name)
         json_put_text(out, "name", m->new_name);
+
     if (!m->roster)
         return;
     add_flag(out, "new_replicas", m->has_new_replicas);
@@ -257,6 +273,7 @@ static void add_failover(const struct membership *m, struct buf *out)
     json_break(out);
     json_put_uint(out, "index_log", m->index_log);
     add_flag(out, "index_is_copy", m->index_is_copy);
+
     if (!m->seat.log)
         return;
     json_open_object(out, "seat");
@@ -288,6 +305,7 @@ void membership_format(const struct membership *membership, const char *self, st
     json_put_text(out, "self", self);
     json_put_uint(out, "revision", m->revision);
     json_break(out);
+
     json_put_uint(out, "replicas", m->replicas);
     json_put_uint(out, "next_slot", m->next_slot);
     json_put_text(out, "host", m->host);
@@ -308,17 +326,20 @@ void membership_format(const struct membership *membership, const char *self, st
     add_flag(out, "takes_over", m->takes_over);
     add_flag(out, "awaits_cluster", m->awaits_cluster);
     add_flag(out, "client_keys", m->client_keys);
+
     add_erasure(m, out);
     if (m->secrets_at[0])
         json_put_text(out, "secrets_at", m->secrets_at);
     add_flag(out, "secrets_have_token", m->secrets_have_token);
     revocations_format(&m->revoked, out);
+
     json_break(out);
     json_open_object(out, "settings");
     for (size_t i = 0; i < SETTINGS; i++)
         if (m->settings[i][0])
             json_put_text(out, setting_names[i], m->settings[i]);
     json_close_object(out);
+
     json_break(out);
     json_open_array(out, "disks");
     for (size_t i = 0; i < m->disk_count; i++) {
@@ -334,9 +355,11 @@ void membership_format(const struct membership *membership, const char *self, st
         json_close_object(out);
     }
     json_close_array(out);
+
     json_break(out);
     member_volumes_format(&m->volumes, out);
     add_failover(m, out);
+
     json_close_object(out);
     json_break(out);
 }

@@ -52,16 +52,18 @@ static int try_writing(int dir_fd)
         if (fd >= 0)
             (void)unlinkat(dir_fd, PROBE_FILE, 0);
     }
+
     return fd < 0 || write(fd, "", 1) < 0 || fdatasync(fd) ? errno : 0;
 }
 
-/* A disk that is full, or has no volume yet, still works. */
+/* Returns 0 or an errno. A disk that is full, or has no volume yet, still works. */
 static int try_disk(const char *path)
 {
     int dir_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int error = dir_fd < 0 ? errno : try_reading(dir_fd, RECORD_FILE);
     if (error)
         return error;
+
     error = try_reading(dir_fd, VOLUME_EVIDENCE);
     if (!probe_is_disk_failure(error))
         error = try_writing(dir_fd);
@@ -70,10 +72,12 @@ static int try_disk(const char *path)
 
 /* --- The parent --- */
 
-/* A child that hangs must not keep the locks of the other directories. */
+/* The child closes its descriptors, so that it does not keep the locks of the other directories if
+ * it hangs. */
 void probe_start(struct probe *probe, const char *path)
 {
     (void)signal(SIGCHLD, SIG_DFL); /* If it were ignored, waitpid() would find no children. */
+
     pid_t pid = fork();
     if (pid == 0) {
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -81,6 +85,7 @@ void probe_start(struct probe *probe, const char *path)
             (void)close(fd);
         _exit(try_disk(path));
     }
+
     *probe = (struct probe){.pid = pid < 0 ? 0 : pid, .started_ms = loop_now_ms(), .error = EAGAIN};
 }
 
@@ -89,6 +94,7 @@ bool probe_poll(struct probe *probe)
     int status;
     if (!probe->pid)
         return true;
+
     if (waitpid(probe->pid, &status, WNOHANG) == probe->pid) {
         probe->pid = 0;
         probe->error = WIFEXITED(status) ? WEXITSTATUS(status) : EAGAIN;

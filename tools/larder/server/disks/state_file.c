@@ -20,8 +20,8 @@ static bool replaces_all(const struct membership *members)
     return true;
 }
 
-/* A token creates no store, and its master knows whether this machine has had disks. With
- * --machines, empty directories would be refilled without that check. */
+/* With --token, the machine creates no store, and the master knows whether it has had disks. With
+ * --machines, empty directories would be refilled without that check, so each needs --replace. */
 bool state_file_check(const struct machine *machine)
 {
     const struct server_options *options = machine->options;
@@ -30,6 +30,7 @@ bool state_file_check(const struct machine *machine)
         options->peers.count ? replaces_all(machine->members) : options->token != NULL;
     if (!path || !machine->is_new || is_confirmed || access(path, F_OK))
         return true;
+
     output_error("this machine has had a store, but %s and any other directories are empty or "
                  "missing. Mount the store's disks, or correct the list of directories. To %s "
                  "instead, delete %s",
@@ -48,9 +49,11 @@ static int write_marker(const char *path)
     char copy[PATH_MAX];
     if ((size_t)snprintf(copy, sizeof copy, "%s", path) >= sizeof copy)
         return ENAMETOOLONG;
+
     int dir_fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (dir_fd < 0)
         return errno;
+
     int error = durable_write(dir_fd, tree_name(path), text, strlen(text)) ? errno : 0;
     (void)close(dir_fd);
     return error;

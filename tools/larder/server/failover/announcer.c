@@ -57,6 +57,7 @@ static void deliver(struct announcer *announcer, const char *url)
     for (const struct delivery *other = announcer->deliveries; other; other = other->next)
         if (strcmp(buf_text(&other->url), url) == 0)
             return;
+
     struct delivery *delivery = malloc(sizeof *delivery);
     if (!delivery)
         return;
@@ -64,6 +65,7 @@ static void deliver(struct announcer *announcer, const char *url)
     announcer->deliveries = delivery;
     buf_adds(&delivery->url, url);
     buf_add(&delivery->text, announcer->text.data, announcer->text.len);
+
     const struct http_call_spec spec = {.method = "PUT",
                                         .url = url,
                                         .repeatable = true,
@@ -82,11 +84,13 @@ static void announce(void *arg)
 {
     struct announcer *announcer = arg;
     const struct buf *urls = &announcer->urls;
+
     (void)pthread_mutex_lock(&announcer->lock);
     if (buf_ok(urls) && buf_ok(&announcer->text))
         for (size_t at = 0; at < urls->len; at += strlen(urls->data + at) + 1)
             deliver(announcer, urls->data + at);
     (void)pthread_mutex_unlock(&announcer->lock);
+
     loop_timer_set(announcer->timer, beat_delay_ms(ANNOUNCE_EVERY_MS));
 }
 
@@ -117,11 +121,13 @@ static struct announcer *create(void)
     struct announcer *announcer = calloc(1, sizeof *announcer);
     if (!announcer)
         return NULL;
+
     (void)pthread_mutex_init(&announcer->lock, NULL);
     if ((announcer->loop = loop_new())) {
         announcer->timer = loop_timer_new(announcer->loop, announce, announcer);
         announcer->client = http_client_new(announcer->loop, IDLE_CONNECTIONS);
     }
+
     if (announcer->timer && announcer->client) {
         loop_timer_set(announcer->timer, 0);
         return announcer;
@@ -136,7 +142,8 @@ static void add_url(struct buf *urls, const char *address)
     buf_addc(urls, '\0');
 }
 
-/* The record knows a volume's present address, unless it is as old as an outdated master. */
+/* Adds the URL of one of the machine's volume servers. The address comes from the record. It is
+ * guessed if the record lacks the machine's volumes, as it may on an outdated master. */
 static void add_machine(struct buf *urls, const struct membership *members,
                         const struct roster_machine *machine)
 {
@@ -148,6 +155,7 @@ static void add_machine(struct buf *urls, const struct membership *members,
             return;
         }
     }
+
     if (roster_guess_volume(machine, address))
         add_url(urls, address);
 }
@@ -161,11 +169,13 @@ void announcer_update(struct announcer **announcer, const struct membership *mem
             add_machine(&urls, members, &roster->machines[i]);
     for (size_t i = 0; roster && i < roster->former_count; i++)
         add_url(&urls, roster->former[i]);
+
     bool is_new = !*announcer;
     if (is_new && (!urls.len || !(*announcer = create()))) {
         buf_free(&urls);
         return;
     }
+
     struct announcer *running = *announcer;
     (void)pthread_mutex_lock(&running->lock);
     buf_free(&running->urls);
@@ -174,6 +184,7 @@ void announcer_update(struct announcer **announcer, const struct membership *mem
     if (roster)
         roster_format(roster, NULL, &running->text);
     (void)pthread_mutex_unlock(&running->lock);
+
     if (is_new && !thread_start(&running->thread, run, running)) {
         release(running);
         *announcer = NULL;

@@ -1,4 +1,4 @@
-/* Knows how the releases of etcd from 3.4 on are started. */
+/* Finds etcd, issues its certificates, and builds its command line, for releases from 3.4 on. */
 #include "tools/larder/server/failover/etcd_program.h"
 
 #include <fcntl.h>
@@ -36,12 +36,15 @@ void etcd_program_clear_environment(void)
 #endif
     (void)unsetenv("https_proxy");
     (void)unsetenv("HTTPS_PROXY");
+
     for (size_t i = 0; environ[i];) {
         char name[256];
         const char *variable = environ[i];
         (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(variable, "="), variable);
         if (strncmp(name, "ETCD_", 5) == 0 && strcmp(name, "ETCD_UNSUPPORTED_ARCH") != 0)
             (void)unsetenv(name);
+
+        /* If unsetenv() has removed the variable, the next one has moved into its place. */
         i += environ[i] == variable;
     }
 }
@@ -67,12 +70,14 @@ static void read_version(struct etcd_program *etcd)
     struct child child = {0};
     child_set_path(&child, "etcd", etcd->path);
     child_add(&child, "--version");
+
     /* On some architectures, a warning comes first. */
     const char *line = strstr(child_read_output(&child, VERSION_TIMEOUT_MS), prefix);
     const char *version = line ? line + strlen(prefix) : "";
     (void)snprintf(etcd->version, sizeof etcd->version, "%.*s", (int)strspn(version, "0123456789."),
                    version);
     child_free(&child);
+
     etcd->minor = strncmp(etcd->version, "3.", 2) == 0 ? strtoul(etcd->version + 2, NULL, 10) : 0;
 
     etcd->problem[0] = 0;
@@ -133,6 +138,7 @@ bool etcd_program_certify(struct machine *machine)
         return true;
     if (!files_exist(directories_home(machine), RECORD_FILE))
         return false; /* The disk is gone, which is reported elsewhere. */
+
     (void)snprintf(hosts, sizeof hosts, "%s,127.0.0.1,::1", machine->members->host);
     bool ok = secret_derive("etcd CA", seed) && certificates_for_etcd(seed, hosts, &ca, &own);
     if (!ok)
@@ -172,6 +178,7 @@ void etcd_program_command(const struct machine *machine, struct child *child)
     unsigned peer_port = machine->port - ETCD_PEER_PORT;
     char listen[NETWORK_HOST_SIZE];
     network_numeric(machine->listen, listen); /* etcd does not listen on a name. */
+
     child_set_path(child, "etcd", machine->etcd.path);
     child->noise = " grpc: "; /* etcd 3.4 warns of every closed connection, at any log level. */
     child_add(child, "--data-dir=%s/" ETCD_DIRECTORY, directories_home(machine)->path);
@@ -179,6 +186,7 @@ void etcd_program_command(const struct machine *machine, struct child *child)
     child_add(child, "--logger=zap");
     child_add(child, "--log-level=%s",
               text_is_one_of("debug", setting_choice(machine, "log-level")) ? "info" : "error");
+
     /* With pre-vote, a member that returns after a network fault does not depose the leader. */
     child_add(child, "--pre-vote");
     /* These two keep an idle etcd cheap. Its log is still synced before every response. */
@@ -187,15 +195,18 @@ void etcd_program_command(const struct machine *machine, struct child *child)
     child_add(child, "--snapshot-count=10000");
     /* If etcd reaches this quota of 8 GiB, the masters free space in it (--cluster-maintain). */
     child_add(child, "--quota-backend-bytes=%" PRIu64, (uint64_t)8 << 30);
+
     add_url(child, "listen-client-urls", listen, client_port);
     add_url(child, "listen-peer-urls", listen, peer_port);
     add_url(child, "advertise-client-urls", members->host, client_port);
     add_url(child, "initial-advertise-peer-urls", members->host, peer_port);
     add_tls(machine, child, "");
     add_tls(machine, child, "peer-");
+
     /* Behind NAT, a peer connects from an address that its certificate does not have. */
     child_add(child, "--%speer-skip-client-san-verification",
               machine->etcd.minor < 6 ? "experimental-" : "");
+
     child_add(child, "--initial-cluster-token=%s-%" PRIu64, members->store, members->seat.log);
     child_add(child, "--initial-cluster-state=%s", members->seat.is_founding ? "new" : "existing");
     child_add(child, "--initial-cluster=%s", members->seat.peers);

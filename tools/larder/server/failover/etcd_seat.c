@@ -27,6 +27,7 @@ static struct json *call(struct machine *machine, const struct roster_machine *h
     size_t len;
     if (!host || !etcd_program_certify(machine))
         return NULL;
+
     roster_add_etcd_url(host, ETCD_CLIENT_PORT, &url);
     buf_addf(&url, "/v3/%s", path);
     const struct http_call_spec spec = {.method = "POST",
@@ -37,12 +38,14 @@ static struct json *call(struct machine *machine, const struct roster_machine *h
                                         .body = body,
                                         .body_length = (int64_t)strlen(body),
                                         .timeout_ms = timeout_ms};
+
     bool ok = buf_ok(&url) && !http_fetch(machine->fetcher, &spec) &&
               http_fetch_status(machine->fetcher) == 200;
     const char *text = http_fetch_body(machine->fetcher, &len);
     return ok ? json_parse(text, len, NULL) : NULL;
 }
 
+/* Frees the result of call(), and returns whether the request has succeeded. */
 static bool succeeds(struct json *response)
 {
     bool ok = response != NULL;
@@ -63,10 +66,12 @@ bool etcd_seat_all_healthy(struct machine *machine, const struct roster *roster,
         const struct roster_machine *holder = roster_find(roster, roster->seats[i]);
         if (is_healthy(machine, holder))
             continue;
+
         if (!holder) {
             buf_adds(why, "a machine has left the store");
             return false;
         }
+
         unsigned port = addresses_split(holder->address, host);
         buf_addf(why,
                  "etcd on %s does not respond; let the machines reach each other's TCP ports %u "
@@ -116,6 +121,7 @@ bool etcd_seat_is_valid(const struct machine *machine)
     if (!roster_has_seat(members->roster, members->machine) || seat->log != members->roster->log ||
         strcmp(seat->address, machine->own) != 0)
         return false;
+
     /* Founding a cluster again, with an empty directory, could create a second one. */
     return files_exist(directories_home(machine), ETCD_EVIDENCE) ||
            (!seat->has_begun && (!seat->is_founding || members->roster->mode == ROSTER_FORMING));
@@ -143,12 +149,14 @@ static bool remove_third_member(struct machine *machine, const struct roster_mac
     const struct json *list = json_member(response, "members"), *third = NULL;
     SCOPED_BUF body = BUF_INIT;
     size_t known = 0;
+
     for (size_t i = 0; i < json_count(list); i++)
         if (has_peer_url(json_item(list, i), others[0]) ||
             has_peer_url(json_item(list, i), others[1]))
             known++;
         else
             third = json_item(list, i);
+
     json_begin(&body);
     json_put_text(&body, "ID", string_member(third, "ID"));
     json_close_object(&body);
@@ -162,11 +170,13 @@ static bool add_member(struct machine *machine, const struct roster_machine *via
 {
     SCOPED_BUF url = BUF_INIT, body = BUF_INIT;
     roster_add_etcd_url(self, ETCD_PEER_PORT, &url);
+
     json_begin(&body);
     json_open_array(&body, "peerURLs");
     json_put_text(&body, NULL, buf_text(&url));
     json_close_array(&body);
     json_close_object(&body);
+
     return buf_ok(&url) &&
            succeeds(call(machine, via, "cluster/member/add", buf_text(&body), CHANGE_TIMEOUT_MS));
 }
@@ -181,14 +191,17 @@ bool etcd_seat_acquire(struct machine *machine)
     bool is_founding = roster->mode == ROSTER_FORMING && members->seat.log != roster->log;
     if (!self || strcmp(self->address, machine->own) != 0 || !find_others(members, others))
         return false;
+
     if (!is_founding &&
         !(etcd_seat_can_be_replaced(machine) && remove_third_member(machine, others) &&
           add_member(machine, others[0], self)))
         return false;
+
     SCOPED_BUF peers = BUF_INIT;
     add_peer(&peers, self);
     add_peer(&peers, others[0]);
     add_peer(&peers, others[1]);
+
     members->seat = (struct seat){.log = roster->log, .is_founding = is_founding};
     memcpy(members->seat.address, machine->own, sizeof members->seat.address);
     (void)snprintf(members->seat.peers, sizeof members->seat.peers, "%s", buf_text(&peers));

@@ -1,4 +1,5 @@
-/* Connects the roster with the decisions about it and with the programs. */
+/* Runs one round of the failover work: it fetches the roster, proposes changes to it, and makes
+ * this machine's programs match it. */
 #include "tools/larder/server/failover/failover.h"
 
 #include <stdio.h>
@@ -46,6 +47,7 @@ static bool is_predecessor(const struct membership *members, const struct roster
     return false;
 }
 
+/* Removes the predecessor from the roster, and gives its seat and its role as founder to `id`. */
 static void succeed(struct roster *next, struct roster_machine *predecessor, const char *id)
 {
     for (size_t i = 0; i < ROSTER_SEATS; i++)
@@ -56,7 +58,8 @@ static void succeed(struct roster *next, struct roster_machine *predecessor, con
     roster_remove(next, predecessor);
 }
 
-/* Several machines may share a host, and then have the same address unless --port differs. The
+/* Takes the place of this machine's predecessor in the roster, and notes a clash of addresses.
+ * Several machines may share a host, and then have the same address unless --port differs. The
  * address therefore shows a predecessor only after its volumes have been given up. */
 static void check_others(const struct membership *members, struct roster *next,
                          struct roster_machine *self)
@@ -66,6 +69,7 @@ static void check_others(const struct membership *members, struct roster *next,
         bool is_sole = next->mode != ROSTER_CLUSTER && strcmp(other->id, next->founder) == 0;
         if (strcmp(other->id, self->id) == 0)
             continue;
+
         if ((!roster_find(next, self->id) && !is_sole && is_predecessor(members, other)) ||
             (!self->no_master[0] && roster_can_succeed(next, self, other) &&
              planner_is_gone(members, other)))
@@ -89,6 +93,7 @@ static bool registration_propose(const struct machine *machine, bool has_master,
     const struct membership *members = machine->members;
     SCOPED_BUF names = BUF_INIT;
     list_volumes(machine, &names);
+
     struct roster_machine self = {.s3_port = machine->options->s3_port,
                                   .console_port = machine->options->console_port,
                                   .release = LARDER_VERSION,
@@ -98,6 +103,7 @@ static bool registration_propose(const struct machine *machine, bool has_master,
     memcpy(self.address, machine->own, sizeof self.address);
     memcpy(self.etcd, machine->etcd.version, sizeof self.etcd);
     memcpy(self.no_master, machine->no_master, sizeof self.no_master);
+
     (void)snprintf(self.no_etcd, sizeof self.no_etcd, "%s",
                    machine->etcd.problem[0] ? machine->etcd.problem : machine->no_etcd);
     if (!self.no_etcd[0] && self.etcd[0] && !machine->members->seat.address[0] &&
@@ -105,8 +111,10 @@ static bool registration_propose(const struct machine *machine, bool has_master,
         (void)snprintf(self.no_etcd, sizeof self.no_etcd,
                        "etcd needs %d MiB on the machine's first disk; free some space",
                        ETCD_SPACE_MIB);
+
     if (!buf_ok(&names) || !names.len)
         return buf_ok(&names);
+
     check_others(members, next, &self);
     return roster_put(next, &self);
 }
@@ -118,6 +126,7 @@ static bool change_roster(struct failover *failover, bool is_accepted)
     struct machine *machine = failover->services->machine;
     const struct process *master = &failover->services->processes->list[PROCESS_MASTER];
     const struct roster *roster = machine->members->roster;
+
     /* The last machine of a cluster still has to end it. */
     bool has_plans = roster->count > 1 || roster->mode != ROSTER_SINGLE;
     SCOPED_STATUS fetched = {0};
@@ -126,6 +135,7 @@ static bool change_roster(struct failover *failover, bool is_accepted)
     const struct store_status *status = has_status ? &fetched : NULL;
     failover->is_leader = planner_is_leader(machine, status);
     failover->is_follower = !failover->is_leader && status && status->ready;
+
     struct roster *next = roster_copy(roster);
     bool ok = next && registration_propose(machine, master->wanted || master->child.pid, next) &&
               shared_options_propose(machine, is_accepted, next);
@@ -163,11 +173,14 @@ static void follow_roster(struct failover *failover)
     const struct roster *roster = machine->members->roster;
     if (!roster || (roster->log == failover->log && roster->revision == failover->revision))
         return;
+
     if (failover->log && roster->mode != failover->mode)
         announce(machine->members, failover->mode);
+
     failover->log = roster->log;
     failover->revision = roster->revision;
     failover->mode = roster->mode;
+
     role_choose_master(machine, false);
     security_follow_names(machine);
     client_conf_write(machine);
@@ -178,22 +191,27 @@ bool failover_check(struct failover *failover, const struct observation *seen)
     struct machine *machine = failover->services->machine;
     const struct membership *members = machine->members;
     const struct process *master = &failover->services->processes->list[PROCESS_MASTER];
+
     bool is_current = roster_client_refresh(machine);
     returning_give_way(&failover->returning);
     bool asks_own_master = master->wanted && !master->restarting;
+
     /* A store of one machine does not even ask etcd for its version. */
     if (members->roster && (members->joined || members->roster->count > 1))
         etcd_program_examine(machine);
+
     failover->is_leader = role_of(members) == ROLE_SOLE;
     failover->is_follower = false;
     bool is_published =
         is_current && seen->has_volumes &&
         change_roster(failover, asks_own_master && role_of(members) != ROLE_VOLUMES);
     failover->is_settled = !members->roster || (is_published && !planner_expects_cluster(members));
+
     follow_roster(failover);
     /* One announcer is enough, so a machine is quiet while it can rely on another one's master. */
     announcer_update(&failover->announcer, members,
                      failover->is_follower || (is_current && role_of(members) == ROLE_VOLUMES));
+
     returning_check_volumes(&failover->returning);
     return services_apply(failover->services);
 }

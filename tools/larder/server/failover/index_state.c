@@ -137,6 +137,7 @@ static void reconsider_takeover(struct membership *members)
         members->joined = true;
         return;
     }
+
     memcpy(founder->id, members->machine, sizeof founder->id);
     memcpy(roster->founder, members->machine, sizeof roster->founder);
 }
@@ -152,6 +153,7 @@ static void note_absence(struct machine *machine, const struct roster *next)
         !old || machine->is_new || old->mode == ROSTER_DISSOLVING || next->mode == ROSTER_FORMING;
     bool has_lost_seat = next->mode == ROSTER_CLUSTER && roster_has_seat(old, members->machine) &&
                          !roster_has_seat(next, members->machine);
+
     if (is_new_log && role_of(members) != ROLE_VOLUMES)
         machine->absence = ABSENCE_OUTRANKED;
     else if (machine->absence == ABSENCE_NONE && ((is_new_log && !has_kept_up) || has_lost_seat))
@@ -166,18 +168,22 @@ void index_state_follow_roster(struct machine *machine, struct roster *roster)
 {
     struct membership *members = machine->members;
     enum index_state from = index_state_of(members);
+
     if (role_of(members) == ROLE_SOLE && !members->needs_rebuild && !roster_is_clustered(roster) &&
         strcmp(roster->founder, members->machine) == 0) {
         members->index_log = roster->log;
         members->index_is_copy = false;
     }
+
     if (!members->needs_rebuild)
         note_absence(machine, roster);
     roster_free(members->roster);
     members->roster = roster;
+
     if (members->takes_over)
         reconsider_takeover(members);
     if (role_of(members) != ROLE_SOLE)
         members->needs_rebuild = false;
+
     check_transition(members, NEW_ROSTER, from);
 }

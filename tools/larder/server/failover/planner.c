@@ -155,8 +155,10 @@ static void begin_forming(const struct planner *planner, const struct membership
     if (!can_form(members, next) || loop_now_ms() < planner->retry_ms ||
         !(status->ready || members->awaits_cluster))
         return;
+
     move_mode(next, ROSTER_FORMING);
     next->log++;
+
     const struct roster_machine *founder = roster_find(next, next->founder);
     for (size_t i = 0; i < ROSTER_SEATS; i++)
         give_seat(next, i, is_spare(members, next, founder) ? founder : find_spare(members, next));
@@ -200,11 +202,13 @@ static void move_seat(struct planner *planner, const struct membership *members,
         const struct roster_machine *holder = roster_find(next, next->seats[i]);
         is_healthy[i] = has_healthy_etcd(status, holder);
         healthy += is_healthy[i];
+
         bool is_down = has_lasted(&planner->seat_down_ms[i], !is_healthy[i], down_after_ms(next));
         bool is_gone = !holder || (remove_gone && presence_of(members, holder) == GONE);
         if ((is_down || is_gone) && (vacant == ROSTER_SEATS || !is_healthy[i]))
             vacant = i;
     }
+
     if (!spare || vacant == ROSTER_SEATS || healthy - is_healthy[vacant] < ROSTER_SEATS - 1)
         return;
     give_seat(next, vacant, spare);
@@ -237,6 +241,7 @@ static void begin_dissolving(const struct membership *members, const struct stor
             (!chosen || strcmp(machine->id, next->founder) == 0))
             chosen = machine;
     }
+
     if (!chosen)
         return;
     move_mode(next, ROSTER_DISSOLVING);
@@ -248,6 +253,7 @@ bool planner_may_go_alone(const struct machine *machine, const struct store_stat
     const struct roster *roster = machine->members->roster;
     if (!roster || roster->mode != ROSTER_DISSOLVING || !planner_is_leader(machine, status))
         return false;
+
     for (size_t i = 0; i < roster->count; i++)
         if (!roster->machines[i].stopped && strcmp(roster->machines[i].id, roster->founder) != 0)
             return false;
@@ -278,9 +284,11 @@ void planner_decide(struct planner *planner, struct machine *machine,
         *planner = (struct planner){.retry_ms = planner->retry_ms};
         return;
     }
+
     bool has_left = has_lasted(&planner->machine_gone_ms, is_any(members, next, GONE), GONE_MS);
     if (next->mode != ROSTER_FORMING)
         planner->forming_ms = 0;
+
     if (next->mode == ROSTER_SINGLE)
         begin_forming(planner, members, status, next);
     else if (next->mode == ROSTER_FORMING)
@@ -292,6 +300,7 @@ void planner_decide(struct planner *planner, struct machine *machine,
         begin_dissolving(members, status, next);
     else if (next->mode == ROSTER_CLUSTER)
         move_seat(planner, members, status, has_left, next);
+
     if (has_left)
         remove_gone(members, next);
     if (next->failover != FAILOVER_ON)

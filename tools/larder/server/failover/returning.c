@@ -61,8 +61,10 @@ static void replace_volume(struct returning *returning, struct disk *disk, bool 
     const char *cause =
         is_superseded ? "was replaced while its disk was missing" : "was used apart from the store";
     char name[64];
+
     returning->is_replaced[position - PROCESS_VOLUMES] = true;
     (void)snprintf(name, sizeof name, "volume.old-%" PRIu64, loop_wall_ms() / 1000);
+
     if (processes_stop_one(services->processes, position) &&
         !renameat(disk->fd, "volume", disk->fd, name)) {
         disk->replaces = true;
@@ -83,6 +85,7 @@ static void replace_volume(struct returning *returning, struct disk *disk, bool 
                      "contents elsewhere, and start with '--replace %s'",
                      disk->path, cause, strerror(errno), disk->path);
     }
+
     (void)!services_start_volume(services, disk);
 }
 
@@ -91,12 +94,14 @@ void returning_give_way(struct returning *returning)
     struct machine *machine = returning->services->machine;
     if (machine->absence == ABSENCE_NONE)
         return;
+
     if (machine->absence == ABSENCE_OUTRANKED) {
         (void)kill_master(returning->services);
         output_error(
             "the store has continued without this machine, which was cut off or restored from "
             "a snapshot. The machine stops serving its old state, and follows the store");
     }
+
     machine->absence = ABSENCE_NONE;
     returning->awaits_judgment = true;
     (void)!files_write(directories_home(machine), RETURNING_FILE, &(struct buf)BUF_INIT,
@@ -107,6 +112,7 @@ void returning_give_way(struct returning *returning)
 
 /* --- Announced rosters --- */
 
+/* Returns a number that changes whenever a volume server stores another roster. */
 static uint64_t stamp_files(const struct membership *members)
 {
     uint64_t stamp = 0;
@@ -133,6 +139,7 @@ static struct roster *read_announced(const struct membership *members)
         const struct disk *disk = &members->disks[i];
         if (!directories_uses(disk) || !files_read(disk, ANNOUNCED_FILE, &text))
             continue;
+
         struct roster *roster = roster_parse(text.data, text.len);
         bool counts = roster_is_newer(roster, newest ? newest : members->roster) &&
                       strcmp(roster->store, members->store) == 0;
@@ -159,6 +166,7 @@ static bool check_sole_index(struct services *services, const struct roster *ann
         if (!responded || !kill_master(services))
             return false;
     }
+
     return sole_master_check_index(machine, announced);
 }
 
@@ -170,6 +178,7 @@ void returning_listen(struct returning *returning)
     struct roster *roster =
         stamp != returning->files_stamp || returning->is_deferred ? read_announced(members) : NULL;
     returning->files_stamp = stamp;
+
     bool makes_sole = roster && !roster_is_clustered(roster) && !members->needs_rebuild &&
                       strcmp(roster->founder, members->machine) == 0;
     returning->is_deferred = makes_sole && !check_sole_index(returning->services, roster);
@@ -177,6 +186,7 @@ void returning_listen(struct returning *returning)
         roster_free(roster);
     else
         roster_client_adopt(machine, roster);
+
     returning_give_way(returning);
 }
 
@@ -189,6 +199,7 @@ static struct json *ask_leader(struct machine *machine, const char *path, unsign
     SCOPED_STATUS status = {0};
     if (!store_status_take(&status, master_client_get(machine, ROUTE_STATUS)) || status.restored)
         return NULL;
+
     const char *leader = status.has_cluster ? status.cluster.leader : machine->master;
     return *leader ? master_client_get_from(machine, leader, path, timeout_ms) : NULL;
 }
@@ -201,6 +212,7 @@ static enum judgment judge(const struct machine *machine, const struct disk *dis
     char address[VOLUME_NAME_MAX + 1];
     addresses_of_disk(machine, disk, address);
     const struct listed_volume *entry = volume_list_by_name(list, disk->name);
+
     if (!entry || !directories_uses(disk))
         return VOLUME_ACCEPTED;
     if (disk->replaces || !address_same(entry->address, address))
@@ -214,11 +226,13 @@ void returning_check_volumes(struct returning *returning)
 {
     struct machine *machine = returning->services->machine;
     struct membership *members = machine->members;
+
     if (!returning->has_started)
         returning->awaits_judgment |= files_exist(directories_home(machine), RETURNING_FILE);
     returning->has_started = true;
     if (!returning->awaits_judgment)
         return;
+
     SCOPED_VOLUME_LIST list = {0};
     (void)volume_list_read(&list, ask_leader(machine, ROUTE_VOLUMES, MASTER_GET_MS));
     enum judgment worst = list.count ? VOLUME_ACCEPTED : VOLUME_UNJUDGED;
@@ -226,14 +240,17 @@ void returning_check_volumes(struct returning *returning)
         enum judgment judgment = judge(machine, &members->disks[i], &list);
         worst = judgment > worst ? judgment : worst;
     }
+
     if (worst != returning->judgment || !returning->judged_ms)
         returning->judged_ms = loop_now_ms();
     returning->judgment = worst;
     bool is_final = loop_now_ms() - returning->judged_ms >= JUDGMENT_MS;
+
     for (size_t i = 0; i < members->disk_count && is_final; i++)
         if (!returning->is_replaced[i] &&
             judge(machine, &members->disks[i], &list) == VOLUME_REFUSED)
             replace_volume(returning, &members->disks[i], false);
+
     if (is_final && worst == VOLUME_ACCEPTED) {
         (void)unlinkat(directories_home(machine)->fd, RETURNING_FILE, 0);
         *returning = (struct returning){.services = returning->services, .has_started = true};
@@ -248,6 +265,7 @@ static bool is_superseded(const struct machine *machine, const struct disk *disk
     char address[VOLUME_NAME_MAX + 1];
     SCOPED_BUF id = BUF_INIT;
     bool has_successor = false, is_member = false;
+
     bool has_id =
         directories_uses(disk) && !disk->replaces && files_read(disk, VOLUME_EVIDENCE, &id);
     addresses_of_disk(machine, disk, address);
@@ -279,15 +297,18 @@ static int64_t count_dependent(struct returning *returning, const struct disk *d
     uint64_t began_ms = loop_now_ms();
     if (began_ms < returning->scan_due_ms[disk - machine->members->disks])
         return -1;
+
     buf_adds(&path, ROUTE_VOLUME_KEYS);
     url_put_text(&path, "volume", disk->name);
     url_put_text(&path, "leaving", disk->name);
     if (buf_ok(&path))
         counts = ask_leader(machine, path.data, SCAN_TIMEOUT_MS);
+
     struct volume_keys keys = volume_keys_read(counts);
     int64_t count = keys.has_last ? (int64_t)(keys.last_unreadable + keys.last_readable) : -1;
     returning->scan_due_ms[disk - machine->members->disks] =
         began_ms + (loop_now_ms() - began_ms) * SCAN_PAUSE_FACTOR;
+
     if (count < 0 && !returning->has_failed_scan)
         output_error("%s/volume was replaced, but is left as it is until the master has counted "
                      "the objects that depend on it. If that lasts, see "
@@ -328,12 +349,16 @@ void returning_check_superseded(struct returning *returning, bool has_foreign)
     SCOPED_VOLUME_LIST list = {0};
     bool has_list =
         has_foreign && volume_list_read(&list, ask_leader(machine, ROUTE_VOLUMES, MASTER_GET_MS));
+
     uint64_t since_ms = returning->superseded_ms ? returning->superseded_ms : loop_now_ms();
     returning->superseded_ms = 0;
+
     for (size_t i = 0; has_list && i < machine->members->disk_count; i++) {
         struct disk *disk = &machine->members->disks[i];
         if (returning->is_replaced[i] || !is_superseded(machine, disk, &list))
             continue;
+
+        /* The volume must stay superseded for a while before that counts. */
         returning->superseded_ms = since_ms;
         if (loop_now_ms() - since_ms >= JUDGMENT_MS)
             settle_superseded(returning, disk);
@@ -366,14 +391,18 @@ static bool describe_index(const struct disk *home, struct buf *path)
     struct ldb *db;
     (void)snprintf(directory, sizeof directory, "%s/index", home->path);
     buf_adds(path, ROUTE_EPOCH);
+
     bool described = !ldb_open(&db, directory, &(struct ldb_options){0}, &error) &&
                      add_parameter(path, "id", db, INDEX_EPOCH) &&
                      add_parameter(path, "sequence", db, INDEX_SEQUENCE);
+
     ldb_close(db);
     free(error);
     return described;
 }
 
+/* Asks the other masters in turn until one gives a verdict. The status 409 means that the store
+ * lacks changes of this machine's index. It counts only if it comes from a master of this store. */
 static bool leader_lacks(struct machine *machine, const char *path)
 {
     int status = 0;
@@ -392,10 +421,12 @@ void returning_check_divergence(struct machine *machine)
     struct membership *members = machine->members;
     const struct disk *home = directories_home(machine);
     SCOPED_BUF path = BUF_INIT;
+
     /* The role is no guide, because a machine whose disk has just returned has yet to resume it. */
     bool follows_log = index_state_is_in_log(members) && members->roster->mode == ROSTER_CLUSTER &&
                        roster_find(members->roster, members->machine) &&
                        !role_missing_home(members);
+
     if (follows_log && files_exist(home, INDEX_EVIDENCE) && describe_index(home, &path) &&
         leader_lacks(machine, buf_text(&path))) {
         output_error("this machine has changes that the store lacks, because the other machines "

@@ -23,6 +23,7 @@ enum role role_of(const struct membership *members)
         return ROLE_VOLUMES;
     if (!roster)
         return members->joined ? ROLE_VOLUMES : ROLE_SOLE;
+
     const struct roster_machine *self = roster_find(roster, members->machine);
     if (!self || !roster_runs_master(roster, self))
         return ROLE_VOLUMES;
@@ -48,6 +49,7 @@ const char *role_founder(const struct machine *machine)
     const struct roster *roster = members->roster;
     if (!roster)
         return members->joined ? machine->token.master : machine->own;
+
     const struct roster_machine *founder = roster_find(roster, roster->founder);
     if (!founder)
         return machine->master;
@@ -58,11 +60,17 @@ void role_choose_master(struct machine *machine, bool has_failed)
 {
     const struct membership *members = machine->members;
     const char *chosen = role_of(members) == ROLE_VOLUMES ? NULL : machine->own;
+
+    /*
+     * Search the roster from the present master on, or from the next machine if that master has
+     * failed.
+     */
     size_t count = members->roster ? members->roster->count : 0, at = 0;
     while (at < count && strcmp(members->roster->machines[at].address, machine->master) != 0)
         at++;
     for (size_t i = 0; i < count && !chosen; i++)
         chosen = role_other_master(members, (at + has_failed + i) % count);
+
     (void)snprintf(machine->master, sizeof machine->master, "%s",
                    chosen ? chosen : machine->token.master);
 }
@@ -73,6 +81,7 @@ void role_list_masters(const struct machine *machine, const char *scheme, struct
     size_t start = out->len;
     if (!members->roster || role_of(members) != ROLE_VOLUMES)
         buf_addf(out, "%s%s", scheme, machine->master);
+
     for (size_t i = 0; members->roster && i < members->roster->count; i++)
         if (role_other_master(members, i))
             buf_addf(out, "%s%s%s", out->len > start ? "," : "", scheme,

@@ -30,6 +30,7 @@ void roster_client_adopt(struct machine *machine, struct roster *roster)
         roster_free(roster);
         return;
     }
+
     index_state_follow_roster(machine, roster);
     if (roster->mode == ROSTER_CLUSTER || roster->failover == FAILOVER_OFF)
         members->awaits_cluster = false;
@@ -51,13 +52,15 @@ enum peer_store roster_client_identify(struct machine *machine, const char *addr
     struct roster *roster = roster_client_fetch(machine, address, &responded);
     if (!roster)
         return PEER_STORE_UNKNOWN;
+
     bool is_same = strcmp(roster->store, machine->members->store) == 0;
     roster_free(roster);
     machine->has_met_other_store |= !is_same;
     return is_same ? PEER_STORE_SAME : PEER_STORE_OTHER;
 }
 
-/* Neither machine can prove to the other that its secret is the newer one. */
+/* Reports, once, that the last request has failed because the two machines have different secrets.
+ * The operator must decide, because neither machine can prove that its secret is the newer one. */
 static void report_other_secret(struct machine *machine, const char *address)
 {
     int status = http_fetch_status(machine->fetcher);
@@ -66,6 +69,7 @@ static void report_other_secret(struct machine *machine, const char *address)
         (status != 401 && status != 403 && fault != HTTP_FAULT_SIGNATURE &&
          fault != HTTP_FAULT_OTHER_STORE))
         return;
+
     machine->has_met_other_secret = true;
     output_error(
         "%s and this machine have different %s. If the store's secrets were replaced "
@@ -74,13 +78,15 @@ static void report_other_secret(struct machine *machine, const char *address)
         address, fault == HTTP_FAULT_OTHER_STORE ? "CAs" : "cluster secrets or clocks");
 }
 
-/* Returns whether the machine has a roster of this store. */
+/* Fetches the roster at `address`, and adopts it if it is newer. Returns whether it is a roster of
+ * this store. */
 static bool ask(struct machine *machine, const char *address)
 {
     bool responded;
     struct roster *roster = roster_client_fetch(machine, address, &responded);
     bool found = roster && strcmp(roster->store, machine->members->store) == 0;
     const struct roster *own = machine->members->roster;
+
     report_other_secret(machine, address);
     machine->has_met_older_log |= found && own && roster->log < own->log;
     roster_client_adopt(machine, roster);
@@ -94,11 +100,13 @@ static void list_addresses(const struct machine *machine, struct buf *list)
     const struct membership *members = machine->members;
     const struct member_volumes *volumes = &machine->token.volumes;
     char host[NETWORK_HOST_SIZE], address[VOLUME_NAME_MAX + 1];
+
     for (size_t i = 0; members->roster && i < members->roster->count; i++) {
         const struct roster_machine *other = &members->roster->machines[i];
         if (strcmp(other->id, members->machine) != 0)
             buf_add(list, other->address, strlen(other->address) + 1);
     }
+
     unsigned port = addresses_split(machine->token.master, host);
     bool uses_token = machine->is_new || index_state_of(members) == INDEX_STATE_TAKING_OVER;
     for (size_t i = 0; uses_token && i < volumes->count; i++) {
@@ -130,6 +138,7 @@ static void ask_next(struct machine *machine, bool is_in_trouble)
     if (!members->roster ||
         now_ms - machine->asked_ms < (is_in_trouble ? ASK_IN_TROUBLE_MS : ASK_EVERY_MS))
         return;
+
     machine->asked_ms = now_ms;
     const struct roster_machine *other =
         &members->roster->machines[machine->asked++ % members->roster->count];
@@ -144,6 +153,7 @@ static bool store(struct machine *machine, const struct roster *old, const struc
     enum { TIMEOUT_MS = 3000 };
     char path[sizeof ROUTE_MACHINES + 64];
     SCOPED_BUF text = BUF_INIT;
+
     (void)snprintf(path, sizeof path, ROUTE_MACHINES "?log=%" PRIu64 "&revision=%" PRIu64,
                    old ? old->log : 0, old ? old->revision : 0);
     roster_format(next, NULL, &text);
@@ -157,14 +167,17 @@ bool roster_client_refresh(struct machine *machine)
     bool responded;
     if (!members->secured)
         return false;
+
     struct roster *stored = roster_client_fetch(machine, machine->master, &responded);
     roster_client_adopt(machine, roster_copy(stored));
     bool is_ours = stored && strcmp(stored->store, members->store) == 0;
     bool is_current = is_ours && !roster_is_newer(members->roster, stored);
+
     if (!is_current && role_of(members) == ROLE_SOLE && responded &&
         (members->roster || roster_client_make_sole(machine, false)))
         is_current = store(machine, stored, members->roster);
     roster_free(stored);
+
     ask_next(machine, !is_current);
     role_choose_master(machine, !is_current);
     return is_current && members->roster;
@@ -195,6 +208,7 @@ static struct roster *create(const struct membership *members)
     struct roster *roster = calloc(1, sizeof *roster);
     if (!roster)
         return NULL;
+
     memcpy(roster->store, members->store, sizeof roster->store);
     roster->failover = members->new_failover;
     roster->minio_root = members->minio_root;
@@ -215,6 +229,7 @@ bool roster_client_make_sole(struct machine *machine, bool by_operator)
     struct roster_machine self = {.volumes = ""};
     memcpy(self.id, members->machine, sizeof self.id);
     memcpy(self.address, machine->own, sizeof self.address);
+
     struct roster *roster = members->roster ? members->roster : create(members);
     if (!roster || (!roster_find(roster, self.id) && !roster_put(roster, &self))) {
         output_error("out of memory");
@@ -222,9 +237,11 @@ bool roster_client_make_sole(struct machine *machine, bool by_operator)
             roster_free(roster);
         return false;
     }
+
     uint64_t now_s = loop_wall_ms() / 1000;
     index_state_begin_log(members, roster,
                           by_operator && now_s > roster->log ? now_s : roster->log + 1);
+
     roster->revision++;
     roster->mode = ROSTER_SINGLE;
     memcpy(roster->founder, self.id, sizeof roster->founder);

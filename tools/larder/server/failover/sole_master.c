@@ -32,18 +32,21 @@ static bool has_entry(struct ldb *db, const char *prefix)
     struct ldb_iter *iter = ldb_iter_new(db);
     if (iter)
         ldb_iter_seek(iter, prefix, strlen(prefix));
+
     const char *key = iter && ldb_iter_valid(iter) ? ldb_iter_key(iter, &len) : "";
     bool found = len >= strlen(prefix) && memcmp(key, prefix, strlen(prefix)) == 0;
     ldb_iter_free(iter);
     return found;
 }
 
-/* Without INDEX_CLOSED, the master skips the sequence numbers that the others may have used. */
+/* Marks the index as restored, and deletes INDEX_CLOSED. Without that entry, the master skips the
+ * sequence numbers that the other masters may have used. */
 static enum status mark_restored(struct ldb *db, const char *mark, char **error)
 {
     struct ldb_batch *batch = ldb_batch_new();
     if (!batch)
         return ST_NO_MEMORY;
+
     ldb_batch_put(batch, INDEX_RESTORED, strlen(INDEX_RESTORED), mark, strlen(mark));
     ldb_batch_delete(batch, INDEX_CLOSED, strlen(INDEX_CLOSED));
     enum status st = ldb_write(db, batch, true, error);
@@ -61,7 +64,8 @@ static enum index_kind classify(const struct membership *members, struct ldb *db
     return is_of_this_log || has_entry(db, INDEX_RESTORED) ? INDEX_PREPARED : INDEX_UNUSABLE;
 }
 
-/* This machine may have been cut off, so its index may lack writes that were acknowledged. */
+/* Classifies the index, and marks it as restored if it has followed the cluster's log. This machine
+ * may have been cut off, so such an index may lack writes that were acknowledged. */
 static enum index_kind prepare_index(const struct machine *machine)
 {
     const struct disk *home = directories_home(machine);
@@ -69,12 +73,14 @@ static enum index_kind prepare_index(const struct machine *machine)
     struct ldb *db;
     if (!files_exist(home, INDEX_EVIDENCE))
         return INDEX_UNUSABLE;
+
     (void)snprintf(path, sizeof path, "%s/index", home->path);
     enum status st = ldb_open(&db, path, &(struct ldb_options){0}, &error);
     enum index_kind kind = st ? INDEX_FAILED : classify(machine->members, db);
     if (kind == INDEX_MARKED)
         st = mark_restored(db, INDEX_REQUESTED, &error);
     ldb_close(db);
+
     if (st)
         output_error("cannot use the index in %s: %s. Move that directory away to have it rebuilt",
                      path, error ? error : status_text(st));
@@ -90,15 +96,18 @@ bool sole_master_check_index(const struct machine *machine, const struct roster 
     struct ldb *db;
     if (!files_exist(home, INDEX_EVIDENCE))
         return true;
+
     (void)snprintf(path, sizeof path, "%s/index", home->path);
     enum status st = ldb_open(&db, path, &(struct ldb_options){0}, &error);
     if (!st)
         st = ldb_get(db, INDEX_ROSTER, strlen(INDEX_ROSTER), &text);
     struct roster *stored = st ? NULL : roster_parse(text.data, text.len);
     bool is_outdated = (!st || st == ST_NOT_FOUND) && roster_is_newer(announced, stored);
+
     if (is_outdated)
         st = has_entry(db, INDEX_RESTORED) ? ST_OK : mark_restored(db, INDEX_OUTDATED, &error);
     ldb_close(db);
+
     if (st)
         output_error("cannot check the index in %s: %s", path, error ? error : status_text(st));
     else if (is_outdated)
@@ -107,12 +116,14 @@ bool sole_master_check_index(const struct machine *machine, const struct roster 
             "the store is read-only. Start all its machines, and run 'larder verify "
             "--repair'. Then repeat any changes to access keys and any deletes since the snapshot",
             path);
+
     roster_free(stored);
     free(error);
     return !st;
 }
 
-/* With --erasure off, some objects may not have been decoded yet. */
+/* Tells the operator what to do after the takeover. The warning about erasure coding also applies
+ * with --erasure off, because some objects may not have been decoded yet. */
 static void warn(const struct membership *members, enum index_kind kind)
 {
     say("This machine now runs the store's only master.\n");
@@ -128,6 +139,7 @@ static void warn(const struct membership *members, enum index_kind kind)
             "     Do not give up a machine that was only wiped; see larder-failover(7).\n"
             "  3. Repeat recent revocations of access keys, and recent deletions.\n"
             "Writes that reached only the lost disks are gone.\n");
+
     say("Never start the other machines where they cannot reach this one. Two of them would\n"
         "serve their old state as a separate store.\n\n");
 }
@@ -138,6 +150,7 @@ static bool finds_other_master(struct machine *machine)
 {
     if (machine->members->roster || !machine->members->joined)
         return roster_client_ask_all(machine);
+
     SCOPED_VOLUME_LIST list = {0};
     return volume_list_read(&list, master_client_get(machine, ROUTE_VOLUMES)) && list.count > 0;
 }
@@ -172,6 +185,7 @@ bool sole_master_begin(struct machine *machine)
         output_error("--sole-master: %s", machine->no_master);
         return false;
     }
+
     directories_keep_index_here(machine);
     enum index_kind kind = prepare_index(machine);
     if (kind == INDEX_UNUSABLE && members->roster && !check_member_list(members))
@@ -180,11 +194,13 @@ bool sole_master_begin(struct machine *machine)
         (kind == INDEX_UNUSABLE && !files_set_aside(directories_home(machine), "index")) ||
         !roster_client_make_sole(machine, true))
         return false;
+
     members->roster->remembers_options = true;
     index_state_set_lost(members, kind == INDEX_UNUSABLE);
     role_choose_master(machine, false);
     if (!directories_save(machine))
         return false;
+
     security_refresh(machine);
     client_conf_write(machine);
     warn(members, kind);

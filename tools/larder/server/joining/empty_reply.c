@@ -46,6 +46,7 @@ struct empty_reply *empty_reply_start(const char *listen, unsigned port, bool tl
                             connections_listen(reply->connections, listen, &port, &why) &&
                             thread_start(&reply->thread, run, reply->loop);
     }
+
     if (reply && reply->is_running)
         return reply;
     output_error("cannot listen on port %u of %s: %s", port, listen,
@@ -58,6 +59,7 @@ void empty_reply_stop(struct empty_reply *reply)
 {
     if (!reply)
         return;
+
     if (reply->is_running) {
         loop_stop(reply->loop);
         (void)pthread_join(reply->thread, NULL);
@@ -67,6 +69,7 @@ void empty_reply_stop(struct empty_reply *reply)
         loop_stop(reply->loop);
         loop_run(reply->loop);
     }
+
     connections_free(reply->connections);
     loop_free(reply->loop);
     free(reply);
