@@ -61,13 +61,16 @@ static void say_state(const struct machine *machine, const struct store_status *
         return;
     }
 
+    const char *state = "is running";
+    if (members->joined && role_of(members) != ROLE_SOLE)
+        state = "has joined the store";
+    else if (machine->is_new && !machine->options->token)
+        state = "has created a new store";
+
     size_t disks = status->volumes > members->disk_count ? status->volumes : members->disk_count;
     size_t replicas = status->replicas ? status->replicas : members->replicas;
-    say("larder %s, with %zu disk%s and %zu replica%s of each object.\n",
-        members->joined && role_of(members) != ROLE_SOLE ? "has joined the store"
-        : machine->is_new && !machine->options->token    ? "has created a new store"
-                                                         : "is running",
-        disks, plural(disks), replicas, plural(replicas));
+    say("larder %s, with %zu disk%s and %zu replica%s of each object.\n", state, disks,
+        plural(disks), replicas, plural(replicas));
 
     if (status->problems.count)
         say("Status: %s. 'larder status' has the details.\n", status->verdict);
@@ -110,11 +113,12 @@ static void say_disks(const struct machine *machine)
     bool shared = false;
     for (size_t i = 0; i < machine->members->disk_count; i++) {
         const struct disk *disk = &machine->members->disks[i];
+        const char *note = "";
+        if (!directories_uses(disk))
+            note = disk->missing ? ", MISSING" : ", NOT IN USE because of --without";
         say("  Disk        %s (port %u%s%s)\n", disk->path, addresses_port(machine, disk),
-            disk->has_index ? ", holds the index" : "",
-            directories_uses(disk) ? ""
-            : disk->missing        ? ", MISSING"
-                                   : ", NOT IN USE because of --without");
+            disk->has_index ? ", holds the index" : "", note);
+
         shared = shared || (directories_uses(disk) && programs_sharing_count(machine, disk) > 1);
     }
 
@@ -151,8 +155,8 @@ static void say_issuer(const struct machine *machine)
         is_path ? address : "", redirect);
 
     const char *path = oidc_is_url(redirect) ? oidc_url_path(redirect) : redirect;
-    if (text_choice(OIDC_CALLBACK "|" OIDC_MINIO_CALLBACK, path,
-                    strchr(path, '?') ? strcspn(path, "?") : oidc_issuer_length(path)) < 0)
+    size_t path_len = strchr(path, '?') ? strcspn(path, "?") : oidc_issuer_length(path);
+    if (text_choice(OIDC_CALLBACK "|" OIDC_MINIO_CALLBACK, path, path_len) < 0)
         say("              The console cannot use this URI. It does not run below a path, and its "
             "callback is " OIDC_MINIO_CALLBACK ".\n");
 }
@@ -252,9 +256,11 @@ void banner_print(const struct machine *machine, const struct store_status *stat
     }
     say_disks(machine);
 
-    if (machine->members->joined ? role_of(machine->members) != ROLE_VOLUMES
-                                 : !role_missing_home(machine->members))
+    bool shows_security = machine->members->joined ? role_of(machine->members) != ROLE_VOLUMES
+                                                   : !role_missing_home(machine->members);
+    if (shows_security)
         say_security(machine);
+
     say_examples(machine);
     (void)!output_flush();
 }

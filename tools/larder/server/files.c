@@ -55,10 +55,11 @@ static int open_parent(const struct disk *disk, const char *name)
 {
     char parent[NAME_MAX + 1] = ".";
     const char *slash = strchr(name, '/');
-    if (slash)
+    if (slash) {
         (void)snprintf(parent, sizeof parent, "%.*s", (int)(slash - name), name);
-    if (slash && durable_mkdir(disk->fd, parent))
-        return -1;
+        if (durable_mkdir(disk->fd, parent))
+            return -1;
+    }
 
     return openat(disk->fd, parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
@@ -80,8 +81,9 @@ bool files_write(const struct disk *disk, const char *name, const struct buf *co
     if (access == FILE_PUBLIC)
         (void)umask(mask);
 
-    bool ok = parent >= 0 &&
-              !durable_write(parent, slash ? slash + 1 : name, buf_text(content), content->len);
+    bool ok = parent >= 0;
+    if (ok)
+        ok = !durable_write(parent, slash ? slash + 1 : name, buf_text(content), content->len);
     if (!ok)
         output_error("cannot write %s/%s: %s", disk->path, name, strerror(errno));
 
@@ -115,8 +117,10 @@ bool files_remove_directory(const struct disk *disk, const char *name)
     enum { OPEN_DIRECTORIES = 8 };
     char path[DISK_PATH_SIZE + NAME_MAX + 1];
     (void)snprintf(path, sizeof path, "%s/%s", disk->path, name);
-    if (!files_exist(disk, name) ||
-        (!nftw(path, remove_entry, OPEN_DIRECTORIES, FTW_DEPTH | FTW_PHYS) && !fsync(disk->fd)))
+    if (!files_exist(disk, name))
+        return true;
+
+    if (!nftw(path, remove_entry, OPEN_DIRECTORIES, FTW_DEPTH | FTW_PHYS) && !fsync(disk->fd))
         return true;
     output_error("cannot delete %s: %s", path, strerror(errno));
     return false;
@@ -138,8 +142,9 @@ bool files_set_aside(const struct disk *disk, const char *name)
     if (!files_exist(disk, name))
         return true;
 
-    if ((files_exist(disk, old) && !rename_entry(disk, old, older)) ||
-        !rename_entry(disk, name, old))
+    if (files_exist(disk, old) && !rename_entry(disk, old, older))
+        return false;
+    if (!rename_entry(disk, name, old))
         return false;
 
     say("%s/%s is out of date, and was renamed to %s.\n", disk->path, name, old);
@@ -154,7 +159,10 @@ bool files_create_directory(const char *path)
     for (size_t len = 0; path[len];) {
         len += 1 + strcspn(path + len + 1, "/");
         (void)snprintf(part, sizeof part, "%.*s", (int)len, path);
-        if (access(part, F_OK) && (mkdir(part, 0755) || swap_sync_parent(part))) {
+        if (access(part, F_OK) == 0)
+            continue;
+
+        if (mkdir(part, 0755) || swap_sync_parent(part)) {
             files_report_directory("cannot create the directory", part, errno);
             return false;
         }
@@ -165,8 +173,13 @@ bool files_create_directory(const char *path)
 bool files_is_newer(const char *path, const char *other)
 {
     struct stat a, b;
-    return !stat(path, &a) && (stat(other, &b) || a.st_mtime > b.st_mtime ||
-                               (a.st_mtime == b.st_mtime && a.st_mtim.tv_nsec > b.st_mtim.tv_nsec));
+    if (stat(path, &a))
+        return false;
+    if (stat(other, &b))
+        return true;
+
+    return a.st_mtime > b.st_mtime ||
+           (a.st_mtime == b.st_mtime && a.st_mtim.tv_nsec > b.st_mtim.tv_nsec);
 }
 
 /* Appends one component to an absolute path, in which the root is "". */
@@ -186,9 +199,13 @@ static void add_component(struct buf *path, const char *name, size_t len, bool r
 /* A path is stored in JSON and in quotes in client.conf, which restricts its characters. */
 static bool is_storable(const char *path)
 {
-    for (size_t len = strlen(path), n; len; path += n, len -= n)
-        if ((unsigned char)*path < ' ' || *path == '"' || !(n = text_utf8(path, len)))
+    for (size_t len = strlen(path), n; len; path += n, len -= n) {
+        if ((unsigned char)*path < ' ' || *path == '"')
             return false;
+        n = text_utf8(path, len);
+        if (!n)
+            return false;
+    }
     return true;
 }
 

@@ -21,9 +21,9 @@ static bool is_empty(const char *path)
         return false;
 
     errno = 0;
-    while ((entry = readdir(listing)) &&
-           (!strcmp(entry->d_name, ".") || !strcmp(entry->d_name, ".."))) {
-    }
+    do
+        entry = readdir(listing);
+    while (entry && (!strcmp(entry->d_name, ".") || !strcmp(entry->d_name, "..")));
     bool empty = !entry && !errno;
 
     (void)closedir(listing);
@@ -36,9 +36,13 @@ bool bucket_folders_is_one(const char *path, const char *name)
     struct stat outer, inner;
     (void)snprintf(folder, sizeof folder, "%s/%s", path, name);
 
-    return name[0] != '.' && strcmp(name, "lost+found") != 0 && !stat(path, &outer) &&
-           !lstat(folder, &inner) && S_ISDIR(inner.st_mode) && inner.st_dev == outer.st_dev &&
-           !mounts_find_missing(folder, point) && is_empty(folder);
+    if (name[0] == '.' || strcmp(name, "lost+found") == 0)
+        return false;
+    if (stat(path, &outer) || lstat(folder, &inner) || !S_ISDIR(inner.st_mode))
+        return false;
+
+    bool is_mount_point = inner.st_dev != outer.st_dev || mounts_find_missing(folder, point);
+    return !is_mount_point && is_empty(folder);
 }
 
 bool bucket_folders_list(const char *path, struct buf *names)
@@ -53,7 +57,8 @@ bool bucket_folders_list(const char *path, struct buf *names)
     for (const struct dirent *entry; !why && (entry = readdir(listing));) {
         if (!bucket_folders_is_one(path, entry->d_name))
             continue;
-        if ((why = bucket_name_check(entry->d_name)))
+        why = bucket_name_check(entry->d_name);
+        if (why)
             output_error("%s is not empty, and its folder '%s' cannot become a bucket: %s. Rename "
                          "or remove that folder",
                          path, entry->d_name, why);

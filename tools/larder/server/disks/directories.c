@@ -77,7 +77,8 @@ static bool check_contents(struct membership *members, struct disk *disk, bool r
     bool lacks_index = was_used && disk->has_index && !members->needs_rebuild &&
                        !files_exist(disk, INDEX_EVIDENCE);
 
-    if ((lacks_volume || (lacks_index && role_of(members) == ROLE_SOLE)) && !replace) {
+    bool must_rebuild = lacks_index && role_of(members) == ROLE_SOLE;
+    if ((lacks_volume || must_rebuild) && !replace) {
         output_error("%s/%s is missing or empty. Put it back, or add '--replace %s' to "
                      "%s. " REPLACE_IN_SERVICE,
                      disk->path, lacks_volume ? "volume" : "index", disk->path,
@@ -146,14 +147,16 @@ static bool skip_disk(struct matching *matching, const char *typed)
         return false;
 
     struct disk *disk = find_missing(matching, path);
-    if (!disk)
+    if (!disk) {
         output_error("--without %s: the store has no such disk on this machine", path);
-    else if (is_indispensable(matching->members, disk))
+        return false;
+    }
+    if (is_indispensable(matching->members, disk)) {
         output_error("--without %s: the store cannot run without that disk, which holds the "
                      "index. If it is lost, use --replace or --forget, which rebuild the index",
                      path);
-    if (!disk || is_indispensable(matching->members, disk))
         return false;
+    }
 
     give_up_index(matching->members, disk);
     disk->has_index = false;
@@ -191,7 +194,9 @@ static bool forget_disk(struct matching *matching, const char *typed)
     give_up_volume(members, disk);
     give_up_index(members, disk);
 
-    size_t at = (size_t)(disk - members->disks), after = --members->disk_count - at;
+    members->disk_count--;
+    size_t at = (size_t)(disk - members->disks);
+    size_t after = members->disk_count - at;
     memmove(disk, disk + 1, after * sizeof *disk);
     memmove(&matching->found[at], &matching->found[at + 1], after * sizeof(bool));
     matching->found[members->disk_count] = false;
@@ -244,18 +249,25 @@ static bool match_same_path(struct matching *matching, struct inspected *dir)
         return true;
     }
 
-    return dir->replace ? replace_disk(matching, disk, dir) : run_without(matching, disk, dir);
+    if (dir->replace)
+        return replace_disk(matching, disk, dir);
+    return run_without(matching, disk, dir);
 }
 
 /* Handles --replace with a directory at a new path. */
 static bool match_replacement(struct matching *matching, struct inspected *dir)
 {
     struct disk *disk = find_missing(matching, NULL);
-    if (!disk)
+    if (!disk) {
         output_error("--replace %s: no disk of this machine is missing. Leave out the directory "
                      "that it replaces. To add a disk, give it without --replace",
                      dir->path);
-    return disk && giving_up_note(matching->machine, disk) && replace_disk(matching, disk, dir);
+        return false;
+    }
+
+    if (!giving_up_note(matching->machine, disk))
+        return false;
+    return replace_disk(matching, disk, dir);
 }
 
 /* Adds the directory as a new disk. This is refused while a disk is missing, because that disk
@@ -312,7 +324,8 @@ static bool match_all(struct matching *matching, bool is_new)
 
     /* Assign the directories that have a record, and then apply --without and --forget. */
     for (size_t i = 0; i < count && ok; i++)
-        ok = !dirs[i].id[0] || match_known(matching, &dirs[i]);
+        if (dirs[i].id[0])
+            ok = match_known(matching, &dirs[i]);
     for (size_t i = 0; i < options->without.count && ok; i++)
         ok = skip_disk(matching, options->without.items[i]);
     for (size_t i = 0; i < options->forget.count && ok; i++)
@@ -320,14 +333,18 @@ static bool match_all(struct matching *matching, bool is_new)
 
     /* A directory without a record may stand in for a known disk, preferably at the same path. */
     for (size_t i = 0; i < count && ok; i++)
-        ok = dirs[i].matched || match_same_path(matching, &dirs[i]);
+        if (!dirs[i].matched)
+            ok = match_same_path(matching, &dirs[i]);
     for (size_t i = 0; i < count && ok && !is_new; i++)
-        ok = dirs[i].matched || !dirs[i].replace || match_replacement(matching, &dirs[i]);
+        if (!dirs[i].matched && dirs[i].replace)
+            ok = match_replacement(matching, &dirs[i]);
 
     /* If every known disk is accounted for, the remaining directories are new disks. */
-    ok = ok && check_none_missing(matching);
+    if (!ok || !check_none_missing(matching))
+        return false;
     for (size_t i = 0; i < count && ok; i++)
-        ok = dirs[i].matched || add_disk(matching, &dirs[i]);
+        if (!dirs[i].matched)
+            ok = add_disk(matching, &dirs[i]);
     return ok;
 }
 
@@ -368,11 +385,14 @@ bool directories_load(struct machine *machine)
         machine->saved_log = role_cluster_log(machine->members);
     }
 
-    bool ok =
-        (machine->members || create_record(machine)) &&
-        match_all(
-            &(struct matching){machine, machine->options, machine->members, inspection, {false}},
-            machine->is_new);
+    bool ok = true;
+    if (!machine->members)
+        ok = create_record(machine);
+    if (ok) {
+        struct matching matching = {
+            machine, machine->options, machine->members, inspection, {false}};
+        ok = match_all(&matching, machine->is_new);
+    }
 
     inspection_free(inspection);
     return ok;
@@ -395,8 +415,12 @@ bool directories_have_changed(const struct machine *machine)
  * record, because a disk may have been mounted since. */
 static bool open_new_directory(struct disk *disk)
 {
-    if (!files_create_directory(disk->path) || (disk->fd = inspection_open(disk->path)) < 0)
+    if (!files_create_directory(disk->path))
         return false;
+    disk->fd = inspection_open(disk->path);
+    if (disk->fd < 0)
+        return false;
+
     if (faccessat(disk->fd, RECORD_FILE, F_OK, 0))
         return true;
     output_error("cannot use %s as a new disk, because the disk of a store has just appeared "
@@ -465,9 +489,9 @@ bool directories_initialize(struct machine *machine)
 
     for (size_t i = 0; i < members->disk_count; i++) {
         struct disk *disk = &members->disks[i];
-        if (disk->fd < 0 && !disk->missing &&
-            !inspection_is_listed(&machine->options->without, disk->path) &&
-            !open_new_directory(disk))
+        bool must_create = disk->fd < 0 && !disk->missing &&
+                           !inspection_is_listed(&machine->options->without, disk->path);
+        if (must_create && !open_new_directory(disk))
             return false;
         if (disk->fd >= 0 && !disk->initialized && access(disk->path, W_OK)) {
             files_report_directory("cannot write to", disk->path, errno);
@@ -484,7 +508,8 @@ bool directories_initialize(struct machine *machine)
     for (size_t i = 0; i < members->disk_count; i++)
         members->disks[i].initialized |= directories_uses(&members->disks[i]);
     (void)note_change(machine);
-    machine->unsaved_ms = write_records(members, true) ? 0 : loop_now_ms();
+    bool is_saved = write_records(members, true);
+    machine->unsaved_ms = is_saved ? 0 : loop_now_ms();
     return true;
 }
 
@@ -494,8 +519,12 @@ bool directories_save(struct machine *machine)
     assert(machine->phase >= PHASE_WRITE);
     uint64_t now_ms = loop_now_ms();
 
-    if (note_change(machine) || (machine->unsaved_ms && now_ms - machine->unsaved_ms >= RETRY_MS))
-        machine->unsaved_ms = write_records(machine->members, true) ? 0 : now_ms;
+    bool has_changed = note_change(machine);
+    bool is_retry_due = machine->unsaved_ms && now_ms - machine->unsaved_ms >= RETRY_MS;
+    if (has_changed || is_retry_due) {
+        bool is_saved = write_records(machine->members, true);
+        machine->unsaved_ms = is_saved ? 0 : now_ms;
+    }
 
     if (!machine->unsaved_ms)
         machine->saved_log = role_cluster_log(machine->members);

@@ -55,9 +55,9 @@ static bool is_in_place(const struct disk *disk)
     const char *why;
 
     (void)snprintf(path, sizeof path, "%s/" RECORD_FILE, disk->path);
-    struct membership *record = durable_read(AT_FDCWD, path, &text)
-                                    ? NULL
-                                    : membership_parse(buf_text(&text), text.len, id, &why);
+    struct membership *record = NULL;
+    if (!durable_read(AT_FDCWD, path, &text))
+        record = membership_parse(buf_text(&text), text.len, id, &why);
     bool is_same = record && strcmp(id, disk->id) == 0;
     membership_free(record);
 
@@ -117,18 +117,23 @@ bool disk_watch_check(struct disk_watch *watch, const struct machine *machine,
         const struct disk *disk = &machine->members->disks[i];
         struct probe *probe = &watch->probes[i];
 
-        if (probe->pid && probe_poll(probe) &&
-            (disk->missing ? has_appeared(disk, probe->error, &watch->has_reported[i])
-                           : has_failed(machine, disk, probe->error))) {
-            if (disk->missing)
+        if (probe->pid && probe_poll(probe)) {
+            if (disk->missing && has_appeared(disk, probe->error, &watch->has_reported[i])) {
                 note_return(i);
-            return true;
+                return true;
+            }
+            if (!disk->missing && has_failed(machine, disk, probe->error))
+                return true;
         }
 
         if (disk->missing && !watch->due_ms[i])
             watch->due_ms[i] = schedule_probes(disk, i);
-        if (!probe->pid && (disk->missing ? loop_now_ms() >= watch->due_ms[i]
-                                          : is_suspect(machine, disk, has_failing_process)))
+        if (probe->pid)
+            continue;
+
+        bool is_due = disk->missing ? loop_now_ms() >= watch->due_ms[i]
+                                    : is_suspect(machine, disk, has_failing_process);
+        if (is_due)
             probe_start(probe, disk->path);
     }
     return false;

@@ -165,14 +165,19 @@ static enum status count_object(const struct counting *counting, const struct ld
 
     buf_adds(&work_name, INDEX_WORK);
     buf_add(&work_name, name, name_len);
-    enum status st = buf_ok(&work_name)
-                         ? ldb_get(counting->db, work_name.data, work_name.len, &work)
-                         : ST_NO_MEMORY;
+    enum status st = ST_NO_MEMORY;
+    if (buf_ok(&work_name))
+        st = ldb_get(counting->db, work_name.data, work_name.len, &work);
     if (!st || st == ST_NOT_FOUND)
         st = record_decode(&record, value, value_len, st ? NULL : buf_text(&work), work.len);
 
-    if (!st && uses_given_up(counting->machine, &record) && !record_is_acknowledged_loss(&record))
-        *count += key_from_bytes(&key, name, name_len) || !stays_readable(counting, &key, &record);
+    bool is_affected =
+        !st && uses_given_up(counting->machine, &record) && !record_is_acknowledged_loss(&record);
+    if (is_affected) {
+        bool is_valid_key = !key_from_bytes(&key, name, name_len);
+        if (!is_valid_key || !stays_readable(counting, &key, &record))
+            ++*count;
+    }
 
     record_free(&record);
     return st;
@@ -187,7 +192,8 @@ static enum status count_objects(const struct counting *counting, int64_t *count
     enum status st = ST_OK;
     for (ldb_iter_seek(iter, "/", 1); !st && ldb_iter_valid(iter); ldb_iter_next(iter))
         st = count_object(counting, iter, count);
-    st = st ? st : ldb_iter_status(iter);
+    if (!st)
+        st = ldb_iter_status(iter);
 
     ldb_iter_free(iter);
     return st;
@@ -202,7 +208,9 @@ static bool open_client(struct machine *machine)
         !stored_token_find(machine->members, path))
         return master_client_open(machine);
 
-    bool ok = token_read(&machine->token, path) && master_client_open(machine);
+    bool ok = token_read(&machine->token, path);
+    if (ok)
+        ok = master_client_open(machine);
     token_free(&machine->token);
     return ok;
 }
@@ -216,9 +224,9 @@ static int64_t count_in_index(const struct machine *machine, const struct disk *
     int64_t count = 0;
 
     (void)snprintf(path, sizeof path, "%s/index", disk->path);
-    enum status st = counting.has_failed
-                         ? ldb_open(&counting.db, path, &(struct ldb_options){0}, &error)
-                         : ST_NO_MEMORY;
+    enum status st = ST_NO_MEMORY;
+    if (counting.has_failed)
+        st = ldb_open(&counting.db, path, &(struct ldb_options){0}, &error);
     if (!st)
         st = count_objects(&counting, &count);
     if (st)
@@ -246,10 +254,9 @@ static int64_t ask_master(struct machine *machine)
     url_put_text(&path, "volume", machine->given_up->name);
     url_put_text(&path, "leaving", buf_text(&names));
 
-    SCOPED_JSON *counts =
-        buf_ok(&names) && buf_ok(&path) && master_client_open(machine)
-            ? master_client_get_from(machine, machine->master, path.data, SCAN_TIMEOUT_MS)
-            : NULL;
+    SCOPED_JSON *counts = NULL;
+    if (buf_ok(&names) && buf_ok(&path) && master_client_open(machine))
+        counts = master_client_get_from(machine, machine->master, path.data, SCAN_TIMEOUT_MS);
     struct volume_keys keys = volume_keys_read(counts);
     return keys.has_last ? (int64_t)(keys.last_unreadable + keys.last_readable) : UNKNOWN_COUNT;
 }
@@ -275,14 +282,19 @@ static int64_t count_dependent(struct machine *machine)
     if (!disk)
         disk = find_index(members->disks, members->disk_count);
 
-    int64_t count = disk && open_client(machine) ? count_in_index(machine, disk) : UNKNOWN_COUNT;
+    int64_t count = UNKNOWN_COUNT;
+    if (disk && open_client(machine))
+        count = count_in_index(machine, disk);
     master_client_close(machine);
     return count;
 }
 
 bool giving_up_check(struct machine *machine)
 {
-    int64_t count = machine->given_up_count ? count_dependent(machine) : 0;
+    if (!machine->given_up_count)
+        return true;
+
+    int64_t count = count_dependent(machine);
     if (!count)
         return true;
 

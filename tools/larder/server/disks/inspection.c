@@ -114,7 +114,8 @@ static bool add_paths(struct inspection *inspection, const struct server_options
     bool ok = true;
     for (size_t i = 0; i < list->count; i++) {
         probe_await(&probes[i]);
-        ok = ok && add_path(inspection, options, list->items[i], replace, probes[i].error);
+        if (ok)
+            ok = add_path(inspection, options, list->items[i], replace, probes[i].error);
     }
 
     free(probes);
@@ -191,9 +192,11 @@ static bool is_empty(const struct inspected *dir)
     if (!listing)
         return false;
 
-    while ((entry = readdir(listing)) &&
-           (inspection_ignores(entry->d_name) ||
-            (dir->founds_store && bucket_folders_is_one(dir->path, entry->d_name)))) {
+    while ((entry = readdir(listing))) {
+        bool is_allowed = inspection_ignores(entry->d_name) ||
+                          (dir->founds_store && bucket_folders_is_one(dir->path, entry->d_name));
+        if (!is_allowed)
+            break;
     }
     bool empty = !entry;
 
@@ -287,16 +290,22 @@ static bool examine(struct inspection *inspection, struct inspected *dir)
     SCOPED_BUF text = BUF_INIT;
     enum status st = durable_read(dir->fd, RECORD_FILE, &text);
     const char *why = st == ST_CORRUPT ? "it is corrupt" : strerror(errno);
-    struct membership *record =
-        st ? NULL : membership_parse(buf_text(&text), text.len, dir->id, &why);
+    struct membership *record = NULL;
+    if (!st)
+        record = membership_parse(buf_text(&text), text.len, dir->id, &why);
     if (st == ST_NOT_FOUND)
         return true;
 
-    if (!record)
+    if (!record) {
         output_error("cannot read %s/" RECORD_FILE ": %s. If the store has other disks, you can "
                      "start it with '--without %s'",
                      dir->path, why, dir->path);
-    return record && add_record(inspection, dir, record) && check_owner(dir);
+        return false;
+    }
+
+    if (!add_record(inspection, dir, record))
+        return false;
+    return check_owner(dir);
 }
 
 /* Refuses a new directory below a mount point whose disk is not mounted. A store that is already
@@ -331,10 +340,12 @@ static bool has_had_disk(const struct membership *record, const char *path)
 static const char *describe_missing(const struct inspected *dir)
 {
     char point[DISK_PATH_SIZE];
+    if (dir->error == ETIMEDOUT)
+        return "does not respond";
+    if (dir->error == EROFS)
+        return "is read-only";
     if (probe_is_disk_failure(dir->error))
-        return dir->error == ETIMEDOUT ? "does not respond"
-               : dir->error == EROFS   ? "is read-only"
-                                       : "gives I/O errors";
+        return "gives I/O errors";
 
     if (mounts_find_missing(dir->path, point))
         return "is not mounted";
@@ -345,11 +356,15 @@ static const char *describe_missing(const struct inspected *dir)
 
 bool inspection_check_new(const struct inspected *dir)
 {
-    if (!probe_is_disk_failure(dir->error))
-        return (dir->fd < 0 || check_empty(dir)) && check_mounted(dir);
-    output_error("cannot use %s, because it %s. Check the disk, and mount it again", dir->path,
-                 describe_missing(dir));
-    return false;
+    if (probe_is_disk_failure(dir->error)) {
+        output_error("cannot use %s, because it %s. Check the disk, and mount it again", dir->path,
+                     describe_missing(dir));
+        return false;
+    }
+
+    if (dir->fd >= 0 && !check_empty(dir))
+        return false;
+    return check_mounted(dir);
 }
 
 static bool check_usable(const struct inspection *inspection, struct inspected *dir)

@@ -31,9 +31,11 @@ static bool is_mounted_on_itself(const char *point)
     if (!listing)
         return false;
 
+    const char *name = strrchr(point, '/') + 1;
     const struct dirent *entry;
-    while ((entry = readdir(listing)) && strcmp(entry->d_name, strrchr(point, '/') + 1) != 0) {
-    }
+    do
+        entry = readdir(listing);
+    while (entry && strcmp(entry->d_name, name) != 0);
     bool same = entry && entry->d_ino == own.st_ino;
 
     (void)closedir(listing);
@@ -66,9 +68,11 @@ bool mounts_find_missing(const char *path, char point[DISK_PATH_SIZE])
     bool missing = false;
     for (const struct mntent *entry; !missing && (entry = getmntent(fstab));) {
         bool is_bind = hasmntopt(entry, "bind") || hasmntopt(entry, "rbind");
+        if (*entry->mnt_dir != '/' || files_make_absolute(entry->mnt_dir, true, point))
+            continue;
+
         /* is_mounted() overwrites `entry`. */
-        missing = *entry->mnt_dir == '/' && !files_make_absolute(entry->mnt_dir, true, point) &&
-                  contains(point, path) && !is_mounted(point, path, is_bind);
+        missing = contains(point, path) && !is_mounted(point, path, is_bind);
     }
 
     (void)endmntent(fstab);

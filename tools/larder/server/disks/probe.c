@@ -41,7 +41,9 @@ static int try_reading(int dir_fd, const char *name)
 {
     char byte;
     int fd = openat(dir_fd, name, O_RDONLY | O_CLOEXEC);
-    return fd < 0 || read(fd, &byte, 1) < 0 ? errno : 0;
+    if (fd < 0 || read(fd, &byte, 1) < 0)
+        return errno;
+    return 0;
 }
 
 static int try_writing(int dir_fd)
@@ -53,14 +55,19 @@ static int try_writing(int dir_fd)
             (void)unlinkat(dir_fd, PROBE_FILE, 0);
     }
 
-    return fd < 0 || write(fd, "", 1) < 0 || fdatasync(fd) ? errno : 0;
+    if (fd < 0 || write(fd, "", 1) < 0 || fdatasync(fd))
+        return errno;
+    return 0;
 }
 
 /* Returns 0 or an errno. A disk that is full, or has no volume yet, still works. */
 static int try_disk(const char *path)
 {
     int dir_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int error = dir_fd < 0 ? errno : try_reading(dir_fd, RECORD_FILE);
+    if (dir_fd < 0)
+        return errno;
+
+    int error = try_reading(dir_fd, RECORD_FILE);
     if (error)
         return error;
 

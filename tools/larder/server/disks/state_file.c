@@ -54,7 +54,9 @@ static int write_marker(const char *path)
     if (dir_fd < 0)
         return errno;
 
-    int error = durable_write(dir_fd, tree_name(path), text, strlen(text)) ? errno : 0;
+    int error = 0;
+    if (durable_write(dir_fd, tree_name(path), text, strlen(text)))
+        error = errno;
     (void)close(dir_fd);
     return error;
 }
@@ -62,7 +64,10 @@ static int write_marker(const char *path)
 void state_file_create(const struct machine *machine)
 {
     const char *path = machine->options->state_file;
-    int error = path && *path && access(path, F_OK) ? write_marker(path) : 0;
+    if (!path || !*path || access(path, F_OK) == 0)
+        return;
+
+    int error = write_marker(path);
     if (error)
         output_error("--state-file: cannot create %s: %s. Until that is corrected, a start without "
                      "any of the disks creates a new store",

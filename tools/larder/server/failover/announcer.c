@@ -75,8 +75,12 @@ static void deliver(struct announcer *announcer, const char *url)
                                         .done = delivered,
                                         .arg = delivery,
                                         .timeout_ms = TIMEOUT_MS};
-    if (!buf_ok(&delivery->url) || !buf_ok(&delivery->text) ||
-        !http_call_start(announcer->client, &spec))
+    if (!buf_ok(&delivery->url) || !buf_ok(&delivery->text)) {
+        end_delivery(announcer, delivery);
+        return;
+    }
+
+    if (!http_call_start(announcer->client, &spec))
         end_delivery(announcer, delivery);
 }
 
@@ -123,17 +127,19 @@ static struct announcer *create(void)
         return NULL;
 
     (void)pthread_mutex_init(&announcer->lock, NULL);
-    if ((announcer->loop = loop_new())) {
+    announcer->loop = loop_new();
+    if (announcer->loop) {
         announcer->timer = loop_timer_new(announcer->loop, announce, announcer);
         announcer->client = http_client_new(announcer->loop, IDLE_CONNECTIONS);
     }
 
-    if (announcer->timer && announcer->client) {
-        loop_timer_set(announcer->timer, 0);
-        return announcer;
+    if (!announcer->timer || !announcer->client) {
+        release(announcer);
+        return NULL;
     }
-    release(announcer);
-    return NULL;
+
+    loop_timer_set(announcer->timer, 0);
+    return announcer;
 }
 
 static void add_url(struct buf *urls, const char *address)
@@ -171,7 +177,9 @@ void announcer_update(struct announcer **announcer, const struct membership *mem
         add_url(&urls, roster->former[i]);
 
     bool is_new = !*announcer;
-    if (is_new && (!urls.len || !(*announcer = create()))) {
+    if (is_new && urls.len)
+        *announcer = create();
+    if (!*announcer) {
         buf_free(&urls);
         return;
     }

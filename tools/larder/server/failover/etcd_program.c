@@ -45,7 +45,8 @@ void etcd_program_clear_environment(void)
             (void)unsetenv(name);
 
         /* If unsetenv() has removed the variable, the next one has moved into its place. */
-        i += environ[i] == variable;
+        if (environ[i] == variable)
+            i++;
     }
 }
 
@@ -72,7 +73,8 @@ static void read_version(struct etcd_program *etcd)
     child_add(&child, "--version");
 
     /* On some architectures, a warning comes first. */
-    const char *line = strstr(child_read_output(&child, VERSION_TIMEOUT_MS), prefix);
+    const char *output = child_read_output(&child, VERSION_TIMEOUT_MS);
+    const char *line = strstr(output, prefix);
     const char *version = line ? line + strlen(prefix) : "";
     (void)snprintf(etcd->version, sizeof etcd->version, "%.*s", (int)strspn(version, "0123456789."),
                    version);
@@ -141,16 +143,21 @@ bool etcd_program_certify(struct machine *machine)
 
     (void)snprintf(hosts, sizeof hosts, "%s,127.0.0.1,::1", machine->members->host);
     bool ok = secret_derive("etcd CA", seed) && certificates_for_etcd(seed, hosts, &ca, &own);
-    if (!ok)
+    if (!ok) {
         output_error("OpenSSL could not create a certificate for etcd");
-    else if (!are_certificates_good(machine, &ca))
-        ok = files_write(home, CA_FILE, &ca, FILE_PUBLIC) &&
-             files_write(home, CERT_FILE, &own, FILE_PRIVATE);
-    if (ok) {
-        (void)snprintf(paths->etcd_ca, FILE_PATH_SIZE, "%s/" CA_FILE, home->path);
-        (void)snprintf(paths->etcd_cert, FILE_PATH_SIZE, "%s/" CERT_FILE, home->path);
+        return false;
     }
-    return ok;
+
+    if (!are_certificates_good(machine, &ca)) {
+        if (!files_write(home, CA_FILE, &ca, FILE_PUBLIC))
+            return false;
+        if (!files_write(home, CERT_FILE, &own, FILE_PRIVATE))
+            return false;
+    }
+
+    (void)snprintf(paths->etcd_ca, FILE_PATH_SIZE, "%s/" CA_FILE, home->path);
+    (void)snprintf(paths->etcd_cert, FILE_PATH_SIZE, "%s/" CERT_FILE, home->path);
+    return true;
 }
 
 /* --- The command line --- */

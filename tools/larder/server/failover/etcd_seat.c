@@ -39,8 +39,9 @@ static struct json *call(struct machine *machine, const struct roster_machine *h
                                         .body_length = (int64_t)strlen(body),
                                         .timeout_ms = timeout_ms};
 
-    bool ok = buf_ok(&url) && !http_fetch(machine->fetcher, &spec) &&
-              http_fetch_status(machine->fetcher) == 200;
+    bool ok = buf_ok(&url);
+    if (ok)
+        ok = !http_fetch(machine->fetcher, &spec) && http_fetch_status(machine->fetcher) == 200;
     const char *text = http_fetch_body(machine->fetcher, &len);
     return ok ? json_parse(text, len, NULL) : NULL;
 }
@@ -157,12 +158,16 @@ static bool remove_third_member(struct machine *machine, const struct roster_mac
         else
             third = json_item(list, i);
 
+    if (known != 2 || json_count(list) > ROSTER_SEATS)
+        return false;
+    if (!third)
+        return true;
+
     json_begin(&body);
     json_put_text(&body, "ID", string_member(third, "ID"));
     json_close_object(&body);
-    return known == 2 && json_count(list) <= ROSTER_SEATS &&
-           (!third || succeeds(call(machine, others[0], "cluster/member/remove", buf_text(&body),
-                                    CHANGE_TIMEOUT_MS)));
+    return succeeds(
+        call(machine, others[0], "cluster/member/remove", buf_text(&body), CHANGE_TIMEOUT_MS));
 }
 
 static bool add_member(struct machine *machine, const struct roster_machine *via,
@@ -177,8 +182,9 @@ static bool add_member(struct machine *machine, const struct roster_machine *via
     json_close_array(&body);
     json_close_object(&body);
 
-    return buf_ok(&url) &&
-           succeeds(call(machine, via, "cluster/member/add", buf_text(&body), CHANGE_TIMEOUT_MS));
+    if (!buf_ok(&url))
+        return false;
+    return succeeds(call(machine, via, "cluster/member/add", buf_text(&body), CHANGE_TIMEOUT_MS));
 }
 
 /* A member that loses its data while the cluster forms may already have voted, so it joins like
@@ -192,10 +198,14 @@ bool etcd_seat_acquire(struct machine *machine)
     if (!self || strcmp(self->address, machine->own) != 0 || !find_others(members, others))
         return false;
 
-    if (!is_founding &&
-        !(etcd_seat_can_be_replaced(machine) && remove_third_member(machine, others) &&
-          add_member(machine, others[0], self)))
-        return false;
+    if (!is_founding) {
+        if (!etcd_seat_can_be_replaced(machine))
+            return false;
+        if (!remove_third_member(machine, others))
+            return false;
+        if (!add_member(machine, others[0], self))
+            return false;
+    }
 
     SCOPED_BUF peers = BUF_INIT;
     add_peer(&peers, self);

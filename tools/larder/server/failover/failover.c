@@ -70,9 +70,11 @@ static void check_others(const struct membership *members, struct roster *next,
         if (strcmp(other->id, self->id) == 0)
             continue;
 
-        if ((!roster_find(next, self->id) && !is_sole && is_predecessor(members, other)) ||
-            (!self->no_master[0] && roster_can_succeed(next, self, other) &&
-             planner_is_gone(members, other)))
+        bool had_these_volumes =
+            !roster_find(next, self->id) && !is_sole && is_predecessor(members, other);
+        bool has_left_this_address = !self->no_master[0] && roster_can_succeed(next, self, other) &&
+                                     planner_is_gone(members, other);
+        if (had_these_volumes || has_left_this_address)
             succeed(next, other, self->id);
         else if (address_same(other->address, self->address) && !other->no_master[0] &&
                  strcmp(self->id, next->founder) != 0)
@@ -130,27 +132,33 @@ static bool change_roster(struct failover *failover, bool is_accepted)
     /* The last machine of a cluster still has to end it. */
     bool has_plans = roster->count > 1 || roster->mode != ROSTER_SINGLE;
     SCOPED_STATUS fetched = {0};
-    bool has_status = is_accepted && has_plans &&
-                      store_status_take(&fetched, master_client_get(machine, ROUTE_STATUS));
-    const struct store_status *status = has_status ? &fetched : NULL;
+    const struct store_status *status = NULL;
+    if (is_accepted && has_plans &&
+        store_status_take(&fetched, master_client_get(machine, ROUTE_STATUS)))
+        status = &fetched;
     failover->is_leader = planner_is_leader(machine, status);
     failover->is_follower = !failover->is_leader && status && status->ready;
 
     struct roster *next = roster_copy(roster);
     bool ok = next && registration_propose(machine, master->wanted || master->child.pid, next) &&
               shared_options_propose(machine, is_accepted, next);
-    if (ok)
-        planner_decide(&failover->planner, machine, status, next);
-    else
+    if (!ok) {
         roster_free(next);
-    bool turns_off = ok && next->failover == FAILOVER_OFF && roster->failover != FAILOVER_OFF;
-    if (ok && (ok = roster_client_change(machine, next)))
-        shared_options_note_published(machine, is_accepted);
-    if (ok && turns_off)
+        return false;
+    }
+    planner_decide(&failover->planner, machine, status, next);
+
+    /* The change frees `next`, and may free `roster`. */
+    bool turns_off = next->failover == FAILOVER_OFF && roster->failover != FAILOVER_OFF;
+    if (!roster_client_change(machine, next))
+        return false;
+
+    shared_options_note_published(machine, is_accepted);
+    if (turns_off)
         output_error("failover is turned off, because this machine was given --no-failover");
-    if (ok && planner_may_go_alone(machine, status))
+    if (planner_may_go_alone(machine, status))
         services_go_alone(failover->services);
-    return ok;
+    return true;
 }
 
 static void announce(const struct membership *members, enum roster_mode before)
@@ -202,9 +210,9 @@ bool failover_check(struct failover *failover, const struct observation *seen)
 
     failover->is_leader = role_of(members) == ROLE_SOLE;
     failover->is_follower = false;
-    bool is_published =
-        is_current && seen->has_volumes &&
-        change_roster(failover, asks_own_master && role_of(members) != ROLE_VOLUMES);
+    bool is_published = false;
+    if (is_current && seen->has_volumes)
+        is_published = change_roster(failover, asks_own_master && role_of(members) != ROLE_VOLUMES);
     failover->is_settled = !members->roster || (is_published && !planner_expects_cluster(members));
 
     follow_roster(failover);

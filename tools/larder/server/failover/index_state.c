@@ -44,7 +44,9 @@ enum index_state index_state_of(const struct membership *members)
         return INDEX_STATE_TAKING_OVER;
     if (members->needs_rebuild)
         return INDEX_STATE_LOST;
-    if (members->roster ? !members->index_log || !index_state_is_in_log(members) : members->joined)
+    bool is_detached =
+        members->roster ? !members->index_log || !index_state_is_in_log(members) : members->joined;
+    if (is_detached)
         return INDEX_STATE_DETACHED;
     return members->index_is_copy ? INDEX_STATE_COPY : INDEX_STATE_OWN;
 }
@@ -131,8 +133,12 @@ static void reconsider_takeover(struct membership *members)
     struct roster *roster = members->roster;
     struct roster_machine *founder = roster_find(roster, roster->founder);
     char host[NETWORK_HOST_SIZE];
-    if (roster_is_clustered(roster) ||
-        network_check_port(host, addresses_split(founder->address, host)) != 0) {
+    bool can_take_over = false;
+    if (!roster_is_clustered(roster)) {
+        unsigned port = addresses_split(founder->address, host);
+        can_take_over = network_check_port(host, port) == 0;
+    }
+    if (!can_take_over) {
         members->takes_over = false;
         members->joined = true;
         return;
@@ -169,8 +175,10 @@ void index_state_follow_roster(struct machine *machine, struct roster *roster)
     struct membership *members = machine->members;
     enum index_state from = index_state_of(members);
 
-    if (role_of(members) == ROLE_SOLE && !members->needs_rebuild && !roster_is_clustered(roster) &&
-        strcmp(roster->founder, members->machine) == 0) {
+    bool keeps_index = role_of(members) == ROLE_SOLE && !members->needs_rebuild &&
+                       !roster_is_clustered(roster) &&
+                       strcmp(roster->founder, members->machine) == 0;
+    if (keeps_index) {
         members->index_log = roster->log;
         members->index_is_copy = false;
     }

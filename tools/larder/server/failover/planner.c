@@ -23,9 +23,14 @@ enum {
 static bool has_lasted(uint64_t *since_ms, bool condition, uint64_t ms)
 {
     uint64_t now_ms = loop_now_ms();
-    if (!condition || !*since_ms)
-        *since_ms = condition ? now_ms : 0;
-    return condition && now_ms - *since_ms >= ms;
+    if (!condition) {
+        *since_ms = 0;
+        return false;
+    }
+
+    if (!*since_ms)
+        *since_ms = now_ms;
+    return now_ms - *since_ms >= ms;
 }
 
 /* --- Transitions --- */
@@ -187,7 +192,9 @@ static uint64_t down_after_ms(const struct roster *roster)
 {
     const char *text = roster->options[SHARED_DOWN_AFTER];
     unsigned long long ms;
-    return text && !quantity_parse(QUANTITY_DURATION, text, strlen(text), &ms) ? ms : DOWN_AFTER_MS;
+    if (!text || quantity_parse(QUANTITY_DURATION, text, strlen(text), &ms))
+        return DOWN_AFTER_MS;
+    return ms;
 }
 
 /* Gives the seat of a machine that is down or gone to a spare one. The other two seats must be
@@ -209,8 +216,12 @@ static void move_seat(struct planner *planner, const struct membership *members,
             vacant = i;
     }
 
-    if (!spare || vacant == ROSTER_SEATS || healthy - is_healthy[vacant] < ROSTER_SEATS - 1)
+    if (!spare || vacant == ROSTER_SEATS)
         return;
+    size_t healthy_others = healthy - is_healthy[vacant];
+    if (healthy_others < ROSTER_SEATS - 1)
+        return;
+
     give_seat(next, vacant, spare);
     planner->seat_down_ms[vacant] = 0;
 }
@@ -289,17 +300,20 @@ void planner_decide(struct planner *planner, struct machine *machine,
     if (next->mode != ROSTER_FORMING)
         planner->forming_ms = 0;
 
-    if (next->mode == ROSTER_SINGLE)
+    if (next->mode == ROSTER_SINGLE) {
         begin_forming(planner, members, status, next);
-    else if (next->mode == ROSTER_FORMING)
+    } else if (next->mode == ROSTER_FORMING) {
         continue_forming(planner, machine, next);
-    /* Every machine must confirm a dissolution, so the cluster stays while one is down. */
-    else if (next->mode == ROSTER_CLUSTER && !is_any(members, next, DOWN) &&
-             (next->failover == FAILOVER_OFF ||
-              (has_left && count_candidates(members, next) < ROSTER_SEATS)))
-        begin_dissolving(members, status, next);
-    else if (next->mode == ROSTER_CLUSTER)
-        move_seat(planner, members, status, has_left, next);
+    } else if (next->mode == ROSTER_CLUSTER) {
+        bool should_dissolve = next->failover == FAILOVER_OFF ||
+                               (has_left && count_candidates(members, next) < ROSTER_SEATS);
+
+        /* Every machine must confirm a dissolution, so the cluster stays while one is down. */
+        if (should_dissolve && !is_any(members, next, DOWN))
+            begin_dissolving(members, status, next);
+        else
+            move_seat(planner, members, status, has_left, next);
+    }
 
     if (has_left)
         remove_gone(members, next);

@@ -65,8 +65,10 @@ static void replace_volume(struct returning *returning, struct disk *disk, bool 
     returning->is_replaced[position - PROCESS_VOLUMES] = true;
     (void)snprintf(name, sizeof name, "volume.old-%" PRIu64, loop_wall_ms() / 1000);
 
-    if (processes_stop_one(services->processes, position) &&
-        !renameat(disk->fd, "volume", disk->fd, name)) {
+    bool is_renamed = processes_stop_one(services->processes, position);
+    if (is_renamed)
+        is_renamed = renameat(disk->fd, "volume", disk->fd, name) == 0;
+    if (is_renamed) {
         disk->replaces = true;
         (void)mkdirat(disk->fd, "volume", 0750);
         (void)fsync(disk->fd);
@@ -143,9 +145,12 @@ static struct roster *read_announced(const struct membership *members)
         struct roster *roster = roster_parse(text.data, text.len);
         bool counts = roster_is_newer(roster, newest ? newest : members->roster) &&
                       strcmp(roster->store, members->store) == 0;
-        roster_free(counts ? newest : roster);
-        if (counts)
+        if (counts) {
+            roster_free(newest);
             newest = roster;
+        } else {
+            roster_free(roster);
+        }
     }
     return newest;
 }
@@ -163,7 +168,9 @@ static bool check_sole_index(struct services *services, const struct roster *ann
         roster_free(stored);
         if (is_current)
             return true;
-        if (!responded || !kill_master(services))
+        if (!responded)
+            return false;
+        if (!kill_master(services))
             return false;
     }
 
@@ -175,8 +182,9 @@ void returning_listen(struct returning *returning)
     struct machine *machine = returning->services->machine;
     const struct membership *members = machine->members;
     uint64_t stamp = stamp_files(members);
-    struct roster *roster =
-        stamp != returning->files_stamp || returning->is_deferred ? read_announced(members) : NULL;
+    struct roster *roster = NULL;
+    if (stamp != returning->files_stamp || returning->is_deferred)
+        roster = read_announced(members);
     returning->files_stamp = stamp;
 
     bool makes_sole = roster && !roster_is_clustered(roster) && !members->needs_rebuild &&
@@ -201,7 +209,9 @@ static struct json *ask_leader(struct machine *machine, const char *path, unsign
         return NULL;
 
     const char *leader = status.has_cluster ? status.cluster.leader : machine->master;
-    return *leader ? master_client_get_from(machine, leader, path, timeout_ms) : NULL;
+    if (!*leader)
+        return NULL;
+    return master_client_get_from(machine, leader, path, timeout_ms);
 }
 
 /* Returns the master's judgment of the disk's volume. A volume that the store has given up, or
@@ -266,10 +276,11 @@ static bool is_superseded(const struct machine *machine, const struct disk *disk
     SCOPED_BUF id = BUF_INIT;
     bool has_successor = false, is_member = false;
 
-    bool has_id =
-        directories_uses(disk) && !disk->replaces && files_read(disk, VOLUME_EVIDENCE, &id);
+    if (!directories_uses(disk) || disk->replaces || !files_read(disk, VOLUME_EVIDENCE, &id))
+        return false;
+
     addresses_of_disk(machine, disk, address);
-    for (size_t i = 0; has_id && i < list->count; i++) {
+    for (size_t i = 0; i < list->count; i++) {
         const struct listed_volume *entry = &list->items[i];
         is_member |= strncmp(entry->id, buf_text(&id), IDENTITY_SIZE) == 0;
         has_successor |= *entry->id && address_same(entry->name, disk->name) &&
@@ -282,8 +293,10 @@ static bool is_superseded(const struct machine *machine, const struct disk *disk
 static int64_t count_unreadable(struct machine *machine)
 {
     SCOPED_STATUS status = {0};
-    bool is_known = store_status_take(&status, ask_leader(machine, ROUTE_STATUS, MASTER_GET_MS)) &&
-                    status.census.whole && status.census.copy_count;
+    if (!store_status_take(&status, ask_leader(machine, ROUTE_STATUS, MASTER_GET_MS)))
+        return -1;
+
+    bool is_known = status.census.whole && status.census.copy_count;
     return is_known ? (int64_t)status_copies(&status.census, 0) : -1;
 }
 
@@ -325,12 +338,18 @@ static void settle_superseded(struct returning *returning, struct disk *disk)
 {
     struct machine *machine = returning->services->machine;
     bool refills = machine->options->peers.count;
-    int64_t unreadable = refills ? count_unreadable(machine) : 0;
-    if (refills && !unreadable)
-        unreadable = count_dependent(returning, disk);
-    if (refills && !unreadable) {
-        replace_volume(returning, disk, true);
-    } else if (unreadable >= 0 && !returning->has_advised) {
+    int64_t unreadable = 0;
+    if (refills) {
+        unreadable = count_unreadable(machine);
+        if (!unreadable)
+            unreadable = count_dependent(returning, disk);
+        if (!unreadable) {
+            replace_volume(returning, disk, true);
+            return;
+        }
+    }
+
+    if (unreadable >= 0 && !returning->has_advised) {
         returning->has_advised = true;
         output_error(
             "%s/volume is not used, because the store has replaced it.%s Put back the disk "
@@ -347,8 +366,9 @@ void returning_check_superseded(struct returning *returning, bool has_foreign)
 {
     struct machine *machine = returning->services->machine;
     SCOPED_VOLUME_LIST list = {0};
-    bool has_list =
-        has_foreign && volume_list_read(&list, ask_leader(machine, ROUTE_VOLUMES, MASTER_GET_MS));
+    bool has_list = false;
+    if (has_foreign)
+        has_list = volume_list_read(&list, ask_leader(machine, ROUTE_VOLUMES, MASTER_GET_MS));
 
     uint64_t since_ms = returning->superseded_ms ? returning->superseded_ms : loop_now_ms();
     returning->superseded_ms = 0;
@@ -392,8 +412,8 @@ static bool describe_index(const struct disk *home, struct buf *path)
     (void)snprintf(directory, sizeof directory, "%s/index", home->path);
     buf_adds(path, ROUTE_EPOCH);
 
-    bool described = !ldb_open(&db, directory, &(struct ldb_options){0}, &error) &&
-                     add_parameter(path, "id", db, INDEX_EPOCH) &&
+    enum status st = ldb_open(&db, directory, &(struct ldb_options){0}, &error);
+    bool described = !st && add_parameter(path, "id", db, INDEX_EPOCH) &&
                      add_parameter(path, "sequence", db, INDEX_SEQUENCE);
 
     ldb_close(db);
@@ -427,8 +447,12 @@ void returning_check_divergence(struct machine *machine)
                        roster_find(members->roster, members->machine) &&
                        !role_missing_home(members);
 
-    if (follows_log && files_exist(home, INDEX_EVIDENCE) && describe_index(home, &path) &&
-        leader_lacks(machine, buf_text(&path))) {
+    if (!follows_log || !files_exist(home, INDEX_EVIDENCE))
+        return;
+    if (!describe_index(home, &path))
+        return;
+
+    if (leader_lacks(machine, buf_text(&path))) {
         output_error("this machine has changes that the store lacks, because the other machines "
                      "went on from older data. The store keeps its own history, so this machine "
                      "fetches the index, and keeps its old one as %s/index.old. Repeat any "

@@ -65,9 +65,9 @@ static void report_other_secret(struct machine *machine, const char *address)
 {
     int status = http_fetch_status(machine->fetcher);
     enum http_fault fault = http_fetch_fault(machine->fetcher);
-    if (machine->is_new || machine->has_met_other_secret ||
-        (status != 401 && status != 403 && fault != HTTP_FAULT_SIGNATURE &&
-         fault != HTTP_FAULT_OTHER_STORE))
+    bool is_rejected = status == 401 || status == 403 || fault == HTTP_FAULT_SIGNATURE ||
+                       fault == HTTP_FAULT_OTHER_STORE;
+    if (machine->is_new || machine->has_met_other_secret || !is_rejected)
         return;
 
     machine->has_met_other_secret = true;
@@ -135,8 +135,8 @@ static void ask_next(struct machine *machine, bool is_in_trouble)
 {
     const struct membership *members = machine->members;
     uint64_t now_ms = loop_now_ms();
-    if (!members->roster ||
-        now_ms - machine->asked_ms < (is_in_trouble ? ASK_IN_TROUBLE_MS : ASK_EVERY_MS))
+    uint64_t pause_ms = is_in_trouble ? ASK_IN_TROUBLE_MS : ASK_EVERY_MS;
+    if (!members->roster || now_ms - machine->asked_ms < pause_ms)
         return;
 
     machine->asked_ms = now_ms;
@@ -157,8 +157,10 @@ static bool store(struct machine *machine, const struct roster *old, const struc
     (void)snprintf(path, sizeof path, ROUTE_MACHINES "?log=%" PRIu64 "&revision=%" PRIu64,
                    old ? old->log : 0, old ? old->revision : 0);
     roster_format(next, NULL, &text);
-    return buf_ok(&text) &&
-           master_client_send(machine, machine->master, "PUT", path, text.data, TIMEOUT_MS) == 204;
+    if (!buf_ok(&text))
+        return false;
+
+    return master_client_send(machine, machine->master, "PUT", path, text.data, TIMEOUT_MS) == 204;
 }
 
 bool roster_client_refresh(struct machine *machine)
@@ -173,9 +175,13 @@ bool roster_client_refresh(struct machine *machine)
     bool is_ours = stored && strcmp(stored->store, members->store) == 0;
     bool is_current = is_ours && !roster_is_newer(members->roster, stored);
 
-    if (!is_current && role_of(members) == ROLE_SOLE && responded &&
-        (members->roster || roster_client_make_sole(machine, false)))
-        is_current = store(machine, stored, members->roster);
+    if (!is_current && role_of(members) == ROLE_SOLE && responded) {
+        bool has_roster = members->roster != NULL;
+        if (!has_roster)
+            has_roster = roster_client_make_sole(machine, false);
+        if (has_roster)
+            is_current = store(machine, stored, members->roster);
+    }
     roster_free(stored);
 
     ask_next(machine, !is_current);
@@ -193,14 +199,19 @@ static bool is_equal(const struct roster *a, const struct roster *b)
 
 bool roster_client_change(struct machine *machine, struct roster *next)
 {
-    bool is_needed = !is_equal(next, machine->members->roster);
-    next->revision++;
-    bool is_stored = is_needed && store(machine, machine->members->roster, next);
-    if (is_stored)
-        roster_client_adopt(machine, next);
-    else
+    if (is_equal(next, machine->members->roster)) {
         roster_free(next);
-    return is_stored || !is_needed;
+        return true;
+    }
+
+    next->revision++;
+    if (!store(machine, machine->members->roster, next)) {
+        roster_free(next);
+        return false;
+    }
+
+    roster_client_adopt(machine, next);
+    return true;
 }
 
 static struct roster *create(const struct membership *members)
@@ -231,7 +242,10 @@ bool roster_client_make_sole(struct machine *machine, bool by_operator)
     memcpy(self.address, machine->own, sizeof self.address);
 
     struct roster *roster = members->roster ? members->roster : create(members);
-    if (!roster || (!roster_find(roster, self.id) && !roster_put(roster, &self))) {
+    bool ok = roster != NULL;
+    if (ok && !roster_find(roster, self.id))
+        ok = roster_put(roster, &self);
+    if (!ok) {
         output_error("out of memory");
         if (!members->roster)
             roster_free(roster);

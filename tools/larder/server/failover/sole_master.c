@@ -104,8 +104,11 @@ bool sole_master_check_index(const struct machine *machine, const struct roster 
     struct roster *stored = st ? NULL : roster_parse(text.data, text.len);
     bool is_outdated = (!st || st == ST_NOT_FOUND) && roster_is_newer(announced, stored);
 
-    if (is_outdated)
-        st = has_entry(db, INDEX_RESTORED) ? ST_OK : mark_restored(db, INDEX_OUTDATED, &error);
+    if (is_outdated) {
+        st = ST_OK;
+        if (!has_entry(db, INDEX_RESTORED))
+            st = mark_restored(db, INDEX_OUTDATED, &error);
+    }
     ldb_close(db);
 
     if (st)
@@ -188,11 +191,16 @@ bool sole_master_begin(struct machine *machine)
 
     directories_keep_index_here(machine);
     enum index_kind kind = prepare_index(machine);
-    if (kind == INDEX_UNUSABLE && members->roster && !check_member_list(members))
+    if (kind == INDEX_FAILED)
         return false;
-    if (kind == INDEX_FAILED ||
-        (kind == INDEX_UNUSABLE && !files_set_aside(directories_home(machine), "index")) ||
-        !roster_client_make_sole(machine, true))
+    if (kind == INDEX_UNUSABLE) {
+        if (members->roster && !check_member_list(members))
+            return false;
+        if (!files_set_aside(directories_home(machine), "index"))
+            return false;
+    }
+
+    if (!roster_client_make_sole(machine, true))
         return false;
 
     members->roster->remembers_options = true;

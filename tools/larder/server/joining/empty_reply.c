@@ -39,12 +39,13 @@ struct empty_reply *empty_reply_start(const char *listen, unsigned port, bool tl
 {
     SCOPED_BUF why = BUF_INIT;
     struct empty_reply *reply = calloc(1, sizeof *reply);
-    if (reply && (reply->loop = loop_new())) {
+    if (reply)
+        reply->loop = loop_new();
+    if (reply && reply->loop) {
         reply->value = value;
         reply->connections = connections_new(reply->loop, tls, respond, reply);
-        reply->is_running = reply->connections &&
-                            connections_listen(reply->connections, listen, &port, &why) &&
-                            thread_start(&reply->thread, run, reply->loop);
+        if (reply->connections && connections_listen(reply->connections, listen, &port, &why))
+            reply->is_running = thread_start(&reply->thread, run, reply->loop);
     }
 
     if (reply && reply->is_running)
