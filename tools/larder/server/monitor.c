@@ -62,6 +62,7 @@ static bool post_replacement(struct machine *machine, const char *volume)
     static char reported[512];
     if (master_client_post(machine, ROUTE_ADD_VOLUME "?replace", volume))
         return true;
+
     const char *why = master_client_why(machine);
     if (strncmp(why, reported, sizeof reported - 1) != 0)
         output_error("could not replace the volume %s: %s; trying again", volume, why);
@@ -91,6 +92,7 @@ static bool accept_replacements(struct machine *machine)
         char address[VOLUME_NAME_MAX + 1];
         if (!disk->replaces || !directories_uses(disk))
             continue;
+
         none = false;
         addresses_of_disk(machine, disk, address);
         if (network_accepts(machine->members->host, addresses_port(machine, disk)) &&
@@ -139,6 +141,7 @@ static bool learn_names(struct machine *machine, const struct volume_list *list)
         struct disk *disk = &machine->members->disks[i];
         if (!directories_uses(disk))
             continue;
+
         const struct listed_volume *entry =
             disk->name[0] ? volume_list_by_name(list, disk->name) : entry_of_disk(disk, list);
         if (entry)
@@ -159,6 +162,7 @@ static bool is_in_member_list(const struct membership *members, const char *name
         const struct disk *disk = &members->disks[i];
         if (!directories_uses(disk) || !files_read(disk, MEMBER_LIST_FILE, &text))
             continue;
+
         SCOPED_JSON *list = json_parse(buf_text(&text), text.len, NULL);
         int64_t version = json_int(json_member(list, "version"), 0);
         if (version > newest) {
@@ -211,10 +215,12 @@ static bool learn_volumes(struct membership *members, const struct volume_list *
         member_volumes_free(&now);
         return false;
     }
+
     for (size_t i = 0; i < now.count; i++) {
         const struct member_volume *old = member_volumes_find(&members->volumes, now.items[i].name);
         has_grown = has_grown || (!now.items[i].removed && (!old || old->removed));
     }
+
     member_volumes_free(&members->volumes);
     members->volumes = now;
     return has_grown;
@@ -239,8 +245,10 @@ static struct observation observe(struct machine *machine, const struct volume_l
     bool was_complete = true; /* All disks of this machine were in the store before this check. */
     for (size_t i = 0; i < members->disk_count; i++)
         was_complete = was_complete && members->disks[i].name[0];
+
     seen.disks_up = learn_names(machine, list);
     seen.has_grown = learn_volumes(members, list) && (was_complete || !machine->is_new);
+
     for (size_t i = 0; i < list->count; i++) {
         enum volume_state state = list->items[i].now.state;
         seen.usable += state == VOLUME_UP;
@@ -248,6 +256,7 @@ static struct observation observe(struct machine *machine, const struct volume_l
         seen.pending += volume_pending(state);
     }
     seen.all_up = seen.usable == list->count;
+
     members->needs_rebalance |= seen.has_grown && role_of(members) != ROLE_VOLUMES;
     if (role_of(members) == ROLE_SOLE)
         grow_replicas(machine, seen.usable);
@@ -270,6 +279,7 @@ struct observation monitor_check(struct machine *machine)
     if (responded && accept_replacements(machine) && !find_lost(machine, &list, seen.lost) &&
         list.count)
         seen = observe(machine, &list);
+
     directories_save(machine);
     return seen;
 }

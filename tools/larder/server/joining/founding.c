@@ -78,6 +78,7 @@ bool founding_derive_secrets(struct machine *machine)
     char why[SECRET_WHY];
     token_free(token);
     token->tls = uses_tls(machine);
+
     if (!secret_setup(path, why))
         output_error("%s", why);
     else if (durable_read(AT_FDCWD, path, &token->secret))
@@ -98,6 +99,7 @@ bool founding_make_token(struct machine *machine, struct roster *roster)
         roster_free(roster);
         return false;
     }
+
     const struct roster_machine *founder = roster_find(roster, roster->founder);
     memcpy(token->store, roster->store, sizeof token->store);
     memcpy(token->master, (founder ? founder : roster->machines)->address, sizeof token->master);
@@ -116,11 +118,13 @@ void founding_warn(const struct machine *machine)
     const struct roster *roster = machine->members->roster;
     size_t listed = machine->options->peers.count;
     SCOPED_BUF ca = BUF_INIT, key = BUF_INIT;
+
     if (listed && roster && roster->count > listed)
         output_error(
             "warning: the store has %zu machines, but --machines lists %zu. List them all, "
             "or a second store may be created if the listed ones lose their disks",
             roster->count, listed);
+
     if (listed && machine->token.ca_key.len && certificates_derive_ca(&ca, &key) &&
         !certificates_signed_by(&machine->token.ca, &ca))
         output_error("warning: the store was not created with --machines and this cluster secret, "
@@ -143,6 +147,7 @@ static bool check_options(struct machine *machine)
     bool needs_etcd = options->peers.count > 1;
     if (needs_etcd)
         etcd_program_examine(machine);
+
     if (needs_etcd && options->peers.count < ROSTER_SEATS)
         output_error(
             "on an empty machine, --machines needs at least three machines, because two cannot "
@@ -166,8 +171,9 @@ static bool check_options(struct machine *machine)
     return false;
 }
 
-/* A proof names its machine, so that one cannot respond for another whose name still leads to it.
- */
+/* Computes the value of HEADER_NO_STORE that `peer` sends, from the cluster secret and the list of
+ * machines. The proof includes the peer's own address, so that a machine cannot respond for another
+ * whose name still leads to it. */
 static bool make_proof(const struct peers *peers, const struct peer *peer, char proof[PROOF_SIZE])
 {
     SCOPED_BUF text = BUF_INIT;
@@ -175,6 +181,7 @@ static bool make_proof(const struct peers *peers, const struct peer *peer, char 
     buf_adds(&text, peer->address);
     for (size_t i = 0; i < peers->count; i++)
         buf_addf(&text, " %s", peers->list[i].address);
+
     bool ok = buf_ok(&text) && secret_derive("no store", key) &&
               crypto_hmac(CRYPTO_SHA256, key, sizeof key, text.data, text.len, digest);
     if (ok)
@@ -199,6 +206,7 @@ static bool load_certificate(const struct search *search)
     const struct machine *machine = search->machine;
     if (!derives_ca(machine))
         return !uses_tls(machine) || load_given_certificate(machine->members);
+
     SCOPED_BUF pem = BUF_INIT;
     if (certificates_issue(&machine->token.ca, &machine->token.ca_key, search->self->host, &pem))
         return master_client_load_certificate(&pem);
@@ -219,19 +227,22 @@ static const char *advise(const struct machine *machine)
     return status ? "See the log there" : "Start 'larder server' there, or check the network";
 }
 
+/* Says why the machine is waiting for the peer, once the same obstacle has lasted for QUIET_MS. */
 static void report(struct search *search, const struct peer *peer, const char *why,
                    const char *advice)
 {
     struct obstacle *obstacle = &search->obstacles[peer - search->peers->list];
     if (!obstacle->advice || strcmp(obstacle->advice, advice) != 0)
         *obstacle = (struct obstacle){.advice = advice, .since_ms = loop_now_ms()};
+
     if (obstacle->is_reported || loop_now_ms() - obstacle->since_ms < QUIET_MS)
         return;
     obstacle->is_reported = true;
     output_error("waiting for %s: %s. %s", peer->address, why, advice);
 }
 
-/* Call it after a request to the peer. Its first volume probably has the same port as here. */
+/* Returns whether the peer seems to run volume servers, but no master. Call it after a request to
+ * the peer. Its first volume probably has the same port as here. */
 static bool runs_only_volumes(const struct machine *machine, const struct peer *peer)
 {
     return http_fetch_fault(machine->fetcher) == HTTP_FAULT_PORT_CLOSED &&
@@ -245,12 +256,14 @@ static bool is_empty(struct search *search, const struct peer *peer, struct rost
     struct machine *machine = search->machine;
     char expected[PROOF_SIZE];
     bool responded;
+
     *roster = roster_client_fetch(machine, peer->address, &responded);
     const char *proof = http_fetch_status(machine->fetcher) == 503
                             ? http_fetch_header(machine->fetcher, HEADER_NO_STORE)
                             : NULL;
     if (proof && make_proof(search->peers, peer, expected) && strcmp(proof, expected) == 0)
         return true;
+
     enum http_fault fault = http_fetch_fault(machine->fetcher);
     if (proof)
         report(search, peer, "it has no store either, but was given other options",
@@ -285,9 +298,11 @@ bool founding_fetch_token(struct machine *machine)
         peers_find_self(peers, machine->options->port, members->settings[SETTING_ADVERTISE],
                         members->settings[SETTING_LISTEN]);
     members->tls = uses_tls(machine);
+
     if (!self || !founding_derive_secrets(machine) || !master_client_open(machine) ||
         (members->tls && !derives_ca(machine) && !load_given_certificate(members)))
         return false;
+
     for (size_t i = 0; i < peers->count; i++) {
         bool responded;
         struct roster *roster = roster_client_fetch(machine, peers->list[i].address, &responded);
@@ -323,6 +338,7 @@ static size_t rank_store(const struct search *search, const struct roster *roste
         else
             inside += &search->peers->list[i] != search->self && !search->replies[i].is_empty;
     }
+
     if (has_machine(roster, search->self))
         return PEERS_MAX + inside;
     return inside > outside ? inside : 0;
@@ -358,6 +374,7 @@ static void report_store(struct search *search, size_t at)
                "Stop the machines of the wrong store, and remove them from --machines");
         return;
     }
+
     SCOPED_BUF why = BUF_INIT;
     const char *before = "its store does not know this machine, which may belong to a store on ";
     for (size_t i = 0; i < search->peers->count; i++)
@@ -365,6 +382,7 @@ static void report_store(struct search *search, size_t at)
             buf_addf(&why, "%s%s", before, peers[i].address);
             before = ", ";
         }
+
     report(
         search, &peers[at], buf_text(&why),
         "Start 'larder server' on every listed machine, and remove retired ones from "
@@ -377,28 +395,34 @@ static bool ask_peers(struct search *search)
 {
     const struct peers *peers = search->peers;
     size_t empty = 1;
+
     for (size_t i = 0; i < peers->count; i++) {
         struct reply *reply = &search->replies[i];
         reply->is_empty =
             &peers->list[i] != search->self && is_empty(search, &peers->list[i], &reply->roster);
         empty += reply->is_empty;
     }
+
     const struct reply *chosen = choose_store(search);
     search->roster = chosen ? chosen->roster : NULL;
     for (size_t i = 0; i < peers->count && !chosen; i++)
         if (search->replies[i].roster)
             report_store(search, i);
+
+    /* Only the chosen roster is kept. */
     for (size_t i = 0; i < peers->count; i++) {
         struct reply *reply = &search->replies[i];
         if (reply != chosen)
             roster_free(reply->roster);
         reply->roster = NULL;
     }
+
     return chosen || (empty == peers->count && search->self == peers->list);
 }
 
-/* A service manager is told that the machine has started, so that whoever is waiting for that can
- * start the next one. */
+/* Asks the peers until the machine can join or create a store. If that takes a while, the service
+ * manager is told that the machine has started, so that whoever is waiting for that can start the
+ * next machine. */
 static enum founding_end await_peers(struct search *search)
 {
     const struct machine *machine = search->machine;
@@ -408,6 +432,7 @@ static enum founding_end await_peers(struct search *search)
                                       uses_tls(machine), search->proof)
                   : NULL;
     enum founding_end end = reply ? FOUNDING_DECIDED : FOUNDING_FAILED;
+
     uint64_t began_ms = loop_now_ms();
     bool has_said = false;
     while (end == FOUNDING_DECIDED && !ask_peers(search)) {
@@ -418,11 +443,13 @@ static enum founding_end await_peers(struct search *search)
             (void)!output_flush();
             notify_manager("READY=1");
         }
+
         if (!processes_wait(processes, ASK_EVERY_MS))
             end = FOUNDING_STOPPED;
         else if (directories_have_changed(machine))
             end = FOUNDING_MOUNTED;
     }
+
     empty_reply_stop(reply);
     if (processes)
         processes_free(processes);
@@ -439,6 +466,7 @@ static bool prepare_new_store(struct machine *machine)
                      "the directories from. Mount their disks");
         return false;
     }
+
     token_free(&machine->token);
     members->awaits_cluster = machine->options->peers.count > 1;
     if (members->awaits_cluster)
@@ -452,16 +480,20 @@ static enum founding_end search_store(struct search *search)
     struct membership *members = machine->members;
     if (!founding_derive_secrets(machine) || !check_options(machine))
         return FOUNDING_REFUSED;
+
     search->self = listed_name_require(machine);
     if (!search->self)
         return FOUNDING_FAILED;
+
     members->tls = uses_tls(machine);
     if (!make_proof(search->peers, search->self, search->proof) || !master_client_open(machine) ||
         !load_certificate(search))
         return FOUNDING_FAILED;
+
     enum founding_end end = await_peers(search);
     if (end != FOUNDING_DECIDED)
         return end;
+
     if (search->roster && machine->options->failover == OPTION_UNSET)
         members->new_failover = FAILOVER_UNSET; /* The store has made its choice. */
     bool ok =
@@ -476,6 +508,7 @@ enum founding_end founding_decide(struct machine *machine)
         output_error("out of memory");
         return FOUNDING_FAILED;
     }
+
     search->machine = machine;
     search->peers = &machine->options->peers;
     enum founding_end end = search_store(search);

@@ -32,9 +32,11 @@ static bool read_stored_token(struct machine *machine)
     char path[FILE_PATH_SIZE];
     if (stored_token_find(members, path))
         return token_read(&machine->token, path);
+
     bool was_interrupted = members->roster && !members->disks[0].name[0];
     if (machine->options->peers.count && was_interrupted)
         return founding_make_token(machine, roster_copy(members->roster));
+
     output_error("these directories have joined a store, but its token is missing from them. Add "
                  "'--token FILE' with the file security/token from the first machine. For the "
                  "package's service, use 'larder join' instead");
@@ -68,6 +70,7 @@ static bool take_over(struct machine *machine, const char *host, unsigned port)
     size_t others = 0;
     if (!adopt_volumes(machine, host))
         return false;
+
     for (size_t i = 0; i < members->volumes.count; i++)
         others += !members->volumes.items[i].lost;
     if (!others) {
@@ -76,19 +79,22 @@ static bool take_over(struct machine *machine, const char *host, unsigned port)
                      "to date");
         return false;
     }
+
     for (size_t i = 0; i < members->disk_count; i++)
         members->disks[i].replaces = true;
     memcpy(members->host, host, strlen(host) + 1);
     machine->port = port;
     index_state_take_over(members);
+
     struct roster *roster = members->roster;
     members->roster = NULL;
     roster_client_adopt(machine, roster); /* This puts the machine in the founder's place. */
     return true;
 }
 
-/* A token that names another address for a sole master was written after that master had moved,
- * but before the roster knew. */
+/* Moves the token's roster into the record, unless the record has a newer one. If the token names
+ * another address for a sole master than its roster does, that address counts: the token was
+ * written after the master had moved, but before the roster knew. */
 static void adopt_roster(struct machine *machine)
 {
     struct roster *roster = machine->token.roster, *own = machine->members->roster;
@@ -97,8 +103,10 @@ static void adopt_roster(struct machine *machine)
         roster_free(roster);
         return;
     }
+
     bool has_sole_master = roster && !roster_is_clustered(roster);
     roster_client_adopt(machine, roster);
+
     own = machine->members->roster;
     if (has_sole_master && machine->options->token && own && !roster_is_clustered(own))
         memcpy(roster_find(own, own->founder)->address, machine->token.master,
@@ -111,6 +119,7 @@ static bool start_record(struct machine *machine)
 {
     struct membership *members = machine->members;
     char host[NETWORK_HOST_SIZE];
+
     memcpy(members->store, machine->token.store, sizeof members->store);
     members->replicas = machine->token.replicas;
     members->fixed_replicas = machine->token.fixed_replicas;
@@ -120,23 +129,28 @@ static bool start_record(struct machine *machine)
     members->minio_openid_full = machine->token.minio_openid_full;
     members->joined = true;
     members->tls = machine->token.tls;
+
     adopt_roster(machine);
     if (!master_client_open(machine))
         return false;
     (void)roster_client_ask_all(machine);
+
     if (!machine->options->replace.count || roster_is_clustered(members->roster))
         return true;
     unsigned port = addresses_split(role_founder(machine), host);
     return network_check_port(host, port) != 0 || take_over(machine, host, port);
 }
 
-/* The service gives its token at every start, so a revoked token must not stop the machine. */
+/* Reads the file in --token, and discards the token if its secrets are revoked. The service gives
+ * its token at every start, so a revoked token stops only a new machine. */
 static bool read_given_token(struct machine *machine)
 {
     struct membership *members = machine->members;
     struct token *token = &machine->token, stored = {0};
     if (machine->options->token && !token_read(token, machine->options->token))
         return false;
+
+    /* Collect the revocations from both tokens, but only from a token of this store. */
     const char *store = machine->is_new ? token->store : members->store;
     stored_token_read(members, &stored);
     if (strcmp(stored.store, store) == 0)
@@ -144,14 +158,17 @@ static bool read_given_token(struct machine *machine)
     if (strcmp(token->store, store) == 0)
         revocations_merge(&members->revoked, &token->revoked);
     token_free(&stored);
+
     if (machine->drops_secret && members->joined && machine->options->token &&
         stored_token_conflicts(members, token)) {
         output_error("cannot drop --secret, because the token may then make a former secret valid "
                      "again. First delete /etc/larder/token, or leave out --token");
         return false;
     }
+
     if (!machine->options->token || !token_is_revoked(token, &members->revoked))
         return true;
+
     output_error("the token in --token or /etc/larder/token is not used, because the store has "
                  "revoked its secrets. %s",
                  machine->is_new ? "Get the current token from another machine"
@@ -166,6 +183,7 @@ bool join_load_token(struct machine *machine)
     struct token *token = &machine->token;
     if (!read_given_token(machine))
         return false;
+
     bool is_lost = stored_token_is_lost(machine);
     if (!token->store[0] && is_lost && !stored_token_derive(machine))
         return false;
@@ -173,22 +191,27 @@ bool join_load_token(struct machine *machine)
         return true;
     if (!token->store[0] && !read_stored_token(machine))
         return false;
+
     (void)!certificates_renew_ca(&token->ca, &token->ca_key);
     if (machine->is_new && !start_record(machine))
         return false;
+
     if (strcmp(members->store, token->store) != 0) {
         output_error("the directories belong to a different store from the token. Leave out "
                      "--token, or give empty directories to join the token's store");
         return false;
     }
+
     adopt_roster(machine);
     if (!members->joined && !members->needs_rebuild && !is_lost) {
         token_free(token); /* The first machine makes its own token. */
         return true;
     }
+
     members->secured = true;
     members->tls = token->tls;
     members->tls_declined = !token->tls;
+
     /* Any other record knows the volumes better than a token, which may be old. */
     return index_state_of(members) != INDEX_STATE_TAKING_OVER || adopt_volumes(machine, NULL);
 }
@@ -205,6 +228,7 @@ static bool check_address(const struct machine *machine, struct disk *disk,
     addresses_of_disk(machine, disk, address);
     if (!volume_list_by_address(volumes, address) || disk->replaces)
         return true;
+
     disk->replaces = machine->options->peers.count && machine->members->replicas > 1;
     if (disk->replaces)
         output_error("the store had a disk at %s, but %s is empty, so it is refilled from the "
@@ -230,6 +254,7 @@ static void choose_zone(struct membership *members, const struct volume_list *vo
         (void)addresses_split(volume->address, host);
         if (strcasecmp(volume->zoning.zone, name) != 0 || address_hosts_equal(host, members->host))
             continue;
+
         (void)snprintf(zone, DISK_PATH_SIZE, "%s-%s", name, members->host);
         for (char *colon; (colon = strchr(zone, ':'));)
             *colon = '-';
@@ -272,14 +297,17 @@ static bool await_master(struct machine *machine, struct volume_list *volumes)
         bool responded = volume_list_read(volumes, master_client_get(machine, ROUTE_VOLUMES));
         bool is_down = !responded && !network_accepts(host, port);
         rejections = responded || is_down ? 0 : rejections + 1;
+
         uint64_t until_ms =
             began_ms + (is_down && is_loopback ? LOOPBACK_WAIT_S : WAIT_S) * 1000ULL;
         if (has_zones(volumes) || rejections == REJECTIONS_MAX || loop_now_ms() >= until_ms)
             return responded;
+
         if (is_down && !has_said && !is_loopback)
             output_error("the master at %s does not respond yet; trying for %d seconds. %s",
                          machine->master, WAIT_S, advise_on_address(host));
         has_said = has_said || is_down;
+
         role_choose_master(machine, true);
         (void)nanosleep(&(struct timespec){.tv_nsec = RETRY_NS}, NULL);
     }
@@ -290,11 +318,13 @@ bool join_contact_master(struct machine *machine)
     struct membership *members = machine->members;
     if (!master_client_open(machine))
         return false;
+
     char host[NETWORK_HOST_SIZE];
     SCOPED_VOLUME_LIST volumes = {0};
     bool ok = await_master(machine, &volumes);
     unsigned port = addresses_split(machine->master, host);
     bool is_down = !ok && !network_accepts(host, port);
+
     if (is_down && network_is_loopback(host))
         output_error("cannot join the store at %s: the token names a loopback address, and no "
                      "master runs there on this machine. Restart the first machine with '--listen "
@@ -306,12 +336,14 @@ bool join_contact_master(struct machine *machine)
                      "current%s%s",
                      machine->master, master_client_why(machine), is_down ? ". " : "",
                      is_down ? advise_on_address(host) : "");
+
     if (ok && roster_client_identify(machine, machine->master) == PEER_STORE_OTHER) {
         output_error("cannot join the store at %s: it is a different store from the token's. Mount "
                      "the disks of that machine, or copy its token again",
                      machine->master);
         ok = false;
     }
+
     for (size_t i = 0; i < members->disk_count && ok; i++)
         ok = check_address(machine, &members->disks[i], &volumes);
     choose_zone(members, &volumes);

@@ -44,6 +44,7 @@ static const char *find_rival(struct machine *machine, bool has_seen_one)
         const char *address = role_other_master(members, i);
         if (!address)
             continue;
+
         struct roster *roster = roster_client_fetch(machine, address, &responded);
         has_ally = roster && strcmp(roster->store, members->store) == 0;
         if (roster ? is_in_the_way(machine, roster)
@@ -77,6 +78,7 @@ bool rival_await_end(struct machine *machine, struct processes *processes)
         if (!processes_wait(processes, ASK_EVERY_MS))
             return false;
     }
+
     machine->has_met_other_store = false;
     return true;
 }

@@ -1,4 +1,5 @@
-/* See stored_token.h. */
+/* Searches the disks and the secrets directory for a stored token, and derives secrets that are
+ * lost. */
 #include "tools/larder/server/joining/stored_token.h"
 
 #include <errno.h>
@@ -13,7 +14,8 @@
 #include "tools/larder/server/security/secrets_dir.h"
 #include "tools/larder/terminal/output.h"
 
-/* A token that cannot be read counts, so that its reader reports the cause. */
+/* Writes the path of the token in `folder`, and returns whether it exists and is not in `skipped`.
+ * A token that cannot be read counts, so that its reader reports the cause. */
 static bool find_in(const char *dir, const char *folder, const struct revocations *skipped,
                     char path[FILE_PATH_SIZE])
 {
@@ -45,7 +47,8 @@ static bool find_as_recorded(const struct membership *members, const struct revo
            find_on_disks(members, "security-copy", skipped, path);
 }
 
-/* The setting's directory has a token too if a move was interrupted, or was made by hand. */
+/* The directory in --secrets-dir has a token too if a move was interrupted, or was made by hand.
+ * The newer of the two files is then used. */
 bool stored_token_find(const struct membership *members, char path[FILE_PATH_SIZE])
 {
     char moved[FILE_PATH_SIZE];
@@ -53,6 +56,7 @@ bool stored_token_find(const struct membership *members, char path[FILE_PATH_SIZ
     if (!find_in(members->settings[SETTING_SECRETS_DIR], "security", &members->revoked, moved) ||
         !files_is_newer(moved, found ? path : ""))
         return found;
+
     memcpy(path, moved, sizeof moved);
     return true;
 }
@@ -94,6 +98,7 @@ static bool keeps_ca(const struct machine *machine)
     buf_addf(&name, "%s/ca.pem", secrets_folder_of(machine, home));
     if (!machine->token.ca.len)
         return !members->tls || !members->joined || members->settings[SETTING_TLS_CA][0];
+
     return home && files_read(home, buf_text(&name), &ca) &&
            certificates_signed_by(&ca, &machine->token.ca);
 }
@@ -106,6 +111,7 @@ bool stored_token_derive(struct machine *machine)
     if (can_derive && !(members->joined ? founding_make_token(machine, roster_copy(members->roster))
                                         : founding_derive_secrets(machine)))
         return false;
+
     const char *place = members->secrets_at[0] ? members->secrets_at : "the data directories";
     bool ok =
         can_derive && (revocations_find_request(&token->secret) != CA_KEPT || keeps_ca(machine));

@@ -36,6 +36,7 @@ static bool read_members(struct token *token, const struct json *json)
     if (!roster_read_id(json_member(json, "store"), token->store) || replicas < 1 ||
         replicas > PLACEMENT_BEST_MAX)
         return false;
+
     token->replicas = (unsigned)replicas;
     token->fixed_replicas = json_bool(json_member(json, "fixed_replicas"), false);
     token->tls = json_bool(json_member(json, "tls"), false);
@@ -44,6 +45,7 @@ static bool read_members(struct token *token, const struct json *json)
     token->minio_openid = json_bool(json_member(json, "minio_openid"), false);
     token->minio_openid_full = json_bool(json_member(json, "minio_openid_full"), false);
     token->has_secrets_dir = json_bool(json_member(json, "has_secrets_dir"), false);
+
     buf_adds(&token->ca, string_member(json, "ca"));
     buf_adds(&token->ca_key, string_member(json, "ca_key"));
     token->roster = roster_read(json_member(json, "roster"));
@@ -73,6 +75,7 @@ const char *token_parse(struct token *token, const char *text, size_t len)
     SCOPED_BUF decoded = BUF_INIT;
     SCOPED_JSON *json =
         text_decode(&decoded, text, len) ? parse_json(buf_text(&decoded), decoded.len) : NULL;
+
     int64_t format = json_int(json_member(json, "larder_token"), 0);
     if (format > FORMAT)
         return "a newer release of larder made it. Upgrade larder on this machine";
@@ -101,6 +104,7 @@ bool token_read(struct token *token, const char *path)
         why = token_parse(token, buf_text(&text), text.len);
     else if (st != ST_CORRUPT)
         why = file_advice_unreadable(path, errno);
+
     if (why)
         output_file_error("cannot use the token", file_advice_secret_name(path), why);
     return !why;
@@ -130,6 +134,7 @@ void token_format(const struct token *token, struct buf *out)
 {
     SCOPED_BUF secret = BUF_INIT;
     base64_add(&secret, buf_text(&token->secret), token->secret.len);
+
     json_begin(out);
     json_put_int(out, "larder_token", FORMAT);
     json_put_text(out, "store", token->store);
@@ -147,6 +152,7 @@ void token_format(const struct token *token, struct buf *out)
         json_put_bool(out, "has_secrets_dir", true);
     revocations_format(&token->revoked, out);
     json_break(out);
+
     json_put_uint(out, "replicas", token->replicas);
     json_put_bool(out, "fixed_replicas", token->fixed_replicas);
     json_break(out);
@@ -156,6 +162,7 @@ void token_format(const struct token *token, struct buf *out)
         roster_format(token->roster, "roster", out);
         json_break(out);
     }
+
     json_put_text(out, "secret", buf_text(&secret));
     json_break(out);
     json_put_bytes(out, "ca", buf_text(&token->ca), token->ca.len);
@@ -163,6 +170,7 @@ void token_format(const struct token *token, struct buf *out)
     json_put_bytes(out, "ca_key", buf_text(&token->ca_key), token->ca_key.len);
     json_close_object(out);
     json_break(out);
+
     out->failed |= !buf_ok(&secret);
 }
 

@@ -75,12 +75,14 @@ static void choose_listen(struct machine *machine, const char *master_host)
                                            : network_is_numeric_loopback(members->host);
     bool has_other_machines = members->joined || addresses_has_other_volumes(members);
     bool is_given = machine->options->settings[SETTING_LISTEN] || machine->options->peers.count;
+
     if (*stored && (is_given || has_other_machines))
         network_copy_host(machine->listen, stored);
     else if (!*master_host || master_is_local)
         network_copy_host(machine->listen, "127.0.0.1");
     else
         network_copy_host(machine->listen, strchr(master_host, ':') ? "::" : "0.0.0.0");
+
     machine->is_exposed = !network_is_loopback(machine->listen);
     if (machine->is_exposed)
         memcpy(stored, machine->listen, sizeof machine->listen);
@@ -96,14 +98,18 @@ static bool fit_certificate(const struct machine *machine, char host[NETWORK_HOS
     network_host_name(name);
     if (!machine->is_exposed)
         network_copy_host(name, "localhost");
+
     if (durable_read(AT_FDCWD, path, &pem))
         why = file_advice_unreadable(path, errno);
+
+    /* If the certificate lacks an automatically chosen host, use a name that it has instead. */
     bool fits = !why && certificates_cover(&pem, host);
     if (!why && !fits && !own_address_is_given(machine) &&
         (certificates_cover(&pem, name) || certificates_first_name(&pem, name, sizeof name))) {
         network_copy_host(host, name);
         fits = true;
     }
+
     if (why)
         output_file_error("--tls-cert: cannot use", path, why);
     else if (!fits)
@@ -119,9 +125,11 @@ bool addresses_choose(struct machine *machine)
     char master_host[NETWORK_HOST_SIZE], host[NETWORK_HOST_SIZE];
     (void)addresses_split(machine->token.master, master_host);
     choose_listen(machine, master_host);
+
     if (!own_address_choose(machine, host) ||
         (members->settings[SETTING_TLS_CERT][0] && !fit_certificate(machine, host)))
         return false;
+
     memcpy(members->host, host, strlen(host) + 1);
     (void)address_format(machine->own, sizeof machine->own, host, machine->port);
     role_choose_master(machine, false);
@@ -136,6 +144,7 @@ struct port_use {
     char *obstacle; /* Receives the reason if the port cannot be used, or NULL if it is required. */
 };
 
+/* Returns 0 or an errno. If the port is in use, this waits for it until `until_ms`. */
 static int check_free(const struct machine *machine, unsigned port, uint64_t until_ms)
 {
     int error = port < 1 || port > PORT_MAX ? ERANGE : network_check_port(machine->listen, port);
@@ -146,7 +155,8 @@ static int check_free(const struct machine *machine, unsigned port, uint64_t unt
     return error;
 }
 
-/* The roster's texts must be valid UTF-8, which a path need not be. */
+/* Copies a reason for the roster, and replaces the bytes that are not ASCII. The roster's texts
+ * must be valid UTF-8, which a path need not be. */
 static void copy_reason(char to[ROSTER_REASON_SIZE], const char *reason)
 {
     (void)snprintf(to, ROSTER_REASON_SIZE, "%.*s", ROSTER_REASON_SIZE - 1, reason);
@@ -172,6 +182,7 @@ static bool check_port(const struct machine *machine, const struct port_use *fir
                        error == EADDRNOTAVAIL || error == EAFNOSUPPORT ? "--listen" : use->option);
     else
         return true;
+
     if (!use->obstacle)
         output_error("%s", why);
     else if (!use->obstacle[0])
@@ -179,17 +190,20 @@ static bool check_port(const struct machine *machine, const struct port_use *fir
     return use->obstacle != NULL;
 }
 
-/* A volume keeps its first address as its name. After a small change of --volume-port, a new disk
- * could therefore get the name of an old one, or an old disk the name of a lost one. */
+/* Refuses an address by which the store knows another disk. A volume keeps its first address as its
+ * name. After a small change of --volume-port, a new disk could therefore get the name of an old
+ * one, or an old disk the name of a lost one. */
 static bool check_name(const struct machine *machine, const struct disk *disk)
 {
     const struct membership *members = machine->members;
     char address[VOLUME_NAME_MAX + 1];
     addresses_of_disk(machine, disk, address);
+
     const struct member_volume *volume = member_volumes_find(&members->volumes, address);
     if (!volume || volume->removed ||
         !(disk->name[0] ? volume->lost : addresses_is_local(members, volume)))
         return true;
+
     output_error("%s would get the address %s, by which the store knows another disk. Give the "
                  "previous --volume-port, or one whose ports the store has never used",
                  disk->path, address);
@@ -216,15 +230,19 @@ bool addresses_check_ports(struct machine *machine)
     const struct membership *members = machine->members;
     struct port_use uses[DISKS_MAX + 5];
     size_t count = 0;
+
     for (size_t i = 0; i < members->disk_count; i++)
         if (!check_name(machine, &members->disks[i]))
             return false;
+
     const struct disk *missing = role_missing_home(members);
     if (missing) {
         char why[FILE_PATH_SIZE];
         (void)snprintf(why, sizeof why, "the disk of %s is missing", missing->path);
         copy_reason(machine->no_master, why);
     }
+
+    /* List the required ports first, so that a clash counts against an optional one. */
     char *no_master = role_of(members) == ROLE_VOLUMES ? machine->no_master : NULL;
     if (!no_master)
         count += list_master_ports(machine, NULL, uses);
@@ -239,6 +257,7 @@ bool addresses_check_ports(struct machine *machine)
     for (enum etcd_port below = ETCD_PEER_PORT; below <= ETCD_CLIENT_PORT; below++)
         uses[count++] =
             (struct port_use){machine->port - below, "etcd", "--port", machine->no_etcd};
+
     /* Only a port that the last run may have used is worth waiting for. */
     uint64_t until_ms = loop_now_ms() + RELEASE_MS;
     bool has_seat = roster_has_seat(members->roster, members->machine);

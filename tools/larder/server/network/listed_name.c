@@ -32,6 +32,7 @@ static const struct peer *find_entry(const struct machine *machine, const char *
         machine->options->settings[SETTING_ADVERTISE] ? members->settings[SETTING_ADVERTISE] : "";
     const struct peer *self = peers_find_self(&machine->options->peers, machine->port, advertise,
                                               members->settings[SETTING_LISTEN]);
+
     char name[NETWORK_HOST_SIZE];
     network_host_name(name);
     if (!self && *advertise)
@@ -79,6 +80,7 @@ static bool would_end_quorum(const struct machine *machine, const struct peer *s
     if (!roster_has_seat(members->roster, members->machine) || machine->options->sole_master ||
         address_same(members->seat.address, self->address))
         return false;
+
     for (size_t i = 0; i < ROSTER_SEATS; i++) {
         const struct roster_machine *other =
             roster_find(members->roster, members->roster->seats[i]);
@@ -100,6 +102,7 @@ static bool find_former_name(const struct machine *machine, const struct peer *s
     for (size_t i = 0; i < count; i++)
         if (address_same(roster->machines[i].address, self->address))
             return false;
+
     for (size_t i = 0; i < count; i++)
         if (addresses_split(roster->machines[i].address, host) == machine->port &&
             !network_is_numeric_loopback(host) && network_has_address(host))
@@ -115,9 +118,11 @@ void listed_name_follow(struct machine *machine)
     char former[NETWORK_HOST_SIZE];
     if (!peers->count || (*advertise && peers_find_self(peers, machine->port, advertise, "")))
         return;
+
     const struct peer *self = find_entry(machine, "warning: ");
     if (!self)
         return;
+
     if (!machine->is_new && !resolves(self->host)) {
         obstacle = "that name does not resolve. Check its spelling, and the name service";
     } else if (certificate_lacks(members, self->host)) {
@@ -130,6 +135,7 @@ void listed_name_follow(struct machine *machine)
     } else {
         take_name(machine, self->host);
     }
+
     if (obstacle)
         output_error(
             "warning: this machine does not use the name %s from --machines yet, because %s",

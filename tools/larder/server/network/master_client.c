@@ -41,12 +41,14 @@ static bool load_from_memory(const struct buf *content, bool (*load)(const char 
     char path[32], why[WHY_SIZE];
     int fd = memfd_create("larder", MFD_CLOEXEC);
     (void)snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
+
     bool ok = fd >= 0 && !fchmod(fd, 0600) &&
               write(fd, content->data, content->len) == (ssize_t)content->len;
     if (!ok)
         output_error("cannot create a file in memory: %s", strerror(errno));
     else if (!(ok = load(path, why)))
         output_error("cannot use the store's cluster secret or certificates: %s", why);
+
     if (fd >= 0)
         (void)close(fd);
     return ok;
@@ -57,12 +59,14 @@ bool master_client_open(struct machine *machine)
     const struct token *token = &machine->token;
     if (url_scheme_is_tls() != machine->members->tls) /* The announcer may be reading it. */
         url_scheme_set(machine->members->tls);
+
     /* An earlier start of this process may have loaded the secret of another store. */
     bool needs_secret =
         !secret_is_set() || (!machine->fetcher && !machine->members->settings[SETTING_SECRET][0]);
     if ((token->secret.len && needs_secret && !load_from_memory(&token->secret, secret_setup)) ||
         (token->ca.len && !load_from_memory(&token->ca, load_ca)))
         return false;
+
     if (!machine->fetcher && !(machine->fetcher = http_fetcher_new()))
         output_error("out of memory");
     return machine->fetcher != NULL;
@@ -99,12 +103,15 @@ int master_client_send(struct machine *machine, const char *address, const char 
                                         .body = text,
                                         .body_length = text ? (int64_t)strlen(text) : 0,
                                         .timeout_ms = timeout_ms};
+
     char leader[VOLUME_NAME_MAX + 1];
     int status = send_once(machine, address, path, spec);
+
     const char *location = status == 307 ? http_fetch_header(machine->fetcher, "Location") : NULL;
     const char *slashes = location ? strstr(location, "://") : NULL;
     if (!slashes)
         return status;
+
     (void)snprintf(leader, sizeof leader, "%.*s", (int)strcspn(slashes + 3, "/"), slashes + 3);
     return send_once(machine, leader, path, spec);
 }
@@ -149,6 +156,7 @@ const char *master_client_why(const struct machine *machine)
     size_t len;
     if (*http_fetch_why(machine->fetcher))
         return http_fetch_why(machine->fetcher);
+
     const char *body = http_fetch_body(machine->fetcher, &len);
     (void)snprintf(text, sizeof text, "it responded with %d: %.*s",
                    http_fetch_status(machine->fetcher), (int)strcspn(body, "\r\n"), body);

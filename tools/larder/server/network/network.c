@@ -100,6 +100,7 @@ int network_check_port(const char *host, unsigned port)
     const int on = 1;
     struct addrinfo *list = resolve(host, port);
     int error = EADDRNOTAVAIL;
+
     for (const struct addrinfo *info = list; info && error && error != EADDRINUSE;
          info = info->ai_next) {
         int fd = socket(info->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -109,6 +110,7 @@ int network_check_port(const char *host, unsigned port)
         if (fd >= 0)
             (void)close(fd);
     }
+
     release(list);
     return error;
 }
@@ -118,6 +120,7 @@ bool network_accepts(const char *host, unsigned port)
     const struct timeval limit = {.tv_sec = 1};
     struct addrinfo *list = resolve(host, port);
     bool accepts = false;
+
     for (const struct addrinfo *info = list; info && !accepts; info = info->ai_next) {
         int fd = socket(info->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
         if (fd < 0)
@@ -126,6 +129,7 @@ bool network_accepts(const char *host, unsigned port)
                   !connect(fd, info->ai_addr, info->ai_addrlen);
         (void)close(fd);
     }
+
     release(list);
     return accepts;
 }
@@ -140,6 +144,7 @@ static bool is_external(const struct ifaddrs *entry)
     if (!address || !(entry->ifa_flags & IFF_UP) ||
         (address->sa_family != AF_INET && address->sa_family != AF_INET6) || is_loopback(address))
         return false;
+
     return address->sa_family == AF_INET ||
            !IN6_IS_ADDR_LINKLOCAL(&((const struct sockaddr_in6 *)address)->sin6_addr);
 }
@@ -163,14 +168,15 @@ static bool matches(const struct sockaddr *a, const struct sockaddr *b, const st
     return true;
 }
 
-/* Neither check is enough alone. With ip_nonlocal_bind, which load balancers often need, any
- * address can be bound. An IPv6 address is listed while it is still being checked for duplicates.
- */
+/* The address must be bindable, and an interface must have it. Neither check is enough alone. With
+ * ip_nonlocal_bind, which load balancers often need, any address can be bound. An IPv6 address is
+ * listed while it is still being checked for duplicates. */
 bool network_has_address(const char *host)
 {
     struct ifaddrs *list = NULL;
     if (network_check_port(host, 0) == EADDRNOTAVAIL)
         return false;
+
     struct addrinfo *wanted = resolve(host, 0);
     bool found = wanted && getifaddrs(&list) != 0;
     for (const struct addrinfo *info = wanted; info && !found; info = info->ai_next) {
@@ -178,6 +184,7 @@ bool network_has_address(const char *host)
         for (const struct ifaddrs *entry = list; entry && !found; entry = entry->ifa_next)
             found = matches(entry->ifa_addr, info->ai_addr, NULL);
     }
+
     if (list)
         freeifaddrs(list);
     release(wanted);
@@ -189,6 +196,7 @@ bool network_address_near(const char *other, char host[NETWORK_HOST_SIZE])
     struct addrinfo *wanted = resolve(other, 0);
     struct ifaddrs *list = NULL;
     bool found = false;
+
     if (wanted && !getifaddrs(&list)) {
         for (const struct ifaddrs *entry = list; entry && !found; entry = entry->ifa_next)
             found = is_external(entry) &&
@@ -196,6 +204,7 @@ bool network_address_near(const char *other, char host[NETWORK_HOST_SIZE])
                     format(entry->ifa_addr, host) && !network_check_port(host, 0);
         freeifaddrs(list);
     }
+
     release(wanted);
     return found;
 }
@@ -206,16 +215,19 @@ static void find_default_interface(char name[IF_NAMESIZE])
     char line[256], destination[9], mask[9];
     FILE *routes = fopen("/proc/net/route", "re");
     bool found = false;
+
     while (routes && !found && fgets(line, sizeof line, routes))
         found = sscanf(line, "%15s %8s %*s %*s %*s %*s %*s %8s", name, destination, mask) == 3 &&
                 strcmp(destination, "00000000") == 0 && strcmp(mask, "00000000") == 0;
+
     if (!found)
         name[0] = 0;
     if (routes)
         (void)fclose(routes);
 }
 
-/* Only their names tell the bridges of containers and virtual machines from a bridge to the LAN. */
+/* Returns whether the interface is a bridge for containers or virtual machines. Only its name
+ * distinguishes that from a bridge to the LAN. */
 static bool is_guest_bridge(const char *name, const char *default_interface)
 {
     static const char *const patterns[] = {"docker*", "br-????????????", "podman*", "cni*",
@@ -233,10 +245,12 @@ bool network_is_for_guests(const char *host)
     bool found = false;
     if (getifaddrs(&list))
         return false;
+
     find_default_interface(preferred);
     for (const struct ifaddrs *entry = list; entry && !found; entry = entry->ifa_next)
         found = is_external(entry) && is_guest_bridge(entry->ifa_name, preferred) &&
                 format(entry->ifa_addr, own) && strcmp(own, host) == 0;
+
     freeifaddrs(list);
     return found;
 }
@@ -247,9 +261,11 @@ void network_own_address(bool ipv6, char host[NETWORK_HOST_SIZE])
     struct ifaddrs *list = NULL;
     const struct ifaddrs *best = NULL;
     int best_rank = 0;
+
     find_default_interface(preferred);
     if (getifaddrs(&list))
         list = NULL;
+
     for (const struct ifaddrs *entry = list; entry; entry = entry->ifa_next) {
         if (!is_external(entry) || (entry->ifa_addr->sa_family == AF_INET6 && !ipv6))
             continue;
@@ -263,6 +279,7 @@ void network_own_address(bool ipv6, char host[NETWORK_HOST_SIZE])
             best_rank = rank;
         }
     }
+
     if (!best || !format(best->ifa_addr, host))
         (void)snprintf(host, NETWORK_HOST_SIZE, "127.0.0.1");
     freeifaddrs(list);
@@ -273,17 +290,20 @@ bool network_address_towards(const char *peer, char host[NETWORK_HOST_SIZE])
 {
     struct addrinfo *list = resolve(peer, 1);
     bool found = false;
+
     for (const struct addrinfo *info = list; info && !found; info = info->ai_next) {
         struct sockaddr_storage own = {0};
         socklen_t len = sizeof own;
         int fd = socket(info->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
         if (fd < 0)
             continue;
+
         found = !connect(fd, info->ai_addr, info->ai_addrlen) &&
                 !getsockname(fd, (struct sockaddr *)&own, &len) &&
                 format((const struct sockaddr *)&own, host);
         (void)close(fd);
     }
+
     release(list);
     return found;
 }
@@ -300,6 +320,7 @@ void network_add_own_hosts(struct buf *out)
     struct ifaddrs *list = NULL;
     network_host_name(host);
     buf_addf(out, ",%s,localhost,127.0.0.1,::1", host);
+
     if (getifaddrs(&list))
         return;
     for (const struct ifaddrs *entry = list; entry; entry = entry->ifa_next)

@@ -105,6 +105,7 @@ static bool find_preferred(const struct machine *machine, char host[NETWORK_HOST
     if (moves_freely(members) && addresses_split(members->disks[0].name, host) &&
         network_is_numeric(host) && is_usable(host) && !was_stopgap(machine, host))
         return true;
+
     find_known(members, host);
     return is_usable(host) && !was_stopgap(machine, host);
 }
@@ -119,16 +120,19 @@ static const char *find_peer(const struct machine *machine)
     return machine->token.master;
 }
 
-/* The operator confirms a move to another network with --setup-only or --sole-master. */
+/* Chooses the host of a sole master, and returns whether the master may use it. The operator must
+ * confirm a move to another network with --setup-only or --sole-master. */
 static bool pick_for_sole_master(const struct machine *machine, char host[NETWORK_HOST_SIZE])
 {
     const struct membership *members = machine->members;
     bool leaves = was_stopgap(machine, members->host);
     if (!leaves && is_usable(members->host))
         return network_copy_host(host, members->host);
+
     bool had_network = !leaves && is_external(members->host) && network_is_numeric(members->host);
     if (had_network && network_address_near(members->host, host))
         return true;
+
     network_own_address(strchr(machine->listen, ':') != NULL, host);
     return !had_network || !addresses_has_other_volumes(members) || machine->options->setup_only ||
            machine->options->sole_master;
@@ -144,10 +148,12 @@ static bool pick(const struct machine *machine, char host[NETWORK_HOST_SIZE])
     if (!address_is_wildcard(machine->listen))
         return network_copy_host(host, machine->listen) &&
                (strcmp(host, members->host) != 0 || network_has_address(host));
+
     if (find_preferred(machine, host))
         return true;
     if (leads_alone(machine))
         return pick_for_sole_master(machine, host);
+
     (void)addresses_split(find_peer(machine), peer);
     return network_address_towards(peer, host) ||
            (is_usable(members->host) && network_copy_host(host, members->host));
@@ -180,8 +186,10 @@ static void explain_change(const struct machine *machine, const char *host)
         network_copy_host(known, members->host);
     else
         find_known(members, known);
+
     if (!network_is_numeric(known) || network_has_address(known))
         return;
+
     const char *advice = "It returns to the old one if that comes back before the store has "
                          "accepted the new one";
     if (leads_alone(machine))
@@ -196,6 +204,7 @@ bool own_address_choose(const struct machine *machine, char host[NETWORK_HOST_SI
 {
     uint64_t until_ms = loop_now_ms() + (machine->is_new ? 0 : WAIT_S * 1000);
     watch = (struct watch){.address = NOT_SEEN};
+
     for (bool has_said = false; !pick(machine, host); has_said = true) {
         if (loop_now_ms() >= until_ms) {
             explain_failure(machine);
@@ -206,6 +215,7 @@ bool own_address_choose(const struct machine *machine, char host[NETWORK_HOST_SI
                          machine->members->host, WAIT_S);
         (void)nanosleep(&(struct timespec){.tv_nsec = WAIT_POLL_NS}, NULL);
     }
+
     if (is_automatic(machine))
         explain_change(machine, host);
     if (network_is_numeric(host) && network_has_address(host))
@@ -224,6 +234,7 @@ static void report_presence(const char *host)
                      host);
     else if (is_present && watch.address == LOST)
         output_error("this machine has the address %s again", host);
+
     if (is_present || watch.address != NOT_SEEN)
         watch.address = is_present ? PRESENT : LOST;
 }
@@ -236,8 +247,10 @@ bool own_address_has_changed(const struct machine *machine)
     uint64_t now_ms = loop_now_ms();
     if (!machine->is_exposed || now_ms < watch.due_ms || !network_is_numeric(members->host))
         return false;
+
     watch.due_ms = now_ms + CHECK_MS;
     report_presence(members->host);
+
     if (!is_automatic(machine) || has_own_certificate(members))
         return false;
     bool is_preferred = find_preferred(machine, host);
@@ -245,10 +258,12 @@ bool own_address_has_changed(const struct machine *machine)
         watch.outdated_ms = 0;
         return false;
     }
+
     if (!watch.outdated_ms)
         watch.outdated_ms = now_ms;
     if (!is_preferred && now_ms - watch.outdated_ms < WAIT_S * 1000ULL)
         return false;
+
     say("\nThis machine restarts to use the address %s instead of %s.\n", host, members->host);
     (void)!output_flush();
     return true;
@@ -261,6 +276,7 @@ void own_address_advise(const struct machine *machine)
     find_known(members, known);
     if (role_of(members) == ROLE_SOLE || strcmp(known, members->host) == 0)
         return;
+
     say("The store knows this machine as %s, and has not accepted the address %s yet. Nothing is "
         "lost, so do not give up its disks. %s See " MANUAL ".\n",
         known, members->host,

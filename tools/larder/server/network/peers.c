@@ -16,11 +16,13 @@ static bool parse_peer(struct peer *peer, const char *text, size_t len, unsigned
 {
     char typed[ADDRESS_HOST_SIZE];
     struct address parsed = {.port = 0};
+
     (void)snprintf(typed, sizeof typed, "%.*s", (int)len, text);
     if (network_is_numeric(typed)) /* An IPv6 address without a port needs no brackets. */
         memcpy(parsed.host, typed, sizeof typed);
     else if (address_parse(&parsed, text, len, ADDRESS_ANY_SCHEME))
         parsed.host[0] = 0;
+
     size_t host_len = strlen(parsed.host);
     if (host_len && parsed.host[host_len - 1] == '.')
         parsed.host[--host_len] = 0;
@@ -30,6 +32,7 @@ static bool parse_peer(struct peer *peer, const char *text, size_t len, unsigned
                      options_redact(typed));
         return false;
     }
+
     for (size_t i = 0; i < host_len; i++)
         parsed.host[i] = (char)tolower((unsigned char)parsed.host[i]);
     network_copy_host(peer->host, parsed.host);
@@ -63,10 +66,12 @@ bool peers_parse(struct peers *peers, const struct option_list *typed, unsigned 
                 output_error("--machines: there are too many; the limit is %d", PEERS_MAX);
                 return false;
             }
+
             if (!parse_peer(&peers->list[peers->count++], at, len, port))
                 return false;
             at += len;
         }
+
     qsort(peers->list, peers->count, sizeof *peers->list, compare);
     return check_list(peers);
 }
@@ -107,6 +112,7 @@ const struct peer *peers_find_self(const struct peers *peers, unsigned port, con
 {
     char name[NETWORK_HOST_SIZE];
     network_host_name(name);
+
     const struct peer *self =
         find_one(peers, port, *advertise ? advertise : listen, address_hosts_equal);
     if (!self && !*advertise)

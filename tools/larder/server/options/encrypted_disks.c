@@ -22,8 +22,10 @@ bool encrypted_disks_check_variables(const struct machine *machine)
     if (value && variables_switch(value) == OPTION_UNSET)
         output_error("MINIO_KMS_AUTO_ENCRYPTION is ignored, because it is neither 'on' nor 'off'. "
                      "larder does NOT encrypt objects; see " MANUAL);
+
     if (variables_switch(value) != OPTION_ON || encrypted_disks_are_declared(machine))
         return true;
+
     bool creates_store = machine->is_new && !machine->token.store[0];
     output_error("%s: MINIO_KMS_AUTO_ENCRYPTION is on, but larder does NOT encrypt objects. Either "
                  "encrypt the disks and " DECLARE ", or remove MINIO_KMS_AUTO_ENCRYPTION to store "
@@ -37,6 +39,7 @@ bool encrypted_disks_check_new(const struct machine *machine)
     const struct membership *members = machine->members;
     if (!members->needs_encryption || encrypted_disks_are_declared(machine))
         return true;
+
     for (size_t i = 0; i < members->disk_count; i++)
         if (!members->disks[i].initialized) {
             output_error("cannot add %s to the store, because a bucket has default encryption. "

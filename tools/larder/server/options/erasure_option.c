@@ -31,11 +31,13 @@ void erasure_option_choose(struct machine *machine)
     struct membership *members = machine->members;
     char given[CODE_TEXT] = "";
     normalize(setting_choice(machine, "erasure"), given);
+
     bool is_newcomer = machine->is_new && members->erasure[0];
     if (*given && !is_newcomer && strcmp(given, members->given_erasure) != 0) {
         memcpy(members->erasure, given, sizeof given);
         members->has_new_erasure = true;
     }
+
     memcpy(members->given_erasure, given, sizeof given);
 }
 

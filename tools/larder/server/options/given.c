@@ -29,6 +29,7 @@ uint64_t given_stamp(const char *file)
         (info.st_size && durable_read(AT_FDCWD, file, &bytes)) ||
         !text_decode(&text, buf_text(&bytes), bytes.len))
         return 0;
+
     for (char *rest = text.len ? text.data : NULL; rest;) {
         const char *line = text_trim(strsep(&rest, "\r\n"));
         if (is_setting(line))
@@ -74,10 +75,12 @@ bool given_add(struct given **list, const struct option_spec *option, const char
     char path[DISK_PATH_SIZE] = "";
     if (!file || !files_make_absolute(file, false, path))
         file = path;
+
     while (*list && strcmp(buf_text(&(*list)->name), option->name) != 0)
         list = &(*list)->next;
     if (!*list && (*list = calloc(1, sizeof **list)))
         buf_adds(&(*list)->name, option->name);
+
     if (*list && update(*list, option->kind == OPTION_LIST, value, file, line))
         return true;
     output_error("out of memory");

@@ -1,4 +1,5 @@
-/* See minio_openid.h. The warnings omit the values, which may be secrets. */
+/* Checks MinIO's variables for OpenID, and translates them into the options of single sign-on. The
+ * warnings omit the values, which may be secrets. */
 #include "tools/larder/server/options/minio_openid.h"
 
 #include <fnmatch.h>
@@ -45,6 +46,7 @@ static const char *why_invalid(const struct minio_openid *openid, size_t provide
                *claim = value_of(openid, provider, "CLAIM_NAME"),
                *client = value_of(openid, provider, "CLIENT_ID");
     bool has_role = value_of(openid, provider, "ROLE_POLICY");
+
     if (!oidc_is_url(url) ||
         (fnmatch("*" OIDC_DISCOVERY, url, 0) != 0 && fnmatch("*" OIDC_DISCOVERY "/", url, 0) != 0))
         return "CONFIG_URL must begin with https:// or http://, and end with " OIDC_DISCOVERY;
@@ -52,12 +54,14 @@ static const char *why_invalid(const struct minio_openid *openid, size_t provide
         return "CLIENT_ID is not set. Its name needs the same suffix as that of CONFIG_URL";
     if (is_full && has_separator(openid, provider))
         return "CLIENT_ID or CONFIG_URL contains a comma, or a value contains quotes. Remove them";
+
     if (has_role && claim && strcmp(claim, "policy") != 0)
         return "a provider has both ROLE_POLICY and CLAIM_NAME, which MinIO refuses too. Remove "
                "one of them";
     if (!has_role && provider != CONSOLE)
         return "only one provider may lack ROLE_POLICY, as on MinIO. Set ENABLE to 'off' for the "
                "others";
+
     for (size_t i = 0; i < provider; i++)
         if (!strcmp(client, value_of(openid, i, "CLIENT_ID")))
             return "two providers have the same CLIENT_ID, which MinIO refuses too";
@@ -72,6 +76,7 @@ static const char *why_unsupported(const struct minio_openid *openid, bool is_fu
     if (!count || count > MINIO_PROVIDERS_MAX)
         return count ? "larder supports at most 9 providers"
                      : "no provider has a CONFIG_URL and is enabled";
+
     for (size_t i = 0; i < count; i++) {
         const char *why = why_invalid(openid, i, is_full);
         const char *suffix = openid->providers.suffixes[i];
@@ -80,14 +85,17 @@ static const char *why_unsupported(const struct minio_openid *openid, bool is_fu
         if (why)
             return text->len ? text->data : why;
     }
+
     const char *secret = value_of(openid, CONSOLE, "CLIENT_SECRET"),
                *claim = buf_text(&openid->claim);
     if (secret && strlen(secret) >= OIDC_CLIENT_SECRET_MAX)
         return "CLIENT_SECRET is too long";
+
     /* Refuse a dot, except in a URL, which larder does not read as a nested claim either. */
     if (strchr(claim, '.') && !strchr(claim, '/'))
         return "the claim's name contains a dot. MinIO reads 'a.b' as one name, but larder reads "
                "it as a nested claim. Rename the claim, or " USE_OPTIONS;
+
     if (!is_full &&
         (count > 1 || value_of(openid, CONSOLE, "ROLE_POLICY") ||
          fnmatch("https://*" OIDC_DISCOVERY, value_of(openid, CONSOLE, "CONFIG_URL"), 0) != 0))
@@ -112,17 +120,20 @@ static const char *why_unused(const struct minio_openid *openid,
         {"CLIENT_SECRET_FILE*", "MinIO has no such variable. Set CLIENT_SECRET, or " USE_OPTIONS},
         {"VENDOR*", "larder does NOT end the session of a user whom Keycloak has disabled. Use "
                     "'larder key end-sessions'"}};
+
     if (!is_full && fnmatch("REDIRECT_URI*", variable->name, 0) == 0)
         return "a store of release 1.4.0 keeps the redirect URI " OIDC_CALLBACK;
     if (variable->value == value_of(openid, CONSOLE, "REDIRECT_URI") &&
         !oidc_is_url(variable->value))
         return "it must begin with https:// or http://, and have no quotes";
+
     for (size_t provider = 0; provider < openid->providers.count; provider++)
         for (size_t i = 0; i < sizeof used / sizeof *used; i++)
             if (value_of(openid, provider, used[i].setting) == variable->value)
                 return provider != CONSOLE && used[i].is_for_console
                            ? "the console has only one provider, and this one serves only workloads"
                            : NULL;
+
     for (size_t i = 0; i < sizeof unused / sizeof *unused; i++)
         if (fnmatch(unused[i][0], variable->name, 0) == 0)
             return unused[i][1];
@@ -147,11 +158,13 @@ static bool add_extra_issuer(struct minio_openid *openid, size_t provider, const
     const char *client = value_of(openid, provider, "CLIENT_ID");
     struct option_list policies = {0};
     SCOPED_BUF item = BUF_INIT;
+
     buf_addf(&item, "%s client-id=\"%s\" audience=\"%s\" party=\"%s\" other-address%s",
              value_of(openid, provider, "CONFIG_URL"), client, client, client,
              uses_http(openid, provider) ? " insecure-http" : "");
     if (ca && *ca)
         buf_addf(&item, " ca=\"%s\"", ca);
+
     bool ok = add_role_policies(&policies, value_of(openid, provider, "ROLE_POLICY"));
     for (size_t i = 0; i < policies.count; i++)
         buf_addf(&item, " role-policies=%s", policies.items[i]);
@@ -165,10 +178,12 @@ static bool find_redirect_uri(struct minio_openid *openid)
     if (variables_switch(value_of(openid, CONSOLE, "REDIRECT_URI_DYNAMIC")) == OPTION_ON ||
         (uri && !oidc_is_url(uri)))
         uri = OIDC_MINIO_CALLBACK;
+
     if (!uri && console && oidc_is_url(console)) {
         buf_add(&openid->redirect_uri, console, oidc_issuer_length(console));
         (void)unsetenv(BROWSER_URL);
     }
+
     buf_adds(&openid->redirect_uri, uri ? uri : OIDC_MINIO_CALLBACK);
     return buf_ok(&openid->redirect_uri);
 }
@@ -188,13 +203,16 @@ static bool translate(struct minio_openid *openid, const struct oidc_options *ty
                *name = value_of(openid, CONSOLE, "CLAIM_NAME"),
                *scopes = value_of(openid, CONSOLE, "SCOPES"),
                *client = value_of(openid, CONSOLE, "CLIENT_ID");
+
     /* With a role, only --oidc-admin reads the claim. */
     const char *usual = value_of(openid, CONSOLE, "ROLE_POLICY") ? "groups" : "policy";
     buf_addf(&openid->claim, "%s%s", prefix ? prefix : "", name ? name : usual);
     bool ok = buf_ok(&openid->claim) && options_list_add(&openid->scopes, scopes ? scopes : "");
+
     SCOPED_BUF text = BUF_INIT;
     if (why_unsupported(openid, true, &text))
         return ok;
+
     for (size_t i = CONSOLE + 1; ok && i < openid->providers.count; i++)
         ok = add_extra_issuer(openid, i, typed->ca);
     return ok && add_all(&openid->extra_issuers, &typed->extra_issuers) &&
@@ -233,6 +251,7 @@ static const char *keep_main_issuer(const struct minio_openid *openid, struct me
     char first[IDENTITY_SIZE + 1], other[IDENTITY_SIZE + 1];
     digest_issuer(openid, CONSOLE, first);
     bool has_changed = *members->minio_issuer && strcmp(first, members->minio_issuer) != 0;
+
     for (size_t i = CONSOLE + 1; has_changed && i < openid->providers.count; i++) {
         digest_issuer(openid, i, other);
         if (!strcmp(other, members->minio_issuer))
@@ -242,10 +261,12 @@ static const char *keep_main_issuer(const struct minio_openid *openid, struct me
                    "CLIENT_SECRET, and a later name. If you do want the "
                    "change, start once with ENABLE=off for the present provider";
     }
+
     if (has_changed)
         output_error("the main issuer in MinIO's variables has changed. Its users now get what "
                      "policies and ACLs give to "
                      "equal subjects and user names of the former issuer, so review those");
+
     memcpy(members->minio_issuer, first, sizeof first);
     return NULL;
 }
@@ -254,14 +275,17 @@ static void set_options(struct oidc_options *oidc, const struct minio_openid *op
 {
     static char any_policy[] = OIDC_ANY_POLICY, paths[] = OIDC_GROUP_PATHS,
                 *policies[] = {any_policy, paths};
+
     oidc->issuer = value_of(openid, CONSOLE, "CONFIG_URL");
     oidc->client_id = value_of(openid, CONSOLE, "CLIENT_ID");
     oidc->claim = openid->claim.data;
     oidc->scopes = openid->scopes;
     if (!value_of(openid, CONSOLE, "ROLE_POLICY"))
         oidc->policies = (struct option_list){policies, is_full ? 2 : 1};
+
     if (!is_full)
         return;
+
     oidc->audiences = openid->audiences;
     oidc->parties = openid->parties;
     oidc->role_policies = openid->role_policies;
@@ -284,9 +308,11 @@ bool minio_openid_apply(struct machine *machine)
     const struct minio_providers *providers = &openid->providers;
     struct membership *members = machine->members;
     struct sso_options *sso = &machine->sso;
+
     if (machine->is_new && !machine->token.store[0])
         members->minio_openid = members->minio_openid_full =
             members->secured && (members->minio_root || providers->variable_count);
+
     bool is_full = setting_is_on(machine, "minio-openid");
     SCOPED_BUF text = BUF_INIT, conflict = BUF_INIT;
     const char *why = why_unsupported(openid, is_full, &text);
@@ -303,12 +329,14 @@ bool minio_openid_apply(struct machine *machine)
               "lines, or " USE_OPTIONS;
     else if (!why)
         why = keep_main_issuer(openid, members);
+
     for (size_t i = 0; i < providers->variable_count; i++) {
         const char *reason = why ? why : why_unused(openid, &providers->variables[i], is_full);
         if (reason && !disables_provider(&providers->variables[i]))
             output_error(MINIO_OPENID "%s is ignored, because %s", providers->variables[i].name,
                          reason);
     }
+
     if (why)
         return false;
     set_options(&sso->oidc, openid, is_full);
@@ -332,6 +360,7 @@ void minio_openid_report(const struct machine *machine)
                 "MinIO's variables set up single sign-on, and the claim '%s' may name any policy",
                 openid->claim.data);
     }
+
     if (!setting_is_on(machine, "minio-openid"))
         output_error(
             "release 1.4.0 created this store, so it still refuses some tokens that MinIO "

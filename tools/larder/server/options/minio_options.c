@@ -56,9 +56,11 @@ static void add_items(const struct mapping *mapping, const char *list, struct bu
         size_t len = strcspn(list, SEPARATORS);
         (void)snprintf(item, sizeof item, "%.*s", (int)len, list);
         list += len;
+
         const char *why = len < sizeof item ? mapping->normalize(item, normal) : "it is too long";
         if (!why && out->len && mapping->option != SHARED_CORS)
             why = "larder supports only one";
+
         if (why)
             output_error("%s: '%s' is ignored: %s", setting_of(mapping)->variable,
                          options_redact(item), why);

@@ -1,4 +1,4 @@
-/* See minio_providers.h. */
+/* Moves MinIO's variables for OpenID out of the environment, and sorts the enabled providers. */
 #include "tools/larder/server/options/minio_providers.h"
 
 #include <fnmatch.h>
@@ -20,8 +20,9 @@ char *minio_providers_get(const struct minio_providers *providers, const char *s
     return NULL;
 }
 
-/* Only the main issuer can use a claim, so the console gets that provider. Otherwise, a client
- * secret suggests that a provider is for people. */
+/* The provider with the lowest rank becomes the console's. Only that provider can use a claim, so
+ * one without ROLE_POLICY comes first. Otherwise, a client secret suggests that a provider is for
+ * people. */
 static int rank(const struct minio_providers *providers, const char *suffix)
 {
     return !minio_providers_get(providers, suffix, "ROLE_POLICY")    ? 0
@@ -43,12 +44,14 @@ static void find_enabled(struct minio_providers *providers)
         const char *name = providers->variables[i].name;
         if (strcmp(name, "CONFIG_URL") != 0 && fnmatch("CONFIG_URL_?*", name, 0) != 0)
             continue;
+
         const char *suffix = name + strlen("CONFIG_URL");
         const char *enable = minio_providers_get(providers, suffix, "ENABLE");
         if ((!enable || text_is_one_of("on|true|t|1|enabled", enable)) &&
             providers->count++ < MINIO_PROVIDERS_MAX)
             providers->suffixes[kept++] = suffix;
     }
+
     qsort_r((void *)providers->suffixes, kept, sizeof *providers->suffixes, by_rank, providers);
 }
 
@@ -60,6 +63,7 @@ static bool take(struct minio_providers *providers, const char *text)
     if (!all)
         return false;
     providers->variables = all;
+
     char *entry = strdup(text), *value = entry;
     bool ok = entry && !unsetenv(strsep(&value, "="));
     if (ok && *(value = text_trim(value)))
@@ -79,6 +83,7 @@ bool minio_providers_take(struct minio_providers *providers)
             entry = environ; /* Start again, because unsetenv() has changed the array. */
         else
             return false;
+
     find_enabled(providers);
     return true;
 }

@@ -49,6 +49,7 @@ static bool check(const struct machine *machine, struct oidc_options *oidc, cons
     bool ok = oidc_options_check(oidc, &why) && oidc_extra_parse(oidc, &why) &&
               oidc_options_check_files(oidc, &why);
     oidc_extra_free(oidc);
+
     if (ok) {
         if (!oidc->issuer || machine->members->secured || machine->token.store[0] ||
             (secrets_home(machine) && security_is_requested(machine)))
@@ -57,6 +58,7 @@ static bool check(const struct machine *machine, struct oidc_options *oidc, cons
                        "everyone. Set LARDER_ROOT_USER and LARDER_ROOT_PASSWORD, or give --listen "
                        "0.0.0.0");
     }
+
     output_error("%s%s", context, buf_text(&why));
     return false;
 }
@@ -99,6 +101,7 @@ bool sso_options_prepare(const struct machine *machine)
             files_remove_generated(home, MINIO_CLIENT_SECRET_FILE, own ? own : "");
         return true;
     }
+
     SCOPED_BUF content = BUF_INIT;
     buf_addf(&content, "%s\n", machine->sso.client_secret);
     return files_write(home, MINIO_CLIENT_SECRET_FILE, &content, FILE_PRIVATE);

@@ -70,6 +70,7 @@ bool stray_words_find(int argc, char **argv, struct stray_word *stray)
             access(argv[next], F_OK) && errno == ENOENT)
             *stray = (struct stray_word){argv[next], list->name};
     }
+
     return check_failover(argc, argv);
 }
 
@@ -86,6 +87,7 @@ bool stray_words_check(const struct stray_word *stray, const struct server_optio
     if (!stray->word ||
         !(has_other(&options->dirs, stray->word) || has_other(&options->replace, stray->word)))
         return true;
+
     const char *word = options_redact(stray->word);
     output_error("'%s' would become a new disk, because a space ends the list in --%s. Separate "
                  "the items with commas and no spaces. For a directory of that name, write ./%s",

@@ -116,6 +116,7 @@ static const char *advice_for(const char *name)
         {"MINIO_PROMETHEUS_*", "see larder-metrics(7)"},
         {"MINIO_AUDIT_*", "see larder-access-log(7)"},
     };
+
     for (size_t i = 0; i < sizeof known / sizeof *known; i++)
         if (fnmatch(known[i].pattern, name, 0) == 0)
             return known[i].advice;
@@ -133,9 +134,11 @@ bool variables_drop_unused(void)
             buf_addc(&names, '\0');
         }
     }
+
     bool ok = buf_ok(&names);
     if (!ok)
         output_error("out of memory");
+
     for (size_t at = 0; ok && at < names.len; at += strlen(names.data + at) + 1) {
         const char *name = names.data + at;
         output_error("%s is ignored; %s", name, advice_for(name));
@@ -158,6 +161,7 @@ enum option_switch variables_switch(const char *value)
     size_t len = strlen(word);
     while (len && strchr(quotes, word[len - 1]))
         len--;
+
     if (text_choice("on|true|t|1|yes|enable|enabled", word, len) >= 0)
         return OPTION_ON;
     return text_choice("off|false|f|0|no|disable|disabled", word, len) >= 0 ? OPTION_OFF

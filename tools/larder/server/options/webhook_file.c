@@ -1,4 +1,4 @@
-/* See webhook_file.h. */
+/* Checks the operator's file of webhook targets, or writes one from MinIO's variables. */
 #include "tools/larder/server/options/webhook_file.h"
 
 #include <stdio.h>
@@ -36,6 +36,7 @@ static const char *value_of(const char *base, const char *suffix, struct buf *st
     buf_addf(storage, "%s%s", base, suffix);
     if (!buf_ok(storage))
         return "";
+
     const char *value = getenv(buf_text(storage));
     buf_clear(storage);
     buf_addf(storage, "%s ", value ? value : "");
@@ -54,6 +55,7 @@ static bool add_target(struct webhook_targets *targets, const char *suffix)
     const char *enable = value_of(WEBHOOK "ENABLE", suffix, &storage[0]);
     const char *url = value_of(WEBHOOK "ENDPOINT", suffix, &storage[1]);
     const char *token = value_of(WEBHOOK "AUTH_TOKEN", suffix, &storage[2]);
+
     const char *why = NULL;
     if (!buf_ok(&storage[0]) || !buf_ok(&storage[1]) || !buf_ok(&storage[2]))
         why = "out of memory";
@@ -65,6 +67,7 @@ static bool add_target(struct webhook_targets *targets, const char *suffix)
                   : webhook_targets_add(targets, *suffix ? suffix + 1 : "_", url, token);
     if (why)
         output_error(WEBHOOK "ENDPOINT%s: %s", suffix, why);
+
     for (size_t i = 0; i < sizeof storage / sizeof *storage; i++)
         buf_free(&storage[i]);
     return !why;
@@ -76,6 +79,7 @@ static const char *why_ignored(const char *name, bool has_file)
     const char *suffix = suffix_of(name, WEBHOOK "ENDPOINT");
     suffix = suffix ? suffix : suffix_of(name, WEBHOOK "AUTH_TOKEN");
     suffix = suffix ? suffix : suffix_of(name, WEBHOOK "ENABLE");
+
     if (!text_after_prefix(name, WEBHOOK))
         return "larder sends events only to webhooks";
     if (has_file)
@@ -93,6 +97,7 @@ static bool read_variable(struct webhook_targets *targets, const char *name, boo
 {
     if (!is_set(name, ""))
         return true;
+
     const char *ignored = why_ignored(name, has_file);
     const char *suffix = suffix_of(name, WEBHOOK "ENDPOINT");
     if (ignored)
@@ -109,9 +114,11 @@ static bool take_variables(struct webhook_targets *targets, bool has_file)
             buf_addc(&names, '\0');
         }
     }
+
     bool ok = buf_ok(&names);
     if (!ok)
         output_error("out of memory");
+
     for (size_t at = 0; ok && at < names.len; at += strlen(names.data + at) + 1)
         ok = read_variable(targets, names.data + at, has_file);
     for (size_t at = 0; ok && at < names.len; at += strlen(names.data + at) + 1)
@@ -145,15 +152,18 @@ bool webhook_file_choose(struct server_options *options)
         output_error("--webhooks takes a file, not a URL. Write a line NAME URL [TOKEN] into it");
         return false;
     }
+
     struct webhook_targets *targets = calloc(1, sizeof *targets);
     if (!targets) {
         output_error("out of memory");
         return false;
     }
+
     bool ok = take_variables(targets, has_own_file(options));
     for (size_t i = 0; i < targets->count; i++)
         buf_addf(&options->minio_webhooks, "%s %s \"%s\"\n", targets->list[i].name,
                  targets->list[i].url, targets->list[i].token);
+
     ok = ok && (!has_own_file(options) || check_own_file(targets, options->webhooks));
     free(targets);
     return ok;
@@ -165,10 +175,12 @@ bool webhook_file_prepare(struct machine *machine)
     const struct disk *home = secrets_home(machine);
     if (has_own_file(options) && !files_absolute(options->webhooks, false, machine->webhooks))
         return false;
+
     if (!options->minio_webhooks.len && buf_ok(&options->minio_webhooks)) {
         files_remove_generated(home, MINIO_WEBHOOKS_FILE, machine->webhooks);
         return true;
     }
+
     (void)snprintf(machine->webhooks, sizeof machine->webhooks, "%s/" MINIO_WEBHOOKS_FILE,
                    home->path);
     return files_write(home, MINIO_WEBHOOKS_FILE, &options->minio_webhooks, FILE_PRIVATE);

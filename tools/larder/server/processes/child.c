@@ -51,6 +51,7 @@ void child_add(struct child *child, const char *format, ...)
     va_start(args, format);
     int len = vsnprintf(argument, sizeof argument, format, args);
     va_end(args);
+
     if (len < 0 || len >= ARGUMENT_MAX)
         child->arguments.failed = true;
     else
@@ -83,14 +84,17 @@ static void execute(char **argv, const struct child *child, int output, pid_t pa
     (void)sigemptyset(&none);
     (void)unsetenv("NOTIFY_SOCKET"); /* Only the parent reports to the service manager. */
     (void)umask(umask(0) | S_IRWXO); /* Other users must not read the index. */
+
     int null = open("/dev/null", O_RDWR | O_CLOEXEC);
     int results = child->hides_output ? null : output;
     if (child->results)
         results = child->results;
+
     if (setsid() >= 0 && !prctl(PR_SET_PDEATHSIG, SIGKILL) && getppid() == parent && null >= 0 &&
         dup2(null, STDIN_FILENO) >= 0 && dup2(results, STDOUT_FILENO) >= 0 &&
         dup2(output, STDERR_FILENO) >= 0 && !sigprocmask(SIG_SETMASK, &none, NULL))
         (void)execvp(argv[0], argv);
+
     (void)!write(output, failure, sizeof failure - 1);
     _exit(127);
 }
@@ -100,6 +104,7 @@ bool child_start(struct child *child)
     char *argv[ARGUMENTS_MAX + 1];
     int ends[2];
     child->started_ms = loop_now_ms();
+
     if (!split_arguments(child, argv)) {
         output_error("cannot start %s: its command line is too long", child->label);
         return false;
@@ -110,13 +115,16 @@ bool child_start(struct child *child)
                      argv[0], strerror(errno));
         return false;
     }
+
     if (pipe2(ends, O_CLOEXEC)) {
         output_error("cannot start %s: %s", argv[0], strerror(errno));
         return false;
     }
+
     pid_t parent = getpid(), pid = fcntl(ends[0], F_SETFL, O_NONBLOCK) ? -1 : fork();
     if (pid == 0)
         execute(argv, child, ends[1], parent);
+
     if (pid < 0) {
         output_error("cannot start %s: %s", argv[0], strerror(errno));
         (void)close(ends[0]);
@@ -143,6 +151,7 @@ static void print_line(struct child *child, size_t len)
     buf_addf(&text, "[%s] %.*s", child->label, (int)len, child->line);
     if (!child->noise || !strstr(buf_text(&text), child->noise))
         output_note(buf_text(&text));
+
     len += len < child->line_len;
     child->line_len -= len;
     memmove(child->line, child->line + len, child->line_len);
@@ -156,6 +165,7 @@ static void relay_output(struct child *child)
         if (n <= 0)
             return;
         child->line_len += (size_t)n;
+
         for (const char *end; (end = memchr(child->line, '\n', child->line_len));)
             print_line(child, (size_t)(end - child->line));
         if (child->line_len == sizeof child->line)
@@ -168,10 +178,12 @@ bool child_poll(struct child *child)
 {
     if (!child->pid)
         return false;
+
     bool exited = waitpid(child->pid, &child->status, WNOHANG) == child->pid;
     relay_output(child);
     if (!exited)
         return false;
+
     if (child->line_len)
         print_line(child, child->line_len);
     (void)close(child->output);
@@ -193,11 +205,13 @@ const char *child_read_output(struct child *child, unsigned ms)
                 break;
             len += (size_t)n;
         }
+
         child_signal(child, SIGKILL);
         (void)waitpid(child->pid, &child->status, 0);
         (void)close(child->output);
         child->pid = 0;
     }
+
     child->line[len] = 0;
     return child->line;
 }

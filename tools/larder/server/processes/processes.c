@@ -46,9 +46,11 @@ struct processes *processes_new(void)
     (void)signal(SIGCHLD, SIG_DFL); /* If it were ignored, waitpid() would find no children. */
     (void)signal(SIGPIPE, SIG_IGN);
     (void)sigprocmask(SIG_BLOCK, &signals, NULL);
+
     /* `larder reload` sends SIGHUP only to a process whose name marks it as a server. */
     (void)prctl(PR_SET_NAME, "larder-server");
     http_fetch_set_stop(is_stop_pending);
+
     struct processes *processes = calloc(1, sizeof *processes);
     if (processes &&
         (processes->signals = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK)) >= 0) {
@@ -102,11 +104,13 @@ static void handle_exit(struct processes *processes, struct process *process)
     process->restarting = false;
     if (expected)
         return;
+
     if (!processes->have_started && !process->is_optional && !child_was_killed(&process->child)) {
         process->wanted = false;
         processes->failed = &process->child;
         return;
     }
+
     schedule_restart(process);
     output_error("[%s] %s; starting it again in %.1f s", process->child.label,
                  child_describe_exit(&process->child), process->delay_ms / 1000.0);
@@ -116,12 +120,14 @@ static void restart_if_due(struct process *process)
 {
     if (!process->wanted || process->child.pid || loop_now_ms() < process->due_ms)
         return;
+
     bool lacks_file = process->needs[0] && access(process->needs, F_OK);
     if (lacks_file && !process->lacks_file)
         output_error("[%s] is not restarted until %s is back (%s). Mount the disk again, or stop "
                      "the store and start it with --replace",
                      process->child.label, process->needs, strerror(errno));
     process->lacks_file = lacks_file;
+
     if (!lacks_file && !child_start(&process->child))
         schedule_restart(process);
 }
@@ -152,14 +158,16 @@ static void handle_signals(struct processes *processes)
         (void)sigemptyset(&one);
         (void)sigaddset(&one, numbers[i]);
         int number = sigtimedwait(&one, &info, &(struct timespec){0});
+
         processes->stops += number == SIGINT || number == SIGTERM;
         if (number == SIGHUP && processes->have_started)
             reload(processes, &info);
     }
 }
 
-/* The master and etcd create and delete their files by path, also when they stop normally. They
- * would now do so among the files of the other disk. */
+/* Kills all processes if another disk of a store has been mounted over the home directory. The
+ * master and etcd create and delete their files by path, also when they stop normally. They would
+ * now do so among the files of that other disk. */
 static void kill_if_covered(struct processes *processes)
 {
     const struct disk *home = processes->home;
@@ -183,9 +191,11 @@ bool processes_wait(struct processes *processes, unsigned ms)
         else if (process->wanted && ms > DELAY_MIN_MS)
             ms = DELAY_MIN_MS; /* It is waiting to be restarted. */
     }
+
     (void)poll(sources, count, (int)ms);
     kill_if_covered(processes);
     handle_signals(processes);
+
     for (size_t i = 0; i < PROCESSES; i++) {
         struct process *process = &processes->list[i];
         process->wanted = process->wanted && !processes->stops;
@@ -193,6 +203,7 @@ bool processes_wait(struct processes *processes, unsigned ms)
             handle_exit(processes, process);
         restart_if_due(process);
     }
+
     return !processes->stops && !processes->failed && !processes->is_covered;
 }
 
@@ -206,6 +217,7 @@ static bool signal_and_wait(struct processes *processes, size_t first, size_t en
     uint64_t until_ms = loop_now_ms() + ms;
     for (size_t i = first; i < end; i++)
         child_signal(&processes->list[i].child, number);
+
     for (size_t i = first; i < end; i++)
         while (processes->list[i].child.pid) {
             if (loop_now_ms() >= until_ms || (number == SIGTERM && processes->stops > 1))
@@ -215,8 +227,9 @@ static bool signal_and_wait(struct processes *processes, size_t first, size_t en
     return true;
 }
 
-/* With --wake-hours, which may also be in its file of options, a server can wait for two spin-ups:
- * one for its requests, and one to release the disks. */
+/* Returns how long the processes may take to stop. With --wake-hours, which may also be in its file
+ * of options, a server can wait for two spin-ups: one for its requests, and one to release the
+ * disks. */
 static unsigned stop_limit_ms(const struct processes *processes, size_t first, size_t end)
 {
     for (size_t i = first; i < end; i++) {

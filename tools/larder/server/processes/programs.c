@@ -56,6 +56,7 @@ static void add_cluster_options(const struct machine *machine, struct child *chi
     const struct membership *members = machine->members;
     const struct roster *roster = members->roster;
     SCOPED_BUF urls = BUF_INIT;
+
     size_t first = 0;
     while (first < ROSTER_SEATS && strcmp(roster->seats[first], members->machine) != 0)
         first++;
@@ -66,6 +67,7 @@ static void add_cluster_options(const struct machine *machine, struct child *chi
             roster_add_etcd_url(holder, ETCD_CLIENT_PORT, &urls);
         buf_addc(&urls, ',');
     }
+
     child_add(child, "--cluster=%s", buf_text(&urls));
     child->arguments.failed |= !buf_ok(&urls);
     child_add(child, "--cluster-prefix=/larder/%" PRIu64, roster->log);
@@ -116,8 +118,10 @@ static uint64_t size_in_mib(const struct machine *machine, const struct disk *di
     struct statvfs info;
     if (fstatvfs(disk->fd, &info))
         return 0;
+
     uint64_t size =
         ((uint64_t)info.f_blocks * info.f_frsize >> 20) / programs_sharing_count(machine, disk);
+
     unsigned dropped = 0;
     while (size >> dropped > 0xFF)
         dropped++;
@@ -193,6 +197,7 @@ void programs_rebuild(const struct machine *machine, struct child *child)
     const struct membership *members = machine->members;
     SCOPED_BUF volumes = BUF_INIT, lost = BUF_INIT;
     char address[VOLUME_NAME_MAX + 1];
+
     for (size_t i = 0; i < members->disk_count; i++) {
         addresses_of_disk(machine, &members->disks[i], address);
         if (members->disks[i].name[0])
@@ -206,6 +211,7 @@ void programs_rebuild(const struct machine *machine, struct child *child)
         if (!addresses_is_local(members, volume))
             buf_addf(&volumes, "%s%s,", url_scheme(), is_excluded ? volume->name : volume->address);
     }
+
     set_command(machine, child, "rebuild");
     child_add(child, "--db=%s/index", directories_home(machine)->path);
     child_add(child, "--replicas=%u", members->replicas);
