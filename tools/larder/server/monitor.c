@@ -95,8 +95,9 @@ static bool accept_replacements(struct machine *machine)
 
         none = false;
         addresses_of_disk(machine, disk, address);
-        if (network_accepts(machine->members->host, addresses_port(machine, disk)) &&
-            post_replacement(machine, address))
+        if (!network_accepts(machine->members->host, addresses_port(machine, disk)))
+            continue;
+        if (post_replacement(machine, address))
             disk->replaces = false;
     }
     return none;
@@ -231,8 +232,10 @@ static bool learn_volumes(struct membership *members, const struct volume_list *
 static void learn_replicas(struct machine *machine)
 {
     SCOPED_STATUS status = {0};
-    if (store_status_take(&status, master_client_get(machine, ROUTE_STATUS)) &&
-        status.replicas >= 1 && status.replicas <= PLACEMENT_BEST_MAX)
+    if (!store_status_take(&status, master_client_get(machine, ROUTE_STATUS)))
+        return;
+
+    if (status.replicas >= 1 && status.replicas <= PLACEMENT_BEST_MAX)
         machine->members->replicas = (unsigned)status.replicas;
 }
 
@@ -247,7 +250,8 @@ static struct observation observe(struct machine *machine, const struct volume_l
         was_complete = was_complete && members->disks[i].name[0];
 
     seen.disks_up = learn_names(machine, list);
-    seen.has_grown = learn_volumes(members, list) && (was_complete || !machine->is_new);
+    bool has_new_volume = learn_volumes(members, list);
+    seen.has_grown = has_new_volume && (was_complete || !machine->is_new);
 
     for (size_t i = 0; i < list->count; i++) {
         enum volume_state state = list->items[i].now.state;
@@ -270,15 +274,18 @@ struct observation monitor_check(struct machine *machine)
 {
     SCOPED_VOLUME_LIST list = {0};
     bool responded = volume_list_read(&list, master_client_get(machine, ROUTE_VOLUMES));
-    if (responded && role_of(machine->members) == ROLE_VOLUMES && machine->members->roster &&
-        roster_client_identify(machine, machine->master) == PEER_STORE_OTHER)
+    bool may_be_other_store =
+        responded && role_of(machine->members) == ROLE_VOLUMES && machine->members->roster;
+    if (may_be_other_store && roster_client_identify(machine, machine->master) == PEER_STORE_OTHER)
         responded = false;
-    if (responded)
-        machine->members->needs_encryption = list.needs_encryption;
+
     struct observation seen = {.responded = responded};
-    if (responded && accept_replacements(machine) && !find_lost(machine, &list, seen.lost) &&
-        list.count)
-        seen = observe(machine, &list);
+    if (responded) {
+        machine->members->needs_encryption = list.needs_encryption;
+        bool had_no_replacements = accept_replacements(machine);
+        if (had_no_replacements && !find_lost(machine, &list, seen.lost) && list.count)
+            seen = observe(machine, &list);
+    }
 
     directories_save(machine);
     return seen;

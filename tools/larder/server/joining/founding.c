@@ -79,23 +79,30 @@ bool founding_derive_secrets(struct machine *machine)
     token_free(token);
     token->tls = uses_tls(machine);
 
-    if (!secret_setup(path, why))
+    if (!secret_setup(path, why)) {
         output_error("%s", why);
-    else if (durable_read(AT_FDCWD, path, &token->secret))
+        return false;
+    }
+    if (durable_read(AT_FDCWD, path, &token->secret)) {
         output_file_error("cannot read", path, file_advice_unreadable(path, errno));
-    else if (derives_ca(machine) && !certificates_derive_ca(&token->ca, &token->ca_key))
+        return false;
+    }
+
+    if (derives_ca(machine) && !certificates_derive_ca(&token->ca, &token->ca_key)) {
         output_error("OpenSSL could not create a CA. Give your own certificate with --tls-cert");
-    else
-        return true;
-    return false;
+        return false;
+    }
+    return true;
 }
 
 bool founding_make_token(struct machine *machine, struct roster *roster)
 {
     struct token *token = &machine->token;
-    if (!roster)
+    if (!roster) {
         output_error("out of memory");
-    if (!roster || !founding_derive_secrets(machine)) {
+        return false;
+    }
+    if (!founding_derive_secrets(machine)) {
         roster_free(roster);
         return false;
     }
@@ -204,8 +211,10 @@ static bool load_given_certificate(struct membership *members)
 static bool load_certificate(const struct search *search)
 {
     const struct machine *machine = search->machine;
+    if (!uses_tls(machine))
+        return true;
     if (!derives_ca(machine))
-        return !uses_tls(machine) || load_given_certificate(machine->members);
+        return load_given_certificate(machine->members);
 
     SCOPED_BUF pem = BUF_INIT;
     if (certificates_issue(&machine->token.ca, &machine->token.ca_key, search->self->host, &pem))
@@ -251,7 +260,7 @@ static bool runs_only_volumes(const struct machine *machine, const struct peer *
 }
 
 /* Returns true if the peer has proved that it has no store. Sets `*roster` if it has one. */
-static bool is_empty(struct search *search, const struct peer *peer, struct roster **roster)
+static bool ask_peer(struct search *search, const struct peer *peer, struct roster **roster)
 {
     struct machine *machine = search->machine;
     char expected[PROOF_SIZE];
@@ -299,8 +308,13 @@ bool founding_fetch_token(struct machine *machine)
                         members->settings[SETTING_LISTEN]);
     members->tls = uses_tls(machine);
 
-    if (!self || !founding_derive_secrets(machine) || !master_client_open(machine) ||
-        (members->tls && !derives_ca(machine) && !load_given_certificate(members)))
+    if (!self)
+        return false;
+    if (!founding_derive_secrets(machine))
+        return false;
+    if (!master_client_open(machine))
+        return false;
+    if (members->tls && !derives_ca(machine) && !load_given_certificate(members))
         return false;
 
     for (size_t i = 0; i < peers->count; i++) {
@@ -398,8 +412,9 @@ static bool ask_peers(struct search *search)
 
     for (size_t i = 0; i < peers->count; i++) {
         struct reply *reply = &search->replies[i];
-        reply->is_empty =
-            &peers->list[i] != search->self && is_empty(search, &peers->list[i], &reply->roster);
+        reply->is_empty = false;
+        if (&peers->list[i] != search->self)
+            reply->is_empty = ask_peer(search, &peers->list[i], &reply->roster);
         empty += reply->is_empty;
     }
 
@@ -417,7 +432,8 @@ static bool ask_peers(struct search *search)
         reply->roster = NULL;
     }
 
-    return chosen || (empty == peers->count && search->self == peers->list);
+    bool may_create = empty == peers->count && search->self == peers->list;
+    return chosen || may_create;
 }
 
 /* Asks the peers until the machine can join or create a store. If that takes a while, the service
@@ -427,10 +443,10 @@ static enum founding_end await_peers(struct search *search)
 {
     const struct machine *machine = search->machine;
     struct processes *processes = processes_new();
-    struct empty_reply *reply =
-        processes ? empty_reply_start(machine->members->settings[SETTING_LISTEN], machine->port,
-                                      uses_tls(machine), search->proof)
-                  : NULL;
+    struct empty_reply *reply = NULL;
+    if (processes)
+        reply = empty_reply_start(machine->members->settings[SETTING_LISTEN], machine->port,
+                                  uses_tls(machine), search->proof);
     enum founding_end end = reply ? FOUNDING_DECIDED : FOUNDING_FAILED;
 
     uint64_t began_ms = loop_now_ms();
@@ -486,8 +502,11 @@ static enum founding_end search_store(struct search *search)
         return FOUNDING_FAILED;
 
     members->tls = uses_tls(machine);
-    if (!make_proof(search->peers, search->self, search->proof) || !master_client_open(machine) ||
-        !load_certificate(search))
+    if (!make_proof(search->peers, search->self, search->proof))
+        return FOUNDING_FAILED;
+    if (!master_client_open(machine))
+        return FOUNDING_FAILED;
+    if (!load_certificate(search))
         return FOUNDING_FAILED;
 
     enum founding_end end = await_peers(search);
@@ -496,8 +515,11 @@ static enum founding_end search_store(struct search *search)
 
     if (search->roster && machine->options->failover == OPTION_UNSET)
         members->new_failover = FAILOVER_UNSET; /* The store has made its choice. */
-    bool ok =
-        search->roster ? founding_make_token(machine, search->roster) : prepare_new_store(machine);
+    bool ok;
+    if (search->roster)
+        ok = founding_make_token(machine, search->roster);
+    else
+        ok = prepare_new_store(machine);
     return ok ? FOUNDING_DECIDED : FOUNDING_FAILED;
 }
 

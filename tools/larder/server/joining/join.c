@@ -52,10 +52,11 @@ static bool adopt_volumes(struct machine *machine, const char *lost_host)
         const struct member_volume *volume = &machine->token.volumes.items[i];
         char host[NETWORK_HOST_SIZE];
         (void)addresses_split(volume->address, host);
-        if (!member_volumes_find(volumes, volume->name) &&
-            !member_volumes_add(volumes, volume->name, volume->address,
-                                lost_host &&
-                                    (volume->lost || address_hosts_equal(host, lost_host)))) {
+        if (member_volumes_find(volumes, volume->name))
+            continue;
+
+        bool is_lost = lost_host && (volume->lost || address_hosts_equal(host, lost_host));
+        if (!member_volumes_add(volumes, volume->name, volume->address, is_lost)) {
             output_error("out of memory");
             return false;
         }
@@ -138,7 +139,9 @@ static bool start_record(struct machine *machine)
     if (!machine->options->replace.count || roster_is_clustered(members->roster))
         return true;
     unsigned port = addresses_split(role_founder(machine), host);
-    return network_check_port(host, port) != 0 || take_over(machine, host, port);
+    if (network_check_port(host, port) != 0)
+        return true;
+    return take_over(machine, host, port);
 }
 
 /* Reads the file in --token, and discards the token if its secrets are revoked. The service gives
@@ -213,7 +216,9 @@ bool join_load_token(struct machine *machine)
     members->tls_declined = !token->tls;
 
     /* Any other record knows the volumes better than a token, which may be old. */
-    return index_state_of(members) != INDEX_STATE_TAKING_OVER || adopt_volumes(machine, NULL);
+    if (index_state_of(members) != INDEX_STATE_TAKING_OVER)
+        return true;
+    return adopt_volumes(machine, NULL);
 }
 
 /* --- The first contact --- */

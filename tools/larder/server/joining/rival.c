@@ -47,8 +47,9 @@ static const char *find_rival(struct machine *machine, bool has_seen_one)
 
         struct roster *roster = roster_client_fetch(machine, address, &responded);
         has_ally = roster && strcmp(roster->store, members->store) == 0;
-        if (roster ? is_in_the_way(machine, roster)
-                   : has_seen_one && is_only_slow(machine, address))
+        bool is_rival = roster ? is_in_the_way(machine, roster)
+                               : has_seen_one && is_only_slow(machine, address);
+        if (is_rival)
             rival = address;
         roster_free(roster);
     }
@@ -57,7 +58,8 @@ static const char *find_rival(struct machine *machine, bool has_seen_one)
 
 bool rival_is_running(struct machine *machine)
 {
-    machine->has_met_other_store = machine->has_met_other_store && find_rival(machine, false);
+    if (machine->has_met_other_store)
+        machine->has_met_other_store = find_rival(machine, false) != NULL;
     return machine->has_met_other_store;
 }
 

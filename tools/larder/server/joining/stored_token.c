@@ -65,8 +65,11 @@ void stored_token_read(const struct membership *members, struct token *token)
 {
     static const struct revocations none;
     char path[FILE_PATH_SIZE];
-    if ((stored_token_find(members, path) || find_as_recorded(members, &none, path)) &&
-        !token_try_read(token, path))
+    bool found = stored_token_find(members, path) || find_as_recorded(members, &none, path);
+    if (!found)
+        return;
+
+    if (!token_try_read(token, path))
         token_free(token);
 }
 
@@ -108,9 +111,15 @@ bool stored_token_derive(struct machine *machine)
     const struct membership *members = machine->members;
     struct token *token = &machine->token;
     bool can_derive = members->settings[SETTING_SECRET][0] && (members->roster || !members->joined);
-    if (can_derive && !(members->joined ? founding_make_token(machine, roster_copy(members->roster))
-                                        : founding_derive_secrets(machine)))
-        return false;
+    if (can_derive) {
+        bool is_derived;
+        if (members->joined)
+            is_derived = founding_make_token(machine, roster_copy(members->roster));
+        else
+            is_derived = founding_derive_secrets(machine);
+        if (!is_derived)
+            return false;
+    }
 
     const char *place = members->secrets_at[0] ? members->secrets_at : "the data directories";
     bool ok =

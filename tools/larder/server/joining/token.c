@@ -73,13 +73,16 @@ static struct json *parse_json(const char *text, size_t len)
 const char *token_parse(struct token *token, const char *text, size_t len)
 {
     SCOPED_BUF decoded = BUF_INIT;
-    SCOPED_JSON *json =
-        text_decode(&decoded, text, len) ? parse_json(buf_text(&decoded), decoded.len) : NULL;
+    SCOPED_JSON *json = NULL;
+    if (text_decode(&decoded, text, len))
+        json = parse_json(buf_text(&decoded), decoded.len);
 
     int64_t format = json_int(json_member(json, "larder_token"), 0);
     if (format > FORMAT)
         return "a newer release of larder made it. Upgrade larder on this machine";
-    return format == FORMAT && read_members(token, json) ? NULL : not_a_token;
+    if (format != FORMAT || !read_members(token, json))
+        return not_a_token;
+    return NULL;
 }
 
 bool token_check_arguments(int argc, char *const *argv)

@@ -126,8 +126,9 @@ bool addresses_choose(struct machine *machine)
     (void)addresses_split(machine->token.master, master_host);
     choose_listen(machine, master_host);
 
-    if (!own_address_choose(machine, host) ||
-        (members->settings[SETTING_TLS_CERT][0] && !fit_certificate(machine, host)))
+    if (!own_address_choose(machine, host))
+        return false;
+    if (members->settings[SETTING_TLS_CERT][0] && !fit_certificate(machine, host))
         return false;
 
     memcpy(members->host, host, strlen(host) + 1);
@@ -147,7 +148,10 @@ struct port_use {
 /* Returns 0 or an errno. If the port is in use, this waits for it until `until_ms`. */
 static int check_free(const struct machine *machine, unsigned port, uint64_t until_ms)
 {
-    int error = port < 1 || port > PORT_MAX ? ERANGE : network_check_port(machine->listen, port);
+    if (port < 1 || port > PORT_MAX)
+        return ERANGE;
+
+    int error = network_check_port(machine->listen, port);
     while (error == EADDRINUSE && loop_now_ms() < until_ms) {
         (void)nanosleep(&(struct timespec){.tv_nsec = RELEASE_POLL_NS}, NULL);
         error = network_check_port(machine->listen, port);
@@ -172,8 +176,12 @@ static bool check_port(const struct machine *machine, const struct port_use *fir
     char why[2 * DISK_PATH_SIZE + ROSTER_REASON_SIZE];
     while (first < use && first->port != use->port)
         first++;
-    int error = first < use ? 0 : check_free(machine, use->port, until_ms);
-    if (first < use)
+    bool is_duplicate = first < use;
+    int error = 0;
+    if (!is_duplicate)
+        error = check_free(machine, use->port, until_ms);
+
+    if (is_duplicate)
         (void)snprintf(why, sizeof why, "both %s and %s would use port %u. Change %s or %s",
                        first->user, use->user, use->port, first->option, use->option);
     else if (error)
@@ -200,8 +208,10 @@ static bool check_name(const struct machine *machine, const struct disk *disk)
     addresses_of_disk(machine, disk, address);
 
     const struct member_volume *volume = member_volumes_find(&members->volumes, address);
-    if (!volume || volume->removed ||
-        !(disk->name[0] ? volume->lost : addresses_is_local(members, volume)))
+    if (!volume || volume->removed)
+        return true;
+    bool is_other_disk = disk->name[0] ? volume->lost : addresses_is_local(members, volume);
+    if (!is_other_disk)
         return true;
 
     output_error("%s would get the address %s, by which the store knows another disk. Give the "

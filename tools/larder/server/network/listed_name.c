@@ -84,10 +84,14 @@ static bool would_end_quorum(const struct machine *machine, const struct peer *s
     for (size_t i = 0; i < ROSTER_SEATS; i++) {
         const struct roster_machine *other =
             roster_find(members->roster, members->roster->seats[i]);
+        if (!other)
+            return true;
+        if (strcmp(other->id, members->machine) == 0)
+            continue;
+
         char host[NETWORK_HOST_SIZE];
-        if (!other ||
-            (strcmp(other->id, members->machine) != 0 &&
-             !network_accepts(host, addresses_split(other->address, host) - ETCD_CLIENT_PORT)))
+        unsigned port = addresses_split(other->address, host);
+        if (!network_accepts(host, port - ETCD_CLIENT_PORT))
             return true;
     }
     return false;

@@ -44,10 +44,13 @@ static bool load_from_memory(const struct buf *content, bool (*load)(const char 
 
     bool ok = fd >= 0 && !fchmod(fd, 0600) &&
               write(fd, content->data, content->len) == (ssize_t)content->len;
-    if (!ok)
+    if (ok) {
+        ok = load(path, why);
+        if (!ok)
+            output_error("cannot use the store's cluster secret or certificates: %s", why);
+    } else {
         output_error("cannot create a file in memory: %s", strerror(errno));
-    else if (!(ok = load(path, why)))
-        output_error("cannot use the store's cluster secret or certificates: %s", why);
+    }
 
     if (fd >= 0)
         (void)close(fd);
@@ -63,11 +66,14 @@ bool master_client_open(struct machine *machine)
     /* An earlier start of this process may have loaded the secret of another store. */
     bool needs_secret =
         !secret_is_set() || (!machine->fetcher && !machine->members->settings[SETTING_SECRET][0]);
-    if ((token->secret.len && needs_secret && !load_from_memory(&token->secret, secret_setup)) ||
-        (token->ca.len && !load_from_memory(&token->ca, load_ca)))
+    if (token->secret.len && needs_secret && !load_from_memory(&token->secret, secret_setup))
+        return false;
+    if (token->ca.len && !load_from_memory(&token->ca, load_ca))
         return false;
 
-    if (!machine->fetcher && !(machine->fetcher = http_fetcher_new()))
+    if (!machine->fetcher)
+        machine->fetcher = http_fetcher_new();
+    if (!machine->fetcher)
         output_error("out of memory");
     return machine->fetcher != NULL;
 }
@@ -89,8 +95,12 @@ static int send_once(struct machine *machine, const char *address, const char *p
     SCOPED_BUF url = BUF_INIT;
     url_begin(&url, address, path);
     spec.url = buf_text(&url);
-    bool responded = buf_ok(&url) && http_fetch(machine->fetcher, &spec) == ST_OK;
-    return responded ? http_fetch_status(machine->fetcher) : 0;
+    if (!buf_ok(&url))
+        return 0;
+
+    if (http_fetch(machine->fetcher, &spec) != ST_OK)
+        return 0;
+    return http_fetch_status(machine->fetcher);
 }
 
 int master_client_send(struct machine *machine, const char *address, const char *method,
@@ -138,16 +148,15 @@ struct json *master_client_get(struct machine *machine, const char *path)
 
 bool master_client_is_idle(struct machine *machine)
 {
-    return master_client_send(machine, machine->master, "GET", ROUTE_HEALTH, NULL,
-                              IDLE_TIMEOUT_MS) == 200 &&
-           http_fetch_header(machine->fetcher, HEADER_IDLE);
+    int status =
+        master_client_send(machine, machine->master, "GET", ROUTE_HEALTH, NULL, IDLE_TIMEOUT_MS);
+    return status == 200 && http_fetch_header(machine->fetcher, HEADER_IDLE);
 }
 
 bool master_client_post(struct machine *machine, const char *path, const char *text)
 {
-    return master_client_send(machine, machine->master, "POST", path, text, POST_TIMEOUT_MS) /
-               100 ==
-           2;
+    int status = master_client_send(machine, machine->master, "POST", path, text, POST_TIMEOUT_MS);
+    return status / 100 == 2;
 }
 
 const char *master_client_why(const struct machine *machine)

@@ -255,6 +255,18 @@ bool network_is_for_guests(const char *host)
     return found;
 }
 
+/* Returns a higher number for an address that other machines are more likely to reach. */
+static int rank_address(const struct ifaddrs *entry, const char *default_interface)
+{
+    if (is_guest_bridge(entry->ifa_name, default_interface))
+        return 1;
+    if (entry->ifa_addr->sa_family == AF_INET6)
+        return 2;
+    if (strcmp(entry->ifa_name, default_interface) == 0)
+        return 5;
+    return entry->ifa_flags & IFF_RUNNING ? 4 : 3;
+}
+
 void network_own_address(bool ipv6, char host[NETWORK_HOST_SIZE])
 {
     char preferred[IF_NAMESIZE];
@@ -269,11 +281,7 @@ void network_own_address(bool ipv6, char host[NETWORK_HOST_SIZE])
     for (const struct ifaddrs *entry = list; entry; entry = entry->ifa_next) {
         if (!is_external(entry) || (entry->ifa_addr->sa_family == AF_INET6 && !ipv6))
             continue;
-        int rank = is_guest_bridge(entry->ifa_name, preferred) ? 1
-                   : entry->ifa_addr->sa_family == AF_INET6    ? 2
-                   : strcmp(entry->ifa_name, preferred) == 0   ? 5
-                   : entry->ifa_flags & IFF_RUNNING            ? 4
-                                                               : 3;
+        int rank = rank_address(entry, preferred);
         if (rank > best_rank) {
             best = entry;
             best_rank = rank;

@@ -145,9 +145,11 @@ static bool pick(const struct machine *machine, char host[NETWORK_HOST_SIZE])
     char peer[NETWORK_HOST_SIZE];
     if (own_address_is_given(machine))
         return network_copy_host(host, members->settings[SETTING_ADVERTISE]);
-    if (!address_is_wildcard(machine->listen))
-        return network_copy_host(host, machine->listen) &&
-               (strcmp(host, members->host) != 0 || network_has_address(host));
+    if (!address_is_wildcard(machine->listen)) {
+        if (!network_copy_host(host, machine->listen))
+            return false;
+        return strcmp(host, members->host) != 0 || network_has_address(host);
+    }
 
     if (find_preferred(machine, host))
         return true;
@@ -155,8 +157,11 @@ static bool pick(const struct machine *machine, char host[NETWORK_HOST_SIZE])
         return pick_for_sole_master(machine, host);
 
     (void)addresses_split(find_peer(machine), peer);
-    return network_address_towards(peer, host) ||
-           (is_usable(members->host) && network_copy_host(host, members->host));
+    if (network_address_towards(peer, host))
+        return true;
+    if (!is_usable(members->host))
+        return false;
+    return network_copy_host(host, members->host);
 }
 
 static void explain_failure(const struct machine *machine)
@@ -254,7 +259,8 @@ bool own_address_has_changed(const struct machine *machine)
     if (!is_automatic(machine) || has_own_certificate(members))
         return false;
     bool is_preferred = find_preferred(machine, host);
-    if (!(is_preferred || pick(machine, host)) || strcmp(host, members->host) == 0) {
+    bool has_choice = is_preferred || pick(machine, host);
+    if (!has_choice || strcmp(host, members->host) == 0) {
         watch.outdated_ms = 0;
         return false;
     }

@@ -60,7 +60,11 @@ bool peers_parse(struct peers *peers, const struct option_list *typed, unsigned 
 {
     static const char separators[] = "; \t";
     for (size_t i = 0; i < typed->count; i++)
-        for (const char *at = typed->items[i]; *(at += strspn(at, separators));) {
+        for (const char *at = typed->items[i];;) {
+            at += strspn(at, separators);
+            if (!*at)
+                break;
+
             size_t len = strcspn(at, separators);
             if (peers->count == PEERS_MAX) {
                 output_error("--machines: there are too many; the limit is %d", PEERS_MAX);
@@ -115,11 +119,14 @@ const struct peer *peers_find_self(const struct peers *peers, unsigned port, con
 
     const struct peer *self =
         find_one(peers, port, *advertise ? advertise : listen, address_hosts_equal);
-    if (!self && !*advertise)
+    if (*advertise)
+        return self;
+
+    if (!self)
         self = find_one(peers, port, name, address_hosts_equal);
-    if (!self && !*advertise)
+    if (!self)
         self = find_one(peers, port, name, has_first_label);
-    if (!self && !*advertise)
+    if (!self)
         self = find_one(peers, port, name, is_local);
     return self;
 }

@@ -25,9 +25,11 @@ uint64_t given_stamp(const char *file)
     SCOPED_BUF bytes = BUF_INIT, text = BUF_INIT;
     struct stat info;
     uint64_t hash = 0;
-    if (stat(file, &info) || !S_ISREG(info.st_mode) ||
-        (info.st_size && durable_read(AT_FDCWD, file, &bytes)) ||
-        !text_decode(&text, buf_text(&bytes), bytes.len))
+    if (stat(file, &info) || !S_ISREG(info.st_mode))
+        return 0;
+    if (info.st_size && durable_read(AT_FDCWD, file, &bytes))
+        return 0;
+    if (!text_decode(&text, buf_text(&bytes), bytes.len))
         return 0;
 
     for (char *rest = text.len ? text.data : NULL; rest;) {
@@ -78,8 +80,11 @@ bool given_add(struct given **list, const struct option_spec *option, const char
 
     while (*list && strcmp(buf_text(&(*list)->name), option->name) != 0)
         list = &(*list)->next;
-    if (!*list && (*list = calloc(1, sizeof **list)))
-        buf_adds(&(*list)->name, option->name);
+    if (!*list) {
+        *list = calloc(1, sizeof **list);
+        if (*list)
+            buf_adds(&(*list)->name, option->name);
+    }
 
     if (*list && update(*list, option->kind == OPTION_LIST, value, file, line))
         return true;

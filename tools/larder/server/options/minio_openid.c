@@ -73,9 +73,10 @@ static const char *why_unsupported(const struct minio_openid *openid, bool is_fu
                                    struct buf *text)
 {
     size_t count = openid->providers.count;
-    if (!count || count > MINIO_PROVIDERS_MAX)
-        return count ? "larder supports at most 9 providers"
-                     : "no provider has a CONFIG_URL and is enabled";
+    if (!count)
+        return "no provider has a CONFIG_URL and is enabled";
+    if (count > MINIO_PROVIDERS_MAX)
+        return "larder supports at most 9 providers";
 
     for (size_t i = 0; i < count; i++) {
         const char *why = why_invalid(openid, i, is_full);
@@ -215,21 +216,26 @@ static bool translate(struct minio_openid *openid, const struct oidc_options *ty
 
     for (size_t i = CONSOLE + 1; ok && i < openid->providers.count; i++)
         ok = add_extra_issuer(openid, i, typed->ca);
-    return ok && add_all(&openid->extra_issuers, &typed->extra_issuers) &&
-           options_list_add(&openid->audiences, client) &&
-           options_list_add(&openid->parties, client) &&
-           add_all(&openid->parties, &typed->parties) &&
-           add_role_policies(&openid->role_policies, value_of(openid, CONSOLE, "ROLE_POLICY")) &&
-           find_redirect_uri(openid);
+    if (!ok)
+        return false;
+
+    ok = add_all(&openid->extra_issuers, &typed->extra_issuers) &&
+         options_list_add(&openid->audiences, client) &&
+         options_list_add(&openid->parties, client) && add_all(&openid->parties, &typed->parties) &&
+         add_role_policies(&openid->role_policies, value_of(openid, CONSOLE, "ROLE_POLICY"));
+    if (!ok)
+        return false;
+    return find_redirect_uri(openid);
 }
 
 bool minio_openid_take(struct minio_openid *openid, const struct oidc_options *typed)
 {
-    if (minio_providers_take(&openid->providers) &&
-        (!openid->providers.count || translate(openid, typed)))
-        return true;
-    output_error("out of memory");
-    return false;
+    bool ok = minio_providers_take(&openid->providers);
+    if (ok && openid->providers.count)
+        ok = translate(openid, typed);
+    if (!ok)
+        output_error("out of memory");
+    return ok;
 }
 
 /* --- Applying them --- */

@@ -17,11 +17,13 @@ enum { VALUE_MAX = 16 * 1024 };
 
 static const char *normalize_origin(const char *text, char origin[ORIGIN_SIZE])
 {
-    if (strcmp(text, "*") != 0)
-        return strpbrk(text, "*?") ? "only a bucket's CORS rules can have wildcards in an origin"
-                                   : origin_normalize(text, origin);
-    memcpy(origin, "*", sizeof "*");
-    return NULL;
+    if (strcmp(text, "*") == 0) {
+        memcpy(origin, "*", sizeof "*");
+        return NULL;
+    }
+    if (strpbrk(text, "*?"))
+        return "only a bucket's CORS rules can have wildcards in an origin";
+    return origin_normalize(text, origin);
 }
 
 static const char *normalize_url(const char *text, char url[ORIGIN_SIZE])

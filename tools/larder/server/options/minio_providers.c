@@ -25,9 +25,9 @@ char *minio_providers_get(const struct minio_providers *providers, const char *s
  * people. */
 static int rank(const struct minio_providers *providers, const char *suffix)
 {
-    return !minio_providers_get(providers, suffix, "ROLE_POLICY")    ? 0
-           : minio_providers_get(providers, suffix, "CLIENT_SECRET") ? 1
-                                                                     : 2;
+    if (!minio_providers_get(providers, suffix, "ROLE_POLICY"))
+        return 0;
+    return minio_providers_get(providers, suffix, "CLIENT_SECRET") ? 1 : 2;
 }
 
 static int by_rank(const void *a, const void *b, void *providers)
@@ -47,9 +47,12 @@ static void find_enabled(struct minio_providers *providers)
 
         const char *suffix = name + strlen("CONFIG_URL");
         const char *enable = minio_providers_get(providers, suffix, "ENABLE");
-        if ((!enable || text_is_one_of("on|true|t|1|enabled", enable)) &&
-            providers->count++ < MINIO_PROVIDERS_MAX)
+        if (enable && !text_is_one_of("on|true|t|1|enabled", enable))
+            continue;
+
+        if (providers->count < MINIO_PROVIDERS_MAX)
             providers->suffixes[kept++] = suffix;
+        providers->count++;
     }
 
     qsort_r((void *)providers->suffixes, kept, sizeof *providers->suffixes, by_rank, providers);
@@ -65,8 +68,14 @@ static bool take(struct minio_providers *providers, const char *text)
     providers->variables = all;
 
     char *entry = strdup(text), *value = entry;
-    bool ok = entry && !unsetenv(strsep(&value, "="));
-    if (ok && *(value = text_trim(value)))
+    if (!entry)
+        return false;
+
+    const char *name = strsep(&value, "=");
+    bool ok = unsetenv(name) == 0;
+    if (ok)
+        value = text_trim(value);
+    if (ok && *value)
         all[providers->variable_count++] =
             (struct openid_variable){entry, entry + strlen(MINIO_OPENID), value};
     else

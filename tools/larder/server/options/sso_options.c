@@ -51,7 +51,8 @@ static bool check(const struct machine *machine, struct oidc_options *oidc, cons
     oidc_extra_free(oidc);
 
     if (ok) {
-        if (!oidc->issuer || machine->members->secured || machine->token.store[0] ||
+        bool has_access_keys = machine->members->secured || machine->token.store[0];
+        if (!oidc->issuer || has_access_keys ||
             (secrets_home(machine) && security_is_requested(machine)))
             return true;
         buf_adds(&why, "--oidc-issuer needs a store with access keys, but this store is open to "

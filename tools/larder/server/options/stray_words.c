@@ -66,8 +66,9 @@ bool stray_words_find(int argc, char **argv, struct stray_word *stray)
     for (int i = 1; i < argc && !stray->word; i++) {
         const struct list_option *list = find_list(argv[i]);
         int next = i + (strchr(argv[i], '=') ? 1 : 2);
-        if (list && next < argc && strlen(argv[next]) >= list->item_min && is_bare(argv[next]) &&
-            access(argv[next], F_OK) && errno == ENOENT)
+        bool may_be_item =
+            list && next < argc && strlen(argv[next]) >= list->item_min && is_bare(argv[next]);
+        if (may_be_item && access(argv[next], F_OK) && errno == ENOENT)
             *stray = (struct stray_word){argv[next], list->name};
     }
 

@@ -44,7 +44,11 @@ static bool take(const char *name, char **value)
     const char *raw = getenv(name);
     char *copy = strdup(raw ? raw : "");
     const char *trimmed = copy ? text_trim(copy) : "";
-    bool ok = copy && (!*trimmed || (*value = strdup(trimmed)));
+    bool ok = copy != NULL;
+    if (*trimmed) {
+        *value = strdup(trimmed);
+        ok = *value != NULL;
+    }
     if (!ok)
         output_error("out of memory");
 
@@ -164,6 +168,7 @@ enum option_switch variables_switch(const char *value)
 
     if (text_choice("on|true|t|1|yes|enable|enabled", word, len) >= 0)
         return OPTION_ON;
-    return text_choice("off|false|f|0|no|disable|disabled", word, len) >= 0 ? OPTION_OFF
-                                                                            : OPTION_UNSET;
+    if (text_choice("off|false|f|0|no|disable|disabled", word, len) >= 0)
+        return OPTION_OFF;
+    return OPTION_UNSET;
 }

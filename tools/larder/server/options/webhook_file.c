@@ -61,10 +61,12 @@ static bool add_target(struct webhook_targets *targets, const char *suffix)
         why = "out of memory";
     else if (*enable && text_choice(ON "|" OFF, enable, strlen(enable)) < 0)
         why = "its _ENABLE variable must be 'on' or 'off'";
-    else if (text_choice(OFF, enable, strlen(enable)) < 0)
-        why = strstr(token, " #") /* That would begin a comment in the file. */
-                  ? "its token cannot have a '#' after a space"
-                  : webhook_targets_add(targets, *suffix ? suffix + 1 : "_", url, token);
+    else if (text_choice(OFF, enable, strlen(enable)) >= 0)
+        why = NULL;               /* A target that is turned off is skipped. */
+    else if (strstr(token, " #")) /* That would begin a comment in the file. */
+        why = "its token cannot have a '#' after a space";
+    else
+        why = webhook_targets_add(targets, *suffix ? suffix + 1 : "_", url, token);
     if (why)
         output_error(WEBHOOK "ENDPOINT%s: %s", suffix, why);
 
@@ -77,8 +79,10 @@ static bool add_target(struct webhook_targets *targets, const char *suffix)
 static const char *why_ignored(const char *name, bool has_file)
 {
     const char *suffix = suffix_of(name, WEBHOOK "ENDPOINT");
-    suffix = suffix ? suffix : suffix_of(name, WEBHOOK "AUTH_TOKEN");
-    suffix = suffix ? suffix : suffix_of(name, WEBHOOK "ENABLE");
+    if (!suffix)
+        suffix = suffix_of(name, WEBHOOK "AUTH_TOKEN");
+    if (!suffix)
+        suffix = suffix_of(name, WEBHOOK "ENABLE");
 
     if (!text_after_prefix(name, WEBHOOK))
         return "larder sends events only to webhooks";
@@ -99,10 +103,15 @@ static bool read_variable(struct webhook_targets *targets, const char *name, boo
         return true;
 
     const char *ignored = why_ignored(name, has_file);
-    const char *suffix = suffix_of(name, WEBHOOK "ENDPOINT");
-    if (ignored)
+    if (ignored) {
         output_error("%s is ignored, because %s", name, ignored);
-    return ignored || !suffix || add_target(targets, suffix);
+        return true;
+    }
+
+    const char *suffix = suffix_of(name, WEBHOOK "ENDPOINT");
+    if (!suffix)
+        return true;
+    return add_target(targets, suffix);
 }
 
 static bool take_variables(struct webhook_targets *targets, bool has_file)
@@ -164,7 +173,8 @@ bool webhook_file_choose(struct server_options *options)
         buf_addf(&options->minio_webhooks, "%s %s \"%s\"\n", targets->list[i].name,
                  targets->list[i].url, targets->list[i].token);
 
-    ok = ok && (!has_own_file(options) || check_own_file(targets, options->webhooks));
+    if (ok && has_own_file(options))
+        ok = check_own_file(targets, options->webhooks);
     free(targets);
     return ok;
 }

@@ -62,8 +62,11 @@ void child_add(struct child *child, const char *format, ...)
 static bool split_arguments(const struct child *child, char *argv[ARGUMENTS_MAX + 1])
 {
     size_t count = 0, at = 0;
-    for (; at < child->arguments.len && count < ARGUMENTS_MAX; at += strlen(argv[count++]) + 1)
+    while (at < child->arguments.len && count < ARGUMENTS_MAX) {
         argv[count] = child->arguments.data + at;
+        at += strlen(argv[count]) + 1;
+        count++;
+    }
     argv[count] = NULL;
     return count && at == child->arguments.len && buf_ok(&child->arguments);
 }
@@ -90,9 +93,14 @@ static void execute(char **argv, const struct child *child, int output, pid_t pa
     if (child->results)
         results = child->results;
 
-    if (setsid() >= 0 && !prctl(PR_SET_PDEATHSIG, SIGKILL) && getppid() == parent && null >= 0 &&
-        dup2(null, STDIN_FILENO) >= 0 && dup2(results, STDOUT_FILENO) >= 0 &&
-        dup2(output, STDERR_FILENO) >= 0 && !sigprocmask(SIG_SETMASK, &none, NULL))
+    /* The parent may have died before prctl() took effect, which getppid() shows. */
+    bool ok = setsid() >= 0 && !prctl(PR_SET_PDEATHSIG, SIGKILL) && getppid() == parent;
+    if (ok)
+        ok = null >= 0 && dup2(null, STDIN_FILENO) >= 0 && dup2(results, STDOUT_FILENO) >= 0 &&
+             dup2(output, STDERR_FILENO) >= 0;
+    if (ok)
+        ok = !sigprocmask(SIG_SETMASK, &none, NULL);
+    if (ok)
         (void)execvp(argv[0], argv);
 
     (void)!write(output, failure, sizeof failure - 1);
@@ -121,7 +129,10 @@ bool child_start(struct child *child)
         return false;
     }
 
-    pid_t parent = getpid(), pid = fcntl(ends[0], F_SETFL, O_NONBLOCK) ? -1 : fork();
+    pid_t parent = getpid();
+    pid_t pid = -1;
+    if (fcntl(ends[0], F_SETFL, O_NONBLOCK) == 0)
+        pid = fork();
     if (pid == 0)
         execute(argv, child, ends[1], parent);
 
@@ -152,7 +163,8 @@ static void print_line(struct child *child, size_t len)
     if (!child->noise || !strstr(buf_text(&text), child->noise))
         output_note(buf_text(&text));
 
-    len += len < child->line_len;
+    if (len < child->line_len)
+        len++;
     child->line_len -= len;
     memmove(child->line, child->line + len, child->line_len);
 }
@@ -198,9 +210,9 @@ const char *child_read_output(struct child *child, unsigned ms)
         uint64_t until_ms = loop_now_ms() + ms;
         struct pollfd source = {.fd = child->output, .events = POLLIN};
         for (uint64_t now_ms; (now_ms = loop_now_ms()) < until_ms;) {
-            ssize_t n = poll(&source, 1, (int)(until_ms - now_ms)) > 0
-                            ? read(child->output, child->line + len, sizeof child->line - 1 - len)
-                            : 0;
+            if (poll(&source, 1, (int)(until_ms - now_ms)) <= 0)
+                break;
+            ssize_t n = read(child->output, child->line + len, sizeof child->line - 1 - len);
             if (n <= 0)
                 break;
             len += (size_t)n;

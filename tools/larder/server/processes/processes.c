@@ -52,14 +52,16 @@ struct processes *processes_new(void)
     http_fetch_set_stop(is_stop_pending);
 
     struct processes *processes = calloc(1, sizeof *processes);
-    if (processes &&
-        (processes->signals = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK)) >= 0) {
-        processes->mounts = open("/proc/self/mounts", O_RDONLY | O_CLOEXEC);
-        return processes;
+    if (processes)
+        processes->signals = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
+    if (!processes || processes->signals < 0) {
+        output_error("cannot watch for signals: %s", strerror(errno));
+        free(processes);
+        return NULL;
     }
-    output_error("cannot watch for signals: %s", strerror(errno));
-    free(processes);
-    return NULL;
+
+    processes->mounts = open("/proc/self/mounts", O_RDONLY | O_CLOEXEC);
+    return processes;
 }
 
 void processes_free(struct processes *processes)
@@ -80,7 +82,9 @@ bool processes_start(struct process *process)
 {
     process->wanted = true;
     process->delay_ms = 0;
-    return process->child.pid || child_start(&process->child);
+    if (process->child.pid)
+        return true;
+    return child_start(&process->child);
 }
 
 void processes_restart(struct process *process)
@@ -128,7 +132,9 @@ static void restart_if_due(struct process *process)
                      process->child.label, process->needs, strerror(errno));
     process->lacks_file = lacks_file;
 
-    if (!lacks_file && !child_start(&process->child))
+    if (lacks_file)
+        return;
+    if (!child_start(&process->child))
         schedule_restart(process);
 }
 
@@ -244,9 +250,11 @@ static unsigned stop_limit_ms(const struct processes *processes, size_t first, s
 
 static bool stop_range(struct processes *processes, size_t first, size_t end)
 {
-    if (signal_and_wait(processes, first, end, SIGTERM, stop_limit_ms(processes, first, end)) ||
-        signal_and_wait(processes, first, end, SIGKILL, KILL_MS))
+    if (signal_and_wait(processes, first, end, SIGTERM, stop_limit_ms(processes, first, end)))
         return true;
+    if (signal_and_wait(processes, first, end, SIGKILL, KILL_MS))
+        return true;
+
     output_error("a server does not exit, probably because its disk hangs");
     return false;
 }
