@@ -95,12 +95,14 @@ static bool start_volumes(struct supervisor *supervisor)
 {
     const struct machine *machine = supervisor->machine;
     const struct membership *members = machine->members;
+
     for (size_t i = 0; i < members->disk_count; i++) {
         if (members->disks[i].missing)
             output_error("warning: starting without the disk of %s, which %s",
                          members->disks[i].path, members->disks[i].missing);
         if (!directories_uses(&members->disks[i]))
             continue;
+
         /* A volume server makes its files readable for all users, so their directory must keep
          * them out. If it cannot be created, the server reports that. */
         if (mkdirat(members->disks[i].fd, "volume", 0750) == 0)
@@ -108,6 +110,7 @@ static bool start_volumes(struct supervisor *supervisor)
         if (!services_start_volume(&supervisor->services, &members->disks[i]))
             return false;
     }
+
     for (size_t i = 0; i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];
         if (directories_uses(disk) && !await_port(supervisor, addresses_port(machine, disk)))
@@ -153,12 +156,14 @@ static bool rebuild_index(struct supervisor *supervisor)
                      "running but cannot be read, stop that server too");
         return false;
     }
+
     /* A master that was restarting when it was first asked may have a cluster by now. */
     if (index_state_of(members) == INDEX_STATE_TAKING_OVER)
         (void)roster_client_ask_all(machine);
     if (index_state_of(members) == INDEX_STATE_TAKING_OVER &&
         !roster_client_make_sole(machine, true))
         return false;
+
     index_state_finish_rebuild(members);
     /* The new index has all volumes of the record, so the lost ones must be removed again. */
     for (size_t i = 0; i < members->volumes.count; i++)
@@ -167,7 +172,8 @@ static bool rebuild_index(struct supervisor *supervisor)
     return true;
 }
 
-/* services_apply() starts the console only when the master is already running. */
+/* Starts the master or the console, and waits until it listens. This takes one call for each,
+ * because services_apply() starts the console only when the master is already running. */
 static bool start_service(struct supervisor *supervisor, size_t position, unsigned port)
 {
     (void)services_apply(&supervisor->services);
@@ -196,6 +202,7 @@ static bool outlast_rival(struct supervisor *supervisor)
     struct machine *machine = supervisor->machine;
     if (!rival_is_running(machine))
         return true;
+
     announcer_update(&supervisor->failover.announcer, machine->members, true);
     if (!rival_await_end(machine, supervisor->processes))
         return false;
@@ -209,12 +216,15 @@ static bool learn_roster(struct supervisor *supervisor)
 {
     struct machine *machine = supervisor->machine;
     const struct membership *members = machine->members;
+
     if (role_of(members) == ROLE_MEMBER) /* A second store should give way before an election. */
         announcer_update(&supervisor->failover.announcer, members, false);
+
     if (!machine->is_new || index_state_of(members) == INDEX_STATE_TAKING_OVER)
         (void)roster_client_ask_all(machine);
     if (!outlast_rival(supervisor) || !processes_wait(supervisor->processes, 0))
         return false;
+
     returning_give_way(&supervisor->failover.returning);
     role_choose_master(machine, false);
     giving_up_find_running(machine);
@@ -228,10 +238,12 @@ static bool prepare_index(struct supervisor *supervisor)
     struct machine *machine = supervisor->machine;
     const struct membership *members = machine->members;
     assert(!process_at(supervisor, PROCESS_MASTER)->child.pid);
+
     if (!machine->has_met_older_log) /* An outranked master would deny the store's history. */
         returning_check_divergence(machine);
     if (roster_has_seat(members->roster, members->machine))
         etcd_program_examine(machine);
+
     supervisor->master_replicas = members->replicas;
     return !members->needs_rebuild || rebuild_index(supervisor);
 }
@@ -243,6 +255,7 @@ static bool start_servers(struct supervisor *supervisor)
     if (!learn_roster(supervisor) || !start_volumes(supervisor) ||
         !await_announcement(supervisor) || !prepare_index(supervisor))
         return false;
+
     return role_of(machine->members) == ROLE_VOLUMES ||
            (start_service(supervisor, PROCESS_MASTER, machine->port) &&
             (!console_port || start_service(supervisor, PROCESS_CONSOLE, console_port)));
@@ -250,13 +263,15 @@ static bool start_servers(struct supervisor *supervisor)
 
 /* --- Following the store --- */
 
-/* The command counts the objects that are lost, and saves those of a volume that is running. */
+/* Runs `larder remove-volume --lost`. That command counts the objects that are lost, and saves
+ * those of a volume that is running. */
 static void remove_lost(struct supervisor *supervisor, const char *volume)
 {
     struct child *job = &process_at(supervisor, PROCESS_JOB)->child;
     if (job->pid || supervisor->job != IDLE ||
         (loop_now_ms() < supervisor->removal_due_ms && strcmp(volume, supervisor->removing) == 0))
         return;
+
     (void)snprintf(supervisor->removing, sizeof supervisor->removing, "%s", volume);
     supervisor->removal_due_ms = loop_now_ms() + REMOVAL_RETRY_MS;
     programs_remove_lost(supervisor->machine, volume, job);
@@ -269,27 +284,32 @@ static struct observation check_store(struct supervisor *supervisor)
     const struct membership *members = machine->members;
     returning_listen(&supervisor->failover.returning);
     struct observation seen = monitor_check(machine);
+
     if (seen.responded) {
         access_keys_sync(machine);
         provisions_apply(machine);
     }
     if (seen.lost[0])
         remove_lost(supervisor, seen.lost);
+
     if (seen.has_grown) {
         supervisor->rebalance_due_ms = loop_now_ms() + SETTLE_MS;
         supervisor->retry_ms = 0;
         supervisor->job = supervisor->job == IDLE ? IDLE : OUTDATED;
     }
+
     if (supervisor->master_replicas != members->replicas && role_of(members) == ROLE_SOLE) {
         say("The store now has %zu disks, so the master restarts to keep %u replicas.\n",
             seen.usable, members->replicas);
         (void)!output_flush();
     }
     supervisor->master_replicas = members->replicas;
+
     bool is_starting = failover_check(&supervisor->failover, &seen);
     returning_check_superseded(&supervisor->failover.returning, seen.has_foreign);
     security_refresh(machine);
     in_force_report(machine);
+
     if (!is_starting)
         return seen;
     supervisor->requested_repair = false;
@@ -314,6 +334,7 @@ static bool await_store(struct supervisor *supervisor)
         struct observation seen = check_store(supervisor);
         if (machine->provisions.created > created)
             until_ms = loop_now_ms() + READY_MS;
+
         SCOPED_STATUS status = {0};
         bool responded = store_status_take(&status, master_client_get(machine, ROUTE_STATUS));
         /* A restored index is not ready until the operator has run `larder verify --repair`. */
@@ -321,6 +342,7 @@ static bool await_store(struct supervisor *supervisor)
             (status.ready && !machine->provisions.is_pending) || (seen.all_up && status.restored);
         /* The status is newer than `seen`, so a volume that was pending may be up by now. */
         size_t disks = seen.usable + seen.pending;
+
         bool done = (seen.disks_up && settled && supervisor->failover.is_settled &&
                      has_final_replicas(machine, status.replicas, disks)) ||
                     loop_now_ms() >= until_ms;
@@ -340,11 +362,13 @@ static void finish_rebalance(struct supervisor *supervisor, const struct child *
     supervisor->job = IDLE;
     if (outdated)
         return;
+
     if (child_exited_with(job, EXIT_OK)) {
         supervisor->machine->members->needs_rebalance = false;
         directories_save(supervisor->machine);
         return;
     }
+
     supervisor->retry_ms = supervisor->retry_ms ? 2 * supervisor->retry_ms : RETRY_MIN_MS;
     if (supervisor->retry_ms > RETRY_MAX_MS)
         supervisor->retry_ms = RETRY_MAX_MS;
@@ -353,19 +377,22 @@ static void finish_rebalance(struct supervisor *supervisor, const struct child *
                  supervisor->retry_ms / RETRY_MIN_MS);
 }
 
-/* The repair adds the replicas that existing objects now lack, and the rebalance moves each disk's
- * share to it. */
+/* Requests a repair and runs a rebalance after disks or replicas were added. The repair adds the
+ * replicas that existing objects now lack, and the rebalance moves each disk's share to it. */
 static void spread_objects(struct supervisor *supervisor, const struct observation *seen)
 {
     struct machine *machine = supervisor->machine;
     struct child *job = &process_at(supervisor, PROCESS_JOB)->child;
     if (supervisor->job != IDLE && !job->pid)
         finish_rebalance(supervisor, job);
+
     if (!machine->members->needs_rebalance || !seen->responded || !supervisor->failover.is_leader ||
         process_at(supervisor, PROCESS_MASTER)->restarting)
         return;
+
     if (!supervisor->requested_repair)
         supervisor->requested_repair = master_client_post(machine, ROUTE_REPAIR, NULL);
+
     if (supervisor->job != IDLE || job->pid || !machine->options->rebalance || !seen->all_up ||
         loop_now_ms() < supervisor->rebalance_due_ms)
         return;
@@ -423,39 +450,48 @@ static bool keep_running(struct supervisor *supervisor)
     struct observation seen = {.responded = false};
     bool has_skipped = false; /* The last check was skipped, because the store is idle. */
     bool owes_api_line = supervisor->machine->options->variables[LARDER_API_LINE];
+
     supervisor->processes->have_started = true;
     notify_manager("READY=1");
+
     while (processes_wait(supervisor->processes, pause_ms(supervisor->machine, check_ms))) {
         if (security_is_requested(supervisor->machine) ||
             (!has_skipped && own_address_has_changed(supervisor->machine)))
             return true;
+
         /* This follows the wall clock, so that a corrected clock takes effect at once. The console
          * must restart, because it does not reload the CA. */
         uint64_t hour = loop_wall_ms() / HOUR_MS;
         if (hour != renewed_hour && security_renew(supervisor->machine))
             processes_restart(process_at(supervisor, PROCESS_CONSOLE));
         renewed_hour = hour;
+
         bool has_news = returning_has_news(&supervisor->failover.returning);
         if (has_news || !is_at_rest(supervisor, &seen))
             idle_note_work();
+
         if (loop_now_ms() >= check_ms || has_news) {
             if (have_disks_changed(supervisor) || rival_is_running(supervisor->machine) ||
                 unset_is_requested(supervisor->machine))
                 return true;
+
             has_skipped = idle_may_skip(&checked_ms) && master_client_is_idle(supervisor->machine);
             if (!has_skipped) {
                 seen = check_store(supervisor);
                 spread_objects(supervisor, &seen);
                 unset_finish(supervisor->machine);
             }
+
             owes_api_line = owes_api_line && !banner_print_api(supervisor->machine);
             check_ms = loop_now_ms() + (is_changing_mode(supervisor->machine->members->roster)
                                             ? CHANGING_CHECK_MS
                                             : idle_delay_ms(CHECK_MS));
         }
     }
+
     if (supervisor->processes->is_covered)
         return true;
+
     notify_manager("STOPPING=1");
     /* A stopped store shows the access keys in its file. */
     if (!supervisor->machine->has_met_other_store)
@@ -481,17 +517,21 @@ enum supervisor_end supervisor_run(struct machine *machine)
     struct supervisor supervisor = {.machine = machine, .processes = processes_new()};
     if (!supervisor.processes)
         return SUPERVISOR_FAILED;
+
     supervisor.services = (struct services){.machine = machine, .processes = supervisor.processes};
     supervisor.failover.services = supervisor.failover.returning.services = &supervisor.services;
     supervisor.processes->home = directories_home(machine);
     if (machine->paths.secret[0])
         socket_dir_create(&machine->sockets);
+
     bool started = start_servers(&supervisor) && await_store(&supervisor);
     bool again = started && keep_running(&supervisor);
+
     disk_watch_free(&supervisor.disk_watch);
     announcer_free(supervisor.failover.announcer);
     processes_stop(supervisor.processes);
     socket_dir_remove(&machine->sockets);
+
     again = again || supervisor.processes->is_covered;
     if (supervisor.processes->is_covered)
         output_error("another disk has appeared at %s, so this machine has stopped using the "
@@ -500,9 +540,11 @@ enum supervisor_end supervisor_run(struct machine *machine)
                      directories_home(machine)->path);
     else
         security_refresh(machine); /* An access key may have changed since the last check. */
+
     enum supervisor_end end = supervisor.processes->stops ? SUPERVISOR_STOPPED
                               : again                     ? SUPERVISOR_AGAIN
                                                           : explain_failure(supervisor.processes);
+
     services_free(&supervisor.services);
     processes_free(supervisor.processes);
     return end;

@@ -66,6 +66,7 @@ static void copy_rest(struct buf *out, const struct buf *text, const struct line
     SCOPED_BUF kept = BUF_INIT;
     const char *at = strchr(line->text, '='), *end = line->text + line->len;
     bool has_changed = change->removes && !change->removed;
+
     for (size_t i = 0; i < items->count; i++) {
         const char *item = items->items[i];
         const char *found = memmem(at, (size_t)(end - at), item, strlen(item));
@@ -75,15 +76,18 @@ static void copy_rest(struct buf *out, const struct buf *text, const struct line
         else
             buf_addf(&kept, "%s%s", kept.len ? "," : "", item);
     }
+
     const char *comment = memchr(at, '#', (size_t)(end - at));
     if (!has_changed)
         buf_add(out, line->text, line->full_len);
     else if (comment)
         buf_add(out, comment, (size_t)(end - comment));
     end_line(out, text);
+
     if (has_changed && kept.len)
         add_setting(out, change->name, kept.data);
     end_line(out, text);
+
     out->failed |= kept.failed;
 }
 
@@ -96,6 +100,7 @@ static bool copy_line(struct buf *out, const struct buf *text, const struct line
     bool is_dir = !strcmp(change->name, "dir") || !strcmp(change->name, "forget") ||
                   !strcmp(change->name, "without");
     const char *argument = is_dir ? "DIR" : NULL;
+
     /* A line with an empty value has no items, so it is found only if it is read as text. */
     const struct option_spec specs[] = {
         {.name = change->name, .kind = OPTION_TEXT, .target = (void *)&value, .argument = argument},
@@ -104,11 +109,13 @@ static bool copy_line(struct buf *out, const struct buf *text, const struct line
         const struct option_program program = {.name = "larder", .options = &specs[i], .count = 1};
         out->failed |= !options_config_subset(&program, line->text, line->len, "server.conf");
     }
+
     bool is_match = value && memchr(line->text, '=', line->len);
     if (is_match)
         copy_rest(out, text, line, &items, change);
     else
         buf_add(out, line->text, line->full_len);
+
     options_free(&(struct option_program){.options = specs, .count = 2});
     return is_match;
 }
@@ -118,10 +125,13 @@ static void apply(struct buf *text, const struct change *change)
     SCOPED_BUF lines = BUF_INIT;
     struct buf out = BUF_INIT;
     size_t split = SIZE_MAX;
+
+    /* The new line goes after the option's last line, or at the end if it has none. */
     for (struct line line = {0}; next_line(text, &line);)
         if (copy_line(&lines, text, &line, change))
             split = lines.len;
     split = split < lines.len ? split : lines.len;
+
     buf_add(&out, buf_text(&lines), split);
     if (change->added) {
         end_line(&out, text);
@@ -129,6 +139,7 @@ static void apply(struct buf *text, const struct change *change)
         end_line(&out, text);
     }
     buf_adds(&out, buf_text(&lines) + split);
+
     out.failed |= lines.failed || (change->added && !conf_edit_can_hold(change->added));
     replace_text(text, &out);
 }
@@ -171,6 +182,7 @@ void conf_edit_set_comment(struct buf *text, const char *comment, bool is_wanted
     for (struct line line = {0}; next_line(text, &line);)
         if (!is_comment(&line, comment))
             buf_add(&out, line.text, line.full_len);
+
     if (is_wanted) {
         end_line(&out, text);
         buf_addf(&out, "# %s", comment);

@@ -1,4 +1,5 @@
-/* Implements the rules in disk_rules.h. */
+/* Decides, without any I/O, whether a directory suits a new disk, and what the store risks if it
+ * loses disks or this machine restarts. */
 #include "tools/larder/service/disk_rules.h"
 
 #include <limits.h>
@@ -50,8 +51,10 @@ bool disk_rules_survives(const struct membership *members, size_t lost)
         remaining += !members->volumes.items[i].lost && !members->volumes.items[i].removed;
     if (members->needs_rebalance || lost >= remaining)
         return false;
+
     for (size_t i = 0; i < members->volumes.count; i++)
         lost += members->volumes.items[i].lost && !members->volumes.items[i].removed;
+
     bool is_coded = code_parse(members->erasure, strlen(members->erasure), &code);
     return lost < members->replicas && (!is_coded || lost <= code.parity);
 }

@@ -30,16 +30,19 @@ static const char *read_record(struct disk_survey *survey, struct surveyed *dir)
     buf_addf(&path, "%s/" RECORD_FILE, dir->path);
     if (durable_read(AT_FDCWD, buf_text(&path), &text))
         return NULL;
+
     struct membership *record = membership_parse(buf_text(&text), text.len, dir->id, &why);
     struct membership *newest = survey->members;
     if (!record)
         return why;
+
     bool fits = !newest || strcmp(newest->machine, record->machine) == 0;
     if (fits && (!newest || record->revision > newest->revision)) {
         survey->members = record;
         record = newest;
     }
     membership_free(record);
+
     /* Disks may have changed their mount points since the last start. */
     for (size_t i = 0; i < survey->members->disk_count; i++) {
         struct disk *disk = &survey->members->disks[i];
@@ -58,16 +61,19 @@ bool disk_survey_add(struct disk_survey *survey, const char *listed)
     probe_await(&probe);
     if (!files_absolute(listed, probe.error != ETIMEDOUT, path))
         return false;
+
     if (disk_survey_find_dir(survey, path))
         return true;
     if (survey->count == DISKS_MAX) {
         output_error("there are too many directories; the limit is %d per machine", DISKS_MAX);
         return false;
     }
+
     struct surveyed *dir = &survey->dirs[survey->count++];
     *dir = (struct surveyed){.error = probe.error};
     memcpy(dir->path, path, sizeof path);
     (void)snprintf(dir->listed, sizeof dir->listed, "%s", listed);
+
     const char *why = !dir->error || dir->error == EROFS ? read_record(survey, dir) : NULL;
     if (why)
         output_error("cannot use %s/" RECORD_FILE ": %s. If that is the wrong disk, or a disk "
@@ -143,6 +149,7 @@ bool disk_survey_is_in_use(const struct disk_survey *survey)
     int fd = path ? open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
     if (fd < 0)
         return false;
+
     bool is_locked = flock(fd, LOCK_SH | LOCK_NB) && errno == EWOULDBLOCK;
     (void)close(fd);
     return is_locked;

@@ -30,6 +30,7 @@ static int walk(const char *path, bool creates, bool *exists)
     const int flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
     char copy[DISK_PATH_SIZE], *rest = copy;
     (void)snprintf(copy, sizeof copy, "%s", path);
+
     int fd = open("/", flags);
     *exists = true;
     for (const char *name; fd >= 0 && (name = strtok_r(rest, "/", &rest));) {
@@ -41,6 +42,7 @@ static int walk(const char *path, bool creates, bool *exists)
         }
         if (is_absent && !mkdirat(fd, name, 0755) && !fsync(fd))
             next = openat(fd, name, flags);
+
         int error = errno;
         (void)close(fd);
         errno = error;
@@ -55,10 +57,12 @@ static int check_empty(int fd)
     DIR *listing = fdopendir(fcntl(fd, F_DUPFD_CLOEXEC, 0));
     if (!listing)
         return errno;
+
     int error = 0;
     for (const struct dirent *entry; error != EEXIST && (entry = readdir(listing));)
         if (!inspection_ignores(entry->d_name))
             error = strcmp(entry->d_name, RECORD_FILE) == 0 ? EEXIST : ENOTEMPTY;
+
     (void)closedir(listing);
     return error;
 }
@@ -70,6 +74,7 @@ static int examine(const struct service *service, const char *path, dev_t *devic
     struct stat info = {0};
     struct statvfs system = {0};
     bool exists;
+
     service_become_root();
     int fd = walk(path, false, &exists);
     int error = fd < 0 || fstat(fd, &info) || fstatvfs(fd, &system) ? errno : 0;
@@ -78,6 +83,7 @@ static int examine(const struct service *service, const char *path, dev_t *devic
     if (fd >= 0)
         (void)close(fd);
     service_become_user(service);
+
     *device = info.st_dev;
     return !error && system.f_flag & ST_RDONLY ? EROFS : error;
 }
@@ -85,16 +91,20 @@ static int examine(const struct service *service, const char *path, dev_t *devic
 bool new_directory_create(const struct service *service, const char *path)
 {
     bool exists;
+
     service_become_root();
     mode_t mask = umask(022);
     int fd = walk(path, true, &exists);
     int error = fd < 0 ? errno : check_empty(fd);
+
     if (!error && (fchown(fd, service->uid, service->gid) || fchmod(fd, 0750) || fsync(fd)))
         error = errno;
     if (fd >= 0)
         (void)close(fd);
+
     (void)umask(mask);
     service_become_user(service);
+
     if (error)
         output_file_error("cannot prepare", path, strerror(error));
     return !error;
@@ -108,6 +118,7 @@ static bool check_path(const struct service *service, const char *path)
     const char *slash = strrchr(path, '/');
     if (!files_absolute(path, true, other))
         return false;
+
     if (files_is_inside(path, "/dev") && !files_is_inside(path, "/dev/shm"))
         output_error("%s is a device. Format and mount it, and give a directory on it; see "
                      "larder-disks(7), 'Format and mount a disk'",
@@ -229,6 +240,7 @@ static bool check_neighbors(const struct service *service, const struct disk_sur
     const char *sharer = NULL;
     bool has_mounted_neighbor = false;
     (void)stat("/", &root);
+
     for (const struct surveyed *dir = survey->dirs; dir < survey->dirs + survey->count; dir++) {
         dev_t other = 0;
         if (strcmp(dir->path, path) == 0)
@@ -239,11 +251,13 @@ static bool check_neighbors(const struct service *service, const struct disk_sur
                          path, dir->path);
             return false;
         }
+
         if (!probe_is_disk_failure(dir->error))
             (void)examine(service, dir->path, &other);
         sharer = other == device ? dir->path : sharer;
         has_mounted_neighbor |= other != root.st_dev;
     }
+
     if (may_share)
         return true;
     if (device == root.st_dev && disk_rules_seems_unmounted(path, has_mounted_neighbor))

@@ -64,6 +64,7 @@ bool server_conf_write_token(const struct service *service, const struct buf *to
     const char *path = buf_text(&service->token_path);
     if (token->len)
         return write_file(service, &service->token_path, token);
+
     gain_access(service);
     bool ok = !unlink(path) || access(path, F_OK);
     service_become_user(service);
@@ -79,6 +80,7 @@ bool server_conf_write_secret(const struct service *service, const char *path,
     buf_addf(&usual, "%s/secret", buf_text(&service->config_dir));
     if (strcmp(path, buf_text(&usual)) == 0)
         return write_file(service, &usual, secret);
+
     output_error("the cluster secret in %s is missing or revoked. Copy that file from another "
                  "machine, and run the command again",
                  path);
@@ -103,6 +105,7 @@ static struct option_program describe(struct server_conf *conf, struct option_sp
         {.name = "s3", .kind = OPTION_TEXT, .target = (void *)&conf->s3},
         {.name = "console", .kind = OPTION_TEXT, .target = (void *)&conf->console},
         {.name = "tls", .kind = OPTION_SWITCH, .target = &o->tls}};
+
     memcpy(specs, listed, sizeof listed);
     for (size_t i = 0; i < SETTINGS; i++)
         specs[LISTED + i] = (struct option_spec){
@@ -125,12 +128,14 @@ bool server_conf_load(struct server_conf *conf, const struct service *service)
     struct server_options *options = &conf->options;
     struct option_spec specs[SPECS];
     struct option_program program = describe(conf, specs);
+
     server_conf_free(conf);
     options->port = DEFAULT_PORT;
     if (!read_file(service, &service->conf_path, &conf->saved) ||
         !options_config_subset(&program, buf_text(&conf->saved), conf->saved.len,
                                buf_text(&service->conf_path)))
         return false;
+
     buf_adds(&conf->text, buf_text(&conf->saved));
     options->volume_port = options->volume_port ? options->volume_port : options->port + 1;
     return peers_parse(&options->peers, &conf->machines, options->port);
@@ -155,6 +160,7 @@ bool server_conf_check(const struct service *service)
     struct child command = {0};
     service_begin_setup(service, &command);
     child_add(&command, "--version");
+
     if (service_run(service, &command, NULL, &version))
         return true;
     output_error("nothing was changed, because the service could not start with %s. Correct that "
@@ -168,6 +174,7 @@ bool server_conf_save(struct server_conf *conf, const struct service *service)
     SCOPED_BUF now = BUF_INIT;
     if (buf_ok(&conf->text) && buf_equal(&conf->text, &conf->saved))
         return true;
+
     if (!read_file(service, &service->conf_path, &now))
         return false;
     if (buf_equal(&now, &conf->saved))

@@ -62,13 +62,16 @@ static void execute(const struct service *user, const struct buf *words, int inp
     if (!argv || !words->len || dup2(input, STDIN_FILENO) < 0 || dup2(output, STDOUT_FILENO) < 0 ||
         dup2(errors, STDERR_FILENO) < 0)
         _exit(NOT_EXECUTED);
+
     for (size_t at = 0, count = 0; at < words->len; at += strlen(words->data + at) + 1)
         argv[count++] = words->data + at;
+
     if (!user) {
         (void)setsid(); /* Ctrl-C and a hangup must not reach systemctl. */
         (void)execvp(words->data, argv);
         _exit(NOT_EXECUTED);
     }
+
     (void)umask(SERVICE_UMASK);
     closefrom(STDERR_FILENO + 1);
     if (setsid() >= 0 && !setresgid(user->gid, user->gid, user->gid) &&
@@ -110,6 +113,7 @@ bool service_run(const struct service *service, struct child *command, const str
     int ends[2] = {-1, -1}, status = -1;
     bool has_pipe = pipe2(ends, O_CLOEXEC) == 0;
     int in = open_memory(input), out = output ? open_memory(NULL) : ends[1];
+
     (void)!output_flush();
     (void)signal(SIGCHLD, SIG_DFL);
     pid_t pid = has_pipe && in >= 0 && out >= 0 && buf_ok(&command->arguments) ? fork() : -1;
@@ -117,10 +121,12 @@ bool service_run(const struct service *service, struct child *command, const str
         execute(service, &command->arguments, in, out, ends[1]);
     if (pid < 0)
         output_file_error("cannot run", command->label, strerror(errno));
+
     if (has_pipe)
         relay(ends);
     while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR) {
     }
+
     if (output && out >= 0) {
         char text[BUFSIZ];
         for (ssize_t at = 0, len; at < OUTPUT_MAX && (len = pread(out, text, sizeof text, at)) > 0;
@@ -128,6 +134,7 @@ bool service_run(const struct service *service, struct child *command, const str
             buf_add(output, text, (size_t)len);
         (void)close(out);
     }
+
     if (in >= 0)
         (void)close(in);
     child_free(command);
@@ -184,6 +191,7 @@ bool service_open(struct service *service, const char *by_hand)
     local_config_find_dir(&service->config_dir);
     buf_addf(&service->conf_path, "%s/server.conf", buf_text(&service->config_dir));
     buf_addf(&service->token_path, "%s/token", buf_text(&service->config_dir));
+
     const struct passwd *user = service->config_dir.len ? getpwnam(show("User", &value)) : NULL;
     if (!user) {
         output_error("this command manages the package's service, " SERVICE_UNIT
@@ -191,6 +199,7 @@ bool service_open(struct service *service, const char *by_hand)
                      by_hand);
         return false;
     }
+
     service->uid = user->pw_uid;
     service->gid = user->pw_gid;
     if (geteuid() != 0 || initgroups(buf_text(&value), service->gid)) {
@@ -199,9 +208,11 @@ bool service_open(struct service *service, const char *by_hand)
                      service->host_name);
         return false;
     }
+
     bool is_confined = strcmp(show("ProtectSystem", &value), "strict") == 0;
     buf_addf(&service->writable, SERVICE_STATE_DIR " %s",
              is_confined ? show("ReadWritePaths", &value) : "/");
+
     (void)learn_state(service);
     service_become_user(service);
     return true;
@@ -252,9 +263,11 @@ bool service_lock(struct service *service)
     if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB))
         output_note("Waiting for another command that is changing this machine.");
     service->lock_fd = fd < 0 ? 0 : fd;
+
     bool ok = fd >= 0 && flock(fd, LOCK_EX) == 0;
     if (!ok)
         output_file_error("cannot lock", LOCK_FILE, strerror(errno));
+
     (void)learn_state(service);
     service_become_user(service);
     return ok;
@@ -272,16 +285,20 @@ static bool control(struct service *service, const char *verb, const char *optio
 {
     SCOPED_BUF since = BUF_INIT, log = BUF_INIT;
     buf_addf(&since, "--since=@%lld", (long long)time(NULL));
+
     service_become_root();
     /* Reset systemd's limit of five starts in ten seconds. An inactive unit may not be loaded. */
     if (learn_state(service) || !service->is_stopped)
         (void)run_for_unit("systemctl", (const char *[]){"reset-failed", NULL}, NULL);
+
     bool ok = run_for_unit("systemctl", (const char *[]){verb, "--quiet", option, NULL}, NULL);
     if (!ok)
         (void)run_for_unit("journalctl",
                            (const char *[]){"-qn12", "-ocat", buf_text(&since), "-u", NULL}, &log);
+
     (void)learn_state(service);
     service_become_user(service);
+
     if (log.len)
         output_note(buf_text(&log));
     if (!ok)

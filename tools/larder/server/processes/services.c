@@ -43,10 +43,12 @@ bool services_start_volume(struct services *services, const struct disk *disk)
     const struct machine *machine = services->machine;
     struct process *process =
         process_at(services, PROCESS_VOLUMES + (size_t)(disk - machine->members->disks));
+
     buf_clear(&services->volume_masters);
     buf_addc(&services->volume_masters, ',');
     programs_list_volume_masters(machine, &services->volume_masters);
     buf_addc(&services->volume_masters, ',');
+
     programs_volume(machine, disk, &process->child);
     if (!process->wanted)
         return processes_start(process);
@@ -54,7 +56,8 @@ bool services_start_volume(struct services *services, const struct disk *disk)
     return true;
 }
 
-/* A volume server needs to know only one master that lasts as long as it does. */
+/* Restarts the volume servers if they do not know the present master. A volume server needs to know
+ * only one master that lasts as long as it does. */
 static void keep_volumes(struct services *services)
 {
     const struct machine *machine = services->machine;
@@ -63,6 +66,7 @@ static void keep_volumes(struct services *services)
     (void)snprintf(wanted, sizeof wanted, ",%s,", machine->master);
     if (strstr(buf_text(&services->volume_masters), wanted))
         return;
+
     for (size_t i = 0; i < members->disk_count; i++)
         if (directories_uses(&members->disks[i]))
             (void)!services_start_volume(services, &members->disks[i]);
@@ -82,6 +86,7 @@ static bool should_replace_etcd(struct services *services)
          now_ms - services->etcd_replaced_ms < ETCD_REPLACE_EVERY_MS) ||
         !etcd_seat_can_be_replaced(services->machine))
         return false;
+
     services->etcd_replaced_ms = now_ms;
     output_error("[etcd] keeps failing, so this machine joins the others as a new member");
     return true;
@@ -94,21 +99,25 @@ static bool discard_etcd(struct services *services)
     struct seat *seat = &machine->members->seat;
     if (!processes_stop_one(services->processes, PROCESS_ETCD))
         return false;
+
     seat->address[0] = 0;
     directories_save(machine);
     return files_remove_directory(directories_home(machine), ETCD_DIRECTORY);
 }
 
-/* The data of a member may be needed for a quorum, as when two machines start with wrong addresses.
- * It is therefore kept until the other two are known to manage without it. */
+/* Discards this machine's member of etcd, and acquires a new seat. The member's data may be needed
+ * for a quorum, as when two machines start with wrong addresses. It is therefore kept until the
+ * other two members are known to manage without it. */
 static bool renew_seat(struct services *services)
 {
     struct machine *machine = services->machine;
     const struct membership *members = machine->members;
+
     if (members->seat.log == members->roster->log &&
         files_exist(directories_home(machine), ETCD_EVIDENCE) &&
         !etcd_seat_can_be_replaced(machine))
         return false;
+
     if (discard_etcd(services) && !etcd_program_lacks_space(machine) &&
         etcd_seat_acquire(machine) && directories_save(machine))
         return true;
@@ -121,19 +130,23 @@ static void keep_etcd(struct services *services)
     struct machine *machine = services->machine;
     struct membership *members = machine->members;
     struct process *process = process_at(services, PROCESS_ETCD);
+
     bool has_seat = roster_has_seat(members->roster, members->machine);
     if (!has_seat && members->seat.log && discard_etcd(services))
         members->seat = (struct seat){0};
+
     bool lacks_etcd = has_seat && machine->etcd.problem[0];
     if (lacks_etcd && !services->lacks_etcd)
         output_error("this machine has a seat in the cluster, but %s", machine->etcd.problem);
     services->lacks_etcd = lacks_etcd;
     if (!has_seat || lacks_etcd)
         return;
+
     directories_keep_index_here(machine);
     if (!etcd_program_certify(machine) ||
         ((!etcd_seat_is_valid(machine) || should_replace_etcd(services)) && !renew_seat(services)))
         return;
+
     members->seat.has_begun |= files_exist(directories_home(machine), ETCD_EVIDENCE);
     etcd_program_command(machine, &process->child);
     set_needs(services, PROCESS_ETCD, members->seat.has_begun ? ETCD_EVIDENCE : RECORD_FILE);
@@ -144,18 +157,21 @@ static void keep_etcd(struct services *services)
 
 /* --- The master and the console --- */
 
-/* An index that belongs to another log is kept as index.old, in case it has writes that the
- * operator wants. Returns false if the master cannot be started yet. */
+/* Prepares the index for a master of a cluster. An index that belongs to another log is kept as
+ * index.old, in case it has writes that the operator wants. Returns false if the master cannot be
+ * started yet. */
 static bool prepare_member(struct services *services)
 {
     struct machine *machine = services->machine;
     struct membership *members = machine->members;
     directories_keep_index_here(machine);
     const struct disk *home = directories_home(machine);
+
     if (!index_state_is_in_log(members) &&
         !(processes_stop_one(services->processes, PROCESS_MASTER) &&
           files_set_aside(home, "index")))
         return false;
+
     if (!process_at(services, PROCESS_MASTER)->wanted && !files_exist(home, INDEX_EVIDENCE)) {
         index_state_begin_copy(members);
         if (!directories_save(machine)) {
@@ -163,6 +179,7 @@ static bool prepare_member(struct services *services)
             return false;
         }
     }
+
     /* The master creates a missing index, but must not do so at the mount point of a lost disk. */
     set_needs(services, PROCESS_MASTER, RECORD_FILE);
     return etcd_program_certify(machine);
@@ -174,6 +191,7 @@ static bool is_restart_due(struct services *services, uint64_t log)
     const struct membership *members = services->machine->members;
     if (!log || log != services->master_log)
         return true;
+
     size_t position =
         (size_t)(roster_find(members->roster, members->machine) - members->roster->machines);
     if (!services->restart_ms)
@@ -181,30 +199,36 @@ static bool is_restart_due(struct services *services, uint64_t log)
     return loop_now_ms() >= services->restart_ms;
 }
 
+/* Starts the master, or restarts it if its options have changed. Returns whether it has done so. */
 static bool keep_master(struct services *services)
 {
     const struct machine *machine = services->machine;
     const struct roster *roster = machine->members->roster;
     struct process *process = process_at(services, PROCESS_MASTER);
     bool is_sole = role_of(machine->members) == ROLE_SOLE;
+
     if (is_sole && process->wanted && files_exist(directories_home(machine), INDEX_EVIDENCE))
         set_needs(services, PROCESS_MASTER, INDEX_EVIDENCE);
     if (!is_sole && !prepare_member(services))
         return false;
     if (process->wanted && roster && roster->mode == ROSTER_DISSOLVING)
         return false;
+
     programs_master(machine, &process->child);
     bool has_changed = !buf_equal(&process->child.arguments, &services->master_options);
     uint64_t log = role_cluster_log(machine->members);
+
     /* An index must never be opened in a role that the next start would not know about. */
     directories_save(services->machine);
     if (log != machine->saved_log ||
         (has_changed && process->wanted && !is_restart_due(services, log)))
         return false;
+
     services->master_log = log;
     services->restart_ms = 0;
     buf_clear(&services->master_options);
     buf_add(&services->master_options, process->child.arguments.data, process->child.arguments.len);
+
     if (is_sole)
         programs_add_new_disks(machine, &process->child);
     if (!process->wanted)
@@ -214,7 +238,7 @@ static bool keep_master(struct services *services)
     return has_changed;
 }
 
-/* A restart ends all sign-ins, so only a change of --name causes one. */
+/* Starts the console. A restart ends all sign-ins, so only a change of --name causes one. */
 static void keep_console(struct services *services)
 {
     struct process *process = process_at(services, PROCESS_CONSOLE);
@@ -224,6 +248,7 @@ static void keep_console(struct services *services)
     if (!services->machine->options->console_port ||
         (process->wanted && strcmp(names, buf_text(&services->console_names)) == 0))
         return;
+
     buf_clear(&services->console_names);
     buf_adds(&services->console_names, names);
     programs_console(services->machine, &process->child);
@@ -242,12 +267,15 @@ bool services_apply(struct services *services)
         (void)!processes_stop_one(services->processes, PROCESS_CONSOLE);
         (void)!processes_stop_one(services->processes, PROCESS_MASTER);
     }
+
     if (!role_missing_home(machine->members))
         keep_etcd(services);
     keep_volumes(services);
+
     bool is_starting = has_master && keep_master(services);
     if (has_master && !is_starting)
         keep_console(services);
+
     directories_save(machine);
     return is_starting;
 }

@@ -18,7 +18,8 @@
 
 enum { PROBE_TIMEOUT_MS = 10000, ATTEMPTS = 3 };
 
-/* Releases up to 1.3.0 refuse the option, and quote it, before they come to --version. */
+/* Returns whether the program accepts --socket-dir. Releases up to 1.3.0 refuse the option, and
+ * quote it, before they come to --version. */
 static bool knows_option(const char *program)
 {
     struct child child = {0};
@@ -27,10 +28,12 @@ static bool knows_option(const char *program)
         child_free(&child);
         return false; /* This is reported when the program is needed. */
     }
+
     child_add(&child, "--socket-dir=/");
     child_add(&child, "--version");
     const char *output = child_read_output(&child, PROBE_TIMEOUT_MS);
     bool knows = *output && !strstr(output, "socket-dir");
+
     child_free(&child);
     return knows;
 }
@@ -52,10 +55,12 @@ static void remove_locked(const char *path, int fd)
 {
     if (fd < 0)
         return;
+
     DIR *files = fdopendir(fd);
     for (const struct dirent *file; files && (file = readdir(files));)
         if (file->d_type == DT_SOCK)
             (void)unlinkat(fd, file->d_name, 0);
+
     (void)rmdir(path);
     (void)(files ? closedir(files) : close(fd));
 }
@@ -73,12 +78,14 @@ void socket_dir_create(struct socket_dir *dir)
 {
     remove_abandoned();
     bool is_usable = knows_option("larder-volume") && knows_option("larder-master");
+
     /* Another supervisor may take the new directory for an abandoned one before it is locked. */
     for (int i = 0; is_usable && i < ATTEMPTS; i++) {
         (void)stpcpy(dir->path, PREFIX "XXXXXX");
         if (mkdtemp(dir->path) && (dir->fd = lock_directory(dir->path)) >= 0)
             return;
     }
+
     if (is_usable)
         output_error("cannot create a directory in /dev/shm: %s. The servers of this machine use "
                      "TCP instead of Unix sockets, which takes more CPU time",

@@ -33,6 +33,7 @@ bool access_keys_keep_secret(const struct machine *machine, const struct buf *la
     const struct disk *home = secrets_home(machine);
     SCOPED_BUF kept = BUF_INIT;
     bool has_changed = last->len && !buf_equal(last, &machine->token.secret);
+
     /* The access keys may still be encrypted with an even earlier secret. */
     bool is_needed = files_read(home, PREVIOUS_SECRET, &kept) && !buf_equal(&kept, last) &&
                      !buf_equal(&kept, &machine->token.secret);
@@ -42,7 +43,8 @@ bool access_keys_keep_secret(const struct machine *machine, const struct buf *la
     return ok;
 }
 
-/* The file gets the current secret, because a master that restarts still names it. */
+/* Overwrites the previous secret with the current one. The file is not deleted, because a master
+ * that restarts still names it. */
 static void forget_secret(const struct machine *machine)
 {
     const struct disk *home = secrets_home(machine);
@@ -55,6 +57,7 @@ void access_keys_add_options(const struct machine *machine, struct child *child)
     const struct disk *home = secrets_home(machine);
     if (!machine->members->secured)
         return;
+
     child_add(child, "--credentials-role=%s", is_imported(machine) ? "import" : "mirror");
     if (machine->options->previous_secret)
         child_add(child, "--previous-secret=%s", machine->options->previous_secret);
@@ -84,10 +87,12 @@ static void exchange(struct machine *machine, struct mirror *mirror)
     struct access_keys *keys = &machine->access_keys;
     bool was_edited = keys->has_synced && !buf_equal(&mirror->content, &keys->synced);
     uint64_t began_ms = loop_now_ms();
+
     if (!mirror_exchange(mirror)) {
         uint64_t now_ms = loop_now_ms();
         keys->retry_ms = now_ms + BACKOFF_FACTOR * (now_ms - began_ms);
         keys->failing_since_ms = keys->failing_since_ms ? keys->failing_since_ms : now_ms;
+
         if (keys->has_reported ||
             (!mirror->is_local && now_ms < keys->failing_since_ms + REPORT_MS))
             return;
@@ -96,10 +101,12 @@ static void exchange(struct machine *machine, struct mirror *mirror)
                      buf_text(&mirror->why));
         return;
     }
+
     if (was_edited && mirror->undone.len)
         output_error("%s was older than the store's access keys, so it has not changed %s. Edit "
                      "the present file, and keep its #revision line, or use 'larder key'",
                      mirror->path, mirror->undone.data);
+
     remember(&keys->seen, &mirror->content);
     remember(&keys->synced, &mirror->content);
     keys->revision = mirror->revision;
@@ -135,10 +142,12 @@ void access_keys_sync(struct machine *machine)
                             .arg = machine};
     if (!machine->members->secured || loop_now_ms() < keys->retry_ms)
         return;
+
     SCOPED_JSON *state = master_client_get(machine, ROUTE_ACCOUNTS "?revision");
     uint64_t revision = (uint64_t)json_int(json_member(state, "revision"), 0);
     if (revision && !json_bool(json_member(state, "needs_previous_secret"), true))
         forget_secret(machine);
+
     if (mirror_read(&mirror) && is_quiet(keys, &mirror.content) && state &&
         is_due(keys, &mirror, revision))
         exchange(machine, &mirror);
@@ -151,9 +160,11 @@ bool access_keys_merge(struct machine *machine, struct buf *accounts, struct buf
         buf_addf(why, "the store has not received %s yet", machine->paths.credentials);
         return false;
     }
+
     struct mirror mirror = {
         .source = SOURCE_MIRROR, .post = post, .arg = machine, .content = *accounts};
     *accounts = (struct buf)BUF_INIT;
+
     bool ok = mirror_merge(&mirror, accounts);
     buf_adds(why, buf_text(&mirror.why));
     mirror_free(&mirror);

@@ -1,4 +1,6 @@
 /*
+ * Creates and examines the store's certificates with OpenSSL.
+ *
  * The certificates have P-256 keys, and the extensions that strict clients demand: key identifiers
  * and key usages for Python, and CA:FALSE for Rust. Apple's systems reject a server certificate
  * that is valid for more than 825 days.
@@ -60,6 +62,7 @@ static bool write_pem(X509 *certificate, EVP_PKEY *key, struct buf *out)
     bool ok =
         memory && (certificate ? PEM_write_bio_X509(memory, certificate)
                                : PEM_write_bio_PrivateKey(memory, key, NULL, NULL, 0, NULL, NULL));
+
     long len = ok ? BIO_get_mem_data(memory, &text) : 0;
     if (len > 0)
         buf_add(out, text, (size_t)len);
@@ -78,6 +81,7 @@ static bool add_extensions(X509 *certificate, X509 *issuer, const struct extensi
 {
     X509V3_CTX context;
     X509V3_set_ctx(&context, issuer, certificate, NULL, NULL, 0);
+
     bool ok = true;
     for (; ok && extensions->nid != NID_undef; extensions++) {
         X509_EXTENSION *extension =
@@ -134,6 +138,7 @@ static bool create(const char *name, EVP_PKEY *key, bool expires,
               add_extensions(made, issuer ? issuer : made, extensions) &&
               X509_sign(made, issuer ? issuer_key : key, EVP_sha256()) > 0 &&
               write_pem(made, NULL, certificate_out) && write_pem(NULL, key, key_out);
+
     X509_free(made);
     EVP_PKEY_free(key);
     return ok;
@@ -166,21 +171,26 @@ bool certificates_renew_ca(struct buf *ca, const struct buf *ca_key)
 {
     if (!ca_key->len || certificates_are_fresh(ca))
         return false;
+
     struct buf renewed = BUF_INIT;
     char *rest = NULL;
     BIO *in = reader(ca);
     X509 *certificate = in ? PEM_read_bio_X509(in, NULL, NULL, NULL) : NULL;
     EVP_PKEY *key = read_key(ca_key);
+
     bool ok = certificate && key && has_own_name(certificate) &&
               X509_verify(certificate, key) == 1 && set_new_serial(certificate) &&
               set_ca_dates(certificate) && X509_sign(certificate, key, EVP_sha256()) > 0 &&
               write_pem(certificate, NULL, &renewed);
+
     long rest_len = ok ? BIO_get_mem_data(in, &rest) : 0;
     if (rest_len > 0)
         buf_add(&renewed, rest, (size_t)rest_len);
+
     BIO_free(in);
     X509_free(certificate);
     EVP_PKEY_free(key);
+
     ok = ok && buf_ok(&renewed);
     buf_free(ok ? ca : &renewed);
     if (ok)
@@ -201,13 +211,15 @@ static void add_alternative_names(struct buf *out, const char *hosts)
     }
 }
 
-/* Whoever can read etcd's certificate can also read the cluster secret and issue another, so an
- * expiry would only let a wrong clock stop the store. */
+/* Appends a server certificate and its key. A certificate for etcd does not expire. Whoever can
+ * read it can also read the cluster secret and issue another, so an expiry would only let a wrong
+ * clock stop the store. */
 static bool issue(const struct buf *ca, const struct buf *ca_key, const char *hosts, bool for_etcd,
                   struct buf *out)
 {
     SCOPED_BUF names = BUF_INIT;
     add_alternative_names(&names, hosts);
+
     const struct extension extensions[] = {
         {NID_basic_constraints, "critical,CA:FALSE"},
         {NID_key_usage, "critical,digitalSignature"},
@@ -216,12 +228,14 @@ static bool issue(const struct buf *ca, const struct buf *ca_key, const char *ho
         {NID_authority_key_identifier, "keyid"},
         {NID_subject_alt_name, buf_text(&names)},
         {NID_undef, NULL}};
+
     X509 *issuer = read_certificate(ca);
     EVP_PKEY *issuer_key = read_key(ca_key);
     bool ok = buf_ok(&names) && issuer && issuer_key &&
               X509_check_private_key(issuer, issuer_key) == 1 &&
               create("larder server", EVP_EC_gen("P-256"), !for_etcd, extensions, issuer,
                      issuer_key, out, out);
+
     X509_free(issuer);
     EVP_PKEY_free(issuer_key);
     return ok;
@@ -243,6 +257,7 @@ static EVP_PKEY *derive_key(const unsigned char *seed)
                                           0x48, 0xce, 0x3d, 0x03, 0x01, 0x07};
     unsigned char der[sizeof head + SEED_SIZE + sizeof curve];
     const unsigned char *at = der;
+
     memcpy(der, head, sizeof head);
     memcpy(der + sizeof head, seed, SEED_SIZE);
     memcpy(der + sizeof head + SEED_SIZE, curve, sizeof curve);
@@ -330,6 +345,7 @@ bool certificates_first_name(const struct buf *pem, char *name, size_t size)
     X509 *certificate = read_certificate(pem);
     GENERAL_NAMES *names =
         certificate ? X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL) : NULL;
+
     bool found = false;
     for (int i = 0; i < sk_GENERAL_NAME_num(names) && !found; i++) {
         const GENERAL_NAME *entry = sk_GENERAL_NAME_value(names, i);
@@ -339,6 +355,7 @@ bool certificates_first_name(const struct buf *pem, char *name, size_t size)
                        (const char *)ASN1_STRING_get0_data(entry->d.dNSName));
         found = network_is_valid_host(name);
     }
+
     GENERAL_NAMES_free(names);
     X509_free(certificate);
     return found;
@@ -353,6 +370,7 @@ bool certificates_extract(const struct buf *pem, struct buf *out)
         ok = write_pem(certificate, NULL, out);
         X509_free(certificate);
     }
+
     ERR_clear_error(); /* OpenSSL reports the end of the text as an error. */
     BIO_free(in);
     return ok && out->len > before;

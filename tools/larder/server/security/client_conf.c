@@ -32,15 +32,19 @@ static void add_s3(const struct machine *machine, const char *scheme, struct buf
 {
     const struct membership *members = machine->members;
     char host[NETWORK_HOST_SIZE], address[VOLUME_NAME_MAX + 1];
+
+    /* A machine without a master names the S3 endpoint of the master that it uses. */
     unsigned port = role_of(members) == ROLE_VOLUMES ? 0 : machine->options->s3_port;
     for (size_t i = 0; members->roster && i < members->roster->count && !port; i++)
         if (role_of(members) == ROLE_VOLUMES &&
             strcmp(members->roster->machines[i].address, machine->master) == 0)
             port = members->roster->machines[i].s3_port;
+
     (void)addresses_split(machine->master, host);
     (void)address_format(address, sizeof address, host, port);
     if (port)
         buf_addf(text, "s3 = %s%s\n", scheme, address);
+
     const char *typed = setting_shared_value(machine, SHARED_S3_URL);
     char url[ORIGIN_SIZE];
     if (typed && !strncasecmp(typed, "http", 4) && !origin_normalize(typed, url))
@@ -69,6 +73,7 @@ void client_conf_write(const struct machine *machine)
         SCOPED_BUF text = BUF_INIT;
         if (!directories_uses(disk))
             continue;
+
         buf_adds(&text, "# 'larder server' writes this file, and 'larder --store DIR' reads it.\n"
                         "master = ");
         role_list_masters(machine, scheme, &text);
@@ -77,6 +82,7 @@ void client_conf_write(const struct machine *machine)
         add_file(machine, disk, "tls-ca", machine->paths.ca, &text);
         add_file(machine, disk, "secret", machine->paths.secret, &text);
         add_accounts(machine, &text);
+
         (void)!files_write(disk, "client.conf", &text, FILE_PUBLIC);
     }
 }

@@ -1,4 +1,5 @@
-/* A rewritten mirror keeps its comments, and the order and spelling of unchanged lines. */
+/* Sends a credentials file to the store, and rewrites the mirror from the result. A rewritten
+ * mirror keeps its comments, and the order and spelling of unchanged lines. */
 #include "tools/larder/server/security/mirror.h"
 
 #include <inttypes.h>
@@ -50,12 +51,14 @@ static void rewrite_account(void *arg, const struct account_line *given)
     const char *name = account_name(given->account);
     const char *stored = account_table_line(&rewrite->store, name);
     const char *own = account_table_line(&rewrite->file, name);
+
     copy_comments(rewrite, given->number);
     const char *line = strsep(&rewrite->rest, rewrite->line_end);
     bool is_same = stored && own && strcmp(stored, own) == 0;
     rewrite->number++;
     if (stored)
         buf_addf(&rewrite->out, "%s\n", is_same ? line : stored);
+
     bool has_applied =
         is_same ||
         (stored && own && account_overrides_digest(stored) == account_overrides_digest(own));
@@ -71,11 +74,14 @@ static bool rewrite_content(struct mirror *mirror, const struct buf *stored)
     bool ok = text_decode(&text, buf_text(&mirror->content), mirror->content.len) &&
               !account_merge(&rewrite.file, &mirror->content, SOURCE_SEPARATE, &mirror->why) &&
               !account_merge(&rewrite.store, stored, SOURCE_SEPARATE, &mirror->why);
+
     rewrite.rest = text.data;
     rewrite.line_end = strchr(buf_text(&text), '\n') ? "\n" : "\r";
     ok = ok && !credentials_scan_eager(&mirror->content, mirror->path, rewrite_account, &rewrite,
                                        &mirror->why);
     copy_comments(&rewrite, 0);
+
+    /* Append the accounts that only the store has. */
     for (const struct account_entry *entry = rewrite.store.first; entry; entry = entry->next) {
         if (account_table_line(&rewrite.file, entry->name))
             continue;
@@ -83,6 +89,7 @@ static bool rewrite_content(struct mirror *mirror, const struct buf *stored)
         if (rewrite.file.first)
             note_undone(mirror, entry->name);
     }
+
     account_stamp_add(&rewrite.out, mirror->revision, &rewrite.store);
     buf_free(&mirror->content);
     mirror->content = rewrite.out;
@@ -91,8 +98,8 @@ static bool rewrite_content(struct mirror *mirror, const struct buf *stored)
     return ok && buf_ok(&mirror->content);
 }
 
-/* The lock keeps `larder key` out, but not an editor. If the file has changed since it was sent,
- * the next exchange handles it. */
+/* Rewrites the mirror from `stored`. The lock keeps `larder key` out, but not an editor. If the
+ * file has changed since it was sent, it is left for the next exchange. */
 static bool write_back(struct mirror *mirror, const struct buf *stored)
 {
     struct edited_file file;
@@ -101,6 +108,7 @@ static bool write_back(struct mirror *mirror, const struct buf *stored)
     bool ok = is_same && rewrite_content(mirror, stored) &&
               (buf_equal(&file.content, &mirror->content) ||
                edited_file_replace(&file, &mirror->content, &mirror->why));
+
     mirror->is_local = !opened || is_same;
     edited_file_close(&file);
     return ok;
@@ -112,6 +120,7 @@ bool mirror_merge(struct mirror *mirror, struct buf *stored)
     buf_adds(&path, ROUTE_ACCOUNTS);
     url_put_text(&path, "merge", mirror->source == SOURCE_MIRROR ? "mirror" : "import");
     url_put_flag(&path, "sealed");
+
     bool ok = buf_ok(&path) && secret_encrypt(&body, ACCOUNTS_REQUEST, &mirror->content) &&
               mirror->post(mirror->arg, path.data, body.data, &response);
     if (!ok)
@@ -127,19 +136,23 @@ bool mirror_read(struct mirror *mirror)
     bool is_finished = true;
     if (!stat(mirror->path, &info) && !S_ISREG(info.st_mode))
         return false; /* A pipe is left to the master, because it can be read only once. */
+
     enum status st = file_writers_read(mirror->path, &mirror->content, &is_finished);
     return (!st || st == ST_NOT_FOUND) && is_finished;
 }
 
-/* The mirror may have the only copy of a secret key that the store has refused. */
+/* Saves the mirror as MIRROR.refused-REVISION, because it may have the only copy of a secret key
+ * that the store has refused. */
 static bool keep_copy(struct mirror *mirror, struct buf *path)
 {
     struct edited_file file = {.dir_fd = -1};
     buf_addf(path, "%s.refused-%" PRIu64, mirror->path,
              account_stamp_revision(buf_text(&mirror->content)));
+
     bool ok = buf_ok(path) && edited_file_open(&file, path->data, true, &mirror->why) &&
               (buf_equal(&file.content, &mirror->content) ||
                edited_file_replace(&file, &mirror->content, &mirror->why));
+
     mirror->is_local = !ok;
     edited_file_close(&file);
     return ok;
@@ -167,6 +180,7 @@ bool mirror_exchange(struct mirror *mirror)
     bool ok = mirror_merge(mirror, &stored);
     const char *refused = strstr(buf_text(&stored), "\n" ACCOUNTS_REFUSED);
     mirror->revision = account_stamp_revision(buf_text(&stored));
+
     if (ok && mirror->source == SOURCE_MIRROR && mirror->revision)
         ok = (!refused || keep_copy(mirror, &copy)) && write_back(mirror, &stored);
     if (ok && refused)

@@ -54,6 +54,7 @@ static const struct permission *split(const char *entry, size_t len, char name[N
     const char *colon = memchr(entry, ':', len);
     size_t name_len = colon ? (size_t)(colon - entry) : len;
     (void)snprintf(name, NAME_SIZE, "%.*s", (int)name_len, entry);
+
     for (size_t i = 0; i < sizeof permissions / sizeof *permissions; i++)
         if (strlen(permissions[i].suffix) == len - name_len &&
             !memcmp(permissions[i].suffix, entry + name_len, len - name_len))
@@ -67,6 +68,7 @@ static bool initial_bucket_check(const char *origin, const char *entry, size_t l
     char name[NAME_SIZE];
     const struct permission *permission = split(entry, len, name);
     const char *why = bucket_name_check(name);
+
     if (why)
         output_error("%s: '%s' cannot be a bucket: %s", origin, options_redact(name), why);
     else if (!permission)
@@ -118,6 +120,7 @@ static bool create_open(struct client *client, const char *name,
     int http = client_status(client);
     if (ok || (http != 409 && http != 501) || !buckets_make(client, name, why))
         return ok;
+
     if (http == 501 || is_retry)
         output_error("warning: the bucket %s exists, but its permission is not applied, because "
                      "%s. To open the bucket, set its policy yourself",
@@ -137,6 +140,7 @@ static bool initial_bucket_create(struct client *client, const char *entry, size
     bool ok = permission && (permission->downloads || permission->uploads)
                   ? create_open(client, name, permission, is_retry, &reason)
                   : buckets_make(client, name, &reason);
+
     if (!ok)
         buf_addf(why, "cannot create the bucket %s%s", name, buf_text(&reason));
     return ok;
@@ -153,6 +157,7 @@ static bool parse_buckets(const char *origin, const char *list, struct buf *buck
         buf_addf(buckets, "%.*s\n", (int)len, list);
         list += len;
     }
+
     if (!buf_ok(buckets))
         output_error("out of memory");
     return buf_ok(buckets);
@@ -162,11 +167,13 @@ bool provisions_choose(struct machine *machine)
 {
     const char *list = setting_choice(machine, "buckets");
     bool is_option = given_find(machine->options->given, "buckets") != NULL;
+
     for (size_t i = 0; machine->is_new && i < machine->members->disk_count; i++) {
         const struct disk *disk = &machine->members->disks[i];
         if (disk->fd >= 0 && !bucket_folders_list(disk->path, &machine->provisions.buckets))
             return false;
     }
+
     return root_key_choose(machine) &&
            parse_buckets(is_option ? "--buckets" : "LARDER_BUCKETS", list ? list : "",
                          &machine->provisions.buckets);
@@ -178,16 +185,19 @@ bool provisions_prepare(struct machine *machine)
     struct provisions *provisions = &machine->provisions;
     const struct disk *home = directories_home(machine);
     SCOPED_BUF left = BUF_INIT;
+
     /* A script that runs mkdir at every start may have a bucket of this name. */
     (void)unlinkat(home->fd, PENDING_FILE, AT_REMOVEDIR);
     bool has_file = files_read(home, PENDING_FILE, &left);
     bool ok = provisions->buckets.len ||
               parse_buckets("DIR/" PENDING_FILE, buf_text(&left), &provisions->buckets);
+
     provisions->has_any = has_file || provisions->buckets.len || machine->root_key.name;
     provisions->is_pending = provisions->has_any;
     ok = ok && (!provisions->has_any ||
                 files_write(home, PENDING_FILE, &provisions->buckets, FILE_PUBLIC) ||
                 !machine->options->setup_only);
+
     for (size_t i = 0; ok && machine->is_new && i < machine->members->disk_count; i++)
         bucket_folders_remove(machine->members->disks[i].fd, buf_text(&provisions->buckets));
     return ok;
@@ -215,11 +225,13 @@ static bool create_buckets(struct machine *machine, struct buf *why)
     struct provisions *provisions = &machine->provisions;
     if (provisions->created == provisions->buckets.len)
         return true;
+
     uint64_t until_ms = loop_now_ms() + TURN_MS;
     struct client *client = client_new(machine->master);
     bool ok = client != NULL;
     if (!ok)
         buf_adds(why, "the master cannot be contacted");
+
     while (ok && provisions->created < provisions->buckets.len && loop_now_ms() < until_ms) {
         const char *line = provisions->buckets.data + provisions->created;
         size_t len = strcspn(line, "\n");
@@ -228,6 +240,7 @@ static bool create_buckets(struct machine *machine, struct buf *why)
         if (ok)
             provisions->created += len + 1;
     }
+
     client_free(client);
     return ok;
 }
@@ -250,6 +263,7 @@ static void report_failure(struct provisions *provisions, const struct buf *why)
         provisions->failing_since_ms = now_ms;
     if (provisions->has_reported || now_ms < provisions->failing_since_ms + REPORT_MS)
         return;
+
     provisions->has_reported = true;
     output_error("the root access key or the buckets are not ready: %s; trying again",
                  buf_text(why));
@@ -260,10 +274,12 @@ void provisions_apply(struct machine *machine)
     struct provisions *provisions = &machine->provisions;
     if (!provisions->is_pending || !accepts_writes(machine))
         return;
+
     SCOPED_BUF why = BUF_INIT;
     bool ok = (!machine->root_key.name || root_key_store(machine, &why)) &&
               create_buckets(machine, &why) &&
               (provisions->created < provisions->buckets.len || finish(machine, &why));
+
     if (!ok)
         report_failure(provisions, &why);
 }

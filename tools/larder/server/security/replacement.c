@@ -1,4 +1,5 @@
-/* See replacement.h. */
+/* Refuses revoked secrets, deletes the files that have them, and derives the CA that a new cluster
+ * secret asks for. */
 #include "tools/larder/server/security/replacement.h"
 
 #include <errno.h>
@@ -22,6 +23,7 @@ bool replacement_check_secret(const struct membership *members, const char *path
     stored_token_read(members, &last);
     bool is_disguised = revocations_is_disguised(&members->revoked, secret, &last.secret);
     token_free(&last);
+
     if (revocations_have(&members->revoked, secret))
         output_error("cannot use the cluster secret in %s, because it was revoked when the CA was "
                      "replaced. Copy the current secret from another machine, or give all machines "
@@ -61,8 +63,9 @@ static int set_aside(const char *path)
     return rename(path, other);
 }
 
-/* The file that shows the revocation is deleted last, so that a crash does not hide the others. A
- * machine's only token stays until it is replaced, because the access keys may need its secret. */
+/* Deletes the files with revoked secrets in one folder. The file that shows the revocation is
+ * deleted last, so that a crash does not hide the others. A machine's only token stays until it is
+ * replaced, because the access keys may need its secret. */
 static bool delete_in(const struct machine *machine, const char *dir, const char *folder)
 {
     const struct revocations *revoked = &machine->members->revoked;
@@ -70,11 +73,13 @@ static bool delete_in(const struct machine *machine, const char *dir, const char
     SCOPED_BUF secret = BUF_INIT, ca = BUF_INIT;
     if (!*dir || !revoked->hex[0])
         return true;
+
     read_file(dir, folder, "secret", &secret);
     read_file(dir, folder, "ca.pem", &ca);
     (void)snprintf(path, sizeof path, "%s/%s/token", dir, folder);
     bool has_old_ca = revocations_have_ca(revoked, &ca);
     bool has_old_token = token_file_is_revoked(path, revoked);
+
     const struct {
         const char *name;
         bool is_revoked;
@@ -84,6 +89,7 @@ static bool delete_in(const struct machine *machine, const char *dir, const char
                  {"ca.pem", has_old_ca, unlink},
                  {"credentials", has_old_token, set_aside},
                  {"token", has_old_token && !stored_token_is_lost(machine), unlink}};
+
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
         (void)snprintf(path, sizeof path, "%s/%s/%s", dir, folder, files[i].name);
         if (files[i].is_revoked && files[i].remove(path) && errno != ENOENT) {
@@ -101,6 +107,7 @@ bool replacement_delete_revoked(const struct machine *machine)
     const struct membership *members = machine->members;
     bool ok = delete_in(machine, members->secrets_at, "security") &&
               delete_in(machine, members->settings[SETTING_SECRETS_DIR], "security");
+
     for (size_t i = 0; i < members->disk_count && ok && !members->secrets_at[0]; i++) {
         const struct disk *disk = &members->disks[i];
         ok = !directories_uses(disk) || (delete_in(machine, disk->path, "security") &&
@@ -115,13 +122,15 @@ static void assign(struct buf *to, const struct buf *from)
     buf_add(to, buf_text(from), from->len);
 }
 
-/* The operator's file may have several CAs, and larder cannot edit it. */
+/* Refuses a --tls-ca that has a revoked CA. The operator's file may have several CAs, and larder
+ * cannot edit it. */
 static bool check_given_ca(const struct membership *members)
 {
     const char *path = members->settings[SETTING_TLS_CA];
     SCOPED_BUF pem = BUF_INIT;
     if (!*path || durable_read(AT_FDCWD, path, &pem))
         return true;
+
     for (char *at = pem.data; at && (at = strstr(at, "-----BEGIN")); at++)
         if (revocations_have_ca(&members->revoked, &(struct buf){.data = at, .len = strlen(at)})) {
             output_error("--tls-ca: %s has the CA that the new cluster secret revokes. Give a file "
@@ -140,16 +149,20 @@ bool replacement_apply(struct machine *machine, const struct token *last)
     bool issues = security_issues_certificates(machine->members);
     SCOPED_BUF ca = BUF_INIT, key = BUF_INIT, stored = BUF_INIT, on_disk = BUF_INIT;
     char why[SECRET_WHY] = "OpenSSL could not create a CA";
+
     if (revocations_find_request(&token->secret) == CA_KEPT) {
         if (issues && last->secret.len && !revocations_are_same(&last->secret, &token->secret))
             output_error("the cluster secret has changed, but it does not replace the CA, because "
                          "it does not begin with '" NEW_CA_PREFIX "'. After a leak, " SEE_LEAK);
         return true;
     }
+
     if (!secret_setup(machine->paths.secret, why) || !certificates_derive_ca(&ca, &key)) {
         output_error("%s", why);
         return false;
     }
+
+    /* Revoke the former secret, and every former CA that this machine can still find. */
     read_file(secrets_home(machine)->path, secrets_folder(machine), "ca.pem", &stored);
     read_file(disk->path, secrets_folder_of(machine, disk), "ca.pem", &on_disk);
     const struct buf *formers[] = {&last->ca, &token->ca, &stored, &on_disk};
@@ -157,16 +170,19 @@ bool replacement_apply(struct machine *machine, const struct token *last)
     for (size_t i = 0; i < sizeof formers / sizeof formers[0]; i++)
         if (certificates_is_store_ca(formers[i]) || (issues && formers[i] == &stored))
             revocations_add_ca(revoked, formers[i], &ca);
+
     buf_clear(&token->ca_key);
     if (issues && revocations_have_ca(revoked, &on_disk))
         output_error("the new cluster secret has replaced the store's CA. Give every client the "
                      "new ca.pem, and remove the old file from it. The secret keys stay valid "
                      "until you run 'larder key rotate-all FILE'");
+
     /* A machine with a certificate of its own may still trust the CA that its token has. */
     if (issues || certificates_is_store_ca(&token->ca)) {
         /* Derived certificates differ from call to call, so the stored one is kept. */
         assign(&token->ca, certificates_signed_by(&stored, &ca) ? &stored : &ca);
         assign(&token->ca_key, &key);
     }
+
     return check_given_ca(machine->members);
 }

@@ -27,6 +27,7 @@ bool revocations_is_disguised(const struct revocations *list, const struct buf *
     SCOPED_BUF text = BUF_INIT, rest = BUF_INIT;
     if (revocations_find_request(secret) == CA_KEPT || !secret_normalize(&text, secret))
         return false;
+
     buf_add(&rest, text.data + strlen(NEW_CA_PREFIX), text.len - strlen(NEW_CA_PREFIX));
     return revocations_are_same(&rest, last) || revocations_have(list, &rest);
 }
@@ -57,10 +58,13 @@ static void add_fingerprint(struct revocations *list, const char *hex)
     size_t len = strlen(list->hex);
     if (has_fingerprint(list, hex))
         return;
+
+    /* If the list is full, drop the oldest fingerprint. */
     if (len == sizeof list->hex - 1) {
         len -= FINGERPRINT_LENGTH;
         memmove(list->hex, list->hex + FINGERPRINT_LENGTH, len);
     }
+
     memcpy(list->hex + len, hex, FINGERPRINT_LENGTH);
     list->hex[len + FINGERPRINT_LENGTH] = 0;
 }

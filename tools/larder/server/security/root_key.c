@@ -1,4 +1,5 @@
-/* The mirror and the stored accounts get the same edit, as the text of a credentials file. */
+/* Reads the root access key from the options or variables, and puts it into the mirror and the
+ * store. Both get the same edit, as the text of a credentials file. */
 #include "tools/larder/server/security/root_key.h"
 
 #include <errno.h>
@@ -78,6 +79,7 @@ static bool read_file(const char *path, const char *origin, const char *what, st
         buf_adds(out, text_trim(text.data));
     if (!why && !out->len)
         why = buf_ok(out) ? "it is empty" : status_text(ST_NO_MEMORY);
+
     if (why)
         output_error("%s must name a file that contains the %s, but that file cannot be used: %s",
                      origin, what, why);
@@ -116,6 +118,7 @@ static bool read_part(char *const *values, struct part part, const char *directo
         buf_adds(out, text ? text : "");
         return true;
     }
+
     SCOPED_BUF path = BUF_INIT;
     if (directory && *file != '/')
         buf_addf(&path, "%s/%s", directory, file);
@@ -130,6 +133,7 @@ static bool read_name(const struct server_options *options, const struct variabl
     key->origin = key->name ? "--root-user" : origin_of(options->variables, set->user);
     if (key->name)
         return true;
+
     SCOPED_BUF name = BUF_INIT;
     bool ok = read_part(options->variables, set->user, set->directory, "access key's name", &name);
     (void)snprintf(key->name_text, sizeof key->name_text, "%s", buf_text(&name));
@@ -151,8 +155,8 @@ static bool read_key(const struct server_options *options, const struct variable
            check_key(key, origin, key->secret.len || !buf_ok(&key->secret));
 }
 
-/* Both would set the account's secret key, and which one applies would depend on the order of the
- * changes. */
+/* Refuses a root key that the operator's own credentials file defines too. Both would set the
+ * account's secret key, and which one applies would depend on the order of the changes. */
 static bool check_own_file(const struct machine *machine)
 {
     const struct root_key *key = &machine->root_key;
@@ -162,6 +166,7 @@ static bool check_own_file(const struct machine *machine)
                     !account_merge(&table, &own.content, SOURCE_SEPARATE, &own.why) &&
                     account_table_line(&table, key->name);
     bool cannot_store = *own.path && machine->options->setup_only;
+
     if (has_name)
         output_error("%s names an access key that %s defines too. Remove one of the two",
                      key->origin, own.path);
@@ -169,6 +174,7 @@ static bool check_own_file(const struct machine *machine)
         output_error("--setup-only cannot store the root access key, because larder never writes "
                      "your own credentials file. Give %s to the next start instead",
                      key->origin);
+
     account_table_free(&table);
     mirror_free(&own);
     return !has_name && !cannot_store;
@@ -184,6 +190,7 @@ bool root_key_choose(struct machine *machine)
     bool has_own =
         options->root_user || options->root_password_file || is_any_set(values, &own_variables);
     bool has_minio = is_any_set(values, &minio_variables);
+
     if (machine->is_new && !machine->token.store[0])
         members->minio_root = has_minio && !has_own;
     if (has_minio && (has_own || !members->minio_root))
@@ -194,6 +201,7 @@ bool root_key_choose(struct machine *machine)
                                "LARDER_ROOT_PASSWORD, or their _FILE variants");
     if (!has_own && !(has_minio && members->minio_root))
         return true;
+
     members->secured = true;
     return read_key(options, has_own ? &own_variables : &minio_variables, &machine->root_key) &&
            check_own_file(machine);
@@ -213,11 +221,13 @@ static void survey_account(void *arg, const struct account_line *line)
     struct survey *survey = arg;
     const struct account *account = line->account;
     survey->has_accounts = true;
+
     bool is_marked = strcmp(line->comment, ACCOUNT_ROOT_MARK) == 0;
     if (strcmp(account_name(account), survey->key->name) != 0) {
         survey->former_line = is_marked ? line->number : survey->former_line;
         return;
     }
+
     survey->own_line = line->number;
     survey->is_marked = is_marked;
     survey->has_secret = strcmp(account_secret(account), survey->key->secret.data) == 0;
@@ -256,11 +266,13 @@ static bool edit_accounts(const struct root_key *key, const char *mark, struct b
             return false;
         has_removed |= survey.former_line != 0;
     } while (survey.former_line);
+
     outcome->has_changed = has_removed || !survey.is_current;
     outcome->has_removed |= has_removed;
     outcome->has_taken_over |= survey.own_line && !survey.is_marked;
     outcome->has_replaced_secret |= survey.is_marked && !survey.has_secret;
     outcome->has_added |= !survey.own_line && survey.has_accounts && !has_removed;
+
     SCOPED_BUF line = BUF_INIT;
     add_line(&line, key, mark);
     content->failed |= !buf_ok(&line);
@@ -305,13 +317,16 @@ static bool has_waiting_revocation(const struct machine *machine, const struct b
     struct account_table table = {0};
     SCOPED_BUF given = BUF_INIT, why = BUF_INIT;
     add_line(&given, &machine->root_key, "");
+
     /* --setup-only has no later chance to apply another secret key. */
     enum account_part part = machine->options->setup_only ? ACCOUNT_SECRET : ACCOUNT_NAME;
     bool was_stored = account_stamp_parse(&stamp, buf_text(content)) &&
                       account_stamp_has(&stamp, buf_text(&given), part) &&
                       !account_merge(&table, content, SOURCE_SEPARATE, &why);
+
     const char *line = account_table_line(&table, machine->root_key.name);
     bool is_waiting = was_stored && !(line && account_stamp_has(&stamp, line, ACCOUNT_SECRET));
+
     account_stamp_free(&stamp);
     account_table_free(&table);
     return is_waiting;
@@ -354,6 +369,7 @@ bool root_key_write(struct machine *machine)
     struct root_key *key = &machine->root_key;
     if (!key->name || machine->members->settings[SETTING_CREDENTIALS][0])
         return true;
+
     struct edited_file file;
     SCOPED_BUF why = BUF_INIT;
     bool ok = edited_file_open(&file, machine->paths.credentials, true, &why);
@@ -362,6 +378,7 @@ bool root_key_write(struct machine *machine)
     if (ok && !waits)
         ok = edit_accounts(key, ACCOUNT_ROOT_MARK, &file.content, &key->outcome, &why) &&
              (!key->outcome.has_changed || edited_file_replace(&file, &file.content, &why));
+
     if (!ok)
         output_error("cannot save the root access key: %s", buf_text(&why));
     else if (machine->options->setup_only)
@@ -372,7 +389,8 @@ bool root_key_write(struct machine *machine)
 
 /* --- The store --- */
 
-/* A missing file revives nothing, but an outdated one could. */
+/* Records a digest of the key for the next start. If that fails, the old file is deleted, because
+ * an outdated digest could make a revoked key valid again, and a missing one cannot. */
 static void remember_key(const struct machine *machine)
 {
     const struct disk *home = secrets_home(machine);
@@ -398,18 +416,23 @@ bool root_key_store(struct machine *machine, struct buf *why)
     struct root_key *key = &machine->root_key;
     if (key->is_settled)
         return true;
+
     SCOPED_BUF accounts = BUF_INIT;
     struct root_key_outcome again = {0};
     bool ok = access_keys_merge(machine, &accounts, why);
     uint64_t revision = account_stamp_revision(buf_text(&accounts));
     ok = ok && send_edit(machine, ACCOUNT_ROOT_MARK, &accounts, &key->outcome, why);
+
     bool is_revoked =
         ok && key->outcome.has_changed && revision == account_stamp_revision(buf_text(&accounts));
+
+    /* The operator has changed the key back on purpose, so send it without the mark first. */
     if (is_revoked && has_operator_changed_key(machine)) {
         is_revoked = false;
         ok = send_edit(machine, "", &accounts, &again, why) &&
              send_edit(machine, ACCOUNT_ROOT_MARK, &accounts, &again, why);
     }
+
     ok = ok && edit_accounts(key, ACCOUNT_ROOT_MARK, &accounts, &again, why);
     key->is_settled = ok && (is_revoked || !again.has_changed);
     if (key->is_settled) {

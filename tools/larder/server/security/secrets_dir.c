@@ -90,8 +90,8 @@ static dev_t device_of(const char *dir)
     return info.st_dev;
 }
 
-/* A trial, or the package's first directory, shares the system disk, so that gets only a warning.
- */
+/* Refuses a path inside a data directory. A path that only shares a disk with one gets a warning,
+ * because a trial, or the package's first directory, shares the system disk. */
 static bool check_off_disks(const struct membership *members, const char *option, const char *path)
 {
     const char *shared = NULL;
@@ -103,10 +103,12 @@ static bool check_off_disks(const struct membership *members, const char *option
                          option, path, disk->path);
             return false;
         }
+
         bool is_present = directories_uses(disk) || !disk->initialized;
         if (is_present && device_of(disk->path) == device_of(path))
             shared = disk->path;
     }
+
     const char *dir = members->settings[SETTING_SECRETS_DIR];
     if (shared && (path == dir || device_of(path) != device_of(dir)))
         output_error("warning: %s is on the same disk as %s, so that disk still has secrets", path,
@@ -131,9 +133,11 @@ static bool check_own_files(const struct machine *machine)
                  {"root-password-file", machine->options->root_password_file},
                  {"webhooks", machine->options->webhooks},
                  {"oidc-client-secret-file", machine->sso.oidc.client_secret_file}};
+
     char former[FILE_PATH_SIZE], path[DISK_PATH_SIZE];
     bool is_leaving = members->secrets_at[0] && strcmp(members->secrets_at, wanted) != 0;
     (void)snprintf(former, sizeof former, "%s/security", members->secrets_at);
+
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
         if (!files[i].path || files_make_absolute(files[i].path, false, path))
             continue;
@@ -167,6 +171,7 @@ static const char *find_conflict(const struct membership *members, const char *d
     const char *why = NULL;
     (void)snprintf(path, sizeof path, "%s/security/token", dir);
     bool has_token = token_try_read(&token, path);
+
     if (has_token && strcmp(token.store, members->store) != 0)
         why = "it has the secrets of another store. If this machine's disks are not mounted, "
               "mount them. If you no longer need that store, move the directory away";
@@ -174,6 +179,7 @@ static const char *find_conflict(const struct membership *members, const char *d
              stored_token_conflicts(members, &token))
         why = "its cluster secret differs from the one that this machine last used. If the "
               "directory is outdated, move it away. Otherwise, give its secret with --secret";
+
     token_free(&token);
     return why;
 }
@@ -185,6 +191,7 @@ static const char *find_obstacle(const struct membership *members, const char *d
     struct stat info = {0};
     find_existing(dir, existing, &info);
     (void)snprintf(record, sizeof record, "%s/" RECORD_FILE, dir);
+
     if (!S_ISDIR(info.st_mode))
         return "it is not a directory. Give a directory on the system disk";
     if (mounts_find_missing(dir, point))
@@ -209,6 +216,7 @@ bool secrets_dir_check(const struct machine *machine)
                      "but this machine does not. To do the same, add --secrets-dir");
     if (*dir && !check_off_disks(members, "secrets-dir", dir))
         return false;
+
     const char *why = *dir ? find_obstacle(members, dir) : NULL;
     const struct given *line = given_find(machine->options->given, "secrets-dir");
     if (*dir && line && line->file.len && *buf_text(&line->value) != '/')
@@ -237,8 +245,10 @@ static bool copy_file(struct source *source, int fd, const char *name)
     buf_addf(&from, "%s/%s/%s", source->dir->path, source->folder, name);
     buf_addf(&to, "%s/%s/%s", home->path,
              *source->folder == '.' ? "." : secrets_folder(source->machine), name);
+
     if (files_is_newer(buf_text(&to), buf_text(&from)))
         return true;
+
     enum status st = durable_read(fd, name, &content);
     if (st)
         output_file_error("cannot move", buf_text(&from),
@@ -256,8 +266,10 @@ static bool delete_file(struct source *source, int fd, const char *name)
     if (is_public && source->dir != &machine->former_secrets &&
         strcmp(source->folder, secrets_folder_of(machine, source->dir)) == 0)
         return true;
+
     if (!text_is_one_of(REDUNDANT_FILES, name) && !copy_file(source, fd, name))
         return false;
+
     source->deleted += !is_public;
     return !unlinkat(fd, name, 0) && !fsync(fd);
 }
@@ -284,6 +296,7 @@ static bool visit_files(struct source *source,
         files_are_same(source->dir->fd, source->folder, secrets_home(machine)->fd,
                        is_top ? "." : secrets_folder(machine)))
         return true;
+
     int fd = openat(source->dir->fd, source->folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *entries = fd < 0 ? NULL : fdopendir(fd);
     if (!entries) {
@@ -291,6 +304,7 @@ static bool visit_files(struct source *source,
             (void)close(fd);
         return false;
     }
+
     for (const struct dirent *entry; errno = 0, (entry = readdir(entries));) {
         struct stat info;
         const char *name = entry->d_name;
@@ -303,6 +317,7 @@ static bool visit_files(struct source *source,
                          "off that disk",
                          source->dir->path, source->folder, name);
     }
+
     ok = ok && !errno;
     (void)closedir(entries);
     return ok;
@@ -317,14 +332,17 @@ bool secrets_dir_move(struct machine *machine)
                             secrets_folder(machine), 0};
     if (!*wanted && !dir->path[0])
         return true;
+
     if (!files_are_same(dir->fd, ".", AT_FDCWD, wanted)) {
         machine->former_secrets = *dir;
         dir->fd = -1;
     }
     memcpy(dir->path, wanted, sizeof dir->path);
+
     if (*wanted && dir->fd < 0 &&
         (!files_create_directory(wanted) || (dir->fd = inspection_open(wanted)) < 0))
         return false;
+
     if (visit_files(&source, copy_file))
         return true;
     output_error("the secrets could not be copied from %s/%s, so they remain there. Correct the "
@@ -333,7 +351,7 @@ bool secrets_dir_move(struct machine *machine)
     return false;
 }
 
-/* Returns the number of files with secrets that the directory had. */
+/* Deletes the directory's files with secrets. Returns their number, or 0 after a failure. */
 static size_t clear(const struct machine *machine, const struct disk *dir)
 {
     static const char *const folders[] = {"security", "security-copy", "."};
@@ -343,6 +361,7 @@ static size_t clear(const struct machine *machine, const struct disk *dir)
         source.folder = folders[i];
         ok = visit_files(&source, delete_file) && ok;
     }
+
     if (!ok)
         output_error("warning: %s may still have secrets, because they could not be deleted. Check "
                      "that disk, and restart this machine's 'larder server'",
@@ -359,19 +378,23 @@ void secrets_dir_finish(struct machine *machine)
     bool has_token = is_on && files_exist(home, "security/token");
     if (is_on && members->secured && !has_token) /* The failed write has been reported. */
         return;
+
     /* An interrupted start, or the operator, may have left files there that are not synced. */
     if (strcmp(members->secrets_at, machine->secrets.path) != 0 && syncfs(home->fd)) {
         output_file_error("the secrets have not moved, because larder cannot sync", home->path,
                           strerror(errno));
         return;
     }
+
     memcpy(members->secrets_at, machine->secrets.path, sizeof members->secrets_at);
     members->secrets_have_token = has_token;
     if (!directories_save(machine))
         return;
+
     if (clear(machine, &machine->former_secrets))
         output_error("the secrets have moved from %s to %s", machine->former_secrets.path,
                      is_on ? home->path : "the data disks");
+
     size_t deleted = 0;
     for (size_t i = 0; is_on && i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];
@@ -381,6 +404,7 @@ void secrets_dir_finish(struct machine *machine)
                          "returns",
                          disk->path);
     }
+
     if (deleted)
         output_error("the secrets have moved from the data disks to %s, so back up that directory. "
                      "The disks' free space still has the old secrets, which stay valid until you "

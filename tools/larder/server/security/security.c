@@ -105,8 +105,10 @@ static bool restore(const struct machine *machine, enum file file)
             newest = info.st_mtime;
         }
     }
+
     if (!source || exists(machine, file))
         return true;
+
     SCOPED_BUF content = BUF_INIT;
     if (files_read(source, files[file].copy, &content))
         return store(machine, file, &content);
@@ -116,7 +118,8 @@ static bool restore(const struct machine *machine, enum file file)
     return false;
 }
 
-/* A failed write is reported once, and repeated only after the next change or start. */
+/* Copies a file that has changed to the other disks. A failed write is reported once, and repeated
+ * only after the next change or start. */
 static void copy_if_changed(struct machine *machine, enum file file)
 {
     const struct disk *home = secrets_home(machine);
@@ -128,12 +131,14 @@ static void copy_if_changed(struct machine *machine, enum file file)
         buf_free(&content);
         return;
     }
+
     for (size_t i = 0; i < machine->members->disk_count; i++) {
         const struct disk *disk = &machine->members->disks[i];
         if (directories_uses(disk) && disk != home)
             (void)!files_write(disk, name_on(machine, disk, file), &content,
                                file == CA ? FILE_PUBLIC : FILE_PRIVATE);
     }
+
     buf_free(&machine->copied[file]);
     machine->copied[file] = content;
 }
@@ -151,6 +156,7 @@ static bool create_random(const struct machine *machine, enum file file, const c
         output_error("the kernel provides no random numbers");
         return false;
     }
+
     hex_encode(hex, bytes, size);
     buf_addf(&content, "%s%s%s\n", before, hex, after);
     return store(machine, file, &content);
@@ -163,12 +169,14 @@ static bool prepare_secret(struct machine *machine)
     set_path(machine, machine->paths.secret, given, SECRET);
     if (!*given && secret->len)
         return store(machine, SECRET, secret);
+
     SCOPED_BUF in_token = *secret;
     *secret = (struct buf)BUF_INIT;
     bool ok = (*given || exists(machine, SECRET) ||
                create_random(machine, SECRET, "", SECRET_BYTES, "")) &&
               read_path(machine->paths.secret, secret) &&
               replacement_check_secret(machine->members, machine->paths.secret, secret);
+
     /* A token with a former secret may have a former CA too, so the machine keeps its own CA. */
     if (!revocations_are_same(&in_token, secret) &&
         security_issues_certificates(machine->members) && exists(machine, CA) &&
@@ -186,6 +194,7 @@ bool security_adopt_secret(const struct machine *machine)
     set_path(machine, path, "", TOKEN);
     set_path(machine, own_path, "", SECRET);
     bool ok = token_read(&last, path);
+
     bool was_edited = ok && files_is_newer(own_path, path) && read_path(own_path, &own) &&
                       !revocations_are_same(&own, &last.secret);
     if (was_edited)
@@ -194,6 +203,7 @@ bool security_adopt_secret(const struct machine *machine)
             "overwrite the other secret in %s. To change the secret, put it into the file of "
             "--secret. Then delete %s",
             own_path, own_path);
+
     ok = ok && !was_edited && store(machine, SECRET, &last.secret);
     token_free(&last);
     return ok;
@@ -219,6 +229,7 @@ static bool prepare_credentials(struct machine *machine, bool is_first)
     if (machine->root_key.name)
         return root_key_write(machine) ||
                (exists(machine, CREDENTIALS) && !machine->options->setup_only);
+
     machine->created_credentials = is_first && !*given && !exists(machine, CREDENTIALS);
     return !machine->created_credentials ||
            create_random(machine, CREDENTIALS, "admin ", SECRET_KEY_BYTES,
@@ -235,6 +246,7 @@ static void add_shared_hosts(const struct machine *machine, struct buf *hosts)
     const char *typed = setting_shared_value(machine, SHARED_S3_DOMAIN);
     const char *url = setting_shared_value(machine, SHARED_S3_URL);
     char domain[ORIGIN_SIZE];
+
     if (names && *names)
         buf_addf(hosts, ",%s", names);
     if (url && !origin_domain(url, domain) && network_is_valid_host(domain))
@@ -264,14 +276,17 @@ static bool issue_certificate(const struct machine *machine)
     SCOPED_BUF pem = BUF_INIT, hosts = BUF_INIT;
     buf_adds(&hosts, machine->members->host);
     add_shared_hosts(machine, &hosts);
+
     if (files_read(secrets_home(machine), name_of(machine, SERVER_CERT), &pem) &&
         certificates_are_fresh(&pem) && covers_all(&pem, buf_text(&hosts)) &&
         certificates_signed_by(&pem, &token->ca))
         return true;
+
     buf_clear(&pem);
     network_add_own_hosts(&hosts);
     if (buf_ok(&hosts) && certificates_issue(&token->ca, &token->ca_key, buf_text(&hosts), &pem))
         return store(machine, SERVER_CERT, &pem);
+
     output_error("cannot issue a certificate, because %s or its private key is corrupt. "
                  "Restore both from another machine, a backup or DIR/security-copy",
                  machine->paths.ca);
@@ -299,6 +314,7 @@ static bool prepare_own_ca(struct machine *machine)
     char key_path[FILE_PATH_SIZE];
     set_path(machine, machine->paths.ca, "", CA);
     set_path(machine, key_path, "", CA_KEY);
+
     if (!token->ca_key.len && exists(machine, CA))
         return read_path(machine->paths.ca, &token->ca) && read_path(key_path, &token->ca_key);
     if (!token->ca_key.len && files_exist(directories_home(machine), files[CA].name))
@@ -320,6 +336,7 @@ char *security_given_ca(struct membership *members)
     char *ca = members->settings[SETTING_TLS_CA], *cert = members->settings[SETTING_TLS_CERT];
     if (*ca)
         return ca;
+
     SCOPED_BUF pem = BUF_INIT;
     bool is_self_signed = !durable_read(AT_FDCWD, cert, &pem) && certificates_signed_by(&pem, &pem);
     return is_self_signed ? cert : NULL;
@@ -336,6 +353,7 @@ static bool prepare_given_ca(struct machine *machine)
         set_path(machine, paths->ca, "", CA);
         return store(machine, CA, &token->ca);
     }
+
     SCOPED_BUF pem = BUF_INIT;
     const char *ca = security_given_ca(machine->members);
     /* Without a CA, the certificate is read only to report an error if it is unreadable. */
@@ -355,12 +373,14 @@ static bool prepare_tls(struct machine *machine)
     const struct membership *members = machine->members;
     const char *cert = members->settings[SETTING_TLS_CERT];
     const char *key = members->settings[SETTING_TLS_KEY];
+
     set_path(machine, machine->paths.cert, cert, SERVER_CERT);
     set_path(machine, machine->paths.key, *key ? key : cert, SERVER_CERT);
     if (*cert)
         return prepare_given_ca(machine);
     if (!prepare_own_ca(machine))
         return false;
+
     (void)renew_ca(machine);
     return issue_certificate(machine);
 }
@@ -380,6 +400,7 @@ bool security_renew(struct machine *machine)
 {
     if (!security_issues_certificates(machine->members))
         return false;
+
     bool has_new_ca = renew_ca(machine);
     if (has_new_ca)
         (void)!master_client_open(machine);
@@ -395,6 +416,7 @@ static bool write_token(struct machine *machine)
     const struct membership *members = machine->members;
     struct token token = machine->token;
     struct buf text = BUF_INIT;
+
     memcpy(token.store, members->store, sizeof token.store);
     (void)snprintf(token.master, sizeof token.master, "%s", role_founder(machine));
     token.roster = members->roster;
@@ -408,6 +430,7 @@ static bool write_token(struct machine *machine)
     token.replicas = members->replicas;
     token.fixed_replicas = members->fixed_replicas;
     token.volumes = members->volumes;
+
     token_format(&token, &text);
     bool ok = buf_equal(&text, &machine->token_text) || store(machine, TOKEN, &text);
     buf_free(&machine->token_text);
@@ -424,6 +447,7 @@ bool security_check_files(const struct membership *members)
     struct credentials *accounts = NULL;
     SCOPED_BUF text = BUF_INIT, certificates = BUF_INIT;
     char why[SECRET_WHY];
+
     bool ok = !*credentials || !credentials_open(&accounts, credentials, &text);
     if (!ok)
         output_error("--credentials: %s", buf_text(&text));
@@ -431,6 +455,7 @@ bool security_check_files(const struct membership *members)
         output_error("%s", why);
     else if (*secret)
         ok = read_path(secret, &text) && replacement_check_secret(members, secret, &text);
+
     for (enum setting setting = SETTING_TLS_CERT; setting <= SETTING_TLS_CA && ok; setting++) {
         const char *path = members->settings[setting];
         ok = !*path || read_path(path, &text);
@@ -438,6 +463,7 @@ bool security_check_files(const struct membership *members)
             !(ok = certificates_extract(&text, &certificates)))
             output_file_error("cannot use", path, "it contains no certificate in PEM format");
     }
+
     credentials_free(accounts);
     return ok;
 }
@@ -448,6 +474,7 @@ bool security_decide(struct machine *machine)
     const struct token *token = &machine->token;
     enum option_switch tls = machine->options->tls;
     bool has_cert = members->settings[SETTING_TLS_CERT][0];
+
     if (tls != OPTION_UNSET && !token->store[0])
         members->tls_declined = tls == OPTION_OFF;
     members->tls = !members->tls_declined &&
@@ -455,6 +482,7 @@ bool security_decide(struct machine *machine)
     members->secured = members->secured || machine->is_exposed ||
                        members->settings[SETTING_CREDENTIALS][0] ||
                        members->settings[SETTING_SECRET][0];
+
     const char *why = NULL;
     if (tls != OPTION_UNSET && members->tls != (tls == OPTION_ON))
         why = "the token decides whether the store uses TLS, so leave out --tls and --no-tls";
@@ -467,6 +495,7 @@ bool security_decide(struct machine *machine)
     else if (token->tls && !token->ca_key.len && !has_cert)
         why = "the store uses certificates that larder did not issue. Give this machine's "
               "certificate with --tls-cert and --tls-key";
+
     if (why)
         output_error("%s", why);
     return !why;
@@ -496,11 +525,13 @@ static bool gather_files(struct machine *machine)
                      missing->path, missing->missing);
         return false;
     }
+
     bool ok = replacement_delete_revoked(machine);
     for (enum file file = CREDENTIALS; file <= CA_KEY && ok && is_on_disks; file++)
         ok = restore(machine, file);
     if (!ok || !secrets_dir_move(machine))
         return false;
+
     /* `larder key add` needs the directory. If it cannot be created, later writes report that. */
     (void)!durable_mkdir(secrets_home(machine)->fd, secrets_folder(machine));
     return true;
@@ -512,6 +543,7 @@ static bool prepare_files(struct machine *machine, const struct token *last, boo
     struct membership *members = machine->members;
     const struct revocations before = members->revoked;
     members->secured = members->secured || security_is_requested(machine);
+
     return (!members->secured ||
             (prepare_secret(machine) && access_keys_keep_secret(machine, &last->secret) &&
              replacement_apply(machine, last) && prepare_credentials(machine, is_first))) &&
@@ -525,8 +557,10 @@ bool security_prepare(struct machine *machine)
     bool is_first =
         !machine->members->joined && !machine->token.store[0] && !has_had_token(machine);
     stored_token_read(machine->members, &last);
+
     bool ok = gather_files(machine) && prepare_files(machine, &last, is_first);
     token_free(&last);
+
     if (ok) {
         directories_save(machine);
         security_refresh(machine);
@@ -556,6 +590,7 @@ void security_refresh(struct machine *machine)
     follow_given_ca(machine);
     if (machine->members->secured)
         (void)write_token(machine);
+
     for (enum file file = CREDENTIALS; file <= TOKEN; file++)
         if (machine->secrets.path[0] ? file == CA : file != SERVER_CERT)
             copy_if_changed(machine, file);

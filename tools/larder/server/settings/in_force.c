@@ -132,14 +132,18 @@ void in_force_report(struct machine *machine)
     if (machine->report.len && machine->reported_revision == members->revision)
         return;
     machine->reported_revision = members->revision;
+
+    /* The previous report is in memory or, after a start, on one of the disks. */
     bool has_previous = machine->report.len || files_read(home, REPORT_FILE, &stored);
     for (const struct disk *disk = members->disks; disk < end && !has_previous; disk++)
         has_previous = directories_uses(disk) && files_read(disk, REPORT_FILE, &stored);
+
     format(machine, machine->report.len ? &machine->report : &stored, &text);
     bool has_changed = !buf_equal(&text, &machine->report);
     for (const struct disk *disk = members->disks; disk < end && has_changed; disk++)
         if (directories_uses(disk) && !files_write(disk, REPORT_FILE, &text, FILE_PRIVATE))
             (void)unlinkat(disk->fd, REPORT_FILE, 0);
+
     settings_report_mark_running(home->fd);
     buf_free(&machine->report);
     machine->report = text;

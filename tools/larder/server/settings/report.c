@@ -53,6 +53,7 @@ struct setting_row setting_row_read(const struct json *json)
                               .file = string_member(json, "file"),
                               .stamp = json_unsigned(json, "stamp"),
                               .obstacle = string_member(json, "obstacle")};
+
     for (enum setting_origin origin = FROM_FILE; origin <= FROM_STORE; origin++)
         if (strcmp(string_member(json, "origin"), setting_origin_name(origin)) == 0)
             row.origin = origin;
@@ -82,6 +83,7 @@ void setting_warn(const struct setting_row *row)
     SCOPED_BUF advice = BUF_INIT;
     if (!setting_is_left_over(row))
         return;
+
     if (*row->obstacle)
         buf_addf(&advice, "It cannot simply be dropped, because %s", row->obstacle);
     else
@@ -101,10 +103,12 @@ int settings_report_reload(struct settings_report *report)
     int fd = openat(report->dir, REPORT_FILE, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0)
         return errno;
+
     char *bytes = buf_extend(&text, REPORT_MAX);
     ssize_t len = bytes ? pread(fd, bytes, REPORT_MAX, 0) : -1;
     int error = len < 0 ? errno : EBADMSG;
     (void)close(fd);
+
     json_free(report->json);
     report->json = len > 0 ? json_parse_names(bytes, (size_t)len, NULL) : NULL;
     report->rows = json_member(report->json, "settings");
