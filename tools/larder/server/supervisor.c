@@ -222,7 +222,9 @@ static bool learn_roster(struct supervisor *supervisor)
 
     if (!machine->is_new || index_state_of(members) == INDEX_STATE_TAKING_OVER)
         (void)roster_client_ask_all(machine);
-    if (!outlast_rival(supervisor) || !processes_wait(supervisor->processes, 0))
+    if (!outlast_rival(supervisor))
+        return false;
+    if (!processes_wait(supervisor->processes, 0))
         return false;
 
     returning_give_way(&supervisor->failover.returning);
@@ -245,20 +247,31 @@ static bool prepare_index(struct supervisor *supervisor)
         etcd_program_examine(machine);
 
     supervisor->master_replicas = members->replicas;
-    return !members->needs_rebuild || rebuild_index(supervisor);
+    if (!members->needs_rebuild)
+        return true;
+    return rebuild_index(supervisor);
 }
 
 static bool start_servers(struct supervisor *supervisor)
 {
     const struct machine *machine = supervisor->machine;
     unsigned console_port = machine->options->console_port;
-    if (!learn_roster(supervisor) || !start_volumes(supervisor) ||
-        !await_announcement(supervisor) || !prepare_index(supervisor))
+    if (!learn_roster(supervisor))
+        return false;
+    if (!start_volumes(supervisor))
+        return false;
+    if (!await_announcement(supervisor))
+        return false;
+    if (!prepare_index(supervisor))
         return false;
 
-    return role_of(machine->members) == ROLE_VOLUMES ||
-           (start_service(supervisor, PROCESS_MASTER, machine->port) &&
-            (!console_port || start_service(supervisor, PROCESS_CONSOLE, console_port)));
+    if (role_of(machine->members) == ROLE_VOLUMES)
+        return true;
+    if (!start_service(supervisor, PROCESS_MASTER, machine->port))
+        return false;
+    if (!console_port)
+        return true;
+    return start_service(supervisor, PROCESS_CONSOLE, console_port);
 }
 
 /* --- Following the store --- */
@@ -295,7 +308,8 @@ static struct observation check_store(struct supervisor *supervisor)
     if (seen.has_grown) {
         supervisor->rebalance_due_ms = loop_now_ms() + SETTLE_MS;
         supervisor->retry_ms = 0;
-        supervisor->job = supervisor->job == IDLE ? IDLE : OUTDATED;
+        if (supervisor->job != IDLE)
+            supervisor->job = OUTDATED;
     }
 
     if (supervisor->master_replicas != members->replicas && role_of(members) == ROLE_SOLE) {
@@ -343,10 +357,9 @@ static bool await_store(struct supervisor *supervisor)
         /* The status is newer than `seen`, so a volume that was pending may be up by now. */
         size_t disks = seen.usable + seen.pending;
 
-        bool done = (seen.disks_up && settled && supervisor->failover.is_settled &&
-                     has_final_replicas(machine, status.replicas, disks)) ||
-                    loop_now_ms() >= until_ms;
-        if (done) {
+        bool is_usable = seen.disks_up && settled && supervisor->failover.is_settled &&
+                         has_final_replicas(machine, status.replicas, disks);
+        if (is_usable || loop_now_ms() >= until_ms) {
             banner_print(machine, responded ? &status : NULL, seen.disks_up);
             return true;
         }
@@ -482,7 +495,8 @@ static bool keep_running(struct supervisor *supervisor)
                 unset_finish(supervisor->machine);
             }
 
-            owes_api_line = owes_api_line && !banner_print_api(supervisor->machine);
+            if (owes_api_line)
+                owes_api_line = !banner_print_api(supervisor->machine);
             check_ms = loop_now_ms() + (is_changing_mode(supervisor->machine->members->roster)
                                             ? CHANGING_CHECK_MS
                                             : idle_delay_ms(CHECK_MS));
@@ -524,8 +538,9 @@ enum supervisor_end supervisor_run(struct machine *machine)
     if (machine->paths.secret[0])
         socket_dir_create(&machine->sockets);
 
-    bool started = start_servers(&supervisor) && await_store(&supervisor);
-    bool again = started && keep_running(&supervisor);
+    bool again = false;
+    if (start_servers(&supervisor) && await_store(&supervisor))
+        again = keep_running(&supervisor);
 
     disk_watch_free(&supervisor.disk_watch);
     announcer_free(supervisor.failover.announcer);
@@ -541,9 +556,13 @@ enum supervisor_end supervisor_run(struct machine *machine)
     else
         security_refresh(machine); /* An access key may have changed since the last check. */
 
-    enum supervisor_end end = supervisor.processes->stops ? SUPERVISOR_STOPPED
-                              : again                     ? SUPERVISOR_AGAIN
-                                                          : explain_failure(supervisor.processes);
+    enum supervisor_end end;
+    if (supervisor.processes->stops)
+        end = SUPERVISOR_STOPPED;
+    else if (again)
+        end = SUPERVISOR_AGAIN;
+    else
+        end = explain_failure(supervisor.processes);
 
     services_free(&supervisor.services);
     processes_free(supervisor.processes);

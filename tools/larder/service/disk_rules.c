@@ -15,7 +15,11 @@
 
 bool disk_rules_is_writable(const char *path, const char *writable)
 {
-    for (const char *at = writable; *(at += strspn(at, " "));) {
+    for (const char *at = writable;;) {
+        at += strspn(at, " ");
+        if (!*at)
+            break;
+
         bool is_quoted = *at == '"';
         at += strspn(at, "\"-+");
         size_t len = strcspn(at, is_quoted ? "\"" : " ");

@@ -74,7 +74,9 @@ bool disk_survey_add(struct disk_survey *survey, const char *listed)
     memcpy(dir->path, path, sizeof path);
     (void)snprintf(dir->listed, sizeof dir->listed, "%s", listed);
 
-    const char *why = !dir->error || dir->error == EROFS ? read_record(survey, dir) : NULL;
+    const char *why = NULL;
+    if (!dir->error || dir->error == EROFS)
+        why = read_record(survey, dir);
     if (why)
         output_error("cannot use %s/" RECORD_FILE ": %s. If that is the wrong disk, or a disk "
                      "that has failed, unmount it",

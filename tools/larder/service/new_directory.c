@@ -77,7 +77,9 @@ static int examine(const struct service *service, const char *path, dev_t *devic
 
     service_become_root();
     int fd = walk(path, false, &exists);
-    int error = fd < 0 || fstat(fd, &info) || fstatvfs(fd, &system) ? errno : 0;
+    int error = 0;
+    if (fd < 0 || fstat(fd, &info) || fstatvfs(fd, &system))
+        error = errno;
     if (!error && exists)
         error = check_empty(fd);
     if (fd >= 0)
@@ -254,7 +256,8 @@ static bool check_neighbors(const struct service *service, const struct disk_sur
 
         if (!probe_is_disk_failure(dir->error))
             (void)examine(service, dir->path, &other);
-        sharer = other == device ? dir->path : sharer;
+        if (other == device)
+            sharer = dir->path;
         has_mounted_neighbor |= other != root.st_dev;
     }
 
@@ -276,7 +279,12 @@ bool new_directory_check(const struct service *service, const struct disk_survey
     dev_t device;
     if (dir && probe_is_disk_failure(dir->error))
         return report_contents(survey, path, dir->error);
-    return check_path(service, path) && check_no_disk_inside(service, path) &&
-           report_contents(survey, path, examine(service, path, &device)) &&
-           check_neighbors(service, survey, path, device, may_share);
+
+    if (!check_path(service, path) || !check_no_disk_inside(service, path))
+        return false;
+
+    int error = examine(service, path, &device);
+    if (!report_contents(survey, path, error))
+        return false;
+    return check_neighbors(service, survey, path, device, may_share);
 }

@@ -49,8 +49,9 @@ static bool write_file(const struct service *service, const struct buf *path,
     SCOPED_BUF why = BUF_INIT;
     struct edited_file file;
     gain_access(service);
-    bool ok = edited_file_open(&file, buf_text(path), true, &why) && buf_ok(text) &&
-              edited_file_replace(&file, text, &why);
+    bool ok = edited_file_open(&file, buf_text(path), true, &why) && buf_ok(text);
+    if (ok)
+        ok = edited_file_replace(&file, text, &why);
     return close_file(service, &file, ok, &why);
 }
 
@@ -131,13 +132,15 @@ bool server_conf_load(struct server_conf *conf, const struct service *service)
 
     server_conf_free(conf);
     options->port = DEFAULT_PORT;
-    if (!read_file(service, &service->conf_path, &conf->saved) ||
-        !options_config_subset(&program, buf_text(&conf->saved), conf->saved.len,
+    if (!read_file(service, &service->conf_path, &conf->saved))
+        return false;
+    if (!options_config_subset(&program, buf_text(&conf->saved), conf->saved.len,
                                buf_text(&service->conf_path)))
         return false;
 
     buf_adds(&conf->text, buf_text(&conf->saved));
-    options->volume_port = options->volume_port ? options->volume_port : options->port + 1;
+    if (!options->volume_port)
+        options->volume_port = options->port + 1;
     return peers_parse(&options->peers, &conf->machines, options->port);
 }
 
@@ -177,10 +180,13 @@ bool server_conf_save(struct server_conf *conf, const struct service *service)
 
     if (!read_file(service, &service->conf_path, &now))
         return false;
-    if (buf_equal(&now, &conf->saved))
-        return write_file(service, &service->conf_path, &conf->text) &&
-               server_conf_load(conf, service);
-    output_error("%s was edited while this command ran. Run the command again",
-                 buf_text(&service->conf_path));
-    return false;
+    if (!buf_equal(&now, &conf->saved)) {
+        output_error("%s was edited while this command ran. Run the command again",
+                     buf_text(&service->conf_path));
+        return false;
+    }
+
+    if (!write_file(service, &service->conf_path, &conf->text))
+        return false;
+    return server_conf_load(conf, service);
 }

@@ -87,8 +87,10 @@ static void execute(const struct service *user, const struct buf *words, int inp
 static int open_memory(const struct buf *content)
 {
     int fd = memfd_create("larder", MFD_CLOEXEC);
-    if (fd < 0 || !content ||
-        (!durable_write_all(fd, buf_text(content), content->len) && lseek(fd, 0, SEEK_SET) == 0))
+    if (fd < 0 || !content)
+        return fd;
+
+    if (!durable_write_all(fd, buf_text(content), content->len) && lseek(fd, 0, SEEK_SET) == 0)
         return fd;
     (void)close(fd);
     return -1;
@@ -104,7 +106,11 @@ static void relay(const int ends[2])
         line[strcspn(line, "\n")] = 0;
         output_note(line);
     }
-    (void)(messages ? fclose(messages) : close(ends[0]));
+
+    if (messages)
+        (void)fclose(messages);
+    else
+        (void)close(ends[0]);
 }
 
 bool service_run(const struct service *service, struct child *command, const struct buf *input,
@@ -112,11 +118,14 @@ bool service_run(const struct service *service, struct child *command, const str
 {
     int ends[2] = {-1, -1}, status = -1;
     bool has_pipe = pipe2(ends, O_CLOEXEC) == 0;
-    int in = open_memory(input), out = output ? open_memory(NULL) : ends[1];
+    int in = open_memory(input);
+    int out = output ? open_memory(NULL) : ends[1];
 
     (void)!output_flush();
     (void)signal(SIGCHLD, SIG_DFL);
-    pid_t pid = has_pipe && in >= 0 && out >= 0 && buf_ok(&command->arguments) ? fork() : -1;
+    pid_t pid = -1;
+    if (has_pipe && in >= 0 && out >= 0 && buf_ok(&command->arguments))
+        pid = fork();
     if (pid == 0)
         execute(service, &command->arguments, in, out, ends[1]);
     if (pid < 0)
@@ -129,9 +138,13 @@ bool service_run(const struct service *service, struct child *command, const str
 
     if (output && out >= 0) {
         char text[BUFSIZ];
-        for (ssize_t at = 0, len; at < OUTPUT_MAX && (len = pread(out, text, sizeof text, at)) > 0;
-             at += len)
+        for (ssize_t at = 0; at < OUTPUT_MAX;) {
+            ssize_t len = pread(out, text, sizeof text, at);
+            if (len <= 0)
+                break;
             buf_add(output, text, (size_t)len);
+            at += len;
+        }
         (void)close(out);
     }
 
@@ -192,7 +205,9 @@ bool service_open(struct service *service, const char *by_hand)
     buf_addf(&service->conf_path, "%s/server.conf", buf_text(&service->config_dir));
     buf_addf(&service->token_path, "%s/token", buf_text(&service->config_dir));
 
-    const struct passwd *user = service->config_dir.len ? getpwnam(show("User", &value)) : NULL;
+    const struct passwd *user = NULL;
+    if (service->config_dir.len)
+        user = getpwnam(show("User", &value));
     if (!user) {
         output_error("this command manages the package's service, " SERVICE_UNIT
                      ", which this machine does not have. %s",
@@ -288,7 +303,8 @@ static bool control(struct service *service, const char *verb, const char *optio
 
     service_become_root();
     /* Reset systemd's limit of five starts in ten seconds. An inactive unit may not be loaded. */
-    if (learn_state(service) || !service->is_stopped)
+    bool has_failed = learn_state(service);
+    if (has_failed || !service->is_stopped)
         (void)run_for_unit("systemctl", (const char *[]){"reset-failed", NULL}, NULL);
 
     bool ok = run_for_unit("systemctl", (const char *[]){verb, "--quiet", option, NULL}, NULL);

@@ -76,15 +76,18 @@ static void keep_volumes(struct services *services)
 
 /* Returns true if etcd keeps exiting, as it does if its data is corrupt, and the other two members
  * can accept a new one. */
-static bool should_replace_etcd(struct services *services)
+static bool decide_to_replace_etcd(struct services *services)
 {
     const struct process *process = process_at(services, PROCESS_ETCD);
     uint64_t now_ms = loop_now_ms();
-    if (process->child.pid || !process->wanted || process->delay_ms < ETCD_BROKEN_DELAY_MS ||
-        services->machine->members->roster->mode != ROSTER_CLUSTER ||
-        (services->etcd_replaced_ms &&
-         now_ms - services->etcd_replaced_ms < ETCD_REPLACE_EVERY_MS) ||
-        !etcd_seat_can_be_replaced(services->machine))
+    bool keeps_exiting =
+        !process->child.pid && process->wanted && process->delay_ms >= ETCD_BROKEN_DELAY_MS;
+    if (!keeps_exiting || services->machine->members->roster->mode != ROSTER_CLUSTER)
+        return false;
+
+    bool was_just_replaced =
+        services->etcd_replaced_ms && now_ms - services->etcd_replaced_ms < ETCD_REPLACE_EVERY_MS;
+    if (was_just_replaced || !etcd_seat_can_be_replaced(services->machine))
         return false;
 
     services->etcd_replaced_ms = now_ms;
@@ -113,16 +116,22 @@ static bool renew_seat(struct services *services)
     struct machine *machine = services->machine;
     const struct membership *members = machine->members;
 
-    if (members->seat.log == members->roster->log &&
-        files_exist(directories_home(machine), ETCD_EVIDENCE) &&
-        !etcd_seat_can_be_replaced(machine))
+    bool has_data = members->seat.log == members->roster->log &&
+                    files_exist(directories_home(machine), ETCD_EVIDENCE);
+    if (has_data && !etcd_seat_can_be_replaced(machine))
         return false;
 
-    if (discard_etcd(services) && !etcd_program_lacks_space(machine) &&
-        etcd_seat_acquire(machine) && directories_save(machine))
-        return true;
-    machine->members->seat.address[0] = 0;
-    return false;
+    bool ok = discard_etcd(services);
+    if (ok)
+        ok = !etcd_program_lacks_space(machine);
+    if (ok)
+        ok = etcd_seat_acquire(machine);
+    if (ok)
+        ok = directories_save(machine);
+
+    if (!ok)
+        machine->members->seat.address[0] = 0;
+    return ok;
 }
 
 static void keep_etcd(struct services *services)
@@ -132,8 +141,10 @@ static void keep_etcd(struct services *services)
     struct process *process = process_at(services, PROCESS_ETCD);
 
     bool has_seat = roster_has_seat(members->roster, members->machine);
-    if (!has_seat && members->seat.log && discard_etcd(services))
-        members->seat = (struct seat){0};
+    if (!has_seat && members->seat.log) {
+        if (discard_etcd(services))
+            members->seat = (struct seat){0};
+    }
 
     bool lacks_etcd = has_seat && machine->etcd.problem[0];
     if (lacks_etcd && !services->lacks_etcd)
@@ -143,8 +154,10 @@ static void keep_etcd(struct services *services)
         return;
 
     directories_keep_index_here(machine);
-    if (!etcd_program_certify(machine) ||
-        ((!etcd_seat_is_valid(machine) || should_replace_etcd(services)) && !renew_seat(services)))
+    if (!etcd_program_certify(machine))
+        return;
+    bool needs_new_seat = !etcd_seat_is_valid(machine) || decide_to_replace_etcd(services);
+    if (needs_new_seat && !renew_seat(services))
         return;
 
     members->seat.has_begun |= files_exist(directories_home(machine), ETCD_EVIDENCE);
@@ -167,10 +180,12 @@ static bool prepare_member(struct services *services)
     directories_keep_index_here(machine);
     const struct disk *home = directories_home(machine);
 
-    if (!index_state_is_in_log(members) &&
-        !(processes_stop_one(services->processes, PROCESS_MASTER) &&
-          files_set_aside(home, "index")))
-        return false;
+    if (!index_state_is_in_log(members)) {
+        if (!processes_stop_one(services->processes, PROCESS_MASTER))
+            return false;
+        if (!files_set_aside(home, "index"))
+            return false;
+    }
 
     if (!process_at(services, PROCESS_MASTER)->wanted && !files_exist(home, INDEX_EVIDENCE)) {
         index_state_begin_copy(members);
@@ -220,8 +235,9 @@ static bool keep_master(struct services *services)
 
     /* An index must never be opened in a role that the next start would not know about. */
     directories_save(services->machine);
-    if (log != machine->saved_log ||
-        (has_changed && process->wanted && !is_restart_due(services, log)))
+    if (log != machine->saved_log)
+        return false;
+    if (has_changed && process->wanted && !is_restart_due(services, log))
         return false;
 
     services->master_log = log;
@@ -272,9 +288,12 @@ bool services_apply(struct services *services)
         keep_etcd(services);
     keep_volumes(services);
 
-    bool is_starting = has_master && keep_master(services);
-    if (has_master && !is_starting)
-        keep_console(services);
+    bool is_starting = false;
+    if (has_master) {
+        is_starting = keep_master(services);
+        if (!is_starting)
+            keep_console(services);
+    }
 
     directories_save(machine);
     return is_starting;
@@ -284,9 +303,12 @@ bool services_apply(struct services *services)
  * normally. After a crash, it must therefore replay the log once more. */
 void services_go_alone(struct services *services)
 {
-    if (processes_stop_one(services->processes, PROCESS_MASTER) &&
-        child_exited_with(&process_at(services, PROCESS_MASTER)->child, EXIT_OK) &&
-        roster_client_make_sole(services->machine, false))
+    if (!processes_stop_one(services->processes, PROCESS_MASTER))
+        return;
+    if (!child_exited_with(&process_at(services, PROCESS_MASTER)->child, EXIT_OK))
+        return;
+
+    if (roster_client_make_sole(services->machine, false))
         directories_save(services->machine);
 }
 

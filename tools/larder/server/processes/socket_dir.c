@@ -43,9 +43,13 @@ static int lock_directory(const char *path)
 {
     struct stat info;
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    if (fd < 0 || (!flock(fd, LOCK_EX | LOCK_NB) && !fstat(fd, &info) && info.st_nlink &&
-                   info.st_uid == geteuid()))
+    if (fd < 0)
         return fd;
+
+    bool is_locked = flock(fd, LOCK_EX | LOCK_NB) == 0;
+    if (is_locked && !fstat(fd, &info) && info.st_nlink && info.st_uid == geteuid())
+        return fd;
+
     (void)close(fd);
     return -1;
 }
@@ -62,7 +66,10 @@ static void remove_locked(const char *path, int fd)
             (void)unlinkat(fd, file->d_name, 0);
 
     (void)rmdir(path);
-    (void)(files ? closedir(files) : close(fd));
+    if (files)
+        (void)closedir(files);
+    else
+        (void)close(fd);
 }
 
 static void remove_abandoned(void)
@@ -82,7 +89,10 @@ void socket_dir_create(struct socket_dir *dir)
     /* Another supervisor may take the new directory for an abandoned one before it is locked. */
     for (int i = 0; is_usable && i < ATTEMPTS; i++) {
         (void)stpcpy(dir->path, PREFIX "XXXXXX");
-        if (mkdtemp(dir->path) && (dir->fd = lock_directory(dir->path)) >= 0)
+        if (!mkdtemp(dir->path))
+            continue;
+        dir->fd = lock_directory(dir->path);
+        if (dir->fd >= 0)
             return;
     }
 

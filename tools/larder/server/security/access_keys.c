@@ -37,10 +37,13 @@ bool access_keys_keep_secret(const struct machine *machine, const struct buf *la
     /* The access keys may still be encrypted with an even earlier secret. */
     bool is_needed = files_read(home, PREVIOUS_SECRET, &kept) && !buf_equal(&kept, last) &&
                      !buf_equal(&kept, &machine->token.secret);
-    bool ok = is_needed || !has_changed || files_write(home, PREVIOUS_SECRET, last, FILE_PRIVATE);
-    if (!is_needed && !has_changed)
-        (void)unlinkat(home->fd, PREVIOUS_SECRET, 0);
-    return ok;
+    if (is_needed)
+        return true;
+
+    if (has_changed)
+        return files_write(home, PREVIOUS_SECRET, last, FILE_PRIVATE);
+    (void)unlinkat(home->fd, PREVIOUS_SECRET, 0);
+    return true;
 }
 
 /* Overwrites the previous secret with the current one. The file is not deleted, because a master
@@ -91,7 +94,8 @@ static void exchange(struct machine *machine, struct mirror *mirror)
     if (!mirror_exchange(mirror)) {
         uint64_t now_ms = loop_now_ms();
         keys->retry_ms = now_ms + BACKOFF_FACTOR * (now_ms - began_ms);
-        keys->failing_since_ms = keys->failing_since_ms ? keys->failing_since_ms : now_ms;
+        if (!keys->failing_since_ms)
+            keys->failing_since_ms = now_ms;
 
         if (keys->has_reported ||
             (!mirror->is_local && now_ms < keys->failing_since_ms + REPORT_MS))
@@ -115,8 +119,8 @@ static void exchange(struct machine *machine, struct mirror *mirror)
     keys->failing_since_ms = 0;
 }
 
-/* Returns whether the file has stopped changing. */
-static bool is_quiet(struct access_keys *keys, const struct buf *content)
+/* Remembers the file's content, and returns whether the file has stopped changing. */
+static bool note_content(struct access_keys *keys, const struct buf *content)
 {
     bool quiet = !keys->has_looked || buf_equal(content, &keys->seen);
     keys->has_looked = true;
@@ -148,8 +152,10 @@ void access_keys_sync(struct machine *machine)
     if (revision && !json_bool(json_member(state, "needs_previous_secret"), true))
         forget_secret(machine);
 
-    if (mirror_read(&mirror) && is_quiet(keys, &mirror.content) && state &&
-        is_due(keys, &mirror, revision))
+    bool is_ready = mirror_read(&mirror);
+    if (is_ready)
+        is_ready = note_content(keys, &mirror.content);
+    if (is_ready && state && is_due(keys, &mirror, revision))
         exchange(machine, &mirror);
     mirror_free(&mirror);
 }

@@ -59,9 +59,11 @@ static bool write_pem(X509 *certificate, EVP_PKEY *key, struct buf *out)
 {
     char *text = NULL;
     BIO *memory = BIO_new(BIO_s_mem());
-    bool ok =
-        memory && (certificate ? PEM_write_bio_X509(memory, certificate)
-                               : PEM_write_bio_PrivateKey(memory, key, NULL, NULL, 0, NULL, NULL));
+    bool ok = false;
+    if (memory && certificate)
+        ok = PEM_write_bio_X509(memory, certificate);
+    else if (memory)
+        ok = PEM_write_bio_PrivateKey(memory, key, NULL, NULL, 0, NULL, NULL);
 
     long len = ok ? BIO_get_mem_data(memory, &text) : 0;
     if (len > 0)
@@ -131,13 +133,19 @@ static bool create(const char *name, EVP_PKEY *key, bool expires,
                    struct buf *certificate_out, struct buf *key_out)
 {
     X509 *made = X509_new();
-    bool ok = key && made && X509_set_version(made, X509_VERSION_3) && set_new_serial(made) &&
-              (expires ? set_server_dates(made) : set_ca_dates(made)) && set_subject(made, name) &&
-              X509_set_issuer_name(made, X509_get_subject_name(issuer ? issuer : made)) &&
-              X509_set_pubkey(made, key) &&
-              add_extensions(made, issuer ? issuer : made, extensions) &&
-              X509_sign(made, issuer ? issuer_key : key, EVP_sha256()) > 0 &&
-              write_pem(made, NULL, certificate_out) && write_pem(NULL, key, key_out);
+    X509 *signer = issuer ? issuer : made;
+
+    bool ok = key && made && X509_set_version(made, X509_VERSION_3) && set_new_serial(made);
+    if (ok)
+        ok = expires ? set_server_dates(made) : set_ca_dates(made);
+    if (ok)
+        ok = set_subject(made, name) && X509_set_issuer_name(made, X509_get_subject_name(signer)) &&
+             X509_set_pubkey(made, key) && add_extensions(made, signer, extensions);
+
+    if (ok)
+        ok = X509_sign(made, issuer ? issuer_key : key, EVP_sha256()) > 0;
+    if (ok)
+        ok = write_pem(made, NULL, certificate_out) && write_pem(NULL, key, key_out);
 
     X509_free(made);
     EVP_PKEY_free(key);
@@ -178,10 +186,13 @@ bool certificates_renew_ca(struct buf *ca, const struct buf *ca_key)
     X509 *certificate = in ? PEM_read_bio_X509(in, NULL, NULL, NULL) : NULL;
     EVP_PKEY *key = read_key(ca_key);
 
-    bool ok = certificate && key && has_own_name(certificate) &&
-              X509_verify(certificate, key) == 1 && set_new_serial(certificate) &&
-              set_ca_dates(certificate) && X509_sign(certificate, key, EVP_sha256()) > 0 &&
-              write_pem(certificate, NULL, &renewed);
+    bool ok = certificate && key && has_own_name(certificate) && X509_verify(certificate, key) == 1;
+    if (ok)
+        ok = set_new_serial(certificate) && set_ca_dates(certificate);
+    if (ok)
+        ok = X509_sign(certificate, key, EVP_sha256()) > 0;
+    if (ok)
+        ok = write_pem(certificate, NULL, &renewed);
 
     long rest_len = ok ? BIO_get_mem_data(in, &rest) : 0;
     if (rest_len > 0)
@@ -191,11 +202,13 @@ bool certificates_renew_ca(struct buf *ca, const struct buf *ca_key)
     X509_free(certificate);
     EVP_PKEY_free(key);
 
-    ok = ok && buf_ok(&renewed);
-    buf_free(ok ? ca : &renewed);
-    if (ok)
-        *ca = renewed;
-    return ok;
+    if (!ok || !buf_ok(&renewed)) {
+        buf_free(&renewed);
+        return false;
+    }
+    buf_free(ca);
+    *ca = renewed;
+    return true;
 }
 
 /* Appends the hosts in OpenSSL's syntax for subjectAltName. */
@@ -231,10 +244,11 @@ static bool issue(const struct buf *ca, const struct buf *ca_key, const char *ho
 
     X509 *issuer = read_certificate(ca);
     EVP_PKEY *issuer_key = read_key(ca_key);
-    bool ok = buf_ok(&names) && issuer && issuer_key &&
-              X509_check_private_key(issuer, issuer_key) == 1 &&
-              create("larder server", EVP_EC_gen("P-256"), !for_etcd, extensions, issuer,
-                     issuer_key, out, out);
+    bool ok =
+        buf_ok(&names) && issuer && issuer_key && X509_check_private_key(issuer, issuer_key) == 1;
+    if (ok)
+        ok = create("larder server", EVP_EC_gen("P-256"), !for_etcd, extensions, issuer, issuer_key,
+                    out, out);
 
     X509_free(issuer);
     EVP_PKEY_free(issuer_key);
@@ -280,8 +294,9 @@ bool certificates_for_etcd(const unsigned char *seed, const char *hosts, struct 
                            struct buf *out)
 {
     SCOPED_BUF ca_key = BUF_INIT;
-    return create_ca("larder etcd CA", derive_key(seed), ca, &ca_key) &&
-           issue(ca, &ca_key, hosts, true, out);
+    if (!create_ca("larder etcd CA", derive_key(seed), ca, &ca_key))
+        return false;
+    return issue(ca, &ca_key, hosts, true, out);
 }
 
 /* --- Examining certificates --- */

@@ -77,8 +77,9 @@ static bool rewrite_content(struct mirror *mirror, const struct buf *stored)
 
     rewrite.rest = text.data;
     rewrite.line_end = strchr(buf_text(&text), '\n') ? "\n" : "\r";
-    ok = ok && !credentials_scan_eager(&mirror->content, mirror->path, rewrite_account, &rewrite,
-                                       &mirror->why);
+    if (ok)
+        ok = !credentials_scan_eager(&mirror->content, mirror->path, rewrite_account, &rewrite,
+                                     &mirror->why);
     copy_comments(&rewrite, 0);
 
     /* Append the accounts that only the store has. */
@@ -105,9 +106,11 @@ static bool write_back(struct mirror *mirror, const struct buf *stored)
     struct edited_file file;
     bool opened = edited_file_open(&file, mirror->path, true, &mirror->why);
     bool is_same = opened && buf_equal(&file.content, &mirror->content);
-    bool ok = is_same && rewrite_content(mirror, stored) &&
-              (buf_equal(&file.content, &mirror->content) ||
-               edited_file_replace(&file, &mirror->content, &mirror->why));
+    bool ok = false;
+    if (is_same)
+        ok = rewrite_content(mirror, stored);
+    if (ok && !buf_equal(&file.content, &mirror->content))
+        ok = edited_file_replace(&file, &mirror->content, &mirror->why);
 
     mirror->is_local = !opened || is_same;
     edited_file_close(&file);
@@ -121,11 +124,16 @@ bool mirror_merge(struct mirror *mirror, struct buf *stored)
     url_put_text(&path, "merge", mirror->source == SOURCE_MIRROR ? "mirror" : "import");
     url_put_flag(&path, "sealed");
 
-    bool ok = buf_ok(&path) && secret_encrypt(&body, ACCOUNTS_REQUEST, &mirror->content) &&
-              mirror->post(mirror->arg, path.data, body.data, &response);
-    if (!ok)
+    bool ok = buf_ok(&path) && secret_encrypt(&body, ACCOUNTS_REQUEST, &mirror->content);
+    if (ok)
+        ok = mirror->post(mirror->arg, path.data, body.data, &response);
+    if (!ok) {
         buf_adds(&mirror->why, buf_text(&response));
-    else if (!(ok = secret_decrypt(stored, ACCOUNTS_RESPONSE, buf_text(&response), response.len)))
+        return false;
+    }
+
+    ok = secret_decrypt(stored, ACCOUNTS_RESPONSE, buf_text(&response), response.len);
+    if (!ok)
         buf_adds(&mirror->why, "the master's response is not encrypted with the cluster secret");
     return ok;
 }
@@ -149,9 +157,9 @@ static bool keep_copy(struct mirror *mirror, struct buf *path)
     buf_addf(path, "%s.refused-%" PRIu64, mirror->path,
              account_stamp_revision(buf_text(&mirror->content)));
 
-    bool ok = buf_ok(path) && edited_file_open(&file, path->data, true, &mirror->why) &&
-              (buf_equal(&file.content, &mirror->content) ||
-               edited_file_replace(&file, &mirror->content, &mirror->why));
+    bool ok = buf_ok(path) && edited_file_open(&file, path->data, true, &mirror->why);
+    if (ok && !buf_equal(&file.content, &mirror->content))
+        ok = edited_file_replace(&file, &mirror->content, &mirror->why);
 
     mirror->is_local = !ok;
     edited_file_close(&file);
@@ -181,8 +189,13 @@ bool mirror_exchange(struct mirror *mirror)
     const char *refused = strstr(buf_text(&stored), "\n" ACCOUNTS_REFUSED);
     mirror->revision = account_stamp_revision(buf_text(&stored));
 
-    if (ok && mirror->source == SOURCE_MIRROR && mirror->revision)
-        ok = (!refused || keep_copy(mirror, &copy)) && write_back(mirror, &stored);
+    if (ok && mirror->source == SOURCE_MIRROR && mirror->revision) {
+        if (refused)
+            ok = keep_copy(mirror, &copy);
+        if (ok)
+            ok = write_back(mirror, &stored);
+    }
+
     if (ok && refused)
         report_refusal(mirror, refused + strlen("\n" ACCOUNTS_REFUSED), &copy);
     return ok;

@@ -118,8 +118,13 @@ static bool create_open(struct client *client, const char *name,
     add_policy(&policy, name, permission);
     bool ok = bucket_route_change(client, "PUT", name, "create-with-policy", &policy, why);
     int http = client_status(client);
-    if (ok || (http != 409 && http != 501) || !buckets_make(client, name, why))
-        return ok;
+    if (ok)
+        return true;
+    if (http != 409 && http != 501)
+        return false;
+
+    if (!buckets_make(client, name, why))
+        return false;
 
     if (http == 501 || is_retry)
         output_error("warning: the bucket %s exists, but its permission is not applied, because "
@@ -137,9 +142,12 @@ static bool initial_bucket_create(struct client *client, const char *entry, size
     char name[NAME_SIZE];
     SCOPED_BUF reason = BUF_INIT;
     const struct permission *permission = split(entry, len, name);
-    bool ok = permission && (permission->downloads || permission->uploads)
-                  ? create_open(client, name, permission, is_retry, &reason)
-                  : buckets_make(client, name, &reason);
+
+    bool ok;
+    if (permission && (permission->downloads || permission->uploads))
+        ok = create_open(client, name, permission, is_retry, &reason);
+    else
+        ok = buckets_make(client, name, &reason);
 
     if (!ok)
         buf_addf(why, "cannot create the bucket %s%s", name, buf_text(&reason));
@@ -174,8 +182,9 @@ bool provisions_choose(struct machine *machine)
             return false;
     }
 
-    return root_key_choose(machine) &&
-           parse_buckets(is_option ? "--buckets" : "LARDER_BUCKETS", list ? list : "",
+    if (!root_key_choose(machine))
+        return false;
+    return parse_buckets(is_option ? "--buckets" : "LARDER_BUCKETS", list ? list : "",
                          &machine->provisions.buckets);
 }
 
@@ -189,14 +198,16 @@ bool provisions_prepare(struct machine *machine)
     /* A script that runs mkdir at every start may have a bucket of this name. */
     (void)unlinkat(home->fd, PENDING_FILE, AT_REMOVEDIR);
     bool has_file = files_read(home, PENDING_FILE, &left);
-    bool ok = provisions->buckets.len ||
-              parse_buckets("DIR/" PENDING_FILE, buf_text(&left), &provisions->buckets);
+    bool ok = true;
+    if (!provisions->buckets.len)
+        ok = parse_buckets("DIR/" PENDING_FILE, buf_text(&left), &provisions->buckets);
 
     provisions->has_any = has_file || provisions->buckets.len || machine->root_key.name;
     provisions->is_pending = provisions->has_any;
-    ok = ok && (!provisions->has_any ||
-                files_write(home, PENDING_FILE, &provisions->buckets, FILE_PUBLIC) ||
-                !machine->options->setup_only);
+    if (ok && provisions->has_any) {
+        bool is_written = files_write(home, PENDING_FILE, &provisions->buckets, FILE_PUBLIC);
+        ok = is_written || !machine->options->setup_only;
+    }
 
     for (size_t i = 0; ok && machine->is_new && i < machine->members->disk_count; i++)
         bucket_folders_remove(machine->members->disks[i].fd, buf_text(&provisions->buckets));
@@ -276,9 +287,13 @@ void provisions_apply(struct machine *machine)
         return;
 
     SCOPED_BUF why = BUF_INIT;
-    bool ok = (!machine->root_key.name || root_key_store(machine, &why)) &&
-              create_buckets(machine, &why) &&
-              (provisions->created < provisions->buckets.len || finish(machine, &why));
+    bool ok = true;
+    if (machine->root_key.name)
+        ok = root_key_store(machine, &why);
+    if (ok)
+        ok = create_buckets(machine, &why);
+    if (ok && provisions->created >= provisions->buckets.len)
+        ok = finish(machine, &why);
 
     if (!ok)
         report_failure(provisions, &why);

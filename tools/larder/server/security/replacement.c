@@ -110,8 +110,9 @@ bool replacement_delete_revoked(const struct machine *machine)
 
     for (size_t i = 0; i < members->disk_count && ok && !members->secrets_at[0]; i++) {
         const struct disk *disk = &members->disks[i];
-        ok = !directories_uses(disk) || (delete_in(machine, disk->path, "security") &&
-                                         delete_in(machine, disk->path, "security-copy"));
+        if (directories_uses(disk))
+            ok = delete_in(machine, disk->path, "security") &&
+                 delete_in(machine, disk->path, "security-copy");
     }
     return ok;
 }

@@ -89,21 +89,28 @@ static bool read_file(const char *path, const char *origin, const char *what, st
 /* `secret_origin` names the source of the secret key, and `has_secret` says whether it is set. */
 static bool check_key(const struct root_key *key, const char *secret_origin, bool has_secret)
 {
-    const char *why = NULL;
-    if (!key->name || !has_secret)
+    if (!key->name || !has_secret) {
         output_error("%s is set, but %s is empty or not set. The root access key needs both",
                      key->name ? key->origin : secret_origin,
                      key->name ? secret_origin : key->origin);
-    else if (strcasecmp(key->name, ANONYMOUS) == 0)
+        return false;
+    }
+    if (strcasecmp(key->name, ANONYMOUS) == 0) {
         output_error("%s is not valid: that name stands for unsigned requests", key->origin);
-    else if ((why = account_text_check_name(key->name)))
+        return false;
+    }
+
+    const char *why = account_text_check_name(key->name);
+    if (why) {
         output_error("%s is not valid: %s", key->origin, why);
-    else if ((why = buf_ok(&key->secret) ? account_text_check_secret(buf_text(&key->secret))
-                                         : status_text(ST_NO_MEMORY)))
+        return false;
+    }
+
+    why = buf_ok(&key->secret) ? account_text_check_secret(buf_text(&key->secret))
+                               : status_text(ST_NO_MEMORY);
+    if (why)
         output_error("%s is not valid: %s", secret_origin, why);
-    else
-        return true;
-    return false;
+    return !why;
 }
 
 /* Leaves `out` empty if neither of the part's variables is set. */
@@ -148,11 +155,19 @@ static bool read_key(const struct server_options *options, const struct variable
     const char *file = options->root_password_file;
     const char *origin = file ? PASSWORD_FILE : origin_of(options->variables, set->password);
     key->secret_origin = origin;
-    return read_name(options, set, key) &&
-           (file ? read_file(file, origin, "secret key", &key->secret)
-                 : read_part(options->variables, set->password, set->directory, "secret key",
-                             &key->secret)) &&
-           check_key(key, origin, key->secret.len || !buf_ok(&key->secret));
+    if (!read_name(options, set, key))
+        return false;
+
+    bool ok;
+    if (file)
+        ok = read_file(file, origin, "secret key", &key->secret);
+    else
+        ok = read_part(options->variables, set->password, set->directory, "secret key",
+                       &key->secret);
+    if (!ok)
+        return false;
+
+    return check_key(key, origin, key->secret.len || !buf_ok(&key->secret));
 }
 
 /* Refuses a root key that the operator's own credentials file defines too. Both would set the
@@ -203,8 +218,9 @@ bool root_key_choose(struct machine *machine)
         return true;
 
     members->secured = true;
-    return read_key(options, has_own ? &own_variables : &minio_variables, &machine->root_key) &&
-           check_own_file(machine);
+    if (!read_key(options, has_own ? &own_variables : &minio_variables, &machine->root_key))
+        return false;
+    return check_own_file(machine);
 }
 
 /* --- Editing the accounts --- */
@@ -224,7 +240,8 @@ static void survey_account(void *arg, const struct account_line *line)
 
     bool is_marked = strcmp(line->comment, ACCOUNT_ROOT_MARK) == 0;
     if (strcmp(account_name(account), survey->key->name) != 0) {
-        survey->former_line = is_marked ? line->number : survey->former_line;
+        if (is_marked)
+            survey->former_line = line->number;
         return;
     }
 
@@ -261,8 +278,9 @@ static bool edit_accounts(const struct root_key *key, const char *mark, struct b
     bool has_removed = false;
     do {
         survey = (struct survey){.key = key};
-        if (credentials_scan_eager(content, MIRROR_NAME, survey_account, &survey, why) ||
-            (survey.former_line && !replace_line(content, survey.former_line, NULL, why)))
+        if (credentials_scan_eager(content, MIRROR_NAME, survey_account, &survey, why))
+            return false;
+        if (survey.former_line && !replace_line(content, survey.former_line, NULL, why))
             return false;
         has_removed |= survey.former_line != 0;
     } while (survey.former_line);
@@ -276,8 +294,11 @@ static bool edit_accounts(const struct root_key *key, const char *mark, struct b
     SCOPED_BUF line = BUF_INIT;
     add_line(&line, key, mark);
     content->failed |= !buf_ok(&line);
-    return buf_ok(content) &&
-           (survey.is_current || replace_line(content, survey.own_line, line.data, why));
+    if (!buf_ok(content))
+        return false;
+    if (survey.is_current)
+        return true;
+    return replace_line(content, survey.own_line, line.data, why);
 }
 
 static void report(const struct root_key *key)
@@ -375,14 +396,18 @@ bool root_key_write(struct machine *machine)
     bool ok = edited_file_open(&file, machine->paths.credentials, true, &why);
     bool waits = ok && (has_waiting_revocation(machine, &file.content) ||
                         is_superseded(machine, &file.content));
-    if (ok && !waits)
-        ok = edit_accounts(key, ACCOUNT_ROOT_MARK, &file.content, &key->outcome, &why) &&
-             (!key->outcome.has_changed || edited_file_replace(&file, &file.content, &why));
+    if (ok && !waits) {
+        ok = edit_accounts(key, ACCOUNT_ROOT_MARK, &file.content, &key->outcome, &why);
+        if (ok && key->outcome.has_changed)
+            ok = edited_file_replace(&file, &file.content, &why);
+    }
 
     if (!ok)
         output_error("cannot save the root access key: %s", buf_text(&why));
+    else if (machine->options->setup_only && waits)
+        report_revoked(key);
     else if (machine->options->setup_only)
-        (waits ? report_revoked : report)(key);
+        report(key);
     edited_file_close(&file);
     return ok;
 }
@@ -404,8 +429,11 @@ static void remember_key(const struct machine *machine)
 static bool send_edit(struct machine *machine, const char *mark, struct buf *accounts,
                       struct root_key_outcome *outcome, struct buf *why)
 {
-    return edit_accounts(&machine->root_key, mark, accounts, outcome, why) &&
-           (!outcome->has_changed || access_keys_merge(machine, accounts, why));
+    if (!edit_accounts(&machine->root_key, mark, accounts, outcome, why))
+        return false;
+    if (!outcome->has_changed)
+        return true;
+    return access_keys_merge(machine, accounts, why);
 }
 
 /* The store applies an edit only to the accounts that nobody has changed since they were fetched,
@@ -421,7 +449,8 @@ bool root_key_store(struct machine *machine, struct buf *why)
     struct root_key_outcome again = {0};
     bool ok = access_keys_merge(machine, &accounts, why);
     uint64_t revision = account_stamp_revision(buf_text(&accounts));
-    ok = ok && send_edit(machine, ACCOUNT_ROOT_MARK, &accounts, &key->outcome, why);
+    if (ok)
+        ok = send_edit(machine, ACCOUNT_ROOT_MARK, &accounts, &key->outcome, why);
 
     bool is_revoked =
         ok && key->outcome.has_changed && revision == account_stamp_revision(buf_text(&accounts));
@@ -433,10 +462,14 @@ bool root_key_store(struct machine *machine, struct buf *why)
              send_edit(machine, ACCOUNT_ROOT_MARK, &accounts, &again, why);
     }
 
-    ok = ok && edit_accounts(key, ACCOUNT_ROOT_MARK, &accounts, &again, why);
+    if (ok)
+        ok = edit_accounts(key, ACCOUNT_ROOT_MARK, &accounts, &again, why);
     key->is_settled = ok && (is_revoked || !again.has_changed);
     if (key->is_settled) {
-        (is_revoked ? report_revoked : report)(key);
+        if (is_revoked)
+            report_revoked(key);
+        else
+            report(key);
         remember_key(machine);
     } else if (ok) {
         buf_adds(why, "the access keys were changed at the same time");

@@ -49,8 +49,11 @@ bool secrets_dir_load(struct machine *machine)
     struct disk *dir = &machine->secrets;
     memcpy(dir->path, machine->members->secrets_at, sizeof dir->path);
     dir->fd = machine->former_secrets.fd = -1;
-    return (access(dir->path, F_OK) && errno == ENOENT) ||
-           (dir->fd = inspection_open(dir->path)) >= 0;
+    if (access(dir->path, F_OK) && errno == ENOENT)
+        return true;
+
+    dir->fd = inspection_open(dir->path);
+    return dir->fd >= 0;
 }
 
 void secrets_dir_close(struct machine *machine)
@@ -222,9 +225,12 @@ bool secrets_dir_check(const struct machine *machine)
     if (*dir && line && line->file.len && *buf_text(&line->value) != '/')
         why = "the configuration has a relative path, so the secrets would move with the working "
               "directory. Write an absolute path";
-    if (why)
+    if (why) {
         output_error("--secrets-dir: cannot use %s, because %s", dir, why);
-    return !why && check_own_files(machine);
+        return false;
+    }
+
+    return check_own_files(machine);
 }
 
 /* --- Moving --- */
@@ -250,12 +256,16 @@ static bool copy_file(struct source *source, int fd, const char *name)
         return true;
 
     enum status st = durable_read(fd, name, &content);
-    if (st)
+    if (st) {
         output_file_error("cannot move", buf_text(&from),
                           st == ST_CORRUPT ? "it is larger than 1 MiB"
                                            : file_advice_unreadable(buf_text(&from), errno));
-    return !st && buf_ok(&to) &&
-           files_write(home, to.data + strlen(home->path) + 1, &content,
+        return false;
+    }
+    if (!buf_ok(&to))
+        return false;
+
+    return files_write(home, to.data + strlen(home->path) + 1, &content,
                        strcmp(name, "ca.pem") == 0 ? FILE_PUBLIC : FILE_PRIVATE);
 }
 
@@ -305,7 +315,12 @@ static bool visit_files(struct source *source,
         return false;
     }
 
-    for (const struct dirent *entry; errno = 0, (entry = readdir(entries));) {
+    for (;;) {
+        errno = 0;
+        const struct dirent *entry = readdir(entries);
+        if (!entry)
+            break;
+
         struct stat info;
         const char *name = entry->d_name;
         if (!may_have_secrets(source, name))
@@ -339,9 +354,13 @@ bool secrets_dir_move(struct machine *machine)
     }
     memcpy(dir->path, wanted, sizeof dir->path);
 
-    if (*wanted && dir->fd < 0 &&
-        (!files_create_directory(wanted) || (dir->fd = inspection_open(wanted)) < 0))
-        return false;
+    if (*wanted && dir->fd < 0) {
+        if (!files_create_directory(wanted))
+            return false;
+        dir->fd = inspection_open(wanted);
+        if (dir->fd < 0)
+            return false;
+    }
 
     if (visit_files(&source, copy_file))
         return true;
@@ -391,7 +410,8 @@ void secrets_dir_finish(struct machine *machine)
     if (!directories_save(machine))
         return;
 
-    if (clear(machine, &machine->former_secrets))
+    size_t moved = clear(machine, &machine->former_secrets);
+    if (moved)
         output_error("the secrets have moved from %s to %s", machine->former_secrets.path,
                      is_on ? home->path : "the data disks");
 

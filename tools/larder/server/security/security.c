@@ -172,10 +172,13 @@ static bool prepare_secret(struct machine *machine)
 
     SCOPED_BUF in_token = *secret;
     *secret = (struct buf)BUF_INIT;
-    bool ok = (*given || exists(machine, SECRET) ||
-               create_random(machine, SECRET, "", SECRET_BYTES, "")) &&
-              read_path(machine->paths.secret, secret) &&
-              replacement_check_secret(machine->members, machine->paths.secret, secret);
+    bool ok = true;
+    if (!*given && !exists(machine, SECRET))
+        ok = create_random(machine, SECRET, "", SECRET_BYTES, "");
+    if (ok)
+        ok = read_path(machine->paths.secret, secret);
+    if (ok)
+        ok = replacement_check_secret(machine->members, machine->paths.secret, secret);
 
     /* A token with a former secret may have a former CA too, so the machine keeps its own CA. */
     if (!revocations_are_same(&in_token, secret) &&
@@ -204,7 +207,9 @@ bool security_adopt_secret(const struct machine *machine)
             "--secret. Then delete %s",
             own_path, own_path);
 
-    ok = ok && !was_edited && store(machine, SECRET, &last.secret);
+    ok = ok && !was_edited;
+    if (ok)
+        ok = store(machine, SECRET, &last.secret);
     token_free(&last);
     return ok;
 }
@@ -215,8 +220,12 @@ bool security_keep_dropped_secret(struct machine *machine)
     const char *typed = machine->options->settings[SETTING_SECRET];
     const struct disk *home = secrets_home(machine);
     machine->drops_secret = typed && !*typed && machine->members->settings[SETTING_SECRET][0];
-    return !machine->drops_secret || machine->members->joined || !home || home->fd < 0 ||
-           !exists(machine, TOKEN) || security_adopt_secret(machine);
+    if (!machine->drops_secret || machine->members->joined)
+        return true;
+    if (!home || home->fd < 0 || !exists(machine, TOKEN))
+        return true;
+
+    return security_adopt_secret(machine);
 }
 
 /* `is_first` says that the store is only now being secured. Later, a missing file is a lost mirror,
@@ -226,13 +235,16 @@ static bool prepare_credentials(struct machine *machine, bool is_first)
 {
     const char *given = machine->members->settings[SETTING_CREDENTIALS];
     set_path(machine, machine->paths.credentials, given, CREDENTIALS);
-    if (machine->root_key.name)
-        return root_key_write(machine) ||
-               (exists(machine, CREDENTIALS) && !machine->options->setup_only);
+    if (machine->root_key.name) {
+        if (root_key_write(machine))
+            return true;
+        return exists(machine, CREDENTIALS) && !machine->options->setup_only;
+    }
 
     machine->created_credentials = is_first && !*given && !exists(machine, CREDENTIALS);
-    return !machine->created_credentials ||
-           create_random(machine, CREDENTIALS, "admin ", SECRET_KEY_BYTES,
+    if (!machine->created_credentials)
+        return true;
+    return create_random(machine, CREDENTIALS, "admin ", SECRET_KEY_BYTES,
                          " admin " CREDENTIALS_KEYS_MARK);
 }
 
@@ -298,8 +310,11 @@ static bool issue_certificate(const struct machine *machine)
 static bool renew_ca(struct machine *machine)
 {
     struct token *token = &machine->token;
-    if (!certificates_renew_ca(&token->ca, &token->ca_key) || !store(machine, CA, &token->ca))
+    if (!certificates_renew_ca(&token->ca, &token->ca_key))
         return false;
+    if (!store(machine, CA, &token->ca))
+        return false;
+
     output_error("the dates of the CA certificate did not fit the clock, so it was signed again. "
                  "If a client rejects its copy, give it the new %s",
                  machine->paths.ca);
@@ -317,17 +332,25 @@ static bool prepare_own_ca(struct machine *machine)
 
     if (!token->ca_key.len && exists(machine, CA))
         return read_path(machine->paths.ca, &token->ca) && read_path(key_path, &token->ca_key);
-    if (!token->ca_key.len && files_exist(directories_home(machine), files[CA].name))
-        output_error(
-            "warning: %s is lost, so the store gets a new CA. Give every client the new ca.pem",
-            key_path);
-    if (!token->ca_key.len &&
-        !(machine->options->peers.count
-              ? certificates_derive_ca(&token->ca, &token->ca_key)
-              : certificates_create_ca(machine->members->store, &token->ca, &token->ca_key))) {
-        output_error("OpenSSL could not create a CA. Give your own certificate with --tls-cert");
-        return false;
+
+    if (!token->ca_key.len) {
+        if (files_exist(directories_home(machine), files[CA].name))
+            output_error(
+                "warning: %s is lost, so the store gets a new CA. Give every client the new ca.pem",
+                key_path);
+
+        bool ok;
+        if (machine->options->peers.count)
+            ok = certificates_derive_ca(&token->ca, &token->ca_key);
+        else
+            ok = certificates_create_ca(machine->members->store, &token->ca, &token->ca_key);
+        if (!ok) {
+            output_error(
+                "OpenSSL could not create a CA. Give your own certificate with --tls-cert");
+            return false;
+        }
     }
+
     return store(machine, CA_KEY, &token->ca_key) && store(machine, CA, &token->ca);
 }
 
@@ -432,7 +455,9 @@ static bool write_token(struct machine *machine)
     token.volumes = members->volumes;
 
     token_format(&token, &text);
-    bool ok = buf_equal(&text, &machine->token_text) || store(machine, TOKEN, &text);
+    bool ok = true;
+    if (!buf_equal(&text, &machine->token_text))
+        ok = store(machine, TOKEN, &text);
     buf_free(&machine->token_text);
     machine->token_text = text;
     return ok;
@@ -448,20 +473,28 @@ bool security_check_files(const struct membership *members)
     SCOPED_BUF text = BUF_INIT, certificates = BUF_INIT;
     char why[SECRET_WHY];
 
-    bool ok = !*credentials || !credentials_open(&accounts, credentials, &text);
-    if (!ok)
+    bool ok = true;
+    if (*credentials && credentials_open(&accounts, credentials, &text)) {
         output_error("--credentials: %s", buf_text(&text));
-    else if (!(ok = secret_setup(*secret ? secret : NULL, why)))
+        ok = false;
+    } else if (!secret_setup(*secret ? secret : NULL, why)) {
         output_error("%s", why);
-    else if (*secret)
+        ok = false;
+    } else if (*secret) {
         ok = read_path(secret, &text) && replacement_check_secret(members, secret, &text);
+    }
 
     for (enum setting setting = SETTING_TLS_CERT; setting <= SETTING_TLS_CA && ok; setting++) {
         const char *path = members->settings[setting];
-        ok = !*path || read_path(path, &text);
-        if (ok && *path && setting != SETTING_TLS_KEY &&
-            !(ok = certificates_extract(&text, &certificates)))
-            output_file_error("cannot use", path, "it contains no certificate in PEM format");
+        if (!*path)
+            continue;
+
+        ok = read_path(path, &text);
+        if (ok && setting != SETTING_TLS_KEY) {
+            ok = certificates_extract(&text, &certificates);
+            if (!ok)
+                output_file_error("cannot use", path, "it contains no certificate in PEM format");
+        }
     }
 
     credentials_free(accounts);
@@ -529,7 +562,9 @@ static bool gather_files(struct machine *machine)
     bool ok = replacement_delete_revoked(machine);
     for (enum file file = CREDENTIALS; file <= CA_KEY && ok && is_on_disks; file++)
         ok = restore(machine, file);
-    if (!ok || !secrets_dir_move(machine))
+    if (ok)
+        ok = secrets_dir_move(machine);
+    if (!ok)
         return false;
 
     /* `larder key add` needs the directory. If it cannot be created, later writes report that. */
@@ -544,11 +579,22 @@ static bool prepare_files(struct machine *machine, const struct token *last, boo
     const struct revocations before = members->revoked;
     members->secured = members->secured || security_is_requested(machine);
 
-    return (!members->secured ||
-            (prepare_secret(machine) && access_keys_keep_secret(machine, &last->secret) &&
-             replacement_apply(machine, last) && prepare_credentials(machine, is_first))) &&
-           (!members->tls || prepare_tls(machine)) &&
-           (strcmp(before.hex, members->revoked.hex) == 0 || write_token(machine));
+    if (members->secured) {
+        if (!prepare_secret(machine))
+            return false;
+        if (!access_keys_keep_secret(machine, &last->secret))
+            return false;
+        if (!replacement_apply(machine, last))
+            return false;
+        if (!prepare_credentials(machine, is_first))
+            return false;
+    }
+    if (members->tls && !prepare_tls(machine))
+        return false;
+
+    if (strcmp(before.hex, members->revoked.hex) == 0)
+        return true;
+    return write_token(machine);
 }
 
 bool security_prepare(struct machine *machine)
@@ -558,7 +604,9 @@ bool security_prepare(struct machine *machine)
         !machine->members->joined && !machine->token.store[0] && !has_had_token(machine);
     stored_token_read(machine->members, &last);
 
-    bool ok = gather_files(machine) && prepare_files(machine, &last, is_first);
+    bool ok = gather_files(machine);
+    if (ok)
+        ok = prepare_files(machine, &last, is_first);
     token_free(&last);
 
     if (ok) {
@@ -576,13 +624,16 @@ static void follow_given_ca(struct machine *machine)
 {
     const struct membership *members = machine->members;
     SCOPED_BUF pem = BUF_INIT, ca = BUF_INIT;
-    if (members->settings[SETTING_TLS_CERT][0] && machine->paths.ca[0] &&
-        !durable_read(AT_FDCWD, machine->paths.ca, &pem) && certificates_extract(&pem, &ca) &&
-        !buf_equal(&ca, &machine->token.ca) && !file_writers_exist(machine->paths.ca)) {
-        buf_clear(&machine->token.ca);
-        buf_add(&machine->token.ca, ca.data, ca.len);
-        (void)!master_client_open(machine);
-    }
+    if (!members->settings[SETTING_TLS_CERT][0] || !machine->paths.ca[0])
+        return;
+    if (durable_read(AT_FDCWD, machine->paths.ca, &pem) || !certificates_extract(&pem, &ca))
+        return;
+    if (buf_equal(&ca, &machine->token.ca) || file_writers_exist(machine->paths.ca))
+        return;
+
+    buf_clear(&machine->token.ca);
+    buf_add(&machine->token.ca, ca.data, ca.len);
+    (void)!master_client_open(machine);
 }
 
 void security_refresh(struct machine *machine)
@@ -591,9 +642,11 @@ void security_refresh(struct machine *machine)
     if (machine->members->secured)
         (void)write_token(machine);
 
-    for (enum file file = CREDENTIALS; file <= TOKEN; file++)
-        if (machine->secrets.path[0] ? file == CA : file != SERVER_CERT)
+    for (enum file file = CREDENTIALS; file <= TOKEN; file++) {
+        bool has_copies = machine->secrets.path[0] ? file == CA : file != SERVER_CERT;
+        if (has_copies)
             copy_if_changed(machine, file);
+    }
 }
 
 void security_free(struct machine *machine)

@@ -121,10 +121,12 @@ void settings_report_find_home(struct settings_report *report)
 {
     struct settings_report home = {.dir = -1};
     struct stat first, second;
-    if (!trusted_path_open(string_member(report->json, "home"), &home.dir) &&
-        !fstatat(report->dir, REPORT_FILE, &first, AT_SYMLINK_NOFOLLOW) &&
-        !fstatat(home.dir, REPORT_FILE, &second, AT_SYMLINK_NOFOLLOW) &&
-        first.st_uid == second.st_uid && !settings_report_reload(&home)) {
+    bool has_same_owner = !trusted_path_open(string_member(report->json, "home"), &home.dir) &&
+                          !fstatat(report->dir, REPORT_FILE, &first, AT_SYMLINK_NOFOLLOW) &&
+                          !fstatat(home.dir, REPORT_FILE, &second, AT_SYMLINK_NOFOLLOW) &&
+                          first.st_uid == second.st_uid;
+
+    if (has_same_owner && !settings_report_reload(&home)) {
         settings_report_close(report);
         *report = home;
     } else {
@@ -136,7 +138,9 @@ int settings_report_open(struct settings_report *report, const char *dir)
 {
     *report = (struct settings_report){.dir = -1};
     int error = trusted_path_open(dir, &report->dir);
-    return error ? error : settings_report_reload(report);
+    if (error)
+        return error;
+    return settings_report_reload(report);
 }
 
 void settings_report_warn(const struct settings_report *report)
