@@ -121,5 +121,4 @@ bench: programs $(BENCHERS)
 		tools/internal/bench.sh $(ROWS)
 
 lists first-tier:
-	@python3 -B tests/cluster/support/first_tier.py
-	@python3 -B tests/cluster/support/ci_tier.py
+	@python3 -B tests/cluster/support/check_lists.py

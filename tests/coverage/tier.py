@@ -14,19 +14,18 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CORES = len(os.sched_getaffinity(0))
 sys.path.append(str(ROOT / "tests/cluster/support"))
-import costs  # noqa: E402
 import inventory  # noqa: E402
 
 
 def c_tests():
-    return sorted(str(path.relative_to(costs.TESTS).with_suffix(""))
-                  for folder in ("unit", "flow") for path in (costs.TESTS / folder).rglob("*.c"))
+    return sorted(str(path.relative_to(inventory.TESTS).with_suffix(""))
+                  for folder in ("unit", "flow") for path in (inventory.TESTS / folder).rglob("*.c"))
 
 
 def process_tests():
     return [f"{folder.name}/{name}"
-            for folder in (costs.TESTS / suite for suite in ("cluster", "clients", "faults"))
-            for name in costs.longest_first(folder, costs.lines_of(folder / "quick.txt"))]
+            for folder in (inventory.TESTS / suite for suite in inventory.SUITES)
+            for name in inventory.longest_first(folder, inventory.lines_of(folder / "quick.txt"))]
 
 
 def is_c_test(test):
@@ -35,9 +34,9 @@ def is_c_test(test):
 
 def source_of(test):
     if is_c_test(test):
-        return costs.TESTS / f"{test}.c"
+        return inventory.TESTS / f"{test}.c"
     suite, _, name = test.partition("/")
-    return inventory.files_in(costs.TESTS / suite)[name.split(".")[0]]
+    return inventory.files_in(inventory.TESTS / suite)[name.split(".")[0]]
 
 
 class BuildError(Exception):

@@ -6,11 +6,9 @@ import re
 import time
 import unittest
 
-import ci_tier
-import costs
 import prerequisites  # noqa: F401  It adds the methods of TestCase that Python 3.10 lacks.
 import timing
-from inventory import files_in, is_among
+from inventory import files_in, is_among, lines_of, longest_first, second_tier
 
 FAILED = pathlib.Path(__file__).resolve().parents[3] / "build/failed"
 # The marks of timing.py, and the support modules that use short leases or the manual's commands.
@@ -27,10 +25,9 @@ def _expand(folder, name):
     """Returns the tests that a name on the command line stands for."""
     name = os.path.basename(name.rstrip("/"))
     if name in ("quick", "sanitized"):
-        return costs.lines_of(pathlib.Path(folder, name + ".txt")) or [name]
+        return lines_of(pathlib.Path(folder, name + ".txt")) or [name]
     if name == "ci":
-        prefix = os.path.basename(folder) + "/"
-        return [test.removeprefix(prefix) for test in ci_tier.choose() if test.startswith(prefix)]
+        return second_tier(folder) or [name]
     return list(files_in(os.path.join(folder, name))) or [name.removesuffix(".py")]
 
 
@@ -45,7 +42,7 @@ def schedule(folder, names, options):
     """Returns the tests of the part that --part names, in the order in which they begin. The longest tests
     begin first, so that none of them runs alone at the end."""
     number, parts = options.part
-    return costs.longest_first(folder, costs.longest_first(folder, names)[number - 1::parts] * options.repeat)
+    return longest_first(folder, longest_first(folder, names)[number - 1::parts] * options.repeat)
 
 
 def parse(folder, arguments):

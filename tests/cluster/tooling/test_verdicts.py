@@ -8,9 +8,8 @@ import sys
 import tempfile
 import unittest
 
-import ci_tier
-import costs
-import first_tier
+import check_lists
+import inventory
 from harness import HERE, ROOT
 
 RUNNER = f"import sys; sys.path.insert(0, {HERE!r}); import run; sys.exit(run.main(__file__, ()))"
@@ -54,9 +53,9 @@ class Verdicts(unittest.TestCase):
 
     def test_every_folder_needs_a_test_in_the_first_tier(self):
         (self.suite / "quick.txt").write_text("test_sample.Runs.test_passes\n")
-        self.assertEqual(list(first_tier.problems(self.suite)), [])
+        self.assertEqual(list(check_lists.sample_problems(self.suite)), [])
         (self.suite / "quick.txt").write_text("test_sample.Runs.test_renamed\n")
-        missing, uncovered = first_tier.problems(self.suite)
+        missing, uncovered = check_lists.sample_problems(self.suite)
         self.assertIn("test_renamed, which does not exist", missing)
         self.assertIn("feature has no test in the first tier", uncovered)
 
@@ -94,35 +93,43 @@ class Verdicts(unittest.TestCase):
         self.assertRegex(said, "are missing: libevent_core .* jansson")
 
 
-class SecondTier(unittest.TestCase):
-    COSTS = {"first": (1, 1), "guard": (50, 1), "guard.Runs": (5, 1), "cheap": (2, 1), "costly": (20, 1),
-             "waiting": (1, 30 * ci_tier.WAITING_TESTS_PER_CORE)}
-
+class SharedLists(unittest.TestCase):
     def setUp(self):
         self.top = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        (self.top / "cluster").mkdir()
-        for name in self.COSTS:
-            (self.top / f"cluster/test_{name.split('.')[0]}.py").write_text(SAMPLE)
-        (self.top / "cluster/quick.txt").write_text("test_first\n")
-        (self.top / "guards.txt").write_text("# A comment\ncluster/test_guard.Runs\ncluster/test_first\n")
-        self.save(self.COSTS)
+        self.suite = self.top / "cluster"
+        self.suite.mkdir()
+        for name in "abcd":
+            (self.suite / f"test_{name}.py").write_text(SAMPLE)
+        (self.suite / "main.py").write_text(RUNNER)
 
-    def save(self, times):
-        lines = [f"ok   test_{name}: 1 passed, 0 failed, 0 skipped ({elapsed} s, {cpu} s of a processor)\n"
-                 for name, (cpu, elapsed) in times.items()]
-        self.assertTrue(costs.save("".join(lines) + "cluster: 1 passed, 0 failed\n", self.top))
+    def started(self, *names):
+        """Runs the tests one at a time, and returns their names in that order."""
+        status, said = run(sys.executable, "-B", self.suite / "main.py", *names, CLUSTER_JOBS="1")
+        self.assertEqual(status, 0, said)
+        return re.findall(r"(?m)^ok   (\S+):", said)
 
-    def test_the_guards_come_first_and_then_the_cheapest_files(self):
-        for budget, chosen in ((1, "guard.Runs"), (26, "cheap guard.Runs"), (27, "cheap costly guard.Runs"),
-                               (101, "cheap costly guard.Runs waiting"), (102, "cheap costly guard waiting")):
-            self.assertEqual(ci_tier.choose(self.top, budget), ["cluster/test_" + n for n in chosen.split()])
+    def test_ci_runs_each_listed_test_once(self):
+        (self.top / "ci.txt").write_text(
+            "# A comment\ncluster/test_a.Runs # A comment\ncluster/test_b\nfaults/test_c\ncluster/test_b\n")
+        self.assertEqual(self.started("ci"), ["test_a.Runs", "test_b"])
 
-    def test_the_lists_must_be_complete_and_within_the_budget(self):
-        self.assertEqual(list(ci_tier.problems(self.top, 5)), [])
-        (self.top / "guards.txt").write_text(
-            "cluster/test_guard.Runs # A comment\ncluster/test_cheap.Renamed\ncluster/test_cheap.Runs\n")
-        self.save({"guard.Runs": (6, 1)})
-        missing, unmeasured, too_costly = ci_tier.problems(self.top, 5)
-        self.assertIn("test_cheap.Renamed, which does not exist", missing)
-        self.assertIn("has no cost for cluster/test_cheap.Runs", unmeasured)
-        self.assertIn("cost 6 seconds, but CI has 5", too_costly)
+    def test_ci_does_not_repeat_what_another_list_covers(self):
+        (self.suite / "quick.txt").write_text("test_a\ntest_b.Runs\n")
+        (self.suite / "sanitized.txt").write_text("test_c\n")
+        (self.top / "ci.txt").write_text("cluster/test_a.Runs\ncluster/test_b\ncluster/test_c\n")
+        self.assertEqual(inventory.second_tier(self.suite), ["test_b"])
+
+    def test_the_slow_files_start_first(self):
+        (self.top / "slow.txt").write_text("faults/test_b\ncluster/test_d\ncluster/test_c\n")
+        self.assertEqual(self.started("test_b", "test_a", "test_c.Runs", "test_d"),
+                         ["test_d", "test_c.Runs", "test_a", "test_b"])
+
+    def test_every_name_must_exist(self):
+        path = self.top / "ci.txt"
+        path.write_text("cluster/test_a.Runs\ncluster/test_b\n")
+        self.assertEqual(list(check_lists.shared_list_problems(path)), [])
+
+        path.write_text("cluster/test_a.Renamed\ncluster/test_b\ntest_c\n")
+        renamed, without_suite = check_lists.shared_list_problems(path)
+        self.assertIn("test_a.Renamed, which does not exist", renamed)
+        self.assertIn("test_c, which does not exist", without_suite)
