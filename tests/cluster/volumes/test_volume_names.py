@@ -89,6 +89,25 @@ class NamesTest(ClusterTest):
         self.assertNotIn("under-replicated", screen)
         self.assertIn("the repair is finished", screen.splitlines()[-1])
 
+    def test_a_retired_machine_may_be_switched_off(self):
+        c = self.start(volumes=2, replicas=2)
+        leaving = [c.new_volume(), c.new_volume()]
+        for volume in leaving:
+            self.tool(0, "add-volume", f"localhost:{volume.port}")
+        keys = [f"/spread{number}" for number in range(20)]
+        for key in keys:
+            self.expect(c.put(key, key), 201)
+        self.assertTrue(any(map(c.files, leaving)))
+
+        said = self.tool(0, "retire", "localhost")[0]
+        self.assertEqual(said.count("the volume is removed"), 2)
+        self.assertIn("localhost is retired, and may be switched off", said.splitlines()[-1])
+
+        for volume in leaving:
+            volume.kill()
+        self.assertEqual(self.volumes(), ["up", "up"])
+        self.assertIn("25 keys", self.tool(0, "verify", "--deep")[0])
+
     def test_an_offline_volume_is_no_destination(self):
         c = self.start(volumes=3, replicas=2)
         c.volumes[2].kill()
