@@ -1,9 +1,8 @@
 /*
  * Handles ROUTE_ACCOUNTS; see larder-api(7) and larder-protocol(7), 'Master requests'. A GET lists
  * the accounts or, with ?revision, describes the stored ones, or exports them (?export). A POST
- * changes one account or group
- * (?group), merges a file (?merge), imports an export (?import), rotates all (?rotate) or discards
- * all (?discard).
+ * changes one account or group (?group), merges a file (?merge), imports an export (?import),
+ * rotates all accounts (?rotate) or discards all accounts (?discard).
  *
  * Secret keys cross the network in these requests. They therefore need TLS or loopback, unless the
  * client has the cluster secret and encrypts the bodies with it (?sealed).
@@ -94,6 +93,7 @@ static void add_policy(struct buf *out, const struct account_table *table, const
     SCOPED_ACCOUNT_TEXT policy = {0};
     SCOPED_BUF why = BUF_INIT;
     out->failed |= account_request_find(table, entry, &policy) != ST_OK;
+
     json_put_text(out, "policy", policy_entry_name(entry));
     json_put_text(out, "document", policy.details[DETAIL_DOCUMENT]);
     if (policy.details[DETAIL_DIALECT])
@@ -101,6 +101,7 @@ static void add_policy(struct buf *out, const struct account_table *table, const
     json_put_bool(out, "builtin", !account_table_line(table, entry));
     if (web_session_grants_to_subject(policy_entry_name(entry)))
         json_put_bool(out, "has_subject", true);
+
     if (!add_check(out, &policy, &why))
         json_put_text(out, "error", buf_text(&why));
 }
@@ -114,6 +115,7 @@ static void add_groups(struct buf *out, const struct account_table *table, const
         list.groups = group_list_find(&list, only);
         list.count = list.groups != NULL;
     }
+
     group_list_add(out, &list);
     wire_memory_free(&list.memory);
 }
@@ -124,6 +126,7 @@ static void add_policies(const struct account_table *table, struct buf *out)
 {
     char name[POLICY_ENTRY_SIZE];
     json_open_array(out, "policies");
+
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
         if (!entry->line || !policy_entry_name(entry->name) || group_entry_name(entry->name) ||
             !strcmp(entry->name, WEB_SECRET_ENTRY))
@@ -132,6 +135,8 @@ static void add_policies(const struct account_table *table, struct buf *out)
         add_policy(out, table, entry->name);
         json_close_object(out);
     }
+
+    /* A stored policy hides the built-in policy of the same name. */
     for (const struct builtin_policy *policy = builtin_policies; policy->name; policy++) {
         (void)snprintf(name, sizeof name, POLICY_ENTRY "%s", policy->name);
         if (account_table_line(table, name))
@@ -147,6 +152,7 @@ static void add_list(const struct master *master, struct account_table *table, s
 {
     bool is_separate = master->config->credentials_role == SOURCE_SEPARATE;
     out->failed |= accounts_merge_file(master, table) != ST_OK;
+
     json_open_array(out, "accounts");
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
         if (!entry->line || policy_entry_name(entry->name))
@@ -157,6 +163,7 @@ static void add_list(const struct master *master, struct account_table *table, s
         json_close_object(out);
     }
     json_close_array(out);
+
     add_policies(table, out);
     add_groups(out, table, NULL);
 }
@@ -200,6 +207,7 @@ void accounts_show(struct worker *worker, struct http_request *req)
     struct stored_accounts stored = {0};
     SCOPED_BUF out = BUF_INIT;
     const char *why = accounts_read_stored(master, &stored);
+
     json_begin(&out);
     json_put_uint(&out, "revision", stored.table.revision);
     json_put_bool(&out, "needs_previous_secret", stored.needs_reencryption);
@@ -208,6 +216,7 @@ void accounts_show(struct worker *worker, struct http_request *req)
         add_list(master, &stored.table, &out);
     json_close_object(&out);
     json_break(&out);
+
     if (why)
         http_reply_status(req, ST_LAGGING, why);
     else
@@ -243,7 +252,8 @@ static enum status merge_file(void *arg, struct account_table *table, struct buf
     return account_merge(table, &editing->body, (enum account_source)editing->source, why);
 }
 
-/* Each attempt checks again, because a rotation may be the change that has overtaken it. */
+/* Returns false if the request's key era has ended. Each attempt checks again, because the change
+ * that has overtaken it may be a rotation. */
 static bool check_era(const struct editing *editing, struct buf *why)
 {
     accounts_refresh(editing->change.worker->master);
@@ -291,6 +301,7 @@ static void describe_result(const struct editing *editing, const struct account_
 {
     const struct account_request *request = &editing->request;
     const char *name = buf_text(&request->name), *line = account_table_line(table, name);
+
     if (editing->change.edit == merge_file) {
         account_table_add_lines(table, false, out);
         if (table->refused.len) {
@@ -303,6 +314,7 @@ static void describe_result(const struct editing *editing, const struct account_
         buf_addf(out, ACCOUNTS_STAMP "%" PRIu64 "\n", table->revision);
         return;
     }
+
     const char *event = line ? "account-stored" : "account-removed";
     if (editing->change.discards)
         event = "accounts-discarded";
@@ -314,6 +326,7 @@ static void describe_result(const struct editing *editing, const struct account_
               http_request_id(editing->req), http_request_peer(editing->req), event,
               *name ? name : "-");
     request_log_note_change(editing->req, event, name);
+
     if (editing->change.edit == import_export) {
         describe_import(editing->import.report, out);
         return;
@@ -339,6 +352,7 @@ static void edited(void *arg, enum status st, const char *why, const struct acco
     struct editing *editing = arg;
     SCOPED_BUF out = BUF_INIT;
     accounts_refresh(editing->change.worker->master); /* End the era for waiting requests. */
+
     bool is_file = editing->change.edit == merge_file;
     if (is_file && !st && table->size_limit) { /* Only the file's removals have been stored. */
         st = ST_TOO_LARGE;
@@ -346,6 +360,7 @@ static void edited(void *arg, enum status st, const char *why, const struct acco
     }
     if (is_file && (!st || st == ST_TOO_LARGE))
         accounts_note_oversized_file(editing->change.worker->master, st == ST_TOO_LARGE);
+
     if (st) {
         http_reply_status(editing->req, st, why);
     } else {
@@ -360,11 +375,13 @@ static const char *parse(struct editing *editing, const struct buf *text)
 {
     struct http_request *req = editing->req;
     SCOPED_BUF source = BUF_INIT;
+
     if (!is_encrypted(req))
         buf_add(&editing->body, buf_text(text), text->len);
     else if (secret_decrypt(&editing->body, ACCOUNTS_REQUEST, buf_text(text), text->len) !=
              DECRYPTED)
         return "the body is not encrypted with this master's cluster secret";
+
     if (http_request_has(req, "rotate")) {
         editing->change.edit = rotate_all;
         return NULL;
@@ -385,6 +402,7 @@ static const char *parse(struct editing *editing, const struct buf *text)
         editing->change.edit = apply_request;
         return account_request_parse(&editing->request, &editing->body);
     }
+
     editing->change.edit = merge_file;
     if (!input_text(req, "merge", &source))
         editing->source = text_choice(ACCOUNT_SOURCES, buf_text(&source), source.len);
@@ -400,6 +418,7 @@ static void check_policy(struct editing *editing)
     json_begin(&out);
     bool ok = add_check(&out, &editing->request.wanted, &why);
     json_close_object(&out);
+
     if (ok)
         respond(editing->req, &out);
     else
@@ -421,6 +440,7 @@ static void begin(struct worker *worker, struct http_request *req, enum status s
                                                .discards = discards,
                                                .done = edited,
                                                .arg = editing};
+
     const char *why = discards ? NULL : parse(editing, text);
     if (!why && editing->request.action == ACCOUNT_CHECK)
         check_policy(editing);

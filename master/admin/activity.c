@@ -1,4 +1,4 @@
-/* See activity.h. */
+/* Watches the requests, the index, the volumes and etcd to tell whether the master is idle. */
 #include "master/admin/activity.h"
 
 #include "common/base/beat.h"
@@ -25,9 +25,10 @@ struct activity {
     bool was_idle;
 };
 
-/* A volume server renews its registration once a minute. If that changes anything, the index
- * changes too. The probe ?serving is work, because it decides whether a machine may be stopped, and
- * therefore needs recent checks. */
+/* Returns true for a request that does not count as work, such as a health check or the
+ * registration that a volume server renews once a minute. If a registration changes anything,
+ * tick() sees the change in the index. The probe ?serving is work, because it decides whether a
+ * machine may be stopped, and therefore needs recent checks. */
 static bool is_routine(const struct http_head *head)
 {
     return key_is_admin(head->path, head->path_len) &&
@@ -52,6 +53,7 @@ static const char *find_sentinel(const struct master *master)
     struct volume_facts facts;
     if (!master->cluster || !cluster_leader(master->cluster, leader))
         return NULL;
+
     for (size_t i = 0; i < volumes_count(master->volumes); i++) {
         const char *name = volumes_name(master->volumes, i);
         if (volumes_facts(master->volumes, name, &facts) && !facts.removed &&
@@ -61,13 +63,14 @@ static const char *find_sentinel(const struct master *master)
     return NULL;
 }
 
-/* etcd's revision changes with the log, the leader and the list of masters, and is 0 while etcd is
- * unreachable. */
+/* Counts any change or fault as work, and schedules the next tick. etcd's revision changes with the
+ * log, the leader and the list of masters, and is 0 while etcd is unreachable. */
 static void tick(void *arg)
 {
     struct activity *seen = arg;
     struct master *master = seen->timed.worker->master;
     struct cluster *cluster = master->cluster;
+
     uint64_t sequence = index_sequence(master->index), reach = volumes_reach_stamp(master->volumes);
     int64_t revision = cluster ? cluster->revision : 0;
     if (sequence != seen->sequence || reach != seen->reach || revision != seen->revision ||
@@ -77,11 +80,13 @@ static void tick(void *arg)
     seen->sequence = sequence;
     seen->reach = reach;
     seen->revision = revision;
+
     bool is_idle = idle_now();
     if (seen->was_idle && !is_idle)
         etcd_health_wake(cluster);
     seen->was_idle = is_idle;
     master->sentinel = is_idle ? find_sentinel(master) : NULL;
+
     /* A follower keeps the short tick, so that it notices a lost leader at once. */
     unsigned period_ms = is_idle && master_may_write(master) ? IDLE_TICK_MS : TICK_MS;
     loop_timer_set(seen->timed.timer, beat_delay_ms(period_ms));

@@ -123,6 +123,7 @@ static void probe_done(void *arg, struct http_call *call, enum status st)
     struct volume_report report = {0};
     probe_read(&report, call, st);
     join->is_master = !st && probe_is_master(call);
+
     join->on_probe(join, &report, st); /* The handler may free `join`. */
     free(report.subvolumes);
     free(report.owners);
@@ -146,6 +147,7 @@ static bool read_parameter(struct join *join, const char *name,
     long len = key_query(query, query_len, name, text, sizeof text);
     if (len == -1)
         return true;
+
     const char *problem = len < 0 || strlen(text) != (size_t)len ? "is malformed or too long"
                                                                  : parse(&join->requested, text);
     if (problem)
@@ -163,16 +165,19 @@ void add_volume_start(struct worker *worker, struct http_request *req, const cha
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
+
     join->worker = worker;
     join->req = req;
     join->arrived_ms = loop_now_ms();
     join->change =
         (struct registry_change){.done = join_recorded, .arg = join, .loop = worker->loop};
     memcpy(join->address, address, strlen(address) + 1);
+
     if (!read_parameter(join, "zone", zoning_parse_zone) ||
         !read_parameter(join, "weight", zoning_parse_weight))
         return;
     join->clears_zone = http_request_has(req, "zone") && !join->requested.zone[0];
+
     probe(join, address, join_probed);
 }
 
@@ -235,9 +240,11 @@ static enum status decide_new(void *arg, bool known, struct volume_facts *facts)
     if ((known && !facts->removed) || volumes_at(volumes, join->address, name) ||
         (join->id[0] && volumes_with_id(volumes, join->id, name)) || is_barred(join))
         return ST_CONFLICT;
+
     /* See stale_awaits_check(). */
     facts->local.left_behind = facts->removed && !facts->local.drained && !join->responds &&
                                trust_may_judge_volumes(join->worker->master);
+
     facts->removed = facts->draining = false;
     facts->fresh = true;
     facts->added_ms = loop_wall_ms();
@@ -300,6 +307,7 @@ static void replace(struct join *join)
     char why[VOLUMES_WHY];
     if (!volumes_at(volumes, join->address, join->name))
         memcpy(join->name, join->address, sizeof join->name);
+
     bool known = volumes_facts(volumes, join->name, &facts) && !facts.removed;
     if (known && strcmp(facts.address, join->address) != 0 &&
         volume_readable(volumes_state(volumes, join->name)))
@@ -373,18 +381,21 @@ static void add(struct join *join)
     }
 }
 
-/* Checks a server whose identity no member has. */
+/* Returns true, and explains why, if the server has or may have the old files of a volume that was
+ * given up or replaced. No member has the server's identity. */
 static bool is_stale(const struct join *join, const struct volume_report *report,
                      char why[VOLUMES_WHY])
 {
     struct master *master = join->worker->master;
     if (!trust_may_judge_volumes(master) && !join->registers)
         return false;
+
     char name[VOLUME_NAME_MAX + 1];
     bool replaces = http_request_has(join->req, "replace");
     bool is_member = volumes_at(master->volumes, join->address, name);
     if (!replaces && is_member)
         return false; /* Nothing is added, and the health checks keep the server out. */
+
     if (!join->responds)
         return replaces && stale_may_appear(master, is_member ? name : join->address, why);
     return stale_was_given_up(master, report, why) ||
@@ -406,16 +417,19 @@ static void join_probed(struct join *join, const struct volume_report *report,
     struct volumes *volumes = join->worker->master->volumes;
     struct volume_facts facts;
     char why[VOLUMES_WHY];
+
     join->responds = report->responded;
     join->unowned = report->owners && !report->owners->owner.store[0];
     memcpy(join->id, report->id, sizeof join->id);
     join->own = report->zoning;
     if (refuse_conflict(join))
         return;
+
     /* A volume that registers itself must be found at the address that it gives. */
     const char *claim = http_request_header(join->req, HEADER_IDENTITY);
     join->registers = claim != NULL;
     bool misplaced = claim && strlen(claim) == IDENTITY_SIZE && strcmp(claim, join->id) != 0;
+
     bool known = join->id[0] && volumes_with_id(volumes, join->id, join->name);
     if (known)
         (void)volumes_facts(volumes, join->name, &facts);
@@ -534,6 +548,7 @@ static void join_probed_again(struct join *join, const struct volume_report *rep
         for (size_t i = 0; report->owners && i < report->subvolume_count; i++)
             same = same || (report->owners[i].active &&
                             strcmp(report->owners[i].owner.epoch.id, epoch.id) == 0);
+
     join->stamp = first_stamp(report);
     if (same)
         probe(join, join->old_address, join_compare_stamps);
@@ -560,6 +575,7 @@ static void finish_zoning(struct join *join)
     (void)volumes_facts(join->worker->master->volumes, join->name, &facts);
     const char *zone = facts.zoning.zone;
     (void)zoning_weight_text(&facts.zoning, weight);
+
     log_event(LOG_INFO, "volumes", "volume=%s event=%s zone=\"%s\" weight=%s", join->name,
               join->event, zone, weight);
     request_log_note_change(join->req, join->event, join->name);
@@ -611,6 +627,7 @@ static void join_settle(struct join *join)
     struct volumes *volumes = join->worker->master->volumes;
     const char *name = join->change.name;
     char why[VOLUMES_WHY];
+
     enum volume_state state = volumes_state(volumes, name);
     bool pending = join->responds && (state == VOLUME_DOWN || !volumes_are_claimed(volumes, name));
     const char *caveat = pending ? ", but not used yet. See 'larder status'" : "";
@@ -640,10 +657,12 @@ static void join_finish(struct join *join, enum status st, const char *format, .
     if (format)
         (void)vsnprintf(text, sizeof text, format, args);
     va_end(args);
+
     if (st || !format)
         http_reply_status(join->req, st, format ? text : NULL);
     else
         shards_reply_when_known(join->worker, join->req, text);
+
     registry_change_free(&join->change);
     loop_timer_free(join->timer);
     free(join);

@@ -72,15 +72,18 @@ void admin_health(struct worker *worker, struct http_request *req)
         if (crowding_warns(worker->master, checker))
             warn_of_crowding(req);
     }
+
     if (padding) {
         char generation[24];
         (void)snprintf(generation, sizeof generation, "%" PRIu64, http_tls_generation());
         http_reply_header(req, HEADER_CERTIFICATE, generation);
         http_reply_header(req, HEADER_PADDING, padding);
     }
+
     if (http_request_header(req, HEADER_ROUTINE) && idle_now() &&
         (!secret_is_set() || secret_has_signed(http_request_head(req))))
         http_reply_header(req, HEADER_IDLE, "1");
+
     http_reply_status(req, ST_OK, NULL);
 }
 
@@ -101,6 +104,7 @@ void admin_volumes(struct worker *worker, struct http_request *req)
     if (shards_should_broadcast(worker, req) && shards_view(worker->master->shards, &view) &&
         view.removed && route_to_first(worker, req))
         return;
+
     if (http_request_has(req, "wake"))
         probe_wake_disks();
     volumes_json(worker->master->volumes, undeclared_are_refused(worker->master), &text);
@@ -180,6 +184,7 @@ static void digest_reply(void *arg)
     json_put_text(&text, "digest", digest->text);
     json_close_object(&text);
     json_break(&text);
+
     if (digest->st)
         http_reply_status(digest->req, digest->st, NULL);
     else
@@ -261,6 +266,7 @@ static void damage_read(struct worker *worker, struct http_request *req, enum st
         free(damage);
         return;
     }
+
     damage->worker = worker;
     damage->req = req;
     shards_locate_eager(worker, &damage->key, damage_located, damage);
@@ -295,6 +301,7 @@ void admin_drop_events(struct worker *worker, struct http_request *req)
                          req);
         return;
     }
+
     if (shards_view(worker->master->shards, &view) && view.name && view.emptied)
         webhooks_give_up(worker->master->webhooks);
     http_reply(req, 204, NULL, 0);

@@ -68,6 +68,7 @@ static enum status add_intent(struct locked_record *entry, const struct arrival 
     struct meta meta;
     bool has_meta = !index_get_meta(entry->worker->master->index, &entry->key, rec, &text, &meta);
     enum status st = arrival_matches(arrival, rec, has_meta ? &meta : NULL) ? ST_OK : ST_CONDITION;
+
     for (unsigned n = 0; n <= FRAGMENTS_MAX && !st; n++) {
         const struct object_file file = {arrival->location, {arrival->code, (uint8_t)n}};
         /* The delay keeps this master's successor from dropping the entry too early. */
@@ -75,6 +76,7 @@ static enum status add_intent(struct locked_record *entry, const struct arrival 
             st = record_add_late_garbage(rec, rec->generation, rec->naming, file,
                                          loop_wall_ms() + ARRIVAL_MS);
     }
+
     rec->suspect = true;
     rec->since = rec->since ? rec->since : loop_wall_ms();
     return st;
@@ -86,6 +88,7 @@ static void try_lock(void *arg)
     enum status st = locked_record_open(&job->entry);
     if (st == ST_BUSY && locked_record_retry(&job->entry, &job->retry, TRIES, PAUSE_MS))
         return;
+
     if (st || (st = add_intent(&job->entry, &job->arrival)))
         committed(job, st);
     else
@@ -99,6 +102,7 @@ static bool read_arrival(struct volumes *volumes, struct http_request *req, stru
     if (input_text(req, "arrival", &location) || input_text(req, "code", &code) ||
         input_text(req, "md5", &md5))
         return false;
+
     (void)snprintf(arrival->location, sizeof arrival->location, "%s", buf_text(&location));
     return (volumes_find(volumes, arrival->location, name) ||
             disks_find(volumes, arrival->location, name)) &&
@@ -119,6 +123,7 @@ void arrivals_start(struct worker *worker, struct http_request *req, const struc
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
+
     *job = (struct job){.entry = {.worker = worker, .key = *key},
                         .req = req,
                         .retry = {.fn = try_lock, .arg = job},

@@ -24,7 +24,8 @@ enum { QUORUM = ROSTER_SEATS / 2 + 1 };
 
 /* --- Reading from disk --- */
 
-/* A partition has no queue of its own, but its parent directory has. */
+/* Reads the rotational flag in sysfs. A partition has no queue there, but its parent directory has
+ * one. */
 static bool is_on_rotating_disk(const char *directory)
 {
     static const char *const queues[] = {"queue", "../queue"};
@@ -33,6 +34,7 @@ static bool is_on_rotating_disk(const char *directory)
     int fd = -1;
     if (stat(directory, &info))
         return false;
+
     for (size_t i = 0; i < sizeof queues / sizeof queues[0] && fd < 0; i++) {
         (void)snprintf(path, sizeof path, "/sys/dev/block/%u:%u/%s/rotational", major(info.st_dev),
                        minor(info.st_dev), queues[i]);
@@ -40,6 +42,7 @@ static bool is_on_rotating_disk(const char *directory)
     }
     if (fd < 0)
         return false;
+
     bool rotates = read(fd, &flag, 1) == 1 && flag == '1';
     (void)close(fd);
     return rotates;
@@ -58,7 +61,8 @@ void availability_read(struct master *master, struct availability_input *input)
 
 /* --- The volumes --- */
 
-/* A volume that the roster does not list counts for the machine with the same host. */
+/* Returns the volume's machine, or NULL. A volume that the roster does not list counts for the
+ * machine with the same host. */
 static struct machine_state *machine_of(const struct availability *availability,
                                         const struct volume *volume)
 {
@@ -83,6 +87,7 @@ static void add_unlisted(struct availability *availability, const char *address)
             return;
         at += strcspn(at, ",");
     }
+
     buf_addf(&availability->unlisted, "%s%.*s", availability->unlisted_count++ ? ", " : "",
              (int)len, address);
 }
@@ -107,6 +112,7 @@ static void survey_volumes(struct availability *availability, struct volumes *vo
         const struct volume *volume = volumes->list[i];
         if (volume->facts.removed)
             continue;
+
         enum volume_state state = volumes_state_of(volume, NULL);
         struct machine_state *machine = machine_of(availability, volume);
         availability->writable += volume_writable(state);
@@ -114,6 +120,7 @@ static void survey_volumes(struct availability *availability, struct volumes *vo
             add_unlisted(availability, volume->facts.address);
             continue;
         }
+
         machine->has_volumes = true;
         machine->responds |= volume->state != VOLUME_DOWN;
         machine->writable += volume_writable(state);
@@ -142,10 +149,12 @@ static void survey_cluster(struct availability *availability, struct cluster *cl
     struct cluster_etcd member;
     availability->starting = cluster_is_starting(cluster);
     availability->quorum = cluster_reaches_etcd(cluster);
+
     for (size_t i = 0; cluster_running_master(cluster, i, &master); i++) {
         availability->masters += master.has_index && !sickness_stops_writes(master.sickness.kind);
         availability->impaired |= master.sickness.kind || master.unreachable_from[0];
     }
+
     for (; cluster_etcd_member(cluster, availability->seats, &member); availability->seats++)
         availability->healthy += member.healthy;
 }
@@ -183,6 +192,7 @@ static enum seat_state state_of_seat(const struct availability *availability,
         return SEAT_NONE;
     if (availability->mode != ROSTER_CLUSTER)
         return availability->mode == ROSTER_FORMING ? SEAT_STARTING : SEAT_NONE;
+
     SCOPED_BUF url = BUF_INIT;
     struct cluster_etcd member;
     enum seat_state state = SEAT_STARTING; /* This master has not been restarted for the seat. */
@@ -208,8 +218,8 @@ static bool is_critical(const struct availability *availability,
             (machine->master >= MASTER_FOLLOWER && availability->masters == 1));
 }
 
-/* In a store with a roster, only its machines count as masters and members. Returns true if the
- * store depends on any one of them, or is about to lose a seat. */
+/* Surveys the machines of the roster, which alone count as masters and members of etcd. Returns
+ * true if the store depends on any one of them, or is about to lose a seat. */
 static bool survey_machines(struct availability *availability, struct master *master)
 {
     bool depends = false;
@@ -221,6 +231,7 @@ static bool survey_machines(struct availability *availability, struct master *ma
         availability->masters += machine->master >= MASTER_SINGLE;
         availability->healthy += machine->seat == SEAT_UP;
     }
+
     for (size_t i = 0; i < availability->count; i++) {
         struct machine_state *machine = &availability->machines[i];
         machine->critical = is_critical(availability, machine, master->config->min_replicas);
@@ -235,6 +246,7 @@ static bool adopt_roster(struct availability *availability, const struct master 
     /* The founder announces the cluster before it restarts its master. */
     availability->mode =
         roster->mode == ROSTER_CLUSTER && !master->cluster ? ROSTER_FORMING : roster->mode;
+
     availability->machines = calloc(roster->count + 1, sizeof *availability->machines);
     if (!availability->machines)
         return false;
@@ -258,6 +270,7 @@ bool availability_assess(struct availability *availability, struct master *maste
         .sharded = shards_active(master->shards)};
     if (!input->is_read || (!roster && !master->cluster))
         return true;
+
     if (roster && !adopt_roster(availability, master))
         return false;
     if (master->cluster && availability->mode == ROSTER_CLUSTER)
@@ -266,12 +279,15 @@ bool availability_assess(struct availability *availability, struct master *maste
         survey_volumes(availability, master->volumes);
         depends = survey_machines(availability, master);
     }
+
     size_t machines = availability->count + availability->unlisted_count;
     availability->shown = master->cluster || machines > 1;
+
     /* The alert LarderFailoverNotReady fires only if failover is wanted. Without a roster, that is
      * the case if --cluster lists at least three addresses. */
     availability->wanted = roster ? roster->failover == FAILOVER_ON && machines >= ROSTER_SEATS
                                   : availability->seats >= ROSTER_SEATS;
+
     availability->ready = availability->quorum && availability->healthy >= ROSTER_SEATS &&
                           availability->healthy > availability->seats / 2 + 1 &&
                           availability->masters >= 2 && availability->replicas == REPLICAS_SPREAD &&

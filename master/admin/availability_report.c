@@ -89,13 +89,15 @@ static void add_statement(const struct availability *availability, struct store_
         buf_addf(&text, "the store stops if %s fails", names);
     else
         buf_adds(&text, NOT_ASSURED);
+
     status->availability.statement.text = wire_copy(&status->memory, buf_text(&text));
     status->memory.failed |= !buf_ok(&text);
 }
 
 /* --- The notes --- */
 
-/* The roster's reasons are complete phrases with advice. */
+/* Says why machines cannot run a master or etcd. The roster's reasons are complete phrases with
+ * advice. */
 static void note_obstacles(const struct availability *availability, struct store_status *status)
 {
     for (size_t i = 0; i < availability->count; i++) {
@@ -116,6 +118,7 @@ static void note_single(const struct availability *availability, struct store_st
 {
     const struct roster *roster = availability->roster;
     char names[NOTE_SIZE];
+
     if (roster->failover == FAILOVER_OFF) {
         note(status,
              "Failover is turned off. To turn it on, start 'larder server --failover' once.");
@@ -125,6 +128,7 @@ static void note_single(const struct availability *availability, struct store_st
         note(status, "Failover needs a third machine; see larder-disks(7), 'Add a machine'.");
         return;
     }
+
     if (roster->failover == FAILOVER_UNSET)
         note(status,
              "To run a master on every machine, start 'larder server --failover' once on any "
@@ -158,6 +162,7 @@ static void note_machine(const struct machine_state *machine, struct store_statu
     }
     if (machine->master == MASTER_SICK) /* The status names the cause among its problems. */
         return;
+
     if (machine->master == MASTER_DOWN)
         note(status,
              "The master on %s is down, or cannot reach etcd; see the log of 'larder server' "
@@ -168,6 +173,7 @@ static void note_machine(const struct machine_state *machine, struct store_statu
     else if (machine->master == MASTER_REFUSED)
         note(status, "The index on %s does not belong to this cluster; see the log there.",
              address);
+
     if (machine->seat == SEAT_STARTING)
         note(status, "etcd on %s is joining the cluster.", address);
     else if (machine->seat == SEAT_DOWN && !machine->entry->no_etcd[0])
@@ -199,6 +205,7 @@ static void note_cluster(const struct availability *availability, struct store_s
         else if (is_offline(machine))
             note(status, "%s is down.", machine->entry->address);
     }
+
     if (availability->quorum && any_offline && availability->roster->failover == FAILOVER_OFF)
         note(status, "Failover will be turned off when all machines are up.");
     note_obstacles(availability, status);
@@ -221,6 +228,7 @@ static void add_notes(const struct availability *availability, struct store_stat
     char names[NOTE_SIZE];
     if (list_machines(availability, is_single, "", names))
         note(status, "Only %s serves clients.", names);
+
     if (!availability->roster)
         note_manual(availability, status);
     else if (availability->mode == ROSTER_SINGLE)
@@ -236,6 +244,7 @@ static void add_notes(const struct availability *availability, struct store_stat
              names);
     else
         note(status, "The cluster is dissolving.");
+
     bool rotating = availability->rotating && availability->mode == ROSTER_CLUSTER;
     if (rotating)
         note(status, "This master's index is on a rotating disk, whose slow syncs can stall a "
@@ -251,11 +260,13 @@ void availability_fill_status(const struct availability *availability, struct st
     status->has_availability = availability->shown;
     if (!availability->shown)
         return;
+
     report->ready = availability->ready;
     report->wanted = availability->wanted;
     report->mode = availability->roster ? roster_mode_name(availability->mode) : "manual";
     add_statement(availability, status);
     add_notes(availability, status);
+
     report->machines =
         wire_allocate(&status->memory, availability->count, sizeof *report->machines);
     for (size_t i = 0; report->machines && i < availability->count; i++) {

@@ -75,7 +75,8 @@ static void set_totals(struct row *row, const uint64_t *totals)
     set(row, OBJECTS, totals[TOTAL_OBJECTS]);
 }
 
-/* The ledger has the bytes that the quota is compared with, and is more recent than the census. */
+/* Adds a bucket that has a quota. Its size comes from the ledger if possible, because the ledger
+ * has the bytes that the quota is compared with, and is more recent than the census. */
 static void add_with_quota(struct choice *choice, struct master *master,
                            const struct bucket_settings *settings)
 {
@@ -83,11 +84,13 @@ static void add_with_quota(struct choice *choice, struct master *master,
     struct totals_page page = {.prefix = prefix, .start = "", .shown = TOTAL_FIGURES};
     struct usage usage = {0};
     struct row *row = add_row(choice, settings->bucket);
+
     (void)snprintf(prefix, sizeof prefix, "/%s/", settings->bucket);
     if (totals_page_read(master, NULL, &page) && page.complete)
         set_totals(row, page.total);
     if (ledger_get(master->ledger, settings->bucket, &usage) && usage.state == USAGE_KNOWN)
         set(row, BYTES, usage_size(usage.here.all));
+
     set(row, QUOTA, quota_bytes(settings));
     set(row, REFUSALS, usage.refusals);
 }
@@ -103,6 +106,7 @@ static void add_without_quota(struct choice *choice, struct master *master)
                                    .rows = choice->page};
         if (!totals_page_read(master, NULL, &page))
             return;
+
         for (const struct totals_row *at = page.rows; at < page.rows + page.count; at++)
             if (ledger_bucket_of(at->prefix, strlen(at->prefix), bucket) &&
                 !quota_bytes(bucket_settings_named(master, bucket, strlen(bucket))))
@@ -113,7 +117,8 @@ static void add_without_quota(struct choice *choice, struct master *master)
 
 /* --- Printing --- */
 
-/* A name is percent-encoded, because the native API allows any bytes in it. */
+/* Prints one figure of all chosen buckets. Their names are percent-encoded, because the native API
+ * allows any bytes in them. */
 static void print_metric(const struct choice *choice, enum figure figure, unsigned shard,
                          struct buf *out)
 {
@@ -122,10 +127,12 @@ static void print_metric(const struct choice *choice, enum figure figure, unsign
     for (const struct row *row = choice->rows; row < choice->rows + choice->count; row++) {
         if (!row->known[figure])
             continue;
+
         if (!described)
             buf_addf(out, "# HELP %s %s\n# TYPE %s %s\n", name, metrics[figure].help, name,
                      metrics[figure].type);
         described = true;
+
         buf_addf(out, "%s{bucket=\"", name);
         key_encode(out, row->bucket, strlen(row->bucket));
         if (shard && figure != QUOTA)
@@ -142,6 +149,7 @@ void bucket_metrics(struct master *master, struct buf *out)
         return;
     }
     choice->count = 0;
+
     /* If the settings are incomplete, a bucket with a quota would appear a second time. */
     for (const struct bucket_settings *settings = bucket_settings_next(master, "");
          settings && !bucket_settings_incomplete(master);
@@ -150,6 +158,7 @@ void bucket_metrics(struct master *master, struct buf *out)
             add_with_quota(choice, master, settings);
     add_without_quota(choice, master);
     keep_first(choice);
+
     unsigned shard = shards_active(master->shards) ? shards_self(master->shards) : 0;
     for (enum figure figure = 0; figure < FIGURES; figure++)
         print_metric(choice, figure, shard, out);
