@@ -407,9 +407,9 @@ static const char *parse(struct editing *editing, const struct buf *text)
     if (!input_text(req, "merge", &source))
         editing->source = text_choice(ACCOUNT_SOURCES, buf_text(&source), source.len);
     /* The response has all secret keys, so only the cluster secret may open it. */
-    return editing->source > SOURCE_SEPARATE && is_encrypted(req)
-               ? NULL
-               : "?merge must be 'mirror' or 'import', and needs ?sealed";
+    if (editing->source <= SOURCE_SEPARATE || !is_encrypted(req))
+        return "?merge must be 'mirror' or 'import', and needs ?sealed";
+    return NULL;
 }
 
 static void check_policy(struct editing *editing)
@@ -429,9 +429,14 @@ static void check_policy(struct editing *editing)
 static void begin(struct worker *worker, struct http_request *req, enum status st,
                   const struct buf *text, int discards)
 {
-    struct editing *editing = st ? NULL : calloc(1, sizeof *editing);
+    if (st) {
+        http_reply_status(req, st, NULL);
+        return;
+    }
+
+    struct editing *editing = calloc(1, sizeof *editing);
     if (!editing) {
-        http_reply_status(req, st ? st : ST_NO_MEMORY, NULL);
+        http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
     editing->req = req;
@@ -442,10 +447,18 @@ static void begin(struct worker *worker, struct http_request *req, enum status s
                                                .arg = editing};
 
     const char *why = discards ? NULL : parse(editing, text);
-    if (!why && editing->request.action == ACCOUNT_CHECK)
+    if (why) {
+        edited(editing, ST_BAD_REQUEST, why, NULL);
+        return;
+    }
+    if (editing->request.action == ACCOUNT_CHECK) {
         check_policy(editing);
-    else if ((st = why ? ST_BAD_REQUEST : accounts_change(&editing->change)))
-        edited(editing, st, why, NULL);
+        return;
+    }
+
+    st = accounts_change(&editing->change);
+    if (st)
+        edited(editing, st, NULL, NULL);
 }
 
 void accounts_edit(struct worker *worker, struct http_request *req)

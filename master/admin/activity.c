@@ -31,13 +31,16 @@ struct activity {
  * machine may be stopped, and therefore needs recent checks. */
 static bool is_routine(const struct http_head *head)
 {
-    return key_is_admin(head->path, head->path_len) &&
-           (http_head_has_path(head, ROUTE_HEALTH) ||
-            (http_head_has_path(head, ROUTE_READY) &&
-             !key_query_has(head->query, head->query_len, "serving")) ||
-            http_head_has_path(head, ROUTE_METRICS) || http_head_header(head, HEADER_ROUTINE) ||
-            (http_head_has_path(head, ROUTE_ADD_VOLUME) &&
-             http_head_header(head, HEADER_IDENTITY)));
+    if (!key_is_admin(head->path, head->path_len))
+        return false;
+    if (http_head_header(head, HEADER_ROUTINE))
+        return true;
+
+    if (http_head_has_path(head, ROUTE_READY))
+        return !key_query_has(head->query, head->query_len, "serving");
+    if (http_head_has_path(head, ROUTE_ADD_VOLUME))
+        return http_head_header(head, HEADER_IDENTITY) != NULL;
+    return http_head_has_path(head, ROUTE_HEALTH) || http_head_has_path(head, ROUTE_METRICS);
 }
 
 void activity_note_request(const struct http_head *head)
@@ -73,8 +76,8 @@ static void tick(void *arg)
 
     uint64_t sequence = index_sequence(master->index), reach = volumes_reach_stamp(master->volumes);
     int64_t revision = cluster ? cluster->revision : 0;
-    if (sequence != seen->sequence || reach != seen->reach || revision != seen->revision ||
-        (cluster && (!cluster->leader_lease || !cluster_reaches_etcd(cluster))) ||
+    bool changed = sequence != seen->sequence || reach != seen->reach || revision != seen->revision;
+    if (changed || (cluster && (!cluster->leader_lease || !cluster_reaches_etcd(cluster))) ||
         self_check_result(master->self_check).kind != SICK_NOT)
         idle_note_work();
     seen->sequence = sequence;

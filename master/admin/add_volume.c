@@ -339,12 +339,14 @@ static bool refuse_conflict(struct join *join)
     bool zone = own->zone[0] && (requested->zone[0] || join->clears_zone) &&
                 strcmp(own->zone, requested->zone) != 0;
     bool weight = own->weight && requested->weight && own->weight != requested->weight;
-    if (zone || weight)
-        join_finish(join, ST_CONFLICT,
-                    "the volume server runs with --%s %s, which takes precedence. Change or remove "
-                    "that option, and restart the volume server",
-                    zone ? "zone" : "weight", zone ? own->zone : zoning_weight_text(own, text));
-    return zone || weight;
+    if (!zone && !weight)
+        return false;
+
+    join_finish(join, ST_CONFLICT,
+                "the volume server runs with --%s %s, which takes precedence. Change or remove "
+                "that option, and restart the volume server",
+                zone ? "zone" : "weight", zone ? own->zone : zoning_weight_text(own, text));
+    return true;
 }
 
 /* Adds a server whose identity is new or absent. Only its address can match an existing volume. */
@@ -433,6 +435,8 @@ static void join_probed(struct join *join, const struct volume_report *report,
     bool known = join->id[0] && volumes_with_id(volumes, join->id, join->name);
     if (known)
         (void)volumes_facts(volumes, join->name, &facts);
+    bool is_new_server = !known && join->responds;
+
     if (misplaced && join->responds) {
         join_finish(join, ST_CONFLICT, "a different server responds at %s (%s). Check --base",
                     join->address, join->id[0] ? join->id : "it has no identity");
@@ -442,11 +446,11 @@ static void join_probed(struct join *join, const struct volume_report *report,
     } else if (join->is_master) {
         join_finish(join, ST_CONFLICT, "the server at %s is a master, not a volume. Check the port",
                     join->address);
-    } else if (!known && join->responds && !(report->features & FEATURE_VERSIONS) &&
+    } else if (is_new_server && !(report->features & FEATURE_VERSIONS) &&
                any_bucket_is_versioned(join->worker->master)) {
         volume_explain_lack(join->address, report->kind, "object versions", why, sizeof why);
         join_finish(join, ST_CONFLICT, "this store uses versioning, but %s", why);
-    } else if (!known && join->responds && !(report->features & FEATURE_CLIENT_KEYS) &&
+    } else if (is_new_server && !(report->features & FEATURE_CLIENT_KEYS) &&
                index_has_encrypted(join->worker->master->index)) {
         volume_explain_lack(join->address, report->kind, "encrypted objects", why, sizeof why);
         join_finish(join, ST_CONFLICT, "this store uses SSE-C, but %s", why);
@@ -481,9 +485,10 @@ static void move(struct join *join)
     struct volumes *volumes = join->worker->master->volumes;
     struct volume_facts facts;
     char name[VOLUME_NAME_MAX + 1];
-    if (volumes_at(volumes, join->address, name) && strcmp(name, join->name) != 0 &&
-        volumes_facts(volumes, name, &facts) && !facts.id[0] &&
-        volumes_state(volumes, name) == VOLUME_FOREIGN)
+    bool has_duplicate = volumes_at(volumes, join->address, name) &&
+                         strcmp(name, join->name) != 0 && volumes_facts(volumes, name, &facts) &&
+                         !facts.id[0] && volumes_state(volumes, name) == VOLUME_FOREIGN;
+    if (has_duplicate)
         submit(join, name, NULL, decide_unlisted);
     else
         submit(join, join->name, "moved", decide_moved);
@@ -503,7 +508,8 @@ static void join_probed_old(struct join *join, const struct volume_report *repor
 {
     bool gone = st == ST_UNAVAILABLE ||
                 !volume_readable(volumes_state(join->worker->master->volumes, join->name));
-    if (report->responded ? strcmp(report->id, join->id) != 0 : gone)
+    bool has_left = report->responded ? strcmp(report->id, join->id) != 0 : gone;
+    if (has_left)
         move(join);
     else if (report->responded)
         loop_timer_set(join->timer, CONTACT_DELAY_MS);
@@ -632,8 +638,10 @@ static void join_settle(struct join *join)
     bool pending = join->responds && (state == VOLUME_DOWN || !volumes_are_claimed(volumes, name));
     const char *caveat = pending ? ", but not used yet. See 'larder status'" : "";
     uint64_t now = loop_now_ms();
-    if (pending && now < join->arrived_ms + SETTLE_MS &&
-        (state != VOLUME_FOREIGN || now < join->recorded_ms + FOREIGN_MS))
+    bool may_wait = now < join->arrived_ms + SETTLE_MS &&
+                    (state != VOLUME_FOREIGN || now < join->recorded_ms + FOREIGN_MS);
+
+    if (pending && may_wait)
         loop_timer_set(join->timer, SETTLE_POLL_MS);
     else if (join->old_address[0])
         join_finish(join, ST_OK, "the volume %s is now at %s%s", join->name, join->address, caveat);

@@ -53,6 +53,11 @@
 
 enum { BROADCAST_MS = 4000 };
 
+static bool is_authentic(struct http_request *req)
+{
+    return !secret_is_set() || secret_has_signed(http_request_head(req));
+}
+
 static void warn_of_crowding(struct http_request *req)
 {
     const char *reply = http_request_header(req, HEADER_CROWDING);
@@ -66,8 +71,7 @@ void admin_health(struct worker *worker, struct http_request *req)
 {
     const char *padding = http_request_header(req, HEADER_PADDING);
     const char *checker = padding ? http_request_header(req, HEADER_CHECKER) : NULL;
-    if (checker && worker->master->cluster &&
-        (!secret_is_set() || secret_has_signed(http_request_head(req)))) {
+    if (checker && worker->master->cluster && is_authentic(req)) {
         peer_check_note(worker->master->cluster, checker);
         if (crowding_warns(worker->master, checker))
             warn_of_crowding(req);
@@ -80,8 +84,7 @@ void admin_health(struct worker *worker, struct http_request *req)
         http_reply_header(req, HEADER_PADDING, padding);
     }
 
-    if (http_request_header(req, HEADER_ROUTINE) && idle_now() &&
-        (!secret_is_set() || secret_has_signed(http_request_head(req))))
+    if (http_request_header(req, HEADER_ROUTINE) && idle_now() && is_authentic(req))
         http_reply_header(req, HEADER_IDLE, "1");
 
     http_reply_status(req, ST_OK, NULL);
@@ -101,8 +104,9 @@ void admin_volumes(struct worker *worker, struct http_request *req)
 {
     SCOPED_BUF text = BUF_INIT;
     struct shard_view view;
-    if (shards_should_broadcast(worker, req) && shards_view(worker->master->shards, &view) &&
-        view.removed && route_to_first(worker, req))
+    bool is_removed = shards_should_broadcast(worker, req) &&
+                      shards_view(worker->master->shards, &view) && view.removed;
+    if (is_removed && route_to_first(worker, req))
         return;
 
     if (http_request_has(req, "wake"))
@@ -195,13 +199,17 @@ static void digest_reply(void *arg)
 void admin_digest(struct worker *worker, struct http_request *req)
 {
     struct digest *digest = malloc(sizeof *digest);
-    if (digest)
-        *digest = (struct digest){
-            .index = worker->master->index,
-            .req = req,
-            .job = {.run = digest_read, .done = digest_reply, .arg = digest, .loop = worker->loop}};
-    if (!digest || !pool_submit(worker->master->pool, &digest->job)) {
-        http_reply_status(req, digest ? ST_BUSY : ST_NO_MEMORY, NULL);
+    if (!digest) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+
+    *digest = (struct digest){
+        .index = worker->master->index,
+        .req = req,
+        .job = {.run = digest_read, .done = digest_reply, .arg = digest, .loop = worker->loop}};
+    if (!pool_submit(worker->master->pool, &digest->job)) {
+        http_reply_status(req, ST_BUSY, NULL);
         free(digest);
     }
 }
@@ -248,18 +256,26 @@ static void damage_located(void *arg, enum status st, unsigned shard)
     free(damage);
 }
 
+/* Fills in the version that the body names. Returns false if the body is malformed. */
+static bool damage_parse(struct damage *damage, const struct buf *text)
+{
+    SCOPED_JSON *json = json_parse(buf_text(text), text->len, NULL);
+    const char *path = json_text(json_member(json, "path"));
+    if (!path)
+        return false;
+
+    struct label label; /* It does not matter, because the repair checks every file. */
+    return !name_parse(path, strlen(path), &damage->key, &damage->generation, &damage->naming,
+                       &label);
+}
+
 static void damage_read(struct worker *worker, struct http_request *req, enum status st,
                         const struct buf *text, int context UNUSED)
 {
     struct damage *damage = malloc(sizeof *damage);
-    SCOPED_JSON *json = st ? NULL : json_parse(buf_text(text), text->len, NULL);
-    const char *path = json_text(json_member(json, "path"));
-    struct label label; /* It does not matter, because the repair checks every file. */
     if (!damage)
         st = ST_NO_MEMORY;
-    else if (st == ST_TOO_LARGE ||
-             (!st && (!path || name_parse(path, strlen(path), &damage->key, &damage->generation,
-                                          &damage->naming, &label))))
+    else if (st == ST_TOO_LARGE || (!st && !damage_parse(damage, text)))
         st = ST_BAD_REQUEST;
     if (st) {
         http_reply_status(req, st, st == ST_BAD_REQUEST ? DAMAGE_BODY : NULL);

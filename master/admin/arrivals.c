@@ -78,7 +78,8 @@ static enum status add_intent(struct locked_record *entry, const struct arrival 
     }
 
     rec->suspect = true;
-    rec->since = rec->since ? rec->since : loop_wall_ms();
+    if (!rec->since)
+        rec->since = loop_wall_ms();
     return st;
 }
 
@@ -89,7 +90,9 @@ static void try_lock(void *arg)
     if (st == ST_BUSY && locked_record_retry(&job->entry, &job->retry, TRIES, PAUSE_MS))
         return;
 
-    if (st || (st = add_intent(&job->entry, &job->arrival)))
+    if (!st)
+        st = add_intent(&job->entry, &job->arrival);
+    if (st)
         committed(job, st);
     else
         locked_record_commit(&job->entry, false, committed, job);
@@ -104,12 +107,16 @@ static bool read_arrival(struct volumes *volumes, struct http_request *req, stru
         return false;
 
     (void)snprintf(arrival->location, sizeof arrival->location, "%s", buf_text(&location));
-    return (volumes_find(volumes, arrival->location, name) ||
-            disks_find(volumes, arrival->location, name)) &&
-           /* A record must have the volume's name, and not its address. */
-           !strncmp(arrival->location, name, strlen(name)) &&
-           (!code.len || code_parse(buf_text(&code), code.len, &arrival->code)) &&
-           !md5_parse(buf_text(&md5), arrival->md5) &&
+    if (!volumes_find(volumes, arrival->location, name) &&
+        !disks_find(volumes, arrival->location, name))
+        return false;
+    /* A record must have the volume's name, and not its address. */
+    if (strncmp(arrival->location, name, strlen(name)) != 0)
+        return false;
+
+    if (code.len && !code_parse(buf_text(&code), code.len, &arrival->code))
+        return false;
+    return !md5_parse(buf_text(&md5), arrival->md5) &&
            input_number(req, "generation", &arrival->generation) &&
            input_number(req, "files", &arrival->files) &&
            input_number(req, "size", &arrival->size) &&
@@ -128,7 +135,9 @@ void arrivals_start(struct worker *worker, struct http_request *req, const struc
                         .req = req,
                         .retry = {.fn = try_lock, .arg = job},
                         .hold = loop_timer_new(worker->loop, hold_ended, job)};
-    if (++job_count > JOBS_MAX || !job->hold)
+    unsigned jobs = ++job_count;
+
+    if (jobs > JOBS_MAX || !job->hold)
         committed(job, ST_BUSY);
     else if (!read_arrival(worker->master->volumes, req, &job->arrival))
         committed(job, ST_BAD_REQUEST);

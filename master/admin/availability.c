@@ -88,8 +88,9 @@ static void add_unlisted(struct availability *availability, const char *address)
         at += strcspn(at, ",");
     }
 
-    buf_addf(&availability->unlisted, "%s%.*s", availability->unlisted_count++ ? ", " : "",
-             (int)len, address);
+    buf_addf(&availability->unlisted, "%s%.*s", availability->unlisted_count ? ", " : "", (int)len,
+             address);
+    availability->unlisted_count++;
 }
 
 /* Returns true if an earlier volume of the same machine is in another zone. */
@@ -288,10 +289,11 @@ bool availability_assess(struct availability *availability, struct master *maste
     availability->wanted = roster ? roster->failover == FAILOVER_ON && machines >= ROSTER_SEATS
                                   : availability->seats >= ROSTER_SEATS;
 
-    availability->ready = availability->quorum && availability->healthy >= ROSTER_SEATS &&
-                          availability->healthy > availability->seats / 2 + 1 &&
-                          availability->masters >= 2 && availability->replicas == REPLICAS_SPREAD &&
-                          !depends && !availability->impaired;
+    bool etcd_has_spare = availability->quorum && availability->healthy >= ROSTER_SEATS &&
+                          availability->healthy > availability->seats / 2 + 1;
+    availability->ready = etcd_has_spare && availability->masters >= 2 &&
+                          availability->replicas == REPLICAS_SPREAD && !depends &&
+                          !availability->impaired;
     return buf_ok(&availability->unlisted);
 }
 
