@@ -84,7 +84,9 @@ static enum status parse(struct checkpoint *checkpoint)
     size_t len;
     const char *query = http_request_query(req, &len);
     char chain[2 * MD5_SIZE + 1];
+
     checkpoint->with_disks = http_request_has(req, "disks");
+
     long n = key_query(query, len, "id", checkpoint->id, sizeof checkpoint->id);
     if (n == -1)
         return ST_OK;
@@ -92,6 +94,7 @@ static enum status parse(struct checkpoint *checkpoint)
         !input_number(req, "bytes", &checkpoint->point.bytes) ||
         key_query(query, len, "chain", chain, sizeof chain) != sizeof chain - 1)
         return ST_BAD_REQUEST;
+
     for (size_t i = 0; i < MD5_SIZE; i++) {
         int high = hex_value(chain[2 * i]);
         int low = hex_value(chain[2 * i + 1]);
@@ -111,11 +114,13 @@ void checkpoint_start(struct worker *worker, struct http_request *req)
                           "or add ?own for this shard only");
         return;
     }
+
     struct checkpoint *checkpoint = calloc(1, sizeof *checkpoint);
     if (!checkpoint) {
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
+
     checkpoint->worker = worker;
     checkpoint->req = req;
     checkpoint->timer = loop_timer_new(worker->loop, checkpoint_due, checkpoint);
@@ -124,6 +129,7 @@ void checkpoint_start(struct worker *worker, struct http_request *req)
                                         .arg = checkpoint,
                                         .loop = worker->loop};
     checkpoint->block_start_ms = loop_now_ms();
+
     enum status st = checkpoint->timer ? parse(checkpoint) : ST_NO_MEMORY;
     if (!st && pool_submit(worker->master->pool, &checkpoint->job))
         return; /* The thread pool now owns `checkpoint`. */
@@ -149,18 +155,21 @@ static bool add_entry(void *arg, const char *key, size_t key_len, const char *va
                       size_t value_len)
 {
     struct checkpoint *checkpoint = arg;
+
     /* Skip INDEX_DISKS and INDEX_CLOCK unless the request has ?disks. They change without a commit,
      * so they could make two checkpoints with the same sequence number differ. */
     if (!checkpoint->with_disks && (text_begins_with(key, key_len, INDEX_DISKS) ||
                                     text_begins_with(key, key_len, INDEX_CLOCK)))
         return true;
-    /* No copy of the index continues this audit. */
+    /* Skip the audit's progress, because no copy of the index continues this audit. */
     if (text_begins_with(key, key_len, INDEX_AUDIT))
         return true;
+
     if (checkpoint->entries.len >= CHECKPOINT_BLOCK) {
         checkpoint->last = false;
         return false;
     }
+
     checkpoint_add(&checkpoint->entries, key, key_len, value, value_len);
     checkpoint->count++;
     buf_clear(&checkpoint->after);
@@ -175,6 +184,7 @@ static enum status read_block(struct checkpoint *checkpoint)
     checkpoint->last = true;
     if (snapshots_expired(checkpoint->snapshot))
         return ST_GONE;
+
     /* A copy, because add_entry() changes checkpoint->after during the scan. */
     SCOPED_BUF after = BUF_INIT;
     buf_add(&after, checkpoint->after.data, checkpoint->after.len);
@@ -183,6 +193,7 @@ static enum status read_block(struct checkpoint *checkpoint)
         st = index_snapshot_scan(checkpoint->snapshot->index, &after, add_entry, checkpoint);
     if (!st && !buf_ok(&checkpoint->after))
         st = ST_NO_MEMORY;
+
     if (!st && checkpoint->count)
         st = checkpoint_block(&checkpoint->block, &checkpoint->entries, checkpoint->count,
                               &checkpoint->point);
@@ -209,6 +220,7 @@ static void checkpoint_block_read(void *arg)
         checkpoint_finish(checkpoint, false);
         return;
     }
+
     if (!checkpoint->started) {
         const struct checkpoint_header *head = &checkpoint->snapshot->header;
         http_reply_header(checkpoint->req, "Content-Type", "application/octet-stream");
@@ -217,6 +229,7 @@ static void checkpoint_block_read(void *arg)
         http_reply_start(checkpoint->req, 200);
         checkpoint->started = true;
     }
+
     checkpoint->sending = true;
     loop_timer_set(checkpoint->timer, BLOCK_MS);
     http_reply_piece(checkpoint->req, checkpoint->block.data, checkpoint->block.len,
@@ -243,6 +256,7 @@ static void checkpoint_due(void *arg)
         checkpoint_finish(checkpoint, false);
         return;
     }
+
     checkpoint->block_start_ms = loop_now_ms();
     pool_continue(checkpoint->worker->master->pool, &checkpoint->job);
 }
@@ -259,6 +273,7 @@ static void checkpoint_finish(struct checkpoint *checkpoint, bool complete)
                           st == ST_GONE   ? "this checkpoint has expired; start over"
                           : st == ST_BUSY ? "too many checkpoints or scans; try again later"
                                           : NULL);
+
     if (checkpoint->snapshot)
         snapshots_release(checkpoint->worker->master->snapshots, checkpoint->snapshot,
                           !complete && st != ST_GONE);

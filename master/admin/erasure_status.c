@@ -38,11 +38,13 @@ void erasure_status_fill(const struct master *master, const struct shard_statuse
     code_set stored = clients->codes | own->codes;
     struct conversion_report report;
     char code[CODE_TEXT], warning[CODE_WARNING_SIZE];
+
     for (size_t i = 0; shards && i < shards->count; i++)
         stored |= status_code_set(&shards->list[i].erasure.stored_codes);
     status->has_erasure = config->converts || stored;
     if (!status->has_erasure)
         return;
+
     code_set lasting = health_lasting_codes(master);
     conversion_report(master, &report);
     (void)code_warning(master, warning);
@@ -52,6 +54,8 @@ void erasure_status_fill(const struct master *master, const struct shard_statuse
                            : wire_copy(memory, report.waiting);
     erasure->failure = wire_copy(memory, report.failure);
     erasure->warning = wire_copy(memory, warning);
+
+    /* The counts come from this master alone, or are summed over the shards. */
     if (!shards) {
         erasure->coded_keys = clients->coded + own->coded;
         erasure->awaiting_keys = clients->awaiting + own->awaiting;
@@ -64,6 +68,7 @@ void erasure_status_fill(const struct master *master, const struct shard_statuse
         add_shard(erasure, &shards->list[i].erasure);
         lasting |= status_code_set(&shards->list[i].erasure.lasting_codes);
     }
+
     list_codes(&erasure->stored_codes, memory, stored);
     list_codes(&erasure->lasting_codes, memory, lasting);
 }

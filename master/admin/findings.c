@@ -93,20 +93,24 @@ static enum status stray_tombstone_drop(struct worker *worker, const struct key 
     char name[VOLUME_NAME_MAX + 1];
     if (!volumes_find(volumes, location, name) && !disks_find(volumes, location, name))
         return ST_BAD_REQUEST;
+
     /* Send the request only to a larder-volume. A WebDAV server would ignore the Larder-Tombstone
      * header, and delete the object's file. */
     if (!volumes_has_responded(volumes, location) ||
         volumes_kind(volumes, location) != VOLUME_LARDER ||
         !volume_erasable(volumes_state(volumes, location)))
         return ST_UNAVAILABLE;
+
     struct drop *drop = malloc(sizeof *drop);
     if (!drop)
         return ST_NO_MEMORY;
     *drop = (struct drop){{.worker = worker, .key = *key}, {.worker = worker}, done, arg};
+
     enum status st = lock_if_unneeded(&drop->own);
     if (!st && !key_is_internal(key->bytes, key->len) &&
         !(st = version_key(&drop->null.key, key, (struct version_id){VERSION_NULL, 0})))
         st = lock_if_unneeded(&drop->null);
+
     const struct fanout_item item = {location, 0, NAMING_LARDER, REPLICA_LABEL,
                                      HEADER_TOMBSTONE ": drop"};
     if (!st)
@@ -159,6 +163,7 @@ static void findings_remove(struct worker *worker, struct http_request *req, con
     uint64_t written_ms = 0;
     enum status st = input_text(req, "extra", &location);
     (void)snprintf(file.location, sizeof file.location, "%s", buf_text(&location));
+
     if (st ||
         (!volumes_find(volumes, file.location, name) && !disks_find(volumes, file.location, name)))
         http_reply_status(req, ST_BAD_REQUEST, "extra= must name a disk of the store");
@@ -178,6 +183,7 @@ bool findings_accept_key(struct worker *worker, struct http_request *req, struct
     if (!st)
         st = key_from_bytes(key, buf_text(&text), text.len);
     buf_free(&text);
+
     if (st)
         http_reply_status(req, st, st == ST_BAD_REQUEST ? "key= must name a key" : NULL);
     else if (!trust_may_maintain(worker->master))
@@ -193,6 +199,7 @@ void findings_start(struct worker *worker, struct http_request *req)
     struct key key;
     if (!findings_accept_key(worker, req, &key))
         return;
+
     if (http_request_has(req, "arrival"))
         route_by_key(worker, req, &key, arrivals_start);
     else if (http_request_has(req, "revival"))

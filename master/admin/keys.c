@@ -93,12 +93,14 @@ static void add_wanted(const struct master *master, struct buf *out, const struc
         add_strings(out, "wanted", rec->locations, rec->location_count);
         return;
     }
+
     struct ranked *ranked;
     size_t count = code.data ? code_fragments(code) : master->config->replicas;
     if (volumes_wanted(master->volumes, key, count, &ranked, &count)) {
         out->failed = true; /* Fail the request rather than omit this field. */
         return;
     }
+
     json_open_array(out, "wanted");
     for (size_t i = 0; i < count; i++)
         json_put_text(out, NULL, ranked[i].location);
@@ -130,10 +132,12 @@ static void add_bad_replicas(struct buf *out, const char *name, const struct rec
 {
     if (!bits)
         return;
+
     json_open_array(out, name);
     for (size_t i = 0; i < rec->location_count; i++) {
         if (!(bits >> i & 1))
             continue;
+
         SCOPED_BUF text = BUF_INIT;
         char label[LABEL_TEXT];
         if (label_is_fragment(rec->labels[i]))
@@ -170,6 +174,7 @@ static void add_record(const struct master *master, struct buf *out, const struc
         add_labels(out, rec);
         add_manifests(out, rec);
     }
+
     const struct object_count count =
         count_object(master->volumes, FILES_OF(rec), rec, master->config->replicas);
     add_wanted(master, out, key, rec, count.code);
@@ -179,6 +184,7 @@ static void add_record(const struct master *master, struct buf *out, const struc
         json_put_bool(out, "loss_acknowledged", true);
     if (rec->location_count && !count.available)
         json_put_bool(out, "unreadable", true);
+
     if (conversion_wants(master, key, rec))
         json_put_bool(out, "awaits_conversion", true);
     if (rec->under_replicated)
@@ -189,6 +195,7 @@ static void add_record(const struct master *master, struct buf *out, const struc
         json_put_bool(out, "lost_label", true);
     if (rec->suspect)
         json_put_bool(out, "suspect", true);
+
     add_bad_replicas(out, "missing", rec, rec->bad.missing);
     add_bad_replicas(out, "corrupt", rec, rec->bad.corrupt);
     if (rec->has_tombstone)
@@ -216,6 +223,7 @@ static bool collect_key(void *arg, const char *bytes, size_t len, const struct r
     }
     if (key_from_bytes(&key, bytes, len))
         return true; /* Skip an invalid key. */
+
     buf_add(&keys->names, key.bytes, len + 1);
     keys->count++;
     return true;
@@ -277,6 +285,7 @@ static enum status add_records(struct keys *keys, const struct master *master)
         st = key_from_bytes(&key, name, strlen(name));
         if (st || (st = read_record(master, &key, &rec)))
             continue;
+
         if (rec.state != KEY_ABSENT) { /* The key may have been deleted since the scan. */
             buf_clear(&json);
             add_record(master, &json, &key, &rec);
@@ -336,6 +345,7 @@ void keys_start(struct worker *worker, struct http_request *req)
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
+
     keys->req = req;
     keys->pager = (struct pager){.merge = {.worker = worker,
                                            .start = &keys->start,
@@ -345,6 +355,7 @@ void keys_start(struct worker *worker, struct http_request *req)
                                  .incomplete_ok = true,
                                  .read = keys_read,
                                  .prepare_merge = prepare_merge};
+
     enum status st = parse(keys);
     if (st)
         keys_send(keys, st, NULL);
@@ -376,6 +387,7 @@ static void keys_send(void *arg, enum status st, const char *why)
         json_break(&page);
         http_text_reply(keys->req, 200, HTTP_TEXT_JSON, &page);
     }
+
     buf_free(&keys->names);
     buf_free(&keys->start);
     buf_free(&keys->next);
@@ -394,6 +406,7 @@ static void send_record(struct worker *worker, struct http_request *req, const s
         record_free(&rec);
         return;
     }
+
     if (!st && rec.state == KEY_ABSENT)
         st = ST_NOT_FOUND;
     if (st) {

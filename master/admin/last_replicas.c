@@ -78,6 +78,7 @@ static uint64_t needed_bad_files(const struct master *master, const struct key *
     uint64_t good = ~record_bad_bits(rec);
     if (form_is_readable(rec->labels, rec->location_count, good))
         return 0;
+
     uint64_t bad = last_replicas_existing(master->volumes, rec) & ~good;
     unsigned strength = form_strength(rec->labels, rec->location_count, good | bad);
     return strength > 1 || (strength && may_have_block_checksums(master, key, rec)) ? bad : 0;
@@ -93,6 +94,7 @@ static enum holding leaving_holding(const struct last_replicas *last, struct vol
     for (size_t i = 0; i < rec->location_count; i++)
         if (is_leaving(last, rec->locations[i]) && useful >> i & 1)
             holding = with_file(holding, volumes, rec->locations[i]);
+
     for (size_t i = 0; rec->location_count && i < rec->garbage.count; i++) {
         const struct garbage_entry *file = &rec->garbage.list[i];
         if (file->generation == rec->generation && is_leaving(last, file->location))
@@ -110,6 +112,7 @@ static void count_record(struct last_replicas *last, struct volumes *volumes,
     enum holding holding = leaving_holding(last, volumes, rec, needed_bad);
     if (holding == HOLDS_NONE || record_is_acknowledged_loss(rec))
         return;
+
     struct replica_counts counts =
         count_replicas(volumes, (const char *const *)rec->locations, rec->location_count, rec);
     uint64_t staying = 0;
@@ -119,10 +122,12 @@ static void count_record(struct last_replicas *last, struct volumes *volumes,
                      (holding == HOLDS_UNREADABLE || volumes_keeps(volumes, location));
         staying |= (uint64_t)stays << i;
     }
+
     unsigned strength =
         form_strength(rec->labels, rec->location_count, counts.candidates & staying);
     if (strength > (replica_counts_hide_loss(&counts) ? 1U : 0))
         return;
+
     last->readable += holding == HOLDS_READABLE;
     last->unreadable += holding == HOLDS_UNREADABLE;
 }
@@ -149,16 +154,19 @@ enum status last_replicas_add(struct last_replicas *last, const struct master *m
     bool is_work = len > prefix && memcmp(name, INDEX_WORK, prefix) == 0;
     if (!is_work && name[0] != '/')
         return ST_OK;
+
     struct key key;
     struct record rec;
     size_t skip = is_work ? prefix : 0;
     bool has_key = !key_from_bytes(&key, name + skip, len - skip);
+
     enum status st = ST_OK;
     record_init(&rec);
     if (!is_work)
         st = record_decode(&rec, value, value_len, NULL, 0);
     else if (has_key)
         st = index_get_all(master->index, &key, &rec);
+
     bool counts = !st && has_leaving_replica(last, &rec) != is_work;
     if (counts && !is_work && has_key && index_may_be_suspect(master->index, &key))
         st = add_work(master, &key, &rec);

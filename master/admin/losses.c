@@ -58,10 +58,12 @@ static void finish(void *arg, enum status st)
     }
     if (!st && !*loss->refusal)
         log_loss(loss);
+
     if (!st && *loss->refusal)
         http_reply_status(loss->req, ST_CONFLICT, loss->refusal);
     else
         http_reply_outcome(loss->req, st);
+
     locked_record_close(&loss->entry);
     free(loss);
 }
@@ -118,6 +120,7 @@ static void repair_ended(void *arg, enum status st, size_t copied UNUSED, uint64
     bool has_no_source = st == ST_NOT_FOUND || st == ST_CORRUPT;
     bool is_lost =
         !form_is_readable(rec->labels, rec->location_count, ~(record_bad_bits(rec) | removed));
+
     if (!st && !is_lost) {
         (void)snprintf(loss->refusal, sizeof loss->refusal, "the object can be read");
     } else if (offline) {
@@ -135,6 +138,7 @@ static void repair_ended(void *arg, enum status st, size_t copied UNUSED, uint64
         rec->bad.missing |= removed & ~rec->bad.corrupt;
         rec->loss_acknowledged = rec->suspect = true;
     }
+
     rec->suspect |= record_bad_bits(rec) != 0;
     if (rec->suspect && !rec->since)
         rec->since = loop_wall_ms();
@@ -158,11 +162,13 @@ static void try_lock(void *arg)
     enum status st = locked_record_open(entry);
     if (!entry->locked && locked_record_retry(entry, &loss->retry, TRIES, PAUSE_MS))
         return;
+
     /* Refuse a record that may be outdated, because the purge deletes files based on it. */
     if (!st && entry->rec.term == INDEX_NO_TERM)
         st = ST_NOT_LEADER;
     if (!st && !entry->rec.location_count)
         st = ST_NOT_FOUND;
+
     if (!st)
         st = purge_start(entry->worker, http_request_id(loss->req), &entry->key, &entry->rec, true,
                          purged, loss);
