@@ -107,8 +107,8 @@ static enum status parse(struct checkpoint *checkpoint)
 
 void checkpoint_start(struct worker *worker, struct http_request *req)
 {
-    if (shards_active(worker->master->shards) && !http_request_has(req, "own") &&
-        !http_request_has(req, "id")) {
+    bool is_for_one_shard = http_request_has(req, "own") || http_request_has(req, "id");
+    if (shards_active(worker->master->shards) && !is_for_one_shard) {
         http_reply_status(req, ST_CONFLICT,
                           "the store has shards. Back them all up with a current 'larder backup', "
                           "or add ?own for this shard only");
@@ -131,9 +131,12 @@ void checkpoint_start(struct worker *worker, struct http_request *req)
     checkpoint->block_start_ms = loop_now_ms();
 
     enum status st = checkpoint->timer ? parse(checkpoint) : ST_NO_MEMORY;
-    if (!st && pool_submit(worker->master->pool, &checkpoint->job))
-        return; /* The thread pool now owns `checkpoint`. */
-    checkpoint->st = st ? st : ST_BUSY;
+    if (!st) {
+        if (pool_submit(worker->master->pool, &checkpoint->job))
+            return; /* The thread pool now owns `checkpoint`. */
+        st = ST_BUSY;
+    }
+    checkpoint->st = st;
     checkpoint_finish(checkpoint, false);
 }
 
@@ -206,7 +209,9 @@ static void checkpoint_read(void *arg)
 {
     struct checkpoint *checkpoint = arg;
     buf_clear(&checkpoint->block);
-    checkpoint->st = checkpoint->snapshot ? ST_OK : open_snapshot(checkpoint);
+    checkpoint->st = ST_OK;
+    if (!checkpoint->snapshot)
+        checkpoint->st = open_snapshot(checkpoint);
     if (!checkpoint->st)
         checkpoint->st = read_block(checkpoint);
 }
@@ -268,11 +273,12 @@ static void checkpoint_finish(struct checkpoint *checkpoint, bool complete)
     enum status st = checkpoint->st;
     if (checkpoint->started)
         http_reply_end(checkpoint->req, complete);
+    else if (st == ST_GONE)
+        http_reply_status(checkpoint->req, st, "this checkpoint has expired; start over");
+    else if (st == ST_BUSY)
+        http_reply_status(checkpoint->req, st, "too many checkpoints or scans; try again later");
     else
-        http_reply_status(checkpoint->req, st,
-                          st == ST_GONE   ? "this checkpoint has expired; start over"
-                          : st == ST_BUSY ? "too many checkpoints or scans; try again later"
-                                          : NULL);
+        http_reply_status(checkpoint->req, st, NULL);
 
     if (checkpoint->snapshot)
         snapshots_release(checkpoint->worker->master->snapshots, checkpoint->snapshot,

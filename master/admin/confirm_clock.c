@@ -23,7 +23,10 @@ static void confirm(void *arg)
 {
     struct confirming *confirming = arg;
     struct master *master = confirming->master;
-    confirming->st = clock_confirm(master) ? clock_save(master, true) : ST_CONFLICT;
+    if (clock_confirm(master))
+        confirming->st = clock_save(master, true);
+    else
+        confirming->st = ST_CONFLICT;
 }
 
 static void respond(void *arg)
@@ -44,13 +47,17 @@ static void respond(void *arg)
 void admin_confirm_clock(struct worker *worker, struct http_request *req)
 {
     struct confirming *confirming = malloc(sizeof *confirming);
-    if (confirming)
-        *confirming = (struct confirming){
-            .master = worker->master,
-            .req = req,
-            .job = {.run = confirm, .done = respond, .arg = confirming, .loop = worker->loop}};
-    if (!confirming || !pool_submit(worker->master->pool, &confirming->job)) {
-        http_reply_status(req, confirming ? ST_BUSY : ST_NO_MEMORY, NULL);
+    if (!confirming) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+
+    *confirming = (struct confirming){
+        .master = worker->master,
+        .req = req,
+        .job = {.run = confirm, .done = respond, .arg = confirming, .loop = worker->loop}};
+    if (!pool_submit(worker->master->pool, &confirming->job)) {
+        http_reply_status(req, ST_BUSY, NULL);
         free(confirming);
     }
 }

@@ -18,18 +18,27 @@ void epoch_route_start(struct worker *worker, struct http_request *req)
     struct epoch asked, own;
     char number[24];
     size_t len;
-    enum status st;
     const char *query = http_request_query(req, &len);
     if (key_query(query, len, "id", asked.id, sizeof asked.id) != IDENTITY_SIZE ||
         key_query(query, len, "sequence", number, sizeof number) <= 0 ||
-        !decimal_parse(number, &asked.number))
+        !decimal_parse(number, &asked.number)) {
         http_reply_status(req, ST_BAD_REQUEST, "name an epoch: ?id=EPOCH&sequence=N");
-    else if (!worker->master->cluster || !master_may_write(worker->master) ||
-             !index_epoch(index, &own))
+        return;
+    }
+
+    if (!worker->master->cluster || !master_may_write(worker->master) ||
+        !index_epoch(index, &own)) {
         http_reply_status(req, ST_UNAVAILABLE, "only the leader knows the store's whole history");
-    else if (index_knows_epoch(index, &asked))
+        return;
+    }
+    if (index_knows_epoch(index, &asked)) {
         http_reply(req, 204, NULL, 0);
-    else if ((st = index_epoch_last(index, asked.id, &own.number)) && st != ST_NOT_FOUND)
+        return;
+    }
+
+    /* Read the epoch's entry, so that a failure to read it is not reported as a conflict. */
+    enum status st = index_epoch_last(index, asked.id, &own.number);
+    if (st && st != ST_NOT_FOUND)
         http_reply_status(req, st, NULL);
     else
         http_reply_status(req, ST_CONFLICT, "the store's history does not have these changes");

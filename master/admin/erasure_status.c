@@ -24,8 +24,11 @@ static void add_shard(struct status_erasure *sum, const struct status_erasure *s
     sum->converted += shard->converted;
     sum->failures += shard->failures;
     sum->failed_proofs += shard->failed_proofs;
-    sum->waiting = *sum->waiting ? sum->waiting : shard->waiting;
-    sum->failure = *sum->failure ? sum->failure : shard->failure;
+
+    if (!*sum->waiting)
+        sum->waiting = shard->waiting;
+    if (!*sum->failure)
+        sum->failure = shard->failure;
 }
 
 void erasure_status_fill(const struct master *master, const struct shard_statuses *shards,

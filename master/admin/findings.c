@@ -107,9 +107,11 @@ static enum status stray_tombstone_drop(struct worker *worker, const struct key 
     *drop = (struct drop){{.worker = worker, .key = *key}, {.worker = worker}, done, arg};
 
     enum status st = lock_if_unneeded(&drop->own);
-    if (!st && !key_is_internal(key->bytes, key->len) &&
-        !(st = version_key(&drop->null.key, key, (struct version_id){VERSION_NULL, 0})))
-        st = lock_if_unneeded(&drop->null);
+    if (!st && !key_is_internal(key->bytes, key->len)) {
+        st = version_key(&drop->null.key, key, (struct version_id){VERSION_NULL, 0});
+        if (!st)
+            st = lock_if_unneeded(&drop->null);
+    }
 
     const struct fanout_item item = {location, 0, NAMING_LARDER, REPLICA_LABEL,
                                      HEADER_TOMBSTONE ": drop"};
@@ -164,15 +166,23 @@ static void findings_remove(struct worker *worker, struct http_request *req, con
     enum status st = input_text(req, "extra", &location);
     (void)snprintf(file.location, sizeof file.location, "%s", buf_text(&location));
 
-    if (st ||
-        (!volumes_find(volumes, file.location, name) && !disks_find(volumes, file.location, name)))
+    if (st || (!volumes_find(volumes, file.location, name) &&
+               !disks_find(volumes, file.location, name))) {
         http_reply_status(req, ST_BAD_REQUEST, "extra= must name a disk of the store");
-    else if (!input_number(req, "generation", &file.generation) ||
-             !input_number(req, "written", &written_ms))
+        return;
+    }
+    if (!input_number(req, "generation", &file.generation) ||
+        !input_number(req, "written", &written_ms)) {
         http_reply_status(req, ST_BAD_REQUEST, "generation and written must be numbers");
-    else if (http_request_has(req, "label") && !read_label(req, &file.label))
+        return;
+    }
+    if (http_request_has(req, "label") && !read_label(req, &file.label)) {
         http_reply_status(req, ST_BAD_REQUEST, "label= must name a fragment, as in 2of4%2B2");
-    else if ((st = superseded_remove(worker, key, &file, written_ms, http_reply_outcome, req)))
+        return;
+    }
+
+    st = superseded_remove(worker, key, &file, written_ms, http_reply_outcome, req);
+    if (st)
         http_reply_status(req, st, NULL);
 }
 
@@ -184,14 +194,17 @@ bool findings_accept_key(struct worker *worker, struct http_request *req, struct
         st = key_from_bytes(key, buf_text(&text), text.len);
     buf_free(&text);
 
-    if (st)
+    if (st) {
         http_reply_status(req, st, st == ST_BAD_REQUEST ? "key= must name a key" : NULL);
-    else if (!trust_may_maintain(worker->master))
+        return false;
+    }
+
+    if (!trust_may_maintain(worker->master)) {
         http_reply_status(req, ST_READ_ONLY,
                           "the index accepts no changes until 'larder verify --repair' has run");
-    else
-        return true;
-    return false;
+        return false;
+    }
+    return true;
 }
 
 void findings_start(struct worker *worker, struct http_request *req)
@@ -206,7 +219,8 @@ void findings_start(struct worker *worker, struct http_request *req)
         route_by_key(worker, req, &key, revivals_start);
     else if (http_request_has(req, "extra"))
         route_by_key(worker, req, &key, findings_remove);
+    else if (http_request_has(req, "tombstone"))
+        route_by_key(worker, req, &key, findings_drop);
     else
-        route_by_key(worker, req, &key,
-                     http_request_has(req, "tombstone") ? findings_drop : findings_store);
+        route_by_key(worker, req, &key, findings_store);
 }

@@ -237,7 +237,9 @@ static bool collect_work(void *arg, const char *bytes, size_t len, const struct 
     bool only_report = (is_report || rec->loss_acknowledged) && !rec->has_tombstone &&
                        !rec->garbage.count && !rec->holder_count && !rec->maybe_count &&
                        !rec->md5_pending;
-    return only_report || collect_key(arg, bytes, len, rec);
+    if (only_report)
+        return true;
+    return collect_key(arg, bytes, len, rec);
 }
 
 static void add_row(struct keys *keys, const struct entry_op *row)
@@ -283,7 +285,9 @@ static enum status add_records(struct keys *keys, const struct master *master)
         struct key key;
         struct record rec;
         st = key_from_bytes(&key, name, strlen(name));
-        if (st || (st = read_record(master, &key, &rec)))
+        if (!st)
+            st = read_record(master, &key, &rec);
+        if (st)
             continue;
 
         if (rec.state != KEY_ABSENT) { /* The key may have been deleted since the scan. */
@@ -306,12 +310,17 @@ static enum status keys_read(void *arg)
     struct keys *keys = arg;
     const struct master *master = keys->pager.merge.worker->master;
     struct buf all = BUF_INIT;
-    enum status st = keys->only_work
-                         ? index_scan_work(master->index, &keys->start, collect_work, keys)
-                         : index_scan(master->index, &all, &keys->start, collect_key, keys);
-    if (!st)
-        st = buf_ok(&keys->names) ? add_records(keys, master) : ST_NO_MEMORY;
-    return st;
+    enum status st;
+    if (keys->only_work)
+        st = index_scan_work(master->index, &keys->start, collect_work, keys);
+    else
+        st = index_scan(master->index, &all, &keys->start, collect_key, keys);
+    if (st)
+        return st;
+    if (!buf_ok(&keys->names))
+        return ST_NO_MEMORY;
+
+    return add_records(keys, master);
 }
 
 static void prepare_merge(void *arg, struct buf *path)
@@ -357,14 +366,19 @@ void keys_start(struct worker *worker, struct http_request *req)
                                  .prepare_merge = prepare_merge};
 
     enum status st = parse(keys);
-    if (st)
+    if (st) {
         keys_send(keys, st, NULL);
-    else if (!keys->pager.local || !http_request_has(req, "restored"))
+        return;
+    }
+    if (!keys->pager.local || !http_request_has(req, "restored")) {
         pager_start(&keys->pager);
+        return;
+    }
+
     /* With ?own&restored, the caller reads a restored index in order to repair it. Submit the job
      * directly, because on a shard, pager_start() does not read an index that is marked as
      * restored. */
-    else if (!pool_submit(worker->master->pool, pager_job(&keys->pager)))
+    if (!pool_submit(worker->master->pool, pager_job(&keys->pager)))
         keys_send(keys, ST_BUSY, NULL);
 }
 

@@ -81,7 +81,8 @@ static uint64_t needed_bad_files(const struct master *master, const struct key *
 
     uint64_t bad = last_replicas_existing(master->volumes, rec) & ~good;
     unsigned strength = form_strength(rec->labels, rec->location_count, good | bad);
-    return strength > 1 || (strength && may_have_block_checksums(master, key, rec)) ? bad : 0;
+    bool is_useful = strength > 1 || (strength && may_have_block_checksums(master, key, rec));
+    return is_useful ? bad : 0;
 }
 
 /* Returns whether the leaving volumes hold a useful file of the object, and whether it is readable.
@@ -139,9 +140,12 @@ static enum status add_work(const struct master *master, const struct key *key, 
     struct record now;
     enum status st = index_get_all(master->index, key, &now);
     bool is_same = !st && now.location_count && now.generation == rec->generation;
-    record_free(is_same ? rec : &now);
-    if (is_same)
+    if (is_same) {
+        record_free(rec);
         *rec = now;
+    } else {
+        record_free(&now);
+    }
     return st;
 }
 

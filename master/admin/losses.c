@@ -93,9 +93,13 @@ static bool has_unchecked_surplus(struct volumes *volumes, const struct record *
 {
     for (size_t i = 0; i < rec->garbage.count; i++) {
         const struct garbage_entry *file = &rec->garbage.list[i];
-        if (file->generation == rec->generation &&
-            !(garbage_is_due(file, loop_wall_ms()) && volumes_settled(volumes, file->location) &&
-              volume_erasable(volumes_state(volumes, file->location))))
+        if (file->generation != rec->generation)
+            continue;
+
+        bool is_purgeable = garbage_is_due(file, loop_wall_ms()) &&
+                            volumes_settled(volumes, file->location) &&
+                            volume_erasable(volumes_state(volumes, file->location));
+        if (!is_purgeable)
             return true;
     }
     return false;
