@@ -88,7 +88,8 @@ static void show(void *arg)
     finish(exchange);
 }
 
-/* Only one name is resolved at a time, so that a dead name server cannot occupy the whole pool. */
+/* Looks up the given name. Only one name is resolved at a time, so that a dead name server cannot
+ * occupy the whole pool. */
 static void resolve(void *arg)
 {
     static atomic_flag is_resolving = ATOMIC_FLAG_INIT;
@@ -96,16 +97,19 @@ static void resolve(void *arg)
     struct exchange *exchange = arg;
     struct addrinfo *list;
     char address[NI_MAXHOST] = "";
+
     if (atomic_flag_test_and_set(&is_resolving)) {
         exchange->st = ST_BUSY;
         return;
     }
+
     if (getaddrinfo(buf_text(&exchange->given), NULL, &hints, &list) == 0) {
         (void)getnameinfo(list->ai_addr, list->ai_addrlen, address, sizeof address, NULL, 0,
                           NI_NUMERICHOST);
         freeaddrinfo(list);
     }
     atomic_flag_clear(&is_resolving);
+
     resolved_name_write(&exchange->stored, address);
 }
 
@@ -114,6 +118,7 @@ void machines_show(struct worker *worker, struct http_request *req)
     struct exchange *exchange = exchange_new(worker, req);
     if (!exchange)
         return;
+
     exchange->st = input_text(req, RESOLVE_PARAMETER, &exchange->given);
     if (exchange->st)
         show(exchange);
@@ -154,6 +159,7 @@ static void compare(void *arg)
         respond(exchange, st ? st : ST_CONFLICT);
         return;
     }
+
     index_change_begin(&exchange->change, exchange->worker->loop, respond, exchange);
     index_change_roster(&exchange->change, buf_text(&exchange->given));
     exchange->change.term = exchange->term;
@@ -171,12 +177,14 @@ static void body_read(struct worker *worker, struct http_request *req, enum stat
     roster_free(roster);
     if (!exchange)
         return;
+
     buf_add(&exchange->given, text->data, text->len);
     if (!buf_ok(&exchange->given) || atomic_flag_test_and_set(&is_changing)) {
         http_reply_status(req, buf_ok(&exchange->given) ? ST_BUSY : ST_NO_MEMORY, NULL);
         finish(exchange);
         return;
     }
+
     exchange->term = index_reading_term(worker->master->index);
     begin(exchange, read_stored, compare);
 }

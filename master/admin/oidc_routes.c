@@ -28,6 +28,7 @@ void oidc_show(struct worker *worker, struct http_request *req)
         http_reply_status(req, ST_NOT_FOUND, "this master has no --oidc-issuer");
         return;
     }
+
     if (!issuer_discovery(master->issuer, &discovery)) {
         if (!issuer_add_problem(master->issuer, &error))
             buf_adds(&error, "the issuer has not responded yet. Try again in a moment");
@@ -37,6 +38,7 @@ void oidc_show(struct worker *worker, struct http_request *req)
     } else {
         discovery_add_authorization_url(&url, &discovery, options);
     }
+
     struct wire wire = wire_writer(&out);
     wire_sign_on_issuer(
         &wire, &(struct sign_on_issuer){options->issuer, options->client_id != NULL, buf_text(&url),
@@ -70,10 +72,12 @@ static void send_key(struct http_request *req, const struct exchange *exchange)
                                      exchange->seconds,
                                      {tools->access_key, tools->secret, buf_text(&tools->token)}});
     wire_close(&wire);
+
     log_event(LOG_INFO, "oidc", "request=%s event=signed-in account=%s session=%s admin=%s",
               http_request_id(req), display_name, key->access_key,
               account_has_policies(exchange->identity) ? "no" : "yes");
     request_log_note_change(req, "signed-in", display_name);
+
     if (buf_ok(&text) && secret_encrypt(&encrypted, SIGN_ON_RESPONSE, &text))
         http_reply(req, 200, encrypted.data, encrypted.len);
     else
@@ -95,6 +99,7 @@ static void exchanged(void *arg, enum exchange_result result)
                                                                                        : ST_DENIED,
                           why);
     }
+
     exchange_clear(&signing_in->exchange);
     wire_memory_free(&signing_in->memory);
     free(signing_in);
@@ -110,15 +115,18 @@ static void code_read(struct worker *worker, struct http_request *req, enum stat
         http_reply_status(req, ST_DENIED, "the body is not encrypted with the cluster secret");
         return;
     }
+
     struct signing_in *signing_in = st ? NULL : calloc(1, sizeof *signing_in);
     if (!signing_in) {
         http_reply_status(req, st ? st : ST_NO_MEMORY, NULL);
         return;
     }
+
     signing_in->req = req;
     signing_in->memory.json = json_parse(buf_text(&text), text.len, NULL);
     struct wire wire = wire_reader(signing_in->memory.json, &signing_in->memory);
     wire_sign_on_code(&wire, &signing_in->code);
+
     signing_in->exchange = (struct exchange){.worker = worker,
                                              .code = &signing_in->code,
                                              .policy = "",
@@ -164,12 +172,14 @@ void oidc_end_sessions(struct worker *worker, struct http_request *req)
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
+
     *ending = (struct ending){{.worker = worker,
                                .request_id = http_request_id(req),
                                .edit = sign_in_secret_replace,
                                .done = ended,
                                .arg = ending},
                               req};
+
     enum status st = accounts_change(&ending->change);
     if (st)
         ended(ending, st, NULL, NULL);

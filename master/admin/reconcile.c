@@ -111,6 +111,7 @@ static bool acquire_lease(const struct http_request *req)
 {
     const char *name = repair_id(req);
     uint64_t now = loop_now_ms();
+
     (void)pthread_mutex_lock(&lease.lock);
     bool granted = strlen(name) <= NAME_MAX_LEN &&
                    (!lease.name[0] || strcmp(lease.name, name) == 0 || now >= lease.until_ms);
@@ -143,9 +144,11 @@ static struct reconcile *reconcile_new(struct worker *worker, struct http_reques
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return NULL;
     }
+
     reconcile->worker = worker;
     reconcile->req = req;
     reconcile->until_ms = loop_now_ms() + WAIT_MS;
+
     index_change_begin(&reconcile->change, worker->loop, reconcile_committed, reconcile);
     /* The individual changes since the backup are unknown, so watchers get a reset event. */
     index_change_event(&reconcile->change, CHANGES_RESET, NULL, 0, "");
@@ -163,6 +166,7 @@ static void change_state(struct reconcile *reconcile, bool restored)
      * or never had. The audit must not remove those as orphans. */
     if (!restored)
         index_change_owning(&reconcile->change);
+
     index_commit(reconcile->worker->master->index, &reconcile->change);
 }
 
@@ -184,6 +188,7 @@ static void note_owner(void *arg, const char *volume UNUSED, const struct epoch 
     size_t i = 0;
     while (i < reconcile->epoch_count && strcmp(reconcile->epochs[i].id, owner->id) != 0)
         i++;
+
     if (i == reconcile->epoch_count) {
         struct epoch *more = realloc(reconcile->epochs, (i + 1) * sizeof *more);
         if (!more)
@@ -209,8 +214,10 @@ static void reconcile_begin(void *arg)
     struct reconcile *reconcile = arg;
     struct master *master = reconcile->worker->master;
     char detail[sizeof reconcile->busy + 128];
+
     reconcile->busy[0] = '\0';
     volumes_each_owner(master->volumes, note_busy, reconcile);
+
     if ((reconcile->busy[0] || lacks_owners(master)) && loop_now_ms() < reconcile->until_ms) {
         loop_timer_set(reconcile->timer, POLL_MS);
     } else if (reconcile->busy[0]) {
@@ -252,7 +259,8 @@ static enum status decide_given_up(void *arg, bool known UNUSED, struct volume_f
     return ST_OK;
 }
 
-/* Only the first shard stores this, and the others copy its list of volumes. */
+/* Stores which disks of a volume are given up, if that has changed. Only the first shard stores
+ * this, and the others copy its list of volumes. */
 static void set_given_up(struct reconcile *reconcile, const char *volume, const struct json *json)
 {
     struct master *master = reconcile->worker->master;
@@ -260,10 +268,12 @@ static void set_given_up(struct reconcile *reconcile, const char *volume, const 
     struct volume_facts facts = {0};
     disks_read(&facts, json);
     memcpy(reconcile->given_up, facts.given_up, sizeof facts.given_up);
+
     *change = (struct registry_change){.decide = decide_given_up,
                                        .done = reconcile_committed,
                                        .arg = reconcile,
                                        .loop = reconcile->worker->loop};
+
     if ((!shards_active(master->shards) || shards_keep_volumes(master->shards)) &&
         volumes_find(master->volumes, volume, change->name) &&
         volumes_facts(master->volumes, change->name, &facts) &&
@@ -286,6 +296,7 @@ static enum status update_meta(struct reconcile *reconcile, const struct key *ke
     if (!reread &&
         (!encoded || !index_get_meta(reconcile->worker->master->index, key, rec, &old, &meta)))
         return ST_OK;
+
     char text[META_TEXT_MAX + 1];
     long len = encoded ? key_decode(text, META_TEXT_MAX, encoded, strlen(encoded)) : 0;
     if (len < 0)
@@ -293,6 +304,7 @@ static enum status update_meta(struct reconcile *reconcile, const struct key *ke
     text[len] = '\0';
     if (encoded && !meta_decode(&meta, text, rec->generation, rec->md5))
         return ST_BAD_REQUEST;
+
     index_change_meta(&reconcile->change, key, rec, encoded ? &meta : NULL);
     return ST_OK;
 }
@@ -307,6 +319,7 @@ static enum status keep_meta(struct reconcile *reconcile, const struct key *key,
     SCOPED_BUF text = BUF_INIT, headers = BUF_INIT;
     struct meta meta;
     struct key other;
+
     enum status st = index_get_meta(index, key, rec, &text, &meta);
     if (st == ST_NOT_FOUND) {
         bool has_other =
@@ -339,16 +352,19 @@ static enum status add_record(struct reconcile *reconcile, const struct json *js
         return ST_BAD_REQUEST;
     if (!shards_is_placed(reconcile->worker->master->shards, &key))
         return ST_CONFLICT;
+
     record_init(&rec);
     enum status st =
         record_decode(&rec, value, value ? strlen(value) : 0, work, work ? strlen(work) : 0);
     if (!st)
         index_change_record(&reconcile->change, &key, &rec);
+
     if (!st && value && json_bool(json_member(json, "known"), false))
         st = keep_meta(reconcile, &key, &rec);
     else if (!st)
         st = update_meta(reconcile, &key, &rec, value ? json_text(json_member(json, "meta")) : NULL,
                          !value || json_bool(json_member(json, "reread"), false));
+
     record_free(&rec);
     return st == ST_CORRUPT ? ST_BAD_REQUEST : st;
 }
@@ -359,17 +375,20 @@ static void reconcile_read(struct worker *worker, struct http_request *req, enum
     struct reconcile *reconcile = reconcile_new(worker, req);
     if (!reconcile)
         return;
+
     SCOPED_JSON *json = st ? NULL : json_parse(buf_text(text), text->len, NULL);
     const char *volume = json_text(json_member(json, "volume"));
     if (volume) {
         set_given_up(reconcile, volume, json);
         return;
     }
+
     const struct json *records = json_member(json, "records");
     if (!st && !records)
         st = ST_BAD_REQUEST;
     for (size_t i = 0; i < json_count(records) && !st; i++)
         st = add_record(reconcile, json_item(records, i));
+
     if (st)
         reconcile_finish(reconcile, st,
                          st == ST_CONFLICT
@@ -385,6 +404,7 @@ void reconcile_start(struct worker *worker, struct http_request *req)
 {
     bool begins = http_request_has(req, "begin");
     bool ends = http_request_has(req, "end");
+
     if (http_request_has(req, "leave")) {
         release_lease(req);
         http_reply(req, 204, NULL, 0);
@@ -429,6 +449,7 @@ static void reconcile_committed(void *arg, enum status st)
         janitor_request_sweep(master->janitor);
         release_lease(reconcile->req);
     }
+
     if (!st && shards_active(master->shards) && http_request_has(reconcile->req, "begin"))
         shards_seek(reconcile->worker, reconcile_sought, reconcile);
     else
@@ -441,6 +462,7 @@ static void reconcile_finish(struct reconcile *reconcile, enum status st, const 
         http_reply_status(reconcile->req, st, detail);
     else
         http_reply(reconcile->req, reconcile->again ? 202 : 204, NULL, 0);
+
     loop_timer_free(reconcile->timer);
     free(reconcile->epochs);
     registry_change_free(&reconcile->volume_change);

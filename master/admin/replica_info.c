@@ -61,6 +61,7 @@ static enum status add_description(struct buf *out, struct index *index, const s
     SCOPED_BUF text = BUF_INIT;
     struct meta meta;
     enum status st = index_get_meta(index, key, rec, &text, &meta);
+
     buf_addf(out, "%s\n", md5);
     if (!st) {
         meta.stored_size = label_file_size(label, meta.stored_size);
@@ -80,7 +81,8 @@ static void describe(const struct replica *replica)
         http_reply_status(req, ST_UNAVAILABLE, "the index may be outdated. Try again later");
         return;
     }
-    struct key holder = *key; /* the key of the record that has the file */
+
+    struct key holder = *key; /* The key of the record that has the file. */
     record_init(&rec);
     enum status st =
         locked_record_locate(master->index, &holder, replica->generation, replica->naming);
@@ -90,12 +92,14 @@ static void describe(const struct replica *replica)
         st = add_description(&text, master->index, &holder, &rec, replica->label);
     else if (!st)
         st = ST_NOT_FOUND;
+
     if (!st && label_is_fragment(replica->label))
         manifest_encode(&manifest, record_manifest(&rec, replica->label.code));
     if (!buf_ok(&manifest))
         st = ST_NO_MEMORY;
     bool is_unlinked = !st && rec.state == KEY_UNLINKED;
     record_free(&rec);
+
     if (!route_if_gone(replica->worker, req, key)) {
         if (!st && manifest.len)
             http_reply_header(req, HEADER_MANIFEST, buf_text(&manifest));
@@ -132,6 +136,7 @@ static enum status parse(struct replica *replica, struct volumes *volumes, const
         name_parse(path, strlen(path), &replica->key, &replica->generation, &replica->naming,
                    &replica->label))
         return ST_BAD_REQUEST;
+
     if (!volumes_with_id(volumes, id, name))
         return ST_UNAVAILABLE;
     (void)snprintf(replica->location, sizeof replica->location, "%s%s", name, disk);
@@ -145,6 +150,7 @@ static void body_read(struct worker *worker, struct http_request *req, enum stat
     SCOPED_JSON *json = st ? NULL : json_parse(buf_text(text), text->len, NULL);
     if (!st)
         st = replica ? parse(replica, worker->master->volumes, json) : ST_NO_MEMORY;
+
     if (st) {
         http_reply_status(req, st,
                           st == ST_UNAVAILABLE   ? "no volume server has this identity"
@@ -153,6 +159,7 @@ static void body_read(struct worker *worker, struct http_request *req, enum stat
         free(replica);
         return;
     }
+
     replica->worker = worker;
     replica->req = req;
     shards_locate_eager(worker, &replica->key, located, replica);

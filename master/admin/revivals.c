@@ -56,9 +56,10 @@ static void fail(struct job *job, enum status st, const char *why)
     job_free(job);
 }
 
-/* --- Step 1 --- */
+/* --- Step 1: parsing the request --- */
 
-/* A record must have the volume's name, and not its address. */
+/* Returns true if all of the record's files are on volumes of the store. A record must have the
+ * volume's name, and not its address. */
 static bool is_on_members(struct volumes *volumes, const struct record *rec)
 {
     for (size_t i = 0; i < rec->location_count; i++) {
@@ -72,7 +73,7 @@ static bool is_on_members(struct volumes *volumes, const struct record *rec)
     return true;
 }
 
-/* Returns false if the revival does not suit the key. */
+/* Sets the keys of the job's slots. Returns false if the revival does not suit the key. */
 static bool name_slots(struct job *job, struct worker *worker, const struct key *key)
 {
     const struct revival *revival = &job->revival;
@@ -104,6 +105,7 @@ static void body_read(struct worker *worker, struct http_request *req, enum stat
     struct key key;
     if (!findings_accept_key(worker, req, &key))
         return;
+
     struct job *job = st ? NULL : calloc(1, sizeof *job);
     if (!job) {
         http_reply_status(req, st ? st : ST_NO_MEMORY, NULL);
@@ -129,7 +131,7 @@ void revivals_start(struct worker *worker, struct http_request *req, const struc
     input_body(worker, req, REVIVAL_BODY_MAX, body_read, 0, "send a revival as the body");
 }
 
-/* --- Step 2 --- */
+/* --- Step 2: locking the keys --- */
 
 /* No numbered version has generation 0, and no shard would own the key of such a version. */
 static bool needs_lock(const struct job *job, size_t slot)
@@ -153,7 +155,7 @@ static void try_locks(void *arg)
         decide(job);
 }
 
-/* --- Step 3 --- */
+/* --- Step 3: applying the rule --- */
 
 /* Returns true if a tombstone or the janitor could take a revived file for an obsolete one. */
 static bool is_removing(const struct record *rec)
@@ -179,6 +181,7 @@ static void note_version(const struct job *job, const struct locked_record *slot
     if (offered->location_count)
         matches = version_id_equal(version_id_of(rec->generation, rec->naming),
                                    version_id_of(offered->generation, offered->naming));
+
     note_generation(facts, rec->generation);
     facts->has_generation |= rec->generation == job->revival.generation;
     if (!matches)
@@ -234,7 +237,8 @@ static enum status gather_facts(const struct job *job, struct revival_facts *fac
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
 
-/* A sidecar overrides the version's ACL, also if that sidecar has never left the store. */
+/* Sets a response header if the version is or may be public. A sidecar overrides the version's ACL,
+ * even if that sidecar has never left the store. */
 static void report_public_acl(const struct job *job, const struct revival_facts *facts)
 {
     SCOPED_BUF text = BUF_INIT;
@@ -278,7 +282,7 @@ static void decide(struct job *job)
     job_free(job);
 }
 
-/* --- Step 4 --- */
+/* --- Step 4: storing the records --- */
 
 static void add_part(struct job *job, enum slot slot, struct revival_part *part)
 {

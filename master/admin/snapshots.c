@@ -37,6 +37,7 @@ static void snapshots_tick(void *arg)
 {
     struct snapshots *snapshots = arg;
     struct snapshot *expired[SNAPSHOTS_MAX] = {NULL};
+
     (void)pthread_mutex_lock(&snapshots->lock);
     for (size_t i = 0; i < SNAPSHOTS_MAX; i++) {
         struct snapshot *snapshot = snapshots->table[i];
@@ -48,6 +49,7 @@ static void snapshots_tick(void *arg)
         }
     }
     (void)pthread_mutex_unlock(&snapshots->lock);
+
     for (size_t i = 0; i < SNAPSHOTS_MAX; i++)
         snapshot_free(expired[i]);
     loop_timer_set(snapshots->timed.timer, TICK_MS);
@@ -126,6 +128,7 @@ enum status snapshots_take(struct snapshots *snapshots, struct snapshot **taken)
         free(snapshot);
         return st;
     }
+
     /* A backup must not show an acknowledged DELETE as unfinished. */
     index_await_later(snapshots->timed.worker->master->index);
     st = index_snapshot_take(snapshots->timed.worker->master->index, &snapshot->index,
@@ -133,6 +136,7 @@ enum status snapshots_take(struct snapshots *snapshots, struct snapshot **taken)
     index_id(snapshots->timed.worker->master->index, snapshot->header.store);
     snapshot->header.marks = index_format_marks(snapshots->timed.worker->master->index);
     snapshot->header.made_ms = loop_wall_ms();
+
     if (st)
         snapshots_release(snapshots, snapshot, false);
     else
@@ -149,6 +153,7 @@ enum status snapshots_resume(struct snapshots *snapshots, const char *id, struct
         if (!snapshot || snapshot->finished || strcmp(snapshot->header.id, id) != 0 ||
             snapshots_expired(snapshot))
             continue;
+
         st = can_add_reader(snapshots) ? ST_OK : ST_BUSY;
         if (!st) {
             snapshot->readers++;
@@ -169,6 +174,7 @@ void snapshots_release(struct snapshots *snapshots, struct snapshot *snapshot, b
         if (snapshots->table[i] == snapshot)
             snapshots->table[i] = NULL;
     (void)pthread_mutex_unlock(&snapshots->lock);
+
     if (unused)
         snapshot_free(snapshot);
 }

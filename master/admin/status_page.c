@@ -117,6 +117,7 @@ static void input_read(void *arg)
         release(request);
         return;
     }
+
     request->references--;
     request->input = request->read;
     request->is_read = true;
@@ -131,6 +132,7 @@ static void begin_page(struct worker *worker, struct http_request *req, bool wan
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
+
     *request = (struct page_request){
         .worker = worker,
         .req = req,
@@ -141,6 +143,7 @@ static void begin_page(struct worker *worker, struct http_request *req, bool wan
         .wants_forecast = wants_forecast,
         .timeout = loop_timer_new(worker->loop, stop_waiting, request),
         .job = {.run = read_input, .done = input_read, .arg = request, .loop = worker->loop}};
+
     if (request->timeout && pool_submit(worker->master->pool, &request->job)) {
         request->references++;
         loop_timer_set(request->timeout, ROSTER_MS);
@@ -200,6 +203,7 @@ static void add_capacity(struct capacity *capacity, const struct volume *volume,
         capacity->usable += volume->usable;
         return;
     }
+
     for (size_t i = 0; i < volume->subvolume_count; i++) {
         const struct subvolume_report *disk = &volume->subvolumes[i];
         if (!volume_readable(disk->state) ||
@@ -227,6 +231,7 @@ static void measure_capacity(struct master *master, const struct census_report *
     uint64_t copies = census->count.coded;
     *capacity = (struct capacity){.object_bytes = census->bytes};
     changes_sizes(master->changes, &objects, &bytes);
+
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
@@ -237,10 +242,12 @@ static void measure_capacity(struct master *master, const struct census_report *
         bytes += volume->scrub_bytes;
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
+
     for (unsigned i = 1; i <= CENSUS_REPLICAS; i++)
         copies += i * census->count.replicas[i];
     if (!copies || census->sized == census->keys)
         return;
+
     capacity->at_most = !objects || (objects < SAMPLE && objects < copies / SAMPLE_PART);
     if (capacity->at_most)
         capacity->object_bytes = (uint64_t)((double)(capacity->total - capacity->free) /
@@ -303,6 +310,7 @@ static void add_room(const struct page_request *request, const struct census_rep
                                  .used = capacity.used,
                                  .usable = capacity.usable,
                                  .has_usable = true};
+
     if (!get_forecast(request, &forecast))
         return;
     room->has_fits = true;
@@ -343,12 +351,14 @@ static void reply_status(const struct page_request *request, const struct shard_
     struct availability availability;
     struct health health;
     struct census_report census;
+
     if (!shards)
         janitor_counters(master->janitor, &status.work, &status.settled);
     (shards || part ? health_of_master : health_assess)(master, &health);
     census_get_report(master->census, &census);
     add_room(request, &census, &status.room);
     struct survival survival = survival_assess(master, &census);
+
     if (shards) {
         status_fill_shards(shards, &status);
         status_sum_census(shards, &census);
@@ -357,12 +367,15 @@ static void reply_status(const struct page_request *request, const struct shard_
         webhook_status_compare(shards, &health);
         health_of_replicas(master->volumes, &census, config->replicas, &health);
     }
+
     status.room.exact = census.exact;
     health_fill_status(&health, part && status.has_shard, &status);
     survival_fill_status(&survival, &census, config, &status);
+
     text.failed |= !availability_assess(&availability, master, &request->input, &census, &survival);
     availability_fill_status(&availability, &status);
     availability_free(&availability);
+
     add_store(master, &status);
     add_index(master, &status);
     census_fill_status(&census, config->replicas, &status);
@@ -370,6 +383,7 @@ static void reply_status(const struct page_request *request, const struct shard_
     totals_page_fill_status(master, shards, &status);
     webhook_status_fill(master, shards, &status);
     add_offsite(request, shards, &status.offsite);
+
     if (!shards)
         janitor_fill_status(master->janitor, &status);
     if (part)
@@ -378,6 +392,7 @@ static void reply_status(const struct page_request *request, const struct shard_
         status.shard = shards_self(master->shards);
     cluster_fill_status(master->cluster, &status);
     add_requests(master, &status.requests);
+
     store_status_write(&status, &text);
     http_text_reply(request->req, 200, HTTP_TEXT_JSON, &text);
 }
@@ -458,6 +473,7 @@ static void add_latency_metrics(const struct master *master, struct buf *out)
         http_latency_add(&native, master->workers[i].latency);
         http_latency_add(&s3, master->workers[i].s3_latency);
     }
+
     buf_addf(out, "# HELP %s " HTTP_LATENCY_HELP "\n# TYPE %s histogram\n", name, name);
     http_latency_metrics(&native, name, "api=\"plain\",", out);
     if (master->config->s3)
@@ -472,6 +488,7 @@ static void add_survival_metrics(struct master *master, const struct availabilit
     struct survival survival = survival_assess(master, census);
     struct availability availability;
     out->failed |= !availability_assess(&availability, master, input, census, &survival);
+
     const struct metric always[] = {
         {"larder_failover_wanted", "1 if the store is meant to outlast a machine's failure.",
          availability.wanted},
@@ -492,6 +509,7 @@ static void add_survival_metrics(struct master *master, const struct availabilit
          (uint64_t)survival.volumes},
     };
     availability_free(&availability);
+
     add_metrics(out, shard, always, sizeof always / sizeof *always);
     for (size_t i = 0; i < sizeof if_known / sizeof *if_known; i++)
         if (if_known[i].value != UINT64_MAX)
@@ -505,6 +523,7 @@ static void add_erasure_metrics(const struct master *master, const struct census
     struct code code = master->config->erasure;
     struct conversion_report report;
     conversion_report(master, &report);
+
     const struct metric metrics[] = {
         {"larder_erasure_data_fragments", "K of --erasure, or 0.", code.data},
         {"larder_erasure_parity_fragments", "M of --erasure, or 0.", code.parity},
@@ -523,6 +542,7 @@ static void add_erasure_metrics(const struct master *master, const struct census
         {"larder_conversion_failed_proofs_total", "Conversions whose fragments were wrong.",
          report.failed_proofs},
     };
+
     add_metrics(out, shard, metrics, sizeof metrics / sizeof *metrics);
 }
 
@@ -539,6 +559,7 @@ static void add_store_metrics(struct master *master, const struct availability_i
     measure_capacity(master, &census, &capacity);
     if (shards_view(master->shards, &view))
         add_shard_metrics(&view, out);
+
     const struct metric store[] = {
         {"larder_ready", "1 if this master accepts PUTs.", health_is_ready(&health)},
         {"larder_copies_wanted", "Number of replicas that each object should have.", wanted},
@@ -558,6 +579,7 @@ static void add_store_metrics(struct master *master, const struct availability_i
         {"larder_values_bytes", "Estimated size of one replica of every object.",
          capacity.object_bytes},
     };
+
     add_metrics(out, 0, store, sizeof store / sizeof *store);
     add_metrics(out, view.name, shard, sizeof shard / sizeof *shard);
     add_survival_metrics(master, input, &census, view.name, out);
@@ -572,6 +594,7 @@ static void add_master_metrics(struct master *master, struct buf *out)
     janitor_counters(master->janitor, &waiting, &settled);
     index_counters(index, &changes, &writes);
     index_cache_counters(index, &hits, &misses, &cached);
+
     const struct metric metrics[] = {
         {"larder_connections", "Open client connections.", sum.connections},
         {"larder_connections_refused_total", "Connections refused at the limit.", sum.refused},
@@ -600,6 +623,7 @@ static void add_master_metrics(struct master *master, struct buf *out)
          atomic_load(&master->credentials_reload_failed)},
     };
     add_metrics(out, 0, metrics, sizeof metrics / sizeof *metrics);
+
     buf_adds(out, "# HELP larder_requests_total Responses by status class.\n"
                   "# TYPE larder_requests_total counter\n");
     for (int i = 2; i < 6; i++)
@@ -610,6 +634,7 @@ static void reply_metrics(struct page_request *request)
 {
     struct master *master = request->worker->master;
     SCOPED_BUF text = BUF_INIT;
+
     buf_adds(&text, "# HELP larder_build_info Always 1, with the version as a label.\n"
                     "# TYPE larder_build_info gauge\n"
                     "larder_build_info{version=\"" LARDER_VERSION "\"} 1\n");
@@ -625,6 +650,7 @@ static void reply_metrics(struct page_request *request)
     webhook_status_metrics(master, &text);
     if (request->is_read)
         offsite_route_add_metrics(&request->offsite, &text);
+
     http_text_reply(request->req, 200, HTTP_TEXT_METRICS, &text);
     release(request);
 }

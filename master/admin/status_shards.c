@@ -1,5 +1,4 @@
-/* Combines the statuses of all shards into one, and reports what each shard adds for that purpose.
- */
+/* Combines the statuses of all shards, and reports what each shard contributes to that sum. */
 #include "master/admin/status_shards.h"
 
 #include <stdlib.h>
@@ -16,10 +15,12 @@ void status_fill_part(struct master *master, const struct census_report *census,
 {
     struct shard_view view;
     (void)shards_view(master->shards, &view);
+
     /* The number of keys that the current move must examine, according to the last count. */
     uint64_t total = census->keys + census->count.unlinked + census->internal.keys + census->moved;
     if (!view.sending || total < view.passed)
         total = view.passed;
+
     status->has_part = true;
     status->part = (struct status_part){.writes = master_may_write(master),
                                         .serves = view.serves,
@@ -91,6 +92,7 @@ static void add_census(struct census_report *sum, const struct store_status *sha
     sum->count.reported += census->reported;
     for (size_t n = 0; n <= CENSUS_REPLICAS; n++)
         sum->count.replicas[n] += status_copies(census, n);
+
     sum->internal.keys += census->own;
     sum->internal.doubtful += census->own_doubtful;
     sum->internal.reported += census->own_reported;
@@ -99,6 +101,7 @@ static void add_census(struct census_report *sum, const struct store_status *sha
     sum->internal.replicas[0] += shard->part.own_unreadable;
     sum->internal.replicas[1] +=
         census->own_below - shard->part.own_unreadable - census->own_coded_below;
+
     sum->keys += census->keys;
     sum->complete &= census->whole;
     sum->exact &= census->whole && shard->room.exact;
@@ -226,6 +229,7 @@ static struct status_shard describe_shard(const struct shard_statuses *shards, s
                                  .keys = status->census.keys,
                                  .list = response->number,
                                  .rounds = status->repair.rounds};
+
     char address[SHARD_ADDRESS];
     status_texts_add(&entry.masters, memory, response->address);
     for (size_t n = 0; shard_master(shard, n, address); n++)
@@ -241,11 +245,13 @@ void status_fill_shards(const struct shard_statuses *shards, struct store_status
     status->partial = is_partial(shards);
     status->has_move = shard_map_is_moving(map);
     status->move = (struct status_move){.joins = map->joins, .leaves = map->leaves};
+
     status->shards = wire_allocate(&status->memory, shards->count, sizeof *status->shards);
     for (size_t i = 0, added = 0; status->shards && i < shards->count; i++) {
         status->shards[status->shard_count++] = describe_shard(shards, i, &status->memory);
         if (status_of(shards, i))
             add_work(status, &shards->list[i], added++ == 0);
     }
+
     merge_object_size(shards, &status->room);
 }

@@ -34,6 +34,7 @@ struct survival survival_assess(struct master *master, const struct census_repor
     const struct config *config = master->config;
     struct redundancy_outlook outlook =
         redundancy_get_outlook(master->volumes, config->replicas, config->min_replicas);
+
     const struct census_count *counts[] = {&census->count, &census->internal};
     struct redundancy weakest = outlook.new_objects;
     bool any = weakest.volumes > 0;
@@ -44,6 +45,7 @@ struct survival survival_assess(struct master *master, const struct census_repor
         }
     if (config->erasure.data)
         weakest = redundancy_min(weakest, redundancy_of_code(master->volumes, &config->erasure));
+
     struct survival survival = {.zones = outlook.zoned ? spare(weakest.zones) : -1,
                                 .disks = outlook.disks_known ? spare(weakest.disks) : -1,
                                 .volumes = spare(weakest.volumes),
@@ -55,6 +57,7 @@ struct survival survival_assess(struct master *master, const struct census_repor
                                 .single_master = !cluster_has_other_masters(master->cluster)};
     survival.confined =
         machine_layout_get(master->volumes, config->replicas).spreads ? census_confined(census) : 0;
+
     if (trust_must_confirm(master))
         survival_set_unknown(&survival, "not known yet: the index may not match the volumes");
     else if (!outlook.checked)
@@ -79,6 +82,7 @@ void survival_merge_shard(struct survival *survival, const struct store_status *
         survival_set_unknown(survival, "not known: a shard does not respond");
         return;
     }
+
     const struct status_survives *other = &shard->survives;
     survival->crowded += other->crowded;
     survival->confined += other->confined;
@@ -86,6 +90,7 @@ void survival_merge_shard(struct survival *survival, const struct store_status *
     lower_to(&survival->zones, other->zones);
     lower_to(&survival->disks, other->disks);
     lower_to(&survival->volumes, other->volumes);
+
     if (!shard->has_survives)
         survival_set_unknown(survival, "not known: a shard's master is too old to report it");
     else if (survival->volumes < 0 && !survival->unknown)
@@ -131,6 +136,7 @@ static void add_statement(struct buf *out, const struct survival *survival)
     const char *zone = zone_word(survival);
     int64_t parts = survival->disks < 0 ? survival->volumes : survival->disks;
     const char *part = survival->disks < 0 ? "volume" : "disk";
+
     if (survival->disks == 0 && survival->zones <= 0) {
         add_any(out, survival->volumes, "volume");
         buf_adds(out, ", but not the loss of a drive: several volumes are on one file system");
@@ -191,6 +197,7 @@ static void add_notes(struct store_status *status, const struct survival *surviv
     } else if (survival->disks > 0 && survival->disks < survival->volumes) {
         add_note(status, "Volumes that share a file system count as one disk.");
     }
+
     if (survival->crowded && !survival->unknown) {
         buf_addf(&note, "%" PRIu64 " %s replicas %s too few %ss; repair %s.", survival->crowded,
                  survival->crowded == 1 ? "object has its" : "objects have their",
@@ -199,9 +206,11 @@ static void add_notes(struct store_status *status, const struct survival *surviv
                                        : "is moving them");
         add_composed(status, &note);
     }
+
     if (survival->volumes > 0 && survival->sleeps)
         add_note(status, "That assumes that the sleeping disks still work. 'larder ok-to-stop "
                          "MACHINE' tests them.");
+
     if (survival->volumes > 0 && config->min_replicas > 1) {
         buf_addf(&note, "Surviving means losing no data; writes need %u available volumes.",
                  config->min_replicas);
@@ -236,5 +245,6 @@ void survival_fill_status(const struct survival *survival, const struct census_r
                                  .single_master = survival->single_master,
                                  .supervised = health_has_roster(),
                                  .statement.text = wire_copy(&status->memory, buf_text(&text))};
+
     add_notes(status, survival, config);
 }

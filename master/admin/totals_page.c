@@ -48,6 +48,7 @@ static struct totals_report make_report(const struct totals_page *page, struct w
                                    .folders =
                                        wire_allocate(memory, page->count, sizeof *report.folders),
                                    .hidden = TOTAL_FIGURES - page->shown};
+
     memcpy(report.total, page->total, sizeof report.total);
     for (size_t i = 0; report.folders && i < page->count; i++) {
         struct totals_folder *folder = &report.folders[report.folder_count++];
@@ -73,6 +74,7 @@ void totals_page_fill_status(struct master *master, const struct shard_statuses 
     struct totals_page page = {
         .prefix = "/", .start = "", .shown = TOTAL_FIGURES, .limit = STATUS_ROWS};
     page.rows = wire_allocate(memory, page.limit, sizeof *page.rows);
+
     if (page.rows &&
         (shards ? merge_buckets(shards, &page, memory) : totals_page_read(master, NULL, &page)))
         status->buckets = make_report(&page, memory);
@@ -115,6 +117,7 @@ static void reply(struct totals_request *request, const struct shard_responses *
     struct totals_page page = page_of(request);
     SCOPED_BUF text = BUF_INIT;
     struct wire_memory memory = {0};
+
     page.rows = wire_allocate(&memory, page.limit, sizeof *page.rows);
     bool ok = page.rows && totals_page_read(request->worker->master, all, &page);
     if (ok) {
@@ -125,6 +128,7 @@ static void reply(struct totals_request *request, const struct shard_responses *
     }
     text.failed |= !ok || memory.failed;
     wire_memory_free(&memory);
+
     http_text_reply(request->req, 200, HTTP_TEXT_JSON, &text);
     request_free(request);
 }
@@ -156,6 +160,7 @@ static void serve(struct totals_request *request, enum status st)
 {
     if (!st)
         st = input_text(request->req, "start", &request->start);
+
     if (st)
         refuse(request, st, NULL);
     else if (!is_store_or_bucket(&request->prefix))
@@ -190,9 +195,11 @@ void totals_page_admin(struct worker *worker, struct http_request *req)
         reply_usage(worker, req);
         return;
     }
+
     struct totals_request *request = request_new(worker, req, TOTAL_FIGURES);
     if (!request)
         return;
+
     enum status st = input_text(req, "prefix", &request->prefix);
     if (!request->prefix.len)
         buf_addc(&request->prefix, '/');
@@ -201,7 +208,8 @@ void totals_page_admin(struct worker *worker, struct http_request *req)
     serve(request, buf_ok(&request->prefix) ? st : ST_NO_MEMORY);
 }
 
-/* A policy may allow only listings with a delimiter, to hide what is in the folders. */
+/* Handles ?list&totals. A delimiter is refused, because a policy may allow only listings with a
+ * delimiter, to hide what is in the folders. */
 void totals_page_list(struct worker *worker, struct http_request *req)
 {
     struct totals_request *request =

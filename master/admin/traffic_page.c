@@ -1,5 +1,5 @@
-/* Asks all other masters for their parts at once. A master that sends none is named in the report.
- */
+/* Builds the traffic report of the whole store. This master asks all other masters for their parts
+ * at once, and the report names each master that sends none. */
 #include "master/admin/traffic_page.h"
 
 #include <stdlib.h>
@@ -54,15 +54,18 @@ static void respond_if_complete(struct page *page)
     SCOPED_BUF text = BUF_INIT;
     if (page->pending)
         return;
+
     sum->gaps = wire_allocate(&sum->memory, page->part_count + 1, sizeof *sum->gaps);
     for (const struct part *part = page->parts; part && sum->gaps; part = part->next)
         if (part->why_missing)
             sum->gaps[sum->gap_count++] = (struct traffic_gap){part->address, part->why_missing};
         else if (!is_duplicate(part))
             traffic_report_add(sum, &part->report);
+
     traffic_report_write(sum, &text);
     text.failed |= sum->memory.failed;
     http_text_reply(page->req, 200, HTTP_TEXT_JSON, &text);
+
     for (struct part *part = page->parts; part; part = part->next)
         wire_memory_free(&part->report.memory);
     wire_memory_free(&sum->memory);
@@ -89,6 +92,7 @@ static void received(void *arg, struct http_call *call, enum status st)
     else if (status != 200 || !traffic_report_take(&part->report, json_parse(buf_text(&part->body),
                                                                              part->body.len, NULL)))
         part->why_missing = "it has not sent its counts; see its log";
+
     buf_free(&part->body);
     part->page->pending--;
     respond_if_complete(part->page);
@@ -99,15 +103,18 @@ static void ask(struct page *page, const char *address)
     struct wire_memory *memory = &page->sum.memory;
     struct cluster *cluster = page->worker->master->cluster;
     SCOPED_BUF url = BUF_INIT;
+
     bool is_known = cluster && !strcmp(address, cluster_address(cluster));
     for (const struct part *other = page->parts; other; other = other->next)
         is_known |= !strcmp(address, other->address);
+
     struct part *part = is_known ? NULL : wire_allocate(memory, 1, sizeof *part);
     if (!part)
         return;
     *part = (struct part){.page = page, .address = wire_copy(memory, address), .next = page->parts};
     page->parts = part;
     page->part_count++;
+
     url_begin(&url, address, ROUTE_TRAFFIC "?part");
     url_put_uint(&url, "minutes", page->minutes);
     const struct http_call_spec spec = {.method = "GET",
@@ -143,6 +150,7 @@ static void ask_shards(struct page *page, struct shards *shards)
     struct shard_map *map = shard_map_copy(held, held->count);
     shards_release(shards);
     page->sum.memory.failed |= !map;
+
     for (size_t i = 0; map && i < map->count; i++)
         for (size_t n = 0;
              map->shards[i].name != map->self && shard_master(&map->shards[i], n, address); n++)
@@ -162,6 +170,7 @@ void traffic_page_start(struct worker *worker, struct http_request *req,
         http_reply_status(req, ST_BAD_REQUEST, "minutes must be a number from 0 to 60");
         return;
     }
+
     struct page *page = malloc(sizeof *page);
     if (!page) {
         http_reply_status(req, ST_NO_MEMORY, NULL);
@@ -169,6 +178,7 @@ void traffic_page_start(struct worker *worker, struct http_request *req,
     }
     *page = (struct page){.worker = worker, .req = req, .minutes = minutes};
     traffic_read(&page->sum, (unsigned)minutes, loop_wall_ms());
+
     bool asks_others = !http_request_has(req, "part");
     if (asks_others && master->cluster)
         ask_cluster(page, master->cluster, roster);

@@ -111,12 +111,14 @@ static enum status decide(void *arg, bool known, struct volume_facts *facts)
         facts->removed |= !known;
         return ST_OK;
     }
+
     if (!known || facts->removed)
         return ST_NOT_FOUND;
     if (change->action == ACTION_GIVE_UP_DISK) {
         facts->given_up[change->disk] = true;
         return ST_OK;
     }
+
     if (change->action == ACTION_REMOVE &&
         (!facts->draining || facts->drain_changes != change->drain_changes))
         return ST_CONFLICT;
@@ -173,11 +175,13 @@ static void count_listed(struct volume_change *change, const char *name, size_t 
     struct key key;
     bool is_acknowledged = !key_from_bytes(&key, name, len) && index_may_be_suspect(index, &key) &&
                            !index_get_all(index, &key, &rec) && record_is_acknowledged_loss(&rec);
+
     bool has_file = false;
     uint64_t files =
         is_acknowledged ? last_replicas_existing(change->worker->master->volumes, &rec) : 0;
     for (size_t i = 0; i < rec.location_count; i++)
         has_file |= files >> i & 1 && is_on(rec.locations[i], change->name);
+
     change->count.keys += !is_acknowledged;
     change->count.remnants += has_file;
 }
@@ -192,6 +196,7 @@ static bool count_entry(void *arg, const char *key, size_t len, const char *valu
             last_replicas_add(&change->last, change->worker->master, key, len, value, value_len);
     if (change->st || !memmem(value, value_len, change->name, strlen(change->name)))
         return !change->st;
+
     record_init(&rec);
     if (key[0] == '/') {
         change->st = record_decode(&rec, value, value_len, NULL, 0);
@@ -214,8 +219,10 @@ static void count_keys(void *arg)
     struct index_snapshot *snapshot = NULL;
     uint64_t sequence;
     SCOPED_BUF after = BUF_INIT; /* The work entries are the last ones before the records. */
+
     index_await_later(change->worker->master->index); /* An acknowledged DELETE is no work. */
     buf_adds(&after, change->count.has_work || *change->last.leaving ? INDEX_WORK : INDEX_LAST);
+
     enum status st = buf_ok(&after)
                          ? index_snapshot_take(change->worker->master->index, &snapshot, &sequence)
                          : ST_NO_MEMORY;
@@ -263,6 +270,7 @@ static void reply_count(struct volume_change *change)
     change->count.has_last = *change->last.leaving != 0;
     change->count.last_readable = change->last.readable;
     change->count.last_unreadable = change->last.unreadable;
+
     volume_keys_write(&text, change->count);
     http_text_reply(change->req, 200, HTTP_TEXT_JSON, &text);
     flush_loops_free(&change->flush);
@@ -320,6 +328,7 @@ static void change_summed(void *arg, const struct shard_responses *all)
                       all ? all->why : status_text(ST_NO_MEMORY));
         return;
     }
+
     for (size_t i = 0; i < all->map->count; i++) {
         struct volume_keys shard = volume_keys_read(all->list[i].json);
         if (!shard.is_known || (*change->last.leaving && !shard.has_last))
@@ -331,6 +340,7 @@ static void change_summed(void *arg, const struct shard_responses *all)
         change->last.unreadable += shard.last_unreadable;
         change->count.draining &= shard.draining;
     }
+
     if (!all->agree || (change->count.has_work && shard_map_is_moving(all->map)))
         change_finish(change, ST_SHARD_UNAVAILABLE,
                       "keys are moving between shards; try again when the move is done");
@@ -343,6 +353,7 @@ static void count_on_shards(struct volume_change *change)
     struct shards *shards = change->worker->master->shards;
     unsigned unaware = change->action == ACTION_REMOVE ? shards_with_old_volumes(shards, true) : 0;
     char why[SHARDS_WHY];
+
     SCOPED_BUF path = BUF_INIT;
     buf_adds(&path, ROUTE_VOLUME_KEYS "?own");
     if (change->count.has_work)
@@ -350,6 +361,7 @@ static void count_on_shards(struct volume_change *change)
     url_put_text(&path, "volume", change->name);
     if (*change->last.leaving)
         url_put_text(&path, "leaving", change->last.leaving);
+
     if (unaware)
         change_finish(change, ST_SHARD_UNAVAILABLE, "the drain has not reached all shards: %s",
                       shards_why(shards, unaware, why));
@@ -374,6 +386,7 @@ static void change_count(struct volume_change *change)
     bool sharded = shards_active(master->shards);
     change->count.has_work =
         change->action != ACTION_COUNT || http_request_has(change->req, "work");
+
     if (is_for_all_shards(change))
         count_on_shards(change);
     else if (sharded && trust_needs_reconciling(master))
@@ -397,6 +410,7 @@ static void give_up_disk(struct volume_change *change)
     struct volumes *volumes = change->worker->master->volumes;
     (void)snprintf(location, sizeof location, "%s/%s", change->name,
                    disks_name(change->disk, disk));
+
     if (change->action != ACTION_REMOVE_LOST) {
         change_finish(change, ST_BAD_REQUEST,
                       "%s is one disk of a volume, and cannot be drained or removed on its own. If "
@@ -413,8 +427,9 @@ static void give_up_disk(struct volume_change *change)
     }
 }
 
-/* A restored index is not asked, because `larder verify --repair` must be able to remove the
- * volumes that have left the store since. */
+/* Returns true if the request gives up a volume that can still be read. The result is false with a
+ * restored index, because `larder verify --repair` must be able to remove the volumes that have
+ * left the store since. */
 static bool gives_up_readable(const struct volume_change *change)
 {
     const struct master *master = change->worker->master;
@@ -447,6 +462,7 @@ static void change_start(struct worker *worker, struct http_request *req, enum a
         return;
     }
     *change = (struct volume_change){.worker = worker, .req = req, .action = action};
+
     bool known = volumes_find(volumes, name, change->name);
     if (!known && action != ACTION_COUNT && action != ACTION_REMEMBER_LOST) {
         if ((change->disk = disks_find(volumes, name, change->name)))
@@ -455,11 +471,13 @@ static void change_start(struct worker *worker, struct http_request *req, enum a
             change_finish(change, ST_NOT_FOUND, NO_SUCH_VOLUME);
         return;
     }
+
     if (!known)
         memcpy(change->name, name, strlen(name) + 1);
     (void)volumes_facts(volumes, change->name, &facts);
     change->count.draining = facts.draining;
     change->drain_changes = facts.drain_changes;
+
     if (!choose_leaving(change))
         change_finish(change, ST_BAD_REQUEST, "the list in ?leaving is empty, invalid or too long");
     else if (action == ACTION_REMOVE || action == ACTION_COUNT || *change->last.leaving)
@@ -479,8 +497,10 @@ static void change_named(struct worker *worker, struct http_request *req, enum s
         end--;
     while (text < end && strchr(" \t\r\n", *text))
         text++;
+
     if (!st)
         st = placement_volume_name(text, (size_t)(end - text), name);
+
     if (st == ST_BAD_REQUEST || st == ST_TOO_LARGE)
         http_reply_status(req, ST_BAD_REQUEST,
                           "invalid volume URL; expected http://host:port[/path]");
@@ -525,6 +545,7 @@ void volume_changes_count(struct worker *worker, struct http_request *req)
     size_t query_len;
     const char *query = http_request_query(req, &query_len);
     long len = key_query(query, query_len, "volume", text, sizeof text);
+
     if (len <= 0 || placement_volume_name(text, (size_t)len, name))
         http_reply_status(req, ST_BAD_REQUEST, "name a volume: ?volume=host:port");
     else
@@ -545,6 +566,7 @@ static const char *obstacle_to_repair(const struct volume_change *change)
         if (keeping == code_fragments(code))
             return "every other volume already has a fragment. Replace the disk, or add a volume; "
                    "see larder-disks(7), 'Replace a disk'";
+
     bool loses_nothing = *change->last.leaving && !change->last.unreadable;
     if (master->config->replicas == 1 && !loses_nothing)
         return "the store keeps only one replica, so any object that was still there is lost";
@@ -579,12 +601,14 @@ static void change_recorded(void *arg, enum status st)
                                            : NULL);
         return;
     }
+
     janitor_wake(master->janitor);
     char disk[DISK_NAME];
     log_event(LOG_INFO, "volumes", "volume=%s%s%s event=%s", change->name,
               change->disk ? " disk=" : "", disks_name(change->disk, disk),
               done[change->action].event);
     request_log_note_change(change->req, done[change->action].event, change->name);
+
     if (change->action == ACTION_DRAIN)
         health_of_draining(master, &health);
     bool gives_up = change->action == ACTION_REMOVE_LOST || change->action == ACTION_GIVE_UP_DISK;
@@ -593,10 +617,12 @@ static void change_recorded(void *arg, enum status st)
     SCOPED_BUF text = BUF_INIT;
     if (gives_up)
         health_of_lasting_codes(master, "its fragments cannot be restored", &health);
+
     if (obstacle)
         buf_addf(&text, "%s, but its objects cannot be re-replicated: %s", given_up, obstacle);
     else
         buf_adds(&text, gives_up && health.count ? given_up : done[change->action].text);
+
     for (size_t i = 0; i < health.count; i++)
         buf_addf(&text, "\n%s %s. %s", i || obstacle ? "Also," : "But", health.list[i].what,
                  health.list[i].advice);
@@ -605,6 +631,7 @@ static void change_recorded(void *arg, enum status st)
                  "\nKeep its disks: they may still have files of %" PRIu64
                  " lost object%s, which a recovery may need. 'larder lost' lists the losses",
                  change->count.remnants, change->count.remnants == 1 ? "" : "s");
+
     change_finish(change, ST_OK, "%s", buf_ok(&text) ? buf_text(&text) : "the change is recorded");
 }
 
@@ -617,10 +644,12 @@ static void change_finish(struct volume_change *change, enum status st, const ch
     if (format)
         (void)vsnprintf(text, sizeof text, format, args);
     va_end(args);
+
     if (st || !format)
         http_reply_status(change->req, st, format ? text : NULL);
     else
         shards_reply_when_known(change->worker, change->req, text);
+
     registry_change_free(&change->recorded);
     flush_loops_free(&change->flush);
     free(change);

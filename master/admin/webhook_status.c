@@ -1,4 +1,4 @@
-/* See webhook_status.h. */
+/* Reports on the webhook targets in the status and the metrics, and sums them over the shards. */
 #include "master/admin/webhook_status.h"
 
 #include <stdio.h>
@@ -25,6 +25,7 @@ static void add_to_sum(struct webhook_reports *sum, const struct status_webhook 
         (void)snprintf(report->name, sizeof report->name, "%s", name);
         sum->count++;
     }
+
     uint64_t oldest_ms = target->oldest_seconds * 1000;
     report->is_configured &= target->configured;
     report->backlog += target->backlog;
@@ -61,6 +62,7 @@ void webhook_status_compare(const struct shard_statuses *shards, struct health *
             if (shards->all->list[i].json)
                 *(has_target(&shards->list[i], report->name) ? &with : &without) =
                     shards->all->map->shards[i].name;
+
         if (with && without)
             health_add(health, HEALTH_WARNING, "Give all masters the same --webhooks file",
                        "shard %u has the webhook target '%s', but shard %u does not", with,
@@ -79,6 +81,7 @@ void webhook_status_fill(struct master *master, const struct shard_statuses *sha
         sum_shards(shards, &reports);
     else
         webhooks_get_reports(master->webhooks, &reports);
+
     status->webhooks = wire_allocate(memory, reports.count, sizeof *status->webhooks);
     for (size_t i = 0; status->webhooks && i < reports.count; i++) {
         const struct webhook_report *report = &reports.list[i];
@@ -111,10 +114,12 @@ void webhook_status_metrics(struct master *master, struct buf *out)
     struct webhook_reports reports;
     unsigned shard = shards_active(master->shards) ? shards_self(master->shards) : 0;
     webhooks_get_reports(master->webhooks, &reports);
+
     for (enum figure figure = 0; reports.count && figure < FIGURES; figure++) {
         const char *name = metrics[figure].name;
         buf_addf(out, "# HELP %s %s\n# TYPE %s %s\n", name, metrics[figure].help, name,
                  metrics[figure].type);
+
         for (size_t i = 0; i < reports.count; i++) {
             const struct webhook_report *report = &reports.list[i];
             const uint64_t values[FIGURES] = {report->backlog, report->oldest_age_ms / 1000,
