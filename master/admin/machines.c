@@ -170,17 +170,30 @@ static void compare(void *arg)
 static void body_read(struct worker *worker, struct http_request *req, enum status st,
                       const struct buf *text, int context UNUSED)
 {
-    struct roster *roster = st ? NULL : roster_parse(buf_text(text), text->len);
-    struct exchange *exchange = roster ? exchange_new(worker, req) : NULL;
-    if (!roster)
-        http_reply_status(req, st ? st : ST_BAD_REQUEST, st ? NULL : "the body is not a roster");
+    if (st) {
+        http_reply_status(req, st, NULL);
+        return;
+    }
+
+    /* The body is parsed only to check it, and is stored as it is. */
+    struct roster *roster = roster_parse(buf_text(text), text->len);
+    if (!roster) {
+        http_reply_status(req, ST_BAD_REQUEST, "the body is not a roster");
+        return;
+    }
     roster_free(roster);
+
+    struct exchange *exchange = exchange_new(worker, req);
     if (!exchange)
         return;
 
     buf_add(&exchange->given, text->data, text->len);
-    if (!buf_ok(&exchange->given) || atomic_flag_test_and_set(&is_changing)) {
-        http_reply_status(req, buf_ok(&exchange->given) ? ST_BUSY : ST_NO_MEMORY, NULL);
+    if (!buf_ok(&exchange->given))
+        st = ST_NO_MEMORY;
+    else if (atomic_flag_test_and_set(&is_changing))
+        st = ST_BUSY;
+    if (st) {
+        http_reply_status(req, st, NULL);
         finish(exchange);
         return;
     }

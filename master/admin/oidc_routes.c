@@ -94,10 +94,8 @@ static void exchanged(void *arg, enum exchange_result result)
         log_event(signing_in->exchange.is_bad_code ? LOG_DEBUG : LOG_INFO, "oidc",
                   "request=%s event=sign-in-refused error=\"%s\"", http_request_id(signing_in->req),
                   why);
-        http_reply_status(signing_in->req,
-                          result == EXCHANGE_NO_ISSUER || result == EXCHANGE_NOT_READY ? ST_LAGGING
-                                                                                       : ST_DENIED,
-                          why);
+        bool is_temporary = result == EXCHANGE_NO_ISSUER || result == EXCHANGE_NOT_READY;
+        http_reply_status(signing_in->req, is_temporary ? ST_LAGGING : ST_DENIED, why);
     }
 
     exchange_clear(&signing_in->exchange);
@@ -110,15 +108,20 @@ static void exchanged(void *arg, enum exchange_result result)
 static void code_read(struct worker *worker, struct http_request *req, enum status st,
                       const struct buf *body, int context UNUSED)
 {
+    if (st) {
+        http_reply_status(req, st, NULL);
+        return;
+    }
+
     SCOPED_BUF text = BUF_INIT;
-    if (!st && secret_decrypt(&text, SIGN_ON_REQUEST, buf_text(body), body->len) != DECRYPTED) {
+    if (secret_decrypt(&text, SIGN_ON_REQUEST, buf_text(body), body->len) != DECRYPTED) {
         http_reply_status(req, ST_DENIED, "the body is not encrypted with the cluster secret");
         return;
     }
 
-    struct signing_in *signing_in = st ? NULL : calloc(1, sizeof *signing_in);
+    struct signing_in *signing_in = calloc(1, sizeof *signing_in);
     if (!signing_in) {
-        http_reply_status(req, st ? st : ST_NO_MEMORY, NULL);
+        http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
 

@@ -158,14 +158,14 @@ static struct reconcile *reconcile_new(struct worker *worker, struct http_reques
 static void change_state(struct reconcile *reconcile, bool restored)
 {
     log_event(LOG_WARN, "reconcile", "event=%s", restored ? "begun" : "ended");
-    if (restored)
+    if (restored) {
         index_change_reconciling(&reconcile->change);
-    else
+    } else {
         index_change_restored(&reconcile->change, false);
-    /* A disk that was not scanned may have the last replicas of keys that this index has dropped
-     * or never had. The audit must not remove those as orphans. */
-    if (!restored)
+        /* A disk that was not scanned may have the last replicas of keys that this index has
+         * dropped or never had. The audit must not remove those as orphans. */
         index_change_owning(&reconcile->change);
+    }
 
     index_commit(reconcile->worker->master->index, &reconcile->change);
 }
@@ -220,22 +220,26 @@ static void reconcile_begin(void *arg)
 
     if ((reconcile->busy[0] || lacks_owners(master)) && loop_now_ms() < reconcile->until_ms) {
         loop_timer_set(reconcile->timer, POLL_MS);
-    } else if (reconcile->busy[0]) {
+        return;
+    }
+
+    if (reconcile->busy[0]) {
         (void)snprintf(detail, sizeof detail,
                        "another master of this store is using %s: stop it first. GET " ROUTE_HEALTH
                        "?owners on that volume identifies it",
                        reconcile->busy);
         release_lease(reconcile->req);
-        reconcile_finish(reconcile, ST_CONFLICT,
-                         shards_are_unknown(master->shards) ? SHARDS_UNKNOWN
-                             ". " SHARDS_UNKNOWN_ADVICE
-                                                            : detail);
-    } else {
-        volumes_each_owner(master->volumes, note_owner, reconcile);
-        for (size_t i = 0; i < reconcile->epoch_count; i++)
-            index_change_known_epoch(master->index, &reconcile->change, &reconcile->epochs[i]);
-        change_state(reconcile, true);
+        if (shards_are_unknown(master->shards))
+            reconcile_finish(reconcile, ST_CONFLICT, SHARDS_UNKNOWN ". " SHARDS_UNKNOWN_ADVICE);
+        else
+            reconcile_finish(reconcile, ST_CONFLICT, detail);
+        return;
     }
+
+    volumes_each_owner(master->volumes, note_owner, reconcile);
+    for (size_t i = 0; i < reconcile->epoch_count; i++)
+        index_change_known_epoch(master->index, &reconcile->change, &reconcile->epochs[i]);
+    change_state(reconcile, true);
 }
 
 static void reconcile_end(void *arg, enum status st)
@@ -274,10 +278,10 @@ static void set_given_up(struct reconcile *reconcile, const char *volume, const 
                                        .arg = reconcile,
                                        .loop = reconcile->worker->loop};
 
-    if ((!shards_active(master->shards) || shards_keep_volumes(master->shards)) &&
-        volumes_find(master->volumes, volume, change->name) &&
-        volumes_facts(master->volumes, change->name, &facts) &&
-        memcmp(facts.given_up, reconcile->given_up, sizeof facts.given_up) != 0)
+    bool keeps_volumes = !shards_active(master->shards) || shards_keep_volumes(master->shards);
+    bool is_known = keeps_volumes && volumes_find(master->volumes, volume, change->name) &&
+                    volumes_facts(master->volumes, change->name, &facts);
+    if (is_known && memcmp(facts.given_up, reconcile->given_up, sizeof facts.given_up) != 0)
         registry_submit(master->registry, change);
     else
         reconcile_finish(reconcile, ST_OK, NULL);
@@ -321,21 +325,26 @@ static enum status keep_meta(struct reconcile *reconcile, const struct key *key,
     struct key other;
 
     enum status st = index_get_meta(index, key, rec, &text, &meta);
-    if (st == ST_NOT_FOUND) {
-        bool has_other =
-            key_is_internal(key->bytes, key->len)
-                ? version_key_object(&other, key).kind != VERSION_SIDECAR
-                : !version_key(&other, key, version_id_of(rec->generation, rec->naming));
-        if (has_other)
-            st = index_get_meta(index, &other, rec, &text, &meta);
-        if (!st && reconcile->change.ops.len > ENTRY_MAX / 4) {
-            stored_headers_omit_indexed(&headers, meta.headers);
-            if (!buf_ok(&headers))
-                return ST_NO_MEMORY;
-            meta.headers = buf_text(&headers);
-        }
-        index_change_meta(&reconcile->change, key, rec, st ? NULL : &meta);
+    if (st != ST_NOT_FOUND)
+        return st;
+
+    /* Try the other key under which the index may have this version. */
+    bool has_other;
+    if (key_is_internal(key->bytes, key->len))
+        has_other = version_key_object(&other, key).kind != VERSION_SIDECAR;
+    else
+        has_other = !version_key(&other, key, version_id_of(rec->generation, rec->naming));
+    if (has_other)
+        st = index_get_meta(index, &other, rec, &text, &meta);
+
+    if (!st && reconcile->change.ops.len > ENTRY_MAX / 4) {
+        stored_headers_omit_indexed(&headers, meta.headers);
+        if (!buf_ok(&headers))
+            return ST_NO_MEMORY;
+        meta.headers = buf_text(&headers);
     }
+
+    index_change_meta(&reconcile->change, key, rec, st ? NULL : &meta);
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
 
@@ -359,11 +368,12 @@ static enum status add_record(struct reconcile *reconcile, const struct json *js
     if (!st)
         index_change_record(&reconcile->change, &key, &rec);
 
+    const char *encoded = value ? json_text(json_member(json, "meta")) : NULL;
+    bool reread = !value || json_bool(json_member(json, "reread"), false);
     if (!st && value && json_bool(json_member(json, "known"), false))
         st = keep_meta(reconcile, &key, &rec);
     else if (!st)
-        st = update_meta(reconcile, &key, &rec, value ? json_text(json_member(json, "meta")) : NULL,
-                         !value || json_bool(json_member(json, "reread"), false));
+        st = update_meta(reconcile, &key, &rec, encoded, reread);
 
     record_free(&rec);
     return st == ST_CORRUPT ? ST_BAD_REQUEST : st;
@@ -389,16 +399,30 @@ static void reconcile_read(struct worker *worker, struct http_request *req, enum
     for (size_t i = 0; i < json_count(records) && !st; i++)
         st = add_record(reconcile, json_item(records, i));
 
-    if (st)
+    if (st == ST_CONFLICT)
         reconcile_finish(reconcile, st,
-                         st == ST_CONFLICT
-                             ? "a key belongs to another shard; upgrade the larder command"
-                             : NULL);
+                         "a key belongs to another shard; upgrade the larder command");
+    else if (st)
+        reconcile_finish(reconcile, st, NULL);
     else
         index_commit(worker->master->index, &reconcile->change);
 }
 
 /* --- Handling the request --- */
+
+static void begin_or_end(struct worker *worker, struct http_request *req, bool begins)
+{
+    struct reconcile *reconcile = reconcile_new(worker, req);
+    if (!reconcile)
+        return;
+
+    if (begins)
+        reconcile_begin(reconcile);
+    else if (shards_active(worker->master->shards))
+        shards_purge(worker, reconcile_end, reconcile);
+    else
+        change_state(reconcile, false);
+}
 
 void reconcile_start(struct worker *worker, struct http_request *req)
 {
@@ -420,13 +444,7 @@ void reconcile_start(struct worker *worker, struct http_request *req)
         http_reply_status(req, ST_CONFLICT,
                           "this shard must reach all other shards to find out which keys it has");
     } else if (begins || ends) {
-        struct reconcile *reconcile = reconcile_new(worker, req);
-        if (reconcile && begins)
-            reconcile_begin(reconcile);
-        else if (reconcile && shards_active(worker->master->shards))
-            shards_purge(worker, reconcile_end, reconcile);
-        else if (reconcile)
-            change_state(reconcile, false);
+        begin_or_end(worker, req, begins);
     } else {
         input_body(worker, req, BODY_MAX, reconcile_read, 0, "send {\"records\":[...]}");
     }

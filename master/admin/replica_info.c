@@ -100,18 +100,19 @@ static void describe(const struct replica *replica)
     bool is_unlinked = !st && rec.state == KEY_UNLINKED;
     record_free(&rec);
 
-    if (!route_if_gone(replica->worker, req, key)) {
-        if (!st && manifest.len)
-            http_reply_header(req, HEADER_MANIFEST, buf_text(&manifest));
-        if (is_unlinked)
-            http_reply_header(req, HEADER_UNLINKED, "1");
-        if (st == ST_NOT_FOUND)
-            http_reply(req, 204, NULL, 0);
-        else if (st)
-            http_reply_status(req, st, NULL);
-        else
-            http_text_reply(req, 200, "text/plain", &text);
-    }
+    if (route_if_gone(replica->worker, req, key))
+        return;
+
+    if (!st && manifest.len)
+        http_reply_header(req, HEADER_MANIFEST, buf_text(&manifest));
+    if (is_unlinked)
+        http_reply_header(req, HEADER_UNLINKED, "1");
+    if (st == ST_NOT_FOUND)
+        http_reply(req, 204, NULL, 0);
+    else if (st)
+        http_reply_status(req, st, NULL);
+    else
+        http_text_reply(req, 200, "text/plain", &text);
 }
 
 static void located(void *arg, enum status st, unsigned shard)
@@ -152,10 +153,12 @@ static void body_read(struct worker *worker, struct http_request *req, enum stat
         st = replica ? parse(replica, worker->master->volumes, json) : ST_NO_MEMORY;
 
     if (st) {
-        http_reply_status(req, st,
-                          st == ST_UNAVAILABLE   ? "no volume server has this identity"
-                          : st == ST_BAD_REQUEST ? EXPECTED
-                                                 : NULL);
+        const char *why = NULL;
+        if (st == ST_UNAVAILABLE)
+            why = "no volume server has this identity";
+        else if (st == ST_BAD_REQUEST)
+            why = EXPECTED;
+        http_reply_status(req, st, why);
         free(replica);
         return;
     }

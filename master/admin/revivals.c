@@ -106,9 +106,14 @@ static void body_read(struct worker *worker, struct http_request *req, enum stat
     if (!findings_accept_key(worker, req, &key))
         return;
 
-    struct job *job = st ? NULL : calloc(1, sizeof *job);
+    if (st) {
+        http_reply_status(req, st, NULL);
+        return;
+    }
+
+    struct job *job = calloc(1, sizeof *job);
     if (!job) {
-        http_reply_status(req, st ? st : ST_NO_MEMORY, NULL);
+        http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
     job->master = worker->master;

@@ -108,25 +108,30 @@ static struct snapshot **find_slot(struct snapshots *snapshots)
 /* Reserves the slot first, so that the lock is not held during the slow call to the index. */
 enum status snapshots_take(struct snapshots *snapshots, struct snapshot **taken)
 {
-    struct snapshot *evicted = NULL;
     struct snapshot *snapshot = calloc(1, sizeof *snapshot);
-    enum status st = snapshot ? durable_new_identity(snapshot->header.id) : ST_NO_MEMORY;
-    if (!st) {
-        snapshot->taken_ms = loop_now_ms();
-        snapshot->readers = 1;
-        (void)pthread_mutex_lock(&snapshots->lock);
-        struct snapshot **slot = can_add_reader(snapshots) ? find_slot(snapshots) : NULL;
-        if (slot) {
-            evicted = *slot;
-            *slot = snapshot;
-        }
-        (void)pthread_mutex_unlock(&snapshots->lock);
-        st = slot ? ST_OK : ST_BUSY;
-    }
-    snapshot_free(evicted);
+    if (!snapshot)
+        return ST_NO_MEMORY;
+    enum status st = durable_new_identity(snapshot->header.id);
     if (st) {
         free(snapshot);
         return st;
+    }
+    snapshot->taken_ms = loop_now_ms();
+    snapshot->readers = 1;
+
+    struct snapshot *evicted = NULL;
+    (void)pthread_mutex_lock(&snapshots->lock);
+    struct snapshot **slot = can_add_reader(snapshots) ? find_slot(snapshots) : NULL;
+    if (slot) {
+        evicted = *slot;
+        *slot = snapshot;
+    }
+    (void)pthread_mutex_unlock(&snapshots->lock);
+
+    snapshot_free(evicted);
+    if (!slot) {
+        free(snapshot);
+        return ST_BUSY;
     }
 
     /* A backup must not show an acknowledged DELETE as unfinished. */
@@ -169,7 +174,8 @@ void snapshots_release(struct snapshots *snapshots, struct snapshot *snapshot, b
     (void)pthread_mutex_lock(&snapshots->lock);
     snapshot->finished = snapshot->finished || !keep;
     snapshot->idle_ms = loop_now_ms();
-    bool unused = --snapshot->readers == 0 && snapshot->finished;
+    snapshot->readers--;
+    bool unused = snapshot->readers == 0 && snapshot->finished;
     for (size_t i = 0; i < SNAPSHOTS_MAX && unused; i++)
         if (snapshots->table[i] == snapshot)
             snapshots->table[i] = NULL;

@@ -107,7 +107,8 @@ static void read_input(void *arg)
     if (request->wants_roster)
         availability_read(master, &request->read);
     (void)offsite_route_read(master, &request->offsite);
-    request->has_forecast = request->wants_forecast && make_forecast(master, &request->forecast);
+    if (request->wants_forecast)
+        request->has_forecast = make_forecast(master, &request->forecast);
 }
 
 static void input_read(void *arg)
@@ -354,7 +355,10 @@ static void reply_status(const struct page_request *request, const struct shard_
 
     if (!shards)
         janitor_counters(master->janitor, &status.work, &status.settled);
-    (shards || part ? health_of_master : health_assess)(master, &health);
+    if (shards || part)
+        health_of_master(master, &health);
+    else
+        health_assess(master, &health);
     census_get_report(master->census, &census);
     add_room(request, &census, &status.room);
     struct survival survival = survival_assess(master, &census);

@@ -34,11 +34,16 @@ void status_fill_part(struct master *master, const struct census_report *census,
 bool shard_statuses_read(struct shard_statuses *shards, const struct shard_responses *all)
 {
     *shards = (struct shard_statuses){all, calloc(all->map->count, sizeof *shards->list), 0};
-    bool ok = shards->list != NULL;
-    for (size_t i = 0; ok && i < all->map->count; i++)
-        ok = store_status_read(&shards->list[shards->count++], all->list[i].json) ||
-             !all->list[i].json;
-    return ok;
+    if (!shards->list)
+        return false;
+
+    /* A shard that did not respond has no status, which is not an error. */
+    for (size_t i = 0; i < all->map->count; i++) {
+        bool is_read = store_status_read(&shards->list[shards->count++], all->list[i].json);
+        if (!is_read && all->list[i].json)
+            return false;
+    }
+    return true;
 }
 
 void shard_statuses_free(struct shard_statuses *shards)

@@ -62,9 +62,12 @@ static bool merge_buckets(const struct shard_statuses *shards, struct totals_pag
                           struct wire_memory *memory)
 {
     struct totals_report *parts = wire_allocate(memory, shards->count, sizeof *parts);
-    for (size_t i = 0; parts && i < shards->count; i++)
+    if (!parts)
+        return false;
+
+    for (size_t i = 0; i < shards->count; i++)
         parts[i] = shards->list[i].buckets;
-    return parts && totals_page_merge(shards->all, parts, page);
+    return totals_page_merge(shards->all, parts, page);
 }
 
 void totals_page_fill_status(struct master *master, const struct shard_statuses *shards,
@@ -75,8 +78,13 @@ void totals_page_fill_status(struct master *master, const struct shard_statuses 
         .prefix = "/", .start = "", .shown = TOTAL_FIGURES, .limit = STATUS_ROWS};
     page.rows = wire_allocate(memory, page.limit, sizeof *page.rows);
 
-    if (page.rows &&
-        (shards ? merge_buckets(shards, &page, memory) : totals_page_read(master, NULL, &page)))
+    bool ok = page.rows != NULL;
+    if (ok && shards)
+        ok = merge_buckets(shards, &page, memory);
+    else if (ok)
+        ok = totals_page_read(master, NULL, &page);
+
+    if (ok)
         status->buckets = make_report(&page, memory);
     else
         memory->failed = true;
@@ -214,8 +222,11 @@ void totals_page_list(struct worker *worker, struct http_request *req)
 {
     struct totals_request *request =
         request_new(worker, req, http_request_has(req, "versions") ? TOTAL_PARTS : TOTAL_VERSIONS);
-    if (request && http_request_has(req, "delimiter"))
+    if (!request)
+        return;
+
+    if (http_request_has(req, "delimiter"))
         refuse(request, ST_BAD_REQUEST, "totals cannot be combined with a delimiter; leave it out");
-    else if (request)
+    else
         serve(request, input_prefix(req, &request->prefix));
 }

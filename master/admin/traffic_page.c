@@ -79,6 +79,12 @@ static bool receive(void *arg, const char *data, size_t len)
     return buf_ok(&part->body) && part->body.len <= PART_BYTES_MAX;
 }
 
+static bool parse_report(struct part *part)
+{
+    struct json *json = json_parse(buf_text(&part->body), part->body.len, NULL);
+    return traffic_report_take(&part->report, json);
+}
+
 static void received(void *arg, struct http_call *call, enum status st)
 {
     struct part *part = arg;
@@ -89,8 +95,7 @@ static void received(void *arg, struct http_call *call, enum status st)
         part->why_missing = "its release does not count requests; upgrade it";
     else if (status == 401 || status == 403)
         part->why_missing = "it refuses other masters; give all masters the same --secret FILE";
-    else if (status != 200 || !traffic_report_take(&part->report, json_parse(buf_text(&part->body),
-                                                                             part->body.len, NULL)))
+    else if (status != 200 || !parse_report(part))
         part->why_missing = "it has not sent its counts; see its log";
 
     buf_free(&part->body);
@@ -108,7 +113,10 @@ static void ask(struct page *page, const char *address)
     for (const struct part *other = page->parts; other; other = other->next)
         is_known |= !strcmp(address, other->address);
 
-    struct part *part = is_known ? NULL : wire_allocate(memory, 1, sizeof *part);
+    if (is_known)
+        return;
+
+    struct part *part = wire_allocate(memory, 1, sizeof *part);
     if (!part)
         return;
     *part = (struct part){.page = page, .address = wire_copy(memory, address), .next = page->parts};
@@ -151,10 +159,12 @@ static void ask_shards(struct page *page, struct shards *shards)
     shards_release(shards);
     page->sum.memory.failed |= !map;
 
-    for (size_t i = 0; map && i < map->count; i++)
-        for (size_t n = 0;
-             map->shards[i].name != map->self && shard_master(&map->shards[i], n, address); n++)
+    for (size_t i = 0; map && i < map->count; i++) {
+        if (map->shards[i].name == map->self)
+            continue;
+        for (size_t n = 0; shard_master(&map->shards[i], n, address); n++)
             ask(page, address);
+    }
     free(map);
 }
 

@@ -177,8 +177,9 @@ static void count_listed(struct volume_change *change, const char *name, size_t 
                            !index_get_all(index, &key, &rec) && record_is_acknowledged_loss(&rec);
 
     bool has_file = false;
-    uint64_t files =
-        is_acknowledged ? last_replicas_existing(change->worker->master->volumes, &rec) : 0;
+    uint64_t files = 0;
+    if (is_acknowledged)
+        files = last_replicas_existing(change->worker->master->volumes, &rec);
     for (size_t i = 0; i < rec.location_count; i++)
         has_file |= files >> i & 1 && is_on(rec.locations[i], change->name);
 
@@ -223,9 +224,9 @@ static void count_keys(void *arg)
     index_await_later(change->worker->master->index); /* An acknowledged DELETE is no work. */
     buf_adds(&after, change->count.has_work || *change->last.leaving ? INDEX_WORK : INDEX_LAST);
 
-    enum status st = buf_ok(&after)
-                         ? index_snapshot_take(change->worker->master->index, &snapshot, &sequence)
-                         : ST_NO_MEMORY;
+    enum status st = buf_ok(&after) ? ST_OK : ST_NO_MEMORY;
+    if (!st)
+        st = index_snapshot_take(change->worker->master->index, &snapshot, &sequence);
     if (!st)
         st = index_snapshot_scan(snapshot, &after, count_entry, change);
     if (st)
@@ -323,9 +324,12 @@ static void change_counted(struct volume_change *change)
 static void change_summed(void *arg, const struct shard_responses *all)
 {
     struct volume_change *change = arg;
-    if (!all || all->why[0]) {
-        change_finish(change, all ? ST_SHARD_UNAVAILABLE : ST_NO_MEMORY, "%s",
-                      all ? all->why : status_text(ST_NO_MEMORY));
+    if (!all) {
+        change_finish(change, ST_NO_MEMORY, "%s", status_text(ST_NO_MEMORY));
+        return;
+    }
+    if (all->why[0]) {
+        change_finish(change, ST_SHARD_UNAVAILABLE, "%s", all->why);
         return;
     }
 
@@ -445,8 +449,10 @@ static bool choose_leaving(struct volume_change *change)
     const char *query = http_request_query(change->req, &len);
     if (gives_up_readable(change))
         memcpy(change->last.leaving, change->name, sizeof change->name);
-    return change->action != ACTION_COUNT || !key_query_has(query, len, "leaving") ||
-           key_query(query, len, "leaving", change->last.leaving, LEAVING_SIZE) > 0;
+
+    if (change->action != ACTION_COUNT || !key_query_has(query, len, "leaving"))
+        return true;
+    return key_query(query, len, "leaving", change->last.leaving, LEAVING_SIZE) > 0;
 }
 
 /* Starts an action on the volume or disk `name`. A count also accepts a volume that is not in the
@@ -465,7 +471,8 @@ static void change_start(struct worker *worker, struct http_request *req, enum a
 
     bool known = volumes_find(volumes, name, change->name);
     if (!known && action != ACTION_COUNT && action != ACTION_REMEMBER_LOST) {
-        if ((change->disk = disks_find(volumes, name, change->name)))
+        change->disk = disks_find(volumes, name, change->name);
+        if (change->disk)
             give_up_disk(change);
         else
             change_finish(change, ST_NOT_FOUND, NO_SUCH_VOLUME);
@@ -501,14 +508,19 @@ static void change_named(struct worker *worker, struct http_request *req, enum s
     if (!st)
         st = placement_volume_name(text, (size_t)(end - text), name);
 
-    if (st == ST_BAD_REQUEST || st == ST_TOO_LARGE)
+    if (st == ST_BAD_REQUEST || st == ST_TOO_LARGE) {
         http_reply_status(req, ST_BAD_REQUEST,
                           "invalid volume URL; expected http://host:port[/path]");
-    else if (st)
-        http_reply_status(req, st, NULL);
-    else if (route_to_first(worker, req))
         return;
-    else if (action == ACTION_ADD)
+    }
+    if (st) {
+        http_reply_status(req, st, NULL);
+        return;
+    }
+
+    if (route_to_first(worker, req))
+        return;
+    if (action == ACTION_ADD)
         add_volume_start(worker, req, name);
     else
         change_start(worker, req, (enum action)action, name);
@@ -594,11 +606,13 @@ static void change_recorded(void *arg, enum status st)
     struct volume_change *change = arg;
     struct master *master = change->worker->master;
     struct health health = {.count = 0};
+
+    if (st == ST_CONFLICT) {
+        change_finish(change, st, "the drain was canceled: drain the volume first");
+        return;
+    }
     if (st) {
-        change_finish(change, st,
-                      st == ST_CONFLICT    ? "the drain was canceled: drain the volume first"
-                      : st == ST_NOT_FOUND ? NO_SUCH_VOLUME
-                                           : NULL);
+        change_finish(change, st, st == ST_NOT_FOUND ? NO_SUCH_VOLUME : NULL);
         return;
     }
 

@@ -58,10 +58,14 @@ void webhook_status_compare(const struct shard_statuses *shards, struct health *
     sum_shards(shards, &sum);
     for (const struct webhook_report *report = sum.list; report < sum.list + sum.count; report++) {
         unsigned with = 0, without = 0;
-        for (size_t i = 0; i < shards->count; i++)
-            if (shards->all->list[i].json)
-                *(has_target(&shards->list[i], report->name) ? &with : &without) =
-                    shards->all->map->shards[i].name;
+        for (size_t i = 0; i < shards->count; i++) {
+            if (!shards->all->list[i].json)
+                continue;
+            if (has_target(&shards->list[i], report->name))
+                with = shards->all->map->shards[i].name;
+            else
+                without = shards->all->map->shards[i].name;
+        }
 
         if (with && without)
             health_add(health, HEALTH_WARNING, "Give all masters the same --webhooks file",
