@@ -53,9 +53,12 @@ static void add_finding(struct health *health, struct health_label label, enum h
     bool full = health->count == HEALTH_FINDINGS;
     if (full && health->list[HEALTH_FINDINGS - 1].effect >= effect)
         return;
+
+    /* Make a gap at the finding's place, because the list is sorted with the worst effect first. */
     size_t at = full ? HEALTH_FINDINGS - 1 : health->count++;
     for (; at > 0 && health->list[at - 1].effect < effect; at--)
         health->list[at] = health->list[at - 1];
+
     struct health_finding *finding = &health->list[at];
     finding->effect = effect;
     finding->code = label.code;
@@ -113,10 +116,12 @@ void health_fill_status(const struct health *health, bool for_shards, struct sto
 {
     char sentence[HEALTH_TEXT];
     struct status_problem *list = wire_allocate(&status->memory, health->count, sizeof *list);
+
     health_summary(health, sentence);
     status->ready = health_is_ready(health);
     status->verdict = wire_copy(&status->memory, sentence);
     status->problems = (struct status_problems){list, list ? health->count : 0};
+
     for (size_t i = 0; list && i < health->count; i++) {
         const struct health_finding *finding = &health->list[i];
         /* However the advice to give up a volume is worded, it must name the option. */
@@ -137,19 +142,23 @@ void health_merge_shard(struct health *health, const struct status_problems *pro
 {
     for (size_t i = 0; i < problems->count; i++) {
         const struct status_problem *problem = &problems->list[i];
+
         bool is_new = true;
         for (size_t n = 0; is_new && n < health->count; n++)
             is_new = !problem_is_quoted_in(problem, health->list[n].what);
         if (!is_new)
             continue;
+
         enum health_effect effect = problem->refuses;
         if (effect >= HEALTH_WRITES)
             effect = effect == HEALTH_ALL ? HEALTH_SOME_KEYS : HEALTH_SOME_WRITES;
+
         const char *advice = problem->advice;
         /* Do not pass on a shard's advice to give up a volume. This master has not reported the
          * same problem, so the volume may be running, and only unreachable from that shard. */
         if (problem->suggests_lost)
             advice = "Check that the shard can reach these volumes (their --listen and --base)";
+
         /* Keep only this code, because the others would be taken to describe this master. */
         struct health_label label = {0};
         if (problem->code == PROBLEM_CODE_EVENTS_HOLD_SHARD)
@@ -168,6 +177,7 @@ enum { AWAITED_MS = 3000, STILL_MS = 60 * 1000 };
 static void check_shard(struct master *master, const struct shard_view *view, struct health *health)
 {
     char why[SHARDS_WHY];
+
     if (!view->serves && !trust_needs_reconciling(master))
         health_add(health, HEALTH_ALL, "Use another master for now", "%s",
                    shards_why(master->shards, 0, why));
@@ -183,6 +193,7 @@ static void check_shard(struct master *master, const struct shard_view *view, st
         health_add(health, HEALTH_WARNING, "Restart that shard's master with matching options",
                    "shard %u runs with '%s', but the first shard with '%s'", view->name,
                    view->settings, view->wanted);
+
     if (view->awaited && view->stalled_ms >= AWAITED_MS)
         health_add(
             health, HEALTH_WARNING,
@@ -216,7 +227,8 @@ static void check_restored(struct master *master, struct health *health)
                                                    "are incomplete or refused");
 }
 
-/* Such a master's empty index is no sign of a wrong --db, or of missing volumes. */
+/* Returns true if this master has yet to fetch the cluster's index. Its empty index is then no sign
+ * of a wrong --db, or of missing volumes. */
 static bool awaits_index(const struct master *master)
 {
     return master->cluster && cluster_awaits_index(master->cluster);
@@ -262,12 +274,14 @@ bool health_has_roster(void)
     "addresses, give them the old ones back. Only if two of the three are "                        \
     "wiped or lost for good, continue with 'larder server --sole-master'; see larder-failover(7)"
 
-/* With a roster, etcd and its certificates are on the index disk, and disappear with it. */
+/* Reports that etcd has lost its data or cannot be reached. With a roster, etcd and its
+ * certificates are on the index disk, and disappear with it. */
 static void report_lost_etcd(struct master *master, enum health_effect effect,
                              struct health *health)
 {
     char trouble[ETCD_PROBLEM_MAX];
     const char *cause = etcd_problem(trouble) ? trouble : "etcd is not responding";
+
     if (etcd_is_emptied())
         health_add(health, effect,
                    has_roster
@@ -289,18 +303,20 @@ static void report_lost_etcd(struct master *master, enum health_effect effect,
             cause);
 }
 
-/* Reports what would hurt only after the next failure or handover. */
+/* Reports problems that would matter only after the next failure or change of leader. */
 static void check_standby(struct cluster *cluster, struct health *health)
 {
     char difference[CLUSTER_DIFFERENCE_MAX];
     struct cluster_etcd member;
     if (!cluster || !cluster_reaches_etcd(cluster))
         return;
+
     if (cluster_options_differ(cluster, difference))
         health_add(health, HEALTH_WARNING,
                    "Restart the masters with the same options. Otherwise, the store's behaviour "
                    "changes with its leader",
                    "the masters' options differ: %s", difference);
+
     for (size_t i = 0; has_roster && cluster_etcd_member(cluster, i, &member); i++)
         if (!member.healthy)
             health_add_labeled(
@@ -323,6 +339,7 @@ static void check_cluster(struct master *master, struct health *health)
     const char *why_void = st ? cluster_why_no_index(cluster) : NULL;
     bool no_etcd = st && !cluster_reaches_etcd(cluster);
     enum health_effect unusable = master->config->stale_reads ? HEALTH_WRITES : HEALTH_ALL;
+
     if (why_void && awaits_index(master))
         health_add_labeled(health, CODE(PROBLEM_CODE_NO_INDEX), HEALTH_ALL, NO_INDEX_ADVICE, "%s",
                            why_void);
@@ -362,6 +379,7 @@ static void check_index(struct master *master, struct health *health)
     struct statvfs disk;
     char trouble[ETCD_PROBLEM_MAX];
     enum health_effect unwritable = master_may_write(master) ? HEALTH_WRITES : HEALTH_WARNING;
+
     if (statvfs(path, &disk))
         health_add_labeled(
             health, CODE(PROBLEM_CODE_INDEX_MISSING), unwritable,
@@ -387,6 +405,7 @@ static void check_index(struct master *master, struct health *health)
     else if (st && st != ST_NO_SPACE)
         health_add(health, HEALTH_WRITES, "See the master's log for the error",
                    "the index in %s cannot be written: %s", path, status_text(st));
+
     if (damaged)
         health_add(health, HEALTH_SOME_READS, "The master's log lists them; see larder-recovery(7)",
                    "the index has corrupt records (%" PRIu64 ")", damaged);
@@ -495,11 +514,13 @@ static const char *shown_name(const struct volume *volume)
     return volume_shown_name(volume->name, volume->facts.address);
 }
 
-/* A volume's name is its first address, which need not lead to its machine any more. The directory
- * is given as the operator of `larder server` types it. */
+/* Notes where a volume that is down can be found, because its name is its first address, which need
+ * not lead to its machine any more. The directory is given as the operator of `larder server` types
+ * it. */
 static void add_place(struct volume_summary *summary, const struct volume *volume)
 {
     const char *dir = volume->dir, *last = strrchr(dir, '/');
+
     bool is_below = has_roster && last && last > dir && strcmp(last, "/volume") == 0;
     if (summary->place_count == NAMES_MAX)
         return;
@@ -530,6 +551,7 @@ static void summarize_disks(struct volume_summary *summary, const struct volumes
     size_t unwritable = 0;
     /* Disks that hold objects, and how many of them are stalled. */
     size_t holding = 0, stalling = 0;
+
     for (size_t i = 0; i < volume->subvolume_count; i++) {
         const struct subvolume_report *disk = &volume->subvolumes[i];
         if (!*disk->name)
@@ -544,12 +566,14 @@ static void summarize_disks(struct volume_summary *summary, const struct volumes
         unwritable += !volume_writable(disk->state);
         worst = disk->state > worst ? disk->state : worst;
     }
+
     if (reported < volumes->subvolumes && !volume_writable(root)) {
         unwritable += volumes->subvolumes - reported;
         worst = root > worst ? root : worst;
     }
     summary->writable += unwritable == 0;
     summary->partly_writable += unwritable > 0 && unwritable < volumes->subvolumes;
+
     bool stalled = stalling && stalling == holding;
     /* This volume responds, so it is not called down even if all of its disks are. */
     bool all_unwritable = unwritable >= volumes->subvolumes;
@@ -562,6 +586,7 @@ static void summarize_disks(struct volume_summary *summary, const struct volumes
         add_name(&summary->volumes[stalled ? STALLED : (int)worst], shown_name(volume), "");
         return;
     }
+
     for (size_t i = 0; i < volume->subvolume_count; i++) {
         const struct subvolume_report *disk = &volume->subvolumes[i];
         if ((!volume_writable(disk->state) || disk->stalled_ms) &&
@@ -579,6 +604,7 @@ static void summarize_warnings(struct volume_summary *summary, const struct volu
         quarantined += volume->subvolumes[i].quarantined;
         no_xattrs = no_xattrs || volume->subvolumes[i].no_xattrs;
     }
+
     for (size_t i = 0; i < VOLUME_DISKS; i++) {
         char disk[DISK_NAME];
         if (!disks_is_unswept(volume, i))
@@ -587,6 +613,7 @@ static void summarize_warnings(struct volume_summary *summary, const struct volu
         if (i == 0) /* Disk 0 represents the whole volume. */
             break;
     }
+
     if (volumes_holds_up_repair(volume))
         add_name(&summary->too_small, shown_name(volume), "");
     summary->quarantined += quarantined;
@@ -612,16 +639,19 @@ static void summarize_volumes(struct volume_summary *summary, struct volumes *vo
         const struct volume *volume = volumes->list[i];
         if (volume->facts.removed)
             continue;
+
         enum volume_state state = volumes_state_of(volume, NULL);
         summary->members++;
         summary->readable += volume_readable(state);
         summarize_warnings(summary, volume);
+
         if (state == VOLUME_DOWN)
             add_place(summary, volume);
         if (state == VOLUME_FOREIGN && *volume->why && !*summary->foreign)
             append_why(summary->foreign, volume);
         if (*volume->why && summary->note_count < NAMES_MAX)
             append_why(summary->notes[summary->note_count++], volume);
+
         if (volume_writable(state))
             summarize_disks(summary, volumes, volume);
         else if (state == VOLUME_READ_ONLY && volume->subvolume_count &&
@@ -666,6 +696,7 @@ static const char *append_reasons(const struct volume_summary *summary, bool too
             continue;
         append_group(text, volumes, "volume", reasons[i].text);
         append_group(text, disks, "disk", reasons[i].text);
+
         if (!advice && !volumes->count && disks->count)
             advice = reasons[i].disk_advice;
         const char *specific = specific_advice(summary, reasons[i].state);
@@ -684,14 +715,17 @@ static void report_availability(const struct volume_summary *summary, unsigned r
                           "right? See larder-recovery(7)";
     static const char more[] =
         ADD_VOLUME_ADVICE ", or lower --replicas (and --min-replicas, if you have set it)";
+
     phrase text = "";
     bool too_few = summary->writable < min_replicas;
     const char *step = append_reasons(summary, too_few, text);
+
     phrase advice = "";
     append(advice, "%s", step ? step : ADD_VOLUME_ADVICE);
     for (size_t i = 0; i < summary->place_count; i++)
         if (strlen(advice) + strlen(summary->places[i]) < sizeof advice) /* Never cut a path. */
             append(advice, "%s", summary->places[i]);
+
     if (summary->settling)
         health_add(health, HEALTH_WRITES, "Wait a moment",
                    "the master is still checking the volumes and claiming their disks");
@@ -715,6 +749,7 @@ static void report_availability(const struct volume_summary *summary, unsigned r
     else if (*text)
         health_add_labeled(health, CODE(PROBLEM_CODE_VOLUMES_UNAVAILABLE), HEALTH_WARNING, advice,
                            "%s", text);
+
     if (summary->members >= min_replicas && summary->members < replicas)
         health_add(health, HEALTH_WARNING, ADD_VOLUME_ADVICE ", or lower --replicas",
                    "--replicas %u requires %u volumes, and the store has only %zu", replicas,
@@ -775,10 +810,12 @@ void health_of_draining(const struct master *master, struct health *health)
     unsigned replicas = master->config->replicas;
     size_t draining = 0;
     size_t others = volumes_keeping(volumes);
+
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++)
         draining += volumes->list[i]->facts.draining && !volumes->list[i]->facts.removed;
     (void)pthread_rwlock_unlock(&volumes->lock);
+
     if (draining && others < replicas)
         health_add(health, HEALTH_WARNING,
                    ADD_VOLUME_ADVICE ", or cancel the drain with 'larder drain --stop VOLUME'",
@@ -796,6 +833,7 @@ static void check_volumes(struct master *master, struct health *health)
     struct volume_summary summary = {.settling = volumes_settling(volumes, replicas),
                                      .awaits_index = awaits_index(master)};
     summarize_volumes(&summary, volumes);
+
     /* Until a quorum of the volumes has responded since startup (votes.c), the master writes to no
      * volume, not even a healthy one. The missing quorum is then the reason why no volume is
      * writable. Add that finding before the others, so that it leads the summary. */
@@ -803,12 +841,14 @@ static void check_volumes(struct master *master, struct health *health)
         trust_voted(master) == TRUST_NO_QUORUM && summary.writable + summary.partly_writable == 0;
     if (held)
         check_trust(master, HEALTH_WRITES, health);
+
     report_availability(&summary, replicas, master->config->min_replicas, health);
     health_of_draining(master, health);
     for (size_t i = 0; i < summary.note_count; i++)
         health_add(health, HEALTH_WARNING, NULL, "%s", summary.notes[i]);
     report_warnings(&summary, health);
     report_layout(volumes, health);
+
     if (!held)
         check_trust(master, HEALTH_SOME_READS, health);
 }
@@ -850,7 +890,8 @@ static enum problem_code code_of_shortage(const struct census_count *count,
     "If the store was restored from a tar file or snapshot, run 'larder verify --repair "          \
     "--adopt'; see larder-recovery(7), 'Restore a copy of a running store'. Otherwise run "
 
-/* Any disk may have the one fragment that an object lacks, so this advice never says to delete. */
+/* Reports missing fragments. Any disk may have the one fragment that an object lacks, so the advice
+ * never says to delete. */
 static void report_fragments(const struct census_count *count, const char *what, unsigned wanted,
                              bool down, struct health *health)
 {
@@ -869,6 +910,7 @@ static void report_fragments(const struct census_count *count, const char *what,
             "%" PRIu64 " of %" PRIu64
             " %s have no available replica, and too few fragments to be read",
             none, count->keys, what);
+
     if (count->coded_below)
         health_add_labeled(
             health, CODE(code_of_shortage(count, census_below(count, wanted) - none)),
@@ -886,6 +928,7 @@ static void report_replicas(const struct census_count *count, const char *what, 
 {
     uint64_t below = census_below(count, wanted) - count->coded_below;
     uint64_t none = count->replicas[0];
+
     if (count->coded)
         report_fragments(count, what, wanted, down, health);
     else if (none)
@@ -904,6 +947,7 @@ static void report_replicas(const struct census_count *count, const char *what, 
                      "replaced, run 'larder recover OLD_DIR'; see "
                      "larder-recovery(7), 'Recover objects from an old disk'" ACKNOWLEDGE_ADVICE,
             "%" PRIu64 " of %" PRIu64 " %s have no available replica", none, count->keys, what);
+
     if (below > none)
         health_add_labeled(
             health, CODE(code_of_shortage(count, below - none)), HEALTH_WARNING,
@@ -931,11 +975,13 @@ void health_of_replicas(struct volumes *volumes, const struct census_report *cen
                     has_unlinked ? "buckets, upload parts, old versions and unlinked objects"
                                  : "buckets, upload parts and old versions",
                     wanted, down, health);
+
     uint64_t lost = census->count.acknowledged;
     if (lost)
         health_add(health, HEALTH_WARNING, "'larder lost' lists the losses",
                    "the loss of %" PRIu64 " object%s has been acknowledged", lost,
                    lost == 1 ? "" : "s");
+
     uint64_t confined = census_confined(census);
     confined = confined && machine_layout_get(volumes, wanted).spreads ? confined : 0;
     if (confined && (census->count.coded || census->internal.coded))
@@ -964,6 +1010,7 @@ static void check_accounts(const struct master *master, struct health *health)
         health_add_labeled(health, CODE(PROBLEM_CODE_NO_ACCESS_KEYS),
                            credentials_are_empty(credentials) ? HEALTH_ALL : HEALTH_WARNING, NULL,
                            "%s", why);
+
     unsigned percent = accounts_percent_full(master);
     if (percent >= ACCOUNTS_CROWDED_PERCENT)
         health_add(
@@ -972,6 +1019,7 @@ static void check_accounts(const struct master *master, struct health *health)
             "larder-security(7), 'Limits'",
             "the access keys and policies take %u%% of the space that the store has for them",
             percent);
+
     if (accounts_have_oversized_file(master))
         health_add(health, HEALTH_WARNING,
                    "Shorten the file that the log of 'larder server' names on that machine",
@@ -1006,6 +1054,7 @@ static void check_clock(const struct master *master, struct health *health)
     enum clock_state state = clock_state(master);
     if (state == CLOCK_AGREES)
         return;
+
     (void)iso_time_text(now.system_ms, system);
     if (state == CLOCK_UNSET)
         health_add(health, HEALTH_WARNING, "Set the clock",
@@ -1044,6 +1093,7 @@ void health_of_master(struct master *master, struct health *health)
     struct shard_view view;
     bool sharded = shards_view(master->shards, &view);
     health->count = 0;
+
     check_founding(master, health);
     check_restored(master, health);
     check_cluster(master, health);
@@ -1055,6 +1105,7 @@ void health_of_master(struct master *master, struct health *health)
         check_volumes(master, health);
     else
         check_trust(master, HEALTH_SOME_READS, health);
+
     health_of_erasure(master, health);
     check_standby(master->cluster, health);
     check_accounts(master, health);
@@ -1066,8 +1117,9 @@ void health_of_master(struct master *master, struct health *health)
     health_of_webhooks(master, &view, health);
 }
 
-/* `larder server` deletes the file, so a health check that passes means that clients can begin. It
- * waits for health_of_master() before it creates the buckets, so that must not include this. */
+/* Reports the store as unready while the unready file exists. `larder server` deletes that file, so
+ * a health check that passes means that clients can begin. It waits for health_of_master() before
+ * it creates the buckets, so that function must not include this check. */
 static void check_provisions(const struct master *master, struct health *health)
 {
     const char *path = master->config->unready_file;
@@ -1083,9 +1135,11 @@ void health_assess(struct master *master, struct health *health)
     struct census_report census;
     struct shard_view view;
     char why[SHARDS_WHY];
+
     census_get_report(master->census, &census);
     health_of_master(master, health);
     check_provisions(master, health);
+
     if (shards_view(master->shards, &view) && view.unavailable)
         health_add(health, view.unavailable < view.count ? HEALTH_SOME_KEYS : HEALTH_ALL, NULL,
                    "%s", shards_why(master->shards, view.first_unavailable, why));
@@ -1098,9 +1152,11 @@ const char *health_explain(struct master *master, enum status st, char text[HEAL
     struct health health;
     if (status_http(st) < 500)
         return NULL;
+
     health_of_master(master, &health);
     if (health_effect(&health) < HEALTH_SOME_WRITES)
         return NULL;
+
     const char *advice = health.list[0].advice;
     health_summary(&health, text);
     size_t len = strlen(text);

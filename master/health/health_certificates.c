@@ -25,10 +25,12 @@ static void add_server(struct expiring *expiring, uint64_t expires, const char *
 {
     if (!expires)
         return;
+
     if (expiring->names.len < NAMES_LENGTH)
         buf_addf(&expiring->names, "%s%s%.100s", expiring->count ? ", " : "", kind, name);
     else
         expiring->unnamed++;
+
     if (!expiring->count++ || expires < expiring->first)
         expiring->first = expires;
 }
@@ -42,6 +44,7 @@ static void add_masters(struct expiring *expiring, const struct master *master)
         config_address(master->config, master->config->port, own, sizeof own);
         add_server(expiring, expires, "the master on ", own);
     }
+
     for (size_t i = 0; cluster_running_master(master->cluster, i, &other); i++)
         if (strcmp(other.address, cluster_address(master->cluster)) != 0)
             add_server(expiring, other.certificate_expires, "the master on ", other.address);
@@ -66,6 +69,7 @@ void health_of_certificates(struct master *master, struct health *health)
     add_volumes(&expiring, master->volumes);
     if (expiring.unnamed)
         buf_addf(&expiring.names, " and %zu more", expiring.unnamed);
+
     if (expiring.count)
         health_add(health, HEALTH_WARNING,
                    "Renew the certificate, or that of its CA, because clients refuse an expired "

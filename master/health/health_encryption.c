@@ -16,10 +16,12 @@ static void name_undeclared(struct volumes *volumes, bool only_with_variable, st
         if (volume->facts.removed || volume->encrypted || volume->state != VOLUME_UP ||
             volume->waits || (only_with_variable && !volume->minio_auto_encryption))
             continue;
+
         if (!count++)
             buf_addf(out, "the volume %s", volume->name);
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
+
     if (count > 1)
         buf_addf(out, " and %zu more", count - 1);
 }
@@ -32,6 +34,7 @@ void health_of_encryption(const struct master *master, struct health *health)
     name_undeclared(master->volumes, !bucket, &names);
     if (!names.len)
         return;
+
     buf_addf(&advice,
              "Encrypt the disks and declare that, or remove the %s%s; see larder-encryption(7)",
              bucket ? "default encryption of the bucket " : "variable", bucket ? bucket : "");

@@ -22,6 +22,7 @@ code_set health_lasting_codes(const struct master *master)
     char why[CODE_FIT_WHY];
     if (!index_has_fragments(master->index))
         return 0;
+
     if (config->converts &&
         (!config->erasure.data ||
          code_fit_is_possible(master->volumes, config->erasure, config->replicas, why)))
@@ -39,6 +40,7 @@ void health_of_lasting_codes(const struct master *master, const char *consequenc
         SCOPED_BUF why = BUF_INIT, advice = BUF_INIT;
         if (!zone_sizes_lack(&left, &all, code, &why))
             continue;
+
         buf_adds(&advice, "Add a volume, or restart the store and ");
         zone_sizes_advise(&left, &all, code, master->config->replicas, &advice);
         health_add(health, HEALTH_WARNING, buf_text(&advice), "%s: %s", consequence,
@@ -76,9 +78,11 @@ static void check_zones(const struct master *master, struct health *health)
     struct zone_sizes all = code_fit_zones(master->volumes, FRAGMENT_MEMBERS);
     code_set codes =
         machine_layout_get(master->volumes, replicas).spreads ? stored_codes(master) : 0;
+
     for (struct code code; code_set_take(&codes, &code);) {
         if (zone_sizes_redundancy(&all, code) != 1)
             continue;
+
         SCOPED_BUF advice = BUF_INIT;
         char name[CODE_TEXT];
         buf_addf(&advice,
@@ -100,6 +104,7 @@ void health_of_erasure(const struct master *master, struct health *health)
         check_conversion(master, health);
     if (index_has_fragments(master->index))
         check_zones(master, health);
+
     if (index_has_fragments(master->index) && code_fit_has_old_volume(master->volumes, why) &&
         stored_codes(master))
         health_add(health, HEALTH_WARNING, NULL, "the store has erasure-coded objects, but %s",

@@ -40,14 +40,17 @@ void health_of_issuer(const struct master *master, struct health *health)
 {
     if (!master->issuer)
         return;
+
     for (const struct oidc_options *each = &master->config->oidc; each; each = each->next)
         check_availability(master, each, health);
+
     if (!health->count && loop_now_ms() > master->started_ms + SECRET_GRACE_MS &&
         !web_session_has_secret(master->credentials))
         health_add(health, HEALTH_WARNING,
                    "Give every master --oidc-issuer. If the leader has it, find "
                    "'sign-in-secret-delayed' in its log",
                    "single sign-on does not work, because the store has no sign-in secret");
+
     for (const struct oidc_options *each = &master->config->oidc; each; each = each->next)
         check_transport(master, each, health);
 }

@@ -55,6 +55,7 @@ static void check_masters(struct cluster *cluster, enum sickness_kind own, struc
                            "this master cannot reach the leader (%s)", leader);
     if (follows && cluster_etcd_is_full(cluster))
         health_add(health, HEALTH_WRITES, "See the status of the leader", "etcd is out of space");
+
     for (size_t i = 0; cluster_running_master(cluster, i, &other); i++) {
         const struct sickness *sickness = &other.sickness;
         bool is_self = strcmp(other.address, cluster_address(cluster)) == 0;
@@ -66,6 +67,7 @@ static void check_masters(struct cluster *cluster, enum sickness_kind own, struc
             health_add_labeled(health, label_of(sickness, other.address), HEALTH_WARNING,
                                sickness_advice(sickness->kind), "the master on %s is sick: %s",
                                other.address, sickness->cause);
+
         if (other.unreachable_from[0])
             health_add_labeled(health, unreachable(other.address), HEALTH_WARNING, LINK_ADVICE,
                                "the master on %s cannot reach the master on %s",

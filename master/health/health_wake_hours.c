@@ -12,17 +12,20 @@ static void check_volumes(struct volumes *volumes, struct wake_hours audit, stru
 {
     const struct volume *behind = NULL, *different = NULL;
     size_t behind_count = 0;
+
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
         const struct wake_hours hours = volume->wake_hours;
         if (volume->facts.removed || !hours.minutes || !volume_readable(volume->state))
             continue;
+
         if (volume->scrub_is_behind && !behind_count++)
             behind = volume;
         if (!different && (hours.start != audit.start || hours.minutes != audit.minutes))
             different = volume;
     }
+
     if (behind)
         health_add(health, HEALTH_WARNING,
                    "Give --wake-hours more hours in which the machine is running, or raise "
@@ -46,6 +49,7 @@ void health_of_wake_hours(struct master *master, struct health *health)
         return;
     struct store_status status = {0};
     check_volumes(master->volumes, hours, health);
+
     if (master->janitor)
         janitor_fill_status(master->janitor, &status);
     if (status.audit.behind)

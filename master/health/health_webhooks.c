@@ -19,6 +19,7 @@ static void check_target(const struct webhook_report *report, const struct shard
     const char *cause = report->is_configured ? report->error : "it is not in the --webhooks file";
     const char *colon = *cause ? ": " : "";
     const struct health_label holds = {PROBLEM_CODE_EVENTS_HOLD_SHARD, report->name, cause};
+
     if (waits && view->emptied && *cause)
         health_add_labeled(health, holds, HEALTH_WARNING,
                            TARGET_ADVICE ". To drop the events, run 'larder remove-shard --force'",
@@ -45,6 +46,7 @@ void health_of_webhooks(struct master *master, const struct shard_view *view, st
         health_add(health, HEALTH_WARNING,
                    "Find the cause in the master's log, and correct the file",
                    "the --webhooks file could not be reloaded, so the old targets still apply");
+
     webhooks_get_reports(master->webhooks, &reports);
     for (size_t i = 0; i < reports.count; i++)
         check_target(&reports.list[i], view, health);

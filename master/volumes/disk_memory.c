@@ -56,6 +56,7 @@ void disk_memory_save(struct disk_saver *saver, struct master *master, bool chan
     if (saver->busy || (!saver->changed && now - saver->started_ms < RECHECK_MS) ||
         index_health(master->index))
         return;
+
     saver->master = master;
     saver->job = (struct pool_job){.run = save_all, .arg = saver};
     saver->busy = true;
@@ -63,6 +64,7 @@ void disk_memory_save(struct disk_saver *saver, struct master *master, bool chan
         saver->busy = false;
         return;
     }
+
     saver->started_ms = now;
     saver->changed = false;
 }

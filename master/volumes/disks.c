@@ -122,6 +122,7 @@ void disks_seen(struct volume *volume, const struct volume_report *report)
     memset(volume->stamps, 0, sizeof volume->stamps);
     if (!known)
         return;
+
     volume->marks[0] = mark_of(report->id);
     for (size_t i = 0; i < report->subvolume_count; i++) {
         const struct subvolume_report *disk = &report->subvolumes[i];
@@ -130,6 +131,7 @@ void disks_seen(struct volume *volume, const struct volume_report *report)
             volume->stamps[slot] = disk->stamps;
         if (!slot)
             continue;
+
         if (volume_readable(disk->state) && disk->id[0])
             volume->marks[slot] = mark_of(disk->id);
         else if (!volume_readable(disk->state) || !report->owners)
@@ -204,6 +206,7 @@ bool disks_need_sweep(const struct volume *volume, const struct volume_facts *be
                       "volume=%s%s%s event=disk-replaced advice=\"its replicas count as missing "
                       "until they are copied again; 'larder repair --wait' waits for that\"",
                       volume->name, i ? " disk=" : "", disks_name(i, name));
+
         needed = needed || replaced || (facts->given_up[i] && !before->given_up[i]);
     }
     return needed;
@@ -230,6 +233,7 @@ bool disks_learn(struct volumes *volumes, const char *name)
     for (size_t i = 0; volume && i < VOLUME_DISKS; i++) {
         if (is_newly_replaced(volume, &volume->facts, i))
             continue;
+
         struct disk_memory memory = current_memory(volume, &volume->facts, i);
         uint64_t mark = volume->marks[i];
         if (mark == MARK_UNKNOWN && memory.mark < MARK_FIRST_IDENTITY)
@@ -238,6 +242,7 @@ bool disks_learn(struct volumes *volumes, const char *name)
             memory.mark = mark;
         if (volume->stamps[i].last > memory.stamp)
             memory.stamp = volume->stamps[i].last;
+
         changed = changed || memcmp(&memory, &volume->memory[i], sizeof memory) != 0;
         volume->memory[i] = memory;
     }
@@ -253,6 +258,7 @@ bool disks_update(struct volumes *volumes, const char *name, bool decides,
     (void)pthread_rwlock_rdlock(&volumes->lock);
     const struct volume *volume = volumes_by_name(volumes, name);
     bool changed = false;
+
     /* The volume's own directory is updated last, because its replacement count affects the other
      * disks. */
     for (size_t i = VOLUME_DISKS; volume && i-- > 0;) {
@@ -261,6 +267,7 @@ bool disks_update(struct volumes *volumes, const char *name, bool decides,
         bool replaced = is_newly_replaced(volume, facts, i);
         bool swept = !replaced && disk->unswept && volumes->swept_loss_count == volumes->loss_count;
         bool returned = decides && facts->given_up[i] && mark != MARK_UNKNOWN;
+
         if (decides && is_older_copy(&volume->stamps[i], current_memory(volume, facts, i).stamp))
             volumes->rolled_back = true;
         if (replaced) {
@@ -276,6 +283,7 @@ bool disks_update(struct volumes *volumes, const char *name, bool decides,
             facts->given_up[i] = false;
         changed = changed || replaced || swept || returned;
     }
+
     (void)pthread_rwlock_unlock(&volumes->lock);
     facts->local.replaced_ms = facts->replaced_ms;
     return changed;
@@ -376,6 +384,7 @@ void disks_describe_memory(struct volumes *volumes, const char *name, struct buf
     for (size_t i = 0; volume && i < VOLUME_DISKS; i++) {
         if (!volume->memory[i].mark && !volume->memory[i].stamp)
             continue;
+
         if (count++ == 0)
             json_begin(out);
         begin_disk(out, i, &volume->memory[i]);
@@ -391,10 +400,12 @@ void disks_describe_local(struct buf *out, const struct volume_facts *facts)
     size_t count = 0;
     if (facts->local.replaced_ms)
         json_put_uint(out, "replaced_seen", facts->local.replaced_ms);
+
     for (size_t i = 0; i < VOLUME_DISKS; i++) {
         const struct disk_facts *disk = &facts->local.disks[i];
         if (!disk->replacements)
             continue;
+
         if (count++ == 0)
             json_open_object(out, "disks");
         begin_disk(out, i, &(struct disk_memory){disk->replacements, disk->mark, disk->stamp});
@@ -404,6 +415,7 @@ void disks_describe_local(struct buf *out, const struct volume_facts *facts)
             json_put_bool(out, "unswept", true);
         json_close_object(out);
     }
+
     if (count)
         json_close_object(out);
 }
@@ -453,6 +465,7 @@ void disks_read(struct volume_facts *facts, const struct json *json)
     const struct json *given_up = json_member(json, "given_up");
     facts->replaced_ms = (uint64_t)json_int(json_member(json, "replaced"), 0);
     facts->local.replaced_ms = (uint64_t)json_int(json_member(json, "replaced_seen"), 0);
+
     for (size_t i = 0; i < json_count(given_up); i++) {
         const char *name = json_text(json_item(given_up, i));
         if (name && slot_of(name))

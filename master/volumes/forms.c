@@ -56,6 +56,7 @@ static void assess_fragments(struct volumes *volumes, struct file_list files,
     struct domains domains[RECORD_REPLICAS_MAX];
     uint64_t holders[DOMAIN_KINDS][FRAGMENTS_MAX] = {{0}}, all_volumes = 0;
     struct code code = form->code;
+
     redundancy_find_domains(volumes, files.locations, files.count, form->files, domains);
     for (size_t i = 0; i < files.count; i++) {
         if (!(form->files >> i & 1))
@@ -65,9 +66,11 @@ static void assess_fragments(struct volumes *volumes, struct file_list files,
             holders[kind][files.labels[i].number - 1] |= domains[i].bits[kind];
         all_volumes |= domains[i].bits[DOMAIN_VOLUME];
     }
+
     form->redundancy = (struct redundancy){fewest_fatal(holders[DOMAIN_VOLUME], code),
                                            fewest_fatal(holders[DOMAIN_DISK], code),
                                            fewest_fatal(holders[DOMAIN_ZONE], code)};
+
     if (form->pieces < code_fragments(code))
         return;
     form->crowded = fewest_fatal(holders[DOMAIN_PLACEMENT_ZONE], code) == 1 &&
@@ -85,6 +88,7 @@ struct form_state forms_assess(struct volumes *volumes, struct file_list files, 
     form.readable = form.pieces && form.pieces >= code.data;
     if (!form.readable)
         return form;
+
     if (code.data) {
         assess_fragments(volumes, files, &form);
     } else {

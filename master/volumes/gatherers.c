@@ -1,4 +1,5 @@
-/* See gatherers.h. */
+/* Chooses the volume server that gathers the fragments of an erasure-coded object for a read, and
+ * builds the plan that tells it where the fragments are. */
 #include "master/volumes/gatherers.h"
 
 #include <assert.h>
@@ -21,6 +22,7 @@ static void sort_files(struct volumes *volumes, const struct record *rec, uint64
         uint64_t bit = files & UINT64_C(1) << i;
         if (!bit)
             continue;
+
         enum volume_state state = volumes_state(volumes, location);
         if (!volume_readable(state))
             sets[DOWN] |= bit;
@@ -52,6 +54,7 @@ static enum status make_plan(struct volumes *volumes, const struct record *rec,
     *plan = (struct gather_plan){.manifest = *manifest, .goal = GATHER_OBJECT};
     uint64_t sets[PROSPECTS] = {0};
     sort_files(volumes, rec, form_files(rec->labels, rec->location_count, code), sets);
+
     SCOPED_BUF address = BUF_INIT;
     for (uint64_t *set = sets; set < sets + PROSPECTS; set++)
         while (*set && buf_ok(&address)) {
@@ -72,6 +75,7 @@ enum status gatherers_add_path(struct buf *url, struct volumes *volumes, const s
     enum status st = manifest ? make_plan(volumes, rec, manifest, &plan) : ST_UNAVAILABLE;
     if (st || (st = name_path(url, key, rec->generation, rec->naming, REPLICA_LABEL)))
         return st;
+
     gather_plan_put(url, &plan);
     return buf_ok(url) ? ST_OK : ST_NO_MEMORY;
 }
@@ -83,10 +87,12 @@ uint64_t gatherers_find(struct volumes *volumes, const struct record *rec, uint6
     uint64_t usable = 0;
     struct code code;
     sort_files(volumes, rec, rest, sets);
+
     for (uint64_t form; (form = form_next(rec->labels, rec->location_count, &rest, &code));)
         if (record_manifest(rec, code) && __builtin_popcountll(form & failed) <= code.parity &&
             form_is_readable(rec->labels, rec->location_count, form & ~sets[DOWN]))
             usable |= form & ~failed;
+
     for (int prospect = PROMPT; prospect < DOWN; prospect++)
         if (usable & sets[prospect])
             return usable & sets[prospect];
@@ -100,6 +106,7 @@ size_t gatherers_choose(struct worker *worker, const struct record *rec, uint64_
      * object are spread over several servers. */
     enum { POINTS = 1024 };
     offset += length / POINTS * worker_random(worker, POINTS);
+
     for (size_t i = 0; i < rec->location_count; i++) {
         struct label label = rec->labels[i];
         const struct manifest *manifest = record_manifest(rec, label.code);

@@ -22,6 +22,7 @@ bool layout_holds_objects(const struct volume *volume, unsigned subvolumes, cons
     size_t reported = 0;
     if (*disk || subvolumes == 1)
         return layout_uses(subvolumes, disk);
+
     for (size_t i = 0; i < volume->subvolume_count; i++)
         reported += layout_uses(subvolumes, volume->subvolumes[i].name);
     return reported < subvolumes;
@@ -45,6 +46,7 @@ static void sum_space(struct volume *volume, unsigned subvolumes)
             first = volume->subvolumes[j].device != disk->device || !counts(volume, subvolumes, j);
         if (!first)
             continue;
+
         volume->free += disk->free;
         volume->total += disk->total;
         volume->used += disk->used;
@@ -66,6 +68,7 @@ static void find_spill(const struct volume *volume, unsigned subvolumes, struct 
         down += disk->state == VOLUME_DOWN;
         mounted += disk->state != VOLUME_DOWN && disk->device != root->device;
     }
+
     if (mounted && root->state != VOLUME_DOWN && mounted + down < subvolumes)
         buf_addf(out,
                  "%s has disks mounted for only %u of its %u subvolumes (--subvolumes %u), so %u%% "
@@ -87,6 +90,7 @@ static void find_unused(const struct volume *volume, unsigned subvolumes, struct
             buf_addf(out, ", %s", count < NAMES_MAX ? name : "...");
         count++;
     }
+
     if (count && subvolumes == 1)
         buf_adds(out, "), because --subvolumes 1 stores all objects directly in its --dir");
     else if (count)
@@ -116,6 +120,7 @@ void layout_check(struct volume *volume, unsigned subvolumes)
         find_spill(volume, subvolumes, &spill);
         find_unused(volume, subvolumes, &unused);
     }
+
     update(&volume->warnings[0], "objects-on-root-disk", &spill,
            "Give every subvolume a disk, or a symbolic link to a directory on one; "
            "see larder-volume(8), 'Disks'");

@@ -63,6 +63,7 @@ void member_list_free(struct member_list *list)
 {
     if (!list)
         return;
+
     for (size_t i = 0; i < list->count; i++) {
         struct delivery *delivery = list->deliveries[i];
         if (delivery && delivery->call)
@@ -71,6 +72,7 @@ void member_list_free(struct member_list *list)
             buf_free(&delivery->body);
         free(delivery);
     }
+
     free((void *)list->deliveries);
     buf_free(&list->volumes);
     buf_free(&list->given_up);
@@ -85,6 +87,7 @@ static bool has_all_volumes(struct master *master)
         return false;
     if (!shards_active(master->shards))
         return true;
+
     const struct shard_map *map = shards_hold(master->shards);
     bool first = map->number && shard_map_first(map) == map->self;
     shards_release(master->shards);
@@ -99,6 +102,7 @@ static void resend_if_replaced(struct delivery *delivery, const struct volume_fa
         replacements += facts->local.disks[disk].replacements;
     if (replacements == delivery->replacements && strcmp(facts->id, delivery->id) == 0)
         return;
+
     memcpy(delivery->id, facts->id, sizeof delivery->id);
     delivery->replacements = replacements;
     delivery->sending = delivery->stored = delivery->due_ms = 0;
@@ -111,6 +115,7 @@ void member_list_update(struct member_list *list)
     struct volumes *volumes = list->worker->master->volumes;
     struct buf now = BUF_INIT, given_up = BUF_INIT;
     size_t count = has_all_volumes(list->worker->master) ? volumes_count(volumes) : 0;
+
     for (size_t i = 0; i < count; i++) {
         struct volume_facts facts;
         const char *name = volumes_name(volumes, i);
@@ -119,9 +124,11 @@ void member_list_update(struct member_list *list)
             json_put_text(&given_up, NULL, name);
         if (!known || facts.removed)
             continue;
+
         struct delivery *delivery = delivery_at(list, i);
         if (delivery)
             resend_if_replaced(delivery, &facts);
+
         json_open_object(&now, NULL);
         json_put_text(&now, "name", name);
         json_put_text(&now, "address", facts.address);
@@ -129,12 +136,14 @@ void member_list_update(struct member_list *list)
         disks_describe_given_up(&now, &facts);
         json_close_object(&now);
     }
+
     if (!buf_ok(&now) || !buf_ok(&given_up) ||
         (buf_equal(&now, &list->volumes) && buf_equal(&given_up, &list->given_up))) {
         buf_free(&now);
         buf_free(&given_up);
         return;
     }
+
     buf_free(&list->volumes);
     buf_free(&list->given_up);
     list->volumes = now;
@@ -149,10 +158,12 @@ static void delivered(void *arg, struct http_call *call, enum status st)
     int status = st ? 0 : http_call_status(call);
     bool stored = status / 100 == 2;
     delivery->call = NULL;
+
     if (stored)
         delivery->stored = delivery->sending;
     else
         delivery->due_ms = loop_now_ms() + (status / 100 == 4 ? REFUSED_MS : RETRY_MS);
+
     if (!stored && !delivery->failed)
         log_event(LOG_INFO, "members", "volume=%s event=list-not-stored status=%d", delivery->name,
                   status);
@@ -171,6 +182,7 @@ static struct delivery *delivery_at(struct member_list *list, size_t volume)
         while (list->count <= volume)
             more[list->count++] = NULL;
     }
+
     if (!list->deliveries[volume])
         list->deliveries[volume] = calloc(1, sizeof(struct delivery));
     return list->deliveries[volume];
@@ -191,9 +203,11 @@ void member_list_send(struct member_list *list, size_t volume)
     if (!delivery || delivery->call || delivery->stored == list->version ||
         loop_now_ms() < delivery->due_ms)
         return;
+
     delivery->name = volumes_name(master->volumes, volume);
     delivery->sending = list->version;
     index_store(master->index, store);
+
     buf_clear(&delivery->body);
     json_begin(&delivery->body);
     json_put_text(&delivery->body, "store", store);
@@ -209,6 +223,7 @@ void member_list_send(struct member_list *list, size_t volume)
     }
     json_close_object(&delivery->body);
     json_break(&delivery->body);
+
     const struct http_call_spec spec = {.method = "PUT",
                                         .has_body = true,
                                         .body = buf_text(&delivery->body),

@@ -6,7 +6,8 @@
 #include "master/index/clock.h"
 #include "master/volumes/checks/check_state.h"
 
-/* A refusal counts too, because a wrong clock is a reason to refuse a signed request. */
+/* Notes the Date of a response. An error response counts too, because a wrong clock is a reason to
+ * refuse a signed request. */
 void check_note_date(struct check *check, const struct http_call *call, enum status st)
 {
     const char *date = st ? NULL : http_call_header(call, "Date");
@@ -33,6 +34,7 @@ void check_report_dates(const struct health_check *health)
         if (check->date_ms && !volumes_is_removed(master->volumes, check_volume_name(check)))
             times[count++] = check->date_ms;
     }
+
     if (count) {
         qsort(times, count, sizeof *times, compare_times);
         clock_set_volumes(master, times[(count - 1) / 2]);

@@ -21,6 +21,7 @@ void check_begin_epoch(struct health_check *health)
     if (!term || health->epoch_term || index_epoch(master->index, &epoch) ||
         durable_new_identity(health->epoch_id))
         return;
+
     health->epoch_term = term;
     index_change_begin(&health->epoch, health->worker->loop, epoch_committed, health);
     health->epoch.uses_reserve = true;

@@ -71,10 +71,12 @@ static void save_disks(struct check *check, const char *name, struct volume_fact
     struct master *master = check_master(check);
     if (facts->removed || (facts->fresh && facts->id[0]))
         return;
+
     disk_memory_save(&check->health->saver, master, disks_learn(master->volumes, name));
     if (check->saving || !master_may_write(master) || !trust_may_maintain(master) ||
         index_health(master->index))
         return;
+
     check->decides = !shards_active(master->shards) || shards_keep_volumes(master->shards);
     if (disks_update(master->volumes, name, check->decides, facts))
         submit_change(check, name, decide_disks);
@@ -92,6 +94,7 @@ static void save_zoning(struct check *check, const char *name, const struct volu
         !trust_may_maintain(master) || index_health(master->index) ||
         (shards_active(master->shards) && !shards_keep_volumes(master->shards)))
         return;
+
     char weight[WEIGHT_TEXT];
     log_event(LOG_INFO, "health", "volume=%s event=zoning-changed zone=\"%s\" weight=%s", name,
               zoning.zone, zoning_weight_text(&zoning, weight));
@@ -100,8 +103,8 @@ static void save_zoning(struct check *check, const char *name, const struct volu
     submit_change(check, name, decide_zoning);
 }
 
-/* With the ID in the index, a replaced volume is detected even after a restart. Only the leader
- * saves it. A follower saves it if it becomes the leader later. */
+/* Saves the volume's ID in the index, so that a replaced volume is detected even after a restart.
+ * Only the leader saves it. A follower saves it if it becomes the leader later. */
 static void save_identity(struct check *check, const char *name, const char *id)
 {
     if (!check->unsaved || check->saving || !id[0] || !master_may_write(check_master(check)))
@@ -131,10 +134,12 @@ static void save_left_behind(struct check *check, const char *name,
     bool owns = ours && claims_owns(check->claims);
     if (owns)
         check->owned_term = master_term(master);
+
     bool changes = facts->local.left_behind ? owns : leaves_behind(check, report);
     if (!changes || check->saving || facts->removed || facts->fresh || !master_may_write(master) ||
         index_health(master->index))
         return;
+
     check->left_behind = !facts->local.left_behind;
     submit_change(check, name, decide_left_behind);
 }
@@ -146,6 +151,7 @@ void check_save_facts(struct check *check, const struct volume_report *report, b
     const char *name = check_volume_name(check);
     struct volume_facts facts;
     check->unsaved |= volumes_facts(check_master(check)->volumes, name, &facts) && facts.fresh;
+
     if (ours) {
         save_identity(check, name, report->id);
         save_zoning(check, name, &facts, report);

@@ -40,9 +40,11 @@ void check_send_name(struct check *check, const struct volume_report *report)
     if (report->kind != VOLUME_LARDER || !strcmp(report->name, name) || state == VOLUME_UNKNOWN ||
         !volume_readable(state))
         return;
+
     uint64_t now = loop_now_ms();
     if (check->name_call || (check->name_sent_ms && now - check->name_sent_ms < NAME_RETRY_MS))
         return;
+
     static const char *const headers[] = {HEADER_INTERNAL ": 1", NULL};
     struct worker *worker = check->health->worker;
     SCOPED_BUF url = BUF_INIT;
@@ -54,6 +56,7 @@ void check_send_name(struct check *check, const struct volume_report *report)
                                         .done = name_sent,
                                         .arg = check,
                                         .timeout_ms = NAME_TIMEOUT_MS};
+
     check->name_sent_ms = now;
     check->name_call = buf_ok(&url) ? http_call_start(worker->client, &spec) : NULL;
 }

@@ -47,6 +47,7 @@ static void mark_restored(struct health_check *health, const char *shards)
         return;
     if (shards)
         log_event(LOG_ERROR, "health", "event=unknown-shards error=\"%s\"", shards);
+
     index_change_begin(&health->restored, health->worker->loop, restored_saved, health);
     health->restored.uses_reserve = true;
     index_change_restored(&health->restored, true);
@@ -68,6 +69,7 @@ static bool judge_owners(struct check *check, const char *name, struct volume_re
 {
     struct health_check *health = check->health;
     struct master *master = check_master(check);
+
     /* The volume may have been removed during the check. */
     bool removed = volumes_is_removed(master->volumes, name);
     if (!removed && stale_member(master, name, report, report->why)) {
@@ -76,12 +78,15 @@ static bool judge_owners(struct check *check, const char *name, struct volume_re
             loop_timer_set(health->timer, 0);
         return false;
     }
+
     stale_keep_out_disks(master, name, report);
     claims_hold(check->claims, find_hold(check, name, report));
     bool ours = !removed && claims_check(check->claims, name, report, !trust_is_accepted(master));
+
     report->stale = report->foreign && claims_found_newer(check->claims);
     if (claims_found_newer(check->claims))
         mark_restored(health, report->unknown_shards ? report->why : NULL);
+
     if (!removed && votes_record(health->votes, check->volume, claims_vote(check->claims)))
         loop_timer_set(health->timer, 0); /* The disks may be claimed now. */
     if (ours && report->owners && !votes_hold(health->votes))
@@ -96,6 +101,7 @@ static void warn_if_open(struct check *check, const char *name, struct volume_re
 {
     if (!secret_is_set() || !report->responded || report->foreign)
         return;
+
     const char *why =
         report->kind == VOLUME_LARDER
             ? "it is open to anyone who can reach it; give it the master's --secret FILE"
@@ -114,6 +120,7 @@ static void restrict_if_old(const struct master *master, const char *name,
 {
     if (!report->responded || report->foreign)
         return;
+
     const char *what;
     if (!(report->features & FEATURE_VERSIONS) && any_bucket_is_versioned(master))
         what = "object versions";
@@ -121,6 +128,7 @@ static void restrict_if_old(const struct master *master, const char *name,
         what = "encrypted objects";
     else
         return;
+
     report->waits = true;
     volume_explain_lack(name, report->kind, what, report->why, sizeof report->why);
 }
@@ -145,10 +153,12 @@ void check_apply_report(struct check *check, struct volume_report *report)
 {
     struct master *master = check_master(check);
     const char *name = check_volume_name(check);
+
     stall_if_slow(check, report);
     bool ours = judge_owners(check, name, report);
     restrict_if_old(master, name, report);
     warn_if_open(check, name, report);
+
     check->unsaved |= volumes_checked(master->volumes, check->volume, report);
     check_save_facts(check, report, ours);
     check_send_name(check, report);

@@ -55,19 +55,23 @@ static void check_finished(void *arg, struct http_call *call, enum status st)
     struct sharing sharing = {.shard = 0};
     struct volume_report report = {.address = check->address, .sharing = &sharing};
     check->call = NULL;
+
     bool had_date = check->date_ms;
     check_note_date(check, call, st);
     if (!had_date) /* This must be known before the volume is used. */
         check_report_dates(check->health);
+
     if (!plain_owner_read(check->plain, check_volume_name(check), &report, call, st)) {
         send_check(check);
         return;
     }
+
     check_apply_report(check, &report);
     check->needs_repeat = check->saving;
     sharing_free(&sharing);
     free(report.owners);
     free(report.subvolumes);
+
     if (plain_owner_has_claim(check->plain))
         send_check(check);
     report_completion(check);
@@ -81,6 +85,7 @@ static void send_check(struct check *check)
     const char *name = volumes_name(worker->master->volumes, check->volume);
     (void)volumes_facts(worker->master->volumes, name, &facts);
     memcpy(check->address, facts.address, sizeof check->address);
+
     check->started_ms = loop_now_ms();
     check->needs_repeat = true;
     check->call = plain_owner_request(check->plain, check->address, facts.id[0] ? facts.id : NULL,
@@ -105,6 +110,7 @@ static void add_checks(struct health_check *health, size_t count)
     if (!more)
         return;
     health->checks = more;
+
     while (health->count < count) {
         struct check *check = calloc(1, sizeof *check);
         if (!check)
@@ -145,6 +151,7 @@ static void health_tick(void *arg)
     struct health_check *health = arg;
     if (health->stopping)
         return;
+
     check_begin_epoch(health);
     add_checks(health, volumes_count(health->worker->master->volumes));
     votes_update(health->votes);
@@ -153,11 +160,14 @@ static void health_tick(void *arg)
     member_list_update(health->members);
     for (size_t i = 0; i < health->count; i++)
         report_completion(health->checks[i]);
+
     uint64_t beat = beat_number(UP_PERIODS * PERIOD_MS);
     bool all = beat != health->beat || ++health->periods >= UP_PERIODS;
     health->beat = beat;
     if (all)
         health->periods = 0;
+
+    /* A follower that rests checks only the sentinel at the full rate. */
     bool calm = is_calm(health);
     const char *sentinel = health->worker->master->sentinel;
     bool rests = calm && sentinel && !master_may_write(health->worker->master);
@@ -165,6 +175,7 @@ static void health_tick(void *arg)
     bool others_due = rests ? idle_beat != health->idle_beat : all || health->rests;
     health->idle_beat = idle_beat;
     health->rests = rests;
+
     struct volumes *volumes = health->worker->master->volumes;
     for (size_t i = 0; i < health->count; i++) {
         struct check *check = health->checks[i];
@@ -173,6 +184,7 @@ static void health_tick(void *arg)
         bool removed = volumes_is_removed(volumes, volumes_name(volumes, i));
         if (!removed && claims_owns(check->claims))
             member_list_send(health->members, i);
+
         /* Wait for the request in progress. Even a removed volume is not released until then,
          * because the request may be writing the volume's owner file. */
         if (check->call)
@@ -182,6 +194,7 @@ static void health_tick(void *arg)
         else if ((due || !up || check->needs_repeat) && plain_owner_is_due(check->plain))
             send_check(check);
     }
+
     /* A follower keeps every tick, because a tick begins its epoch if it is elected. */
     unsigned periods = calm && master_may_write(health->worker->master) ? UP_PERIODS : 1;
     loop_timer_set(health->timer, beat_delay_ms(periods * PERIOD_MS));
@@ -192,6 +205,7 @@ struct health_check *health_check_new(struct worker *worker)
     struct health_check *health = calloc(1, sizeof *health);
     if (!health)
         return NULL;
+
     health->worker = worker;
     health->timer = loop_timer_new(worker->loop, health_tick, health);
     health->votes = votes_new(worker->master);
@@ -200,6 +214,7 @@ struct health_check *health_check_new(struct worker *worker)
         health_check_free(health);
         return NULL;
     }
+
     loop_timer_set(health->timer, 0);
     return health;
 }
@@ -211,6 +226,7 @@ void health_check_free(void *job)
     struct health_check *health = job;
     if (!health)
         return;
+
     loop_timer_free(health->timer);
     for (size_t i = 0; i < health->count; i++) {
         if (health->checks[i]->call)
@@ -222,6 +238,7 @@ void health_check_free(void *job)
         registry_change_free(&health->checks[i]->change);
         free(health->checks[i]);
     }
+
     member_list_free(health->members);
     votes_free(health->votes);
     index_change_free(&health->epoch);
@@ -237,9 +254,11 @@ void health_check_release_disks(struct health_check *health)
     for (size_t i = 0; i < health->count; i++) {
         struct check *check = health->checks[i];
         const char *name = volumes_name(health->worker->master->volumes, check->volume);
+
         if (check->call) /* Its response would cause the disks to be claimed again. */
             http_call_cancel(check->call);
         check->call = NULL;
+
         if (volume_readable(volumes_state(health->worker->master->volumes, name)))
             claims_release(check->claims);
     }

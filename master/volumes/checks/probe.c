@@ -71,6 +71,7 @@ static void copy_disk(struct subvolume_report *to, const struct disk_health *dis
                                                .last = disk->stamps.last},
                                     .device = disk->device,
                                     .no_xattrs = disk->no_attributes};
+
     strncpy(to->name, disk->name, sizeof to->name - 1);
     if (strlen(disk->id) == IDENTITY_SIZE)
         memcpy(to->id, disk->id, sizeof to->id);
@@ -94,6 +95,7 @@ static void copy_disks(struct volume_report *report, const struct volume_health 
     report->subvolume_count = count;
     if (health->disks[0].has_owners)
         report->owners = calloc(count, sizeof *report->owners);
+
     for (size_t i = 0; i < count; i++) {
         copy_disk(&report->subvolumes[i], &health->disks[i]);
         if (report->owners)
@@ -125,28 +127,34 @@ void probe_parse(struct volume_report *report, const char *text, size_t len)
     enum status st = volume_health_read(&health, json_parse(text, len, NULL));
     if (st == ST_NO_MEMORY)
         return;
+
     report->responded = true;
     report->kind = st ? VOLUME_PLAIN : VOLUME_LARDER;
     if (st)
         return;
+
     report->has_secret = health.has_secret;
     report->encrypted = health.encrypted;
     report->minio_auto_encryption = health.minio_auto_encryption;
     report->certificate_expires = health.certificate_expires;
+
     if (strlen(health.id) == IDENTITY_SIZE)
         memcpy(report->id, health.id, IDENTITY_SIZE + 1);
     if (placement_volume_name(health.name, strlen(health.name), report->name))
         report->name[0] = 0;
+
     report->free = health.free;
     report->total = health.total;
     report->zoning = health.zoning;
     copy_if_fits(report->host, sizeof report->host, health.host);
     copy_if_fits(report->dir, sizeof report->dir, health.dir);
+
     report->scrub_objects = health.scrub.objects;
     report->scrub_bytes = health.scrub.bytes;
     report->scrub_is_behind = health.scrub.behind;
     report->read_age_ms = health.read_age_ms;
     report->wake_hours = health.scrub.hours;
+
     copy_disks(report, &health);
     report->takes_batches = health.takes_batches && report->address &&
                             strcmp(health.batch_base, strchrnul(report->address, '/')) == 0;
@@ -173,11 +181,13 @@ void probe_read(struct volume_report *report, struct http_call *call, enum statu
                        "the server is a master, not a volume: is the port right?");
         return;
     }
+
     if (st == ST_UNAVAILABLE && http_fault_is_rejection(http_call_fault(call)))
         (void)snprintf(report->why, sizeof report->why, "%s", http_call_why(call));
     /* A 5xx response reveals neither the server's kind nor its identity. */
     if (st || http_call_status(call) >= 500)
         return;
+
     size_t len;
     const char *text = http_call_body(call, &len);
     probe_parse(report, text, len);
@@ -219,6 +229,7 @@ struct http_call *probe_start(struct worker *worker, const char *address, const 
         (void)snprintf(identity, sizeof identity, HEADER_IDENTITY ": %s", id);
         headers[count] = identity;
     }
+
     const struct http_call_spec spec = {.method = "GET",
                                         .headers = headers,
                                         .done = done,
