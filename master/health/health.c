@@ -502,7 +502,8 @@ static const struct {
 
 static void add_name(struct group *group, const char *volume, const char *disk)
 {
-    if (group->count++ < NAMES_MAX)
+    group->count++;
+    if (group->count <= NAMES_MAX)
         append(group->names, "%s%s%s%s", group->count > 1 ? ", " : "", volume, *disk ? "/" : "",
                disk);
     else if (group->count == NAMES_MAX + 1)
@@ -706,15 +707,32 @@ static const char *append_reasons(const struct volume_summary *summary, bool too
     return advice;
 }
 
+/* Returns the advice for a store that has fewer volumes than a write needs, or NULL. */
+static const char *advice_for_few_members(const struct volume_summary *summary)
+{
+    if (summary->awaits_index)
+        return NULL;
+    if (summary->members)
+        return ADD_VOLUME_ADVICE ", or lower --replicas (and --min-replicas, if you have set it)";
+    return ADD_VOLUME_ADVICE ". If the store had volumes before, this is the wrong index: is --db "
+                             "right? See larder-recovery(7)";
+}
+
+/* Returns the effect of having fewer than `min_replicas` volumes that accept every key. */
+static enum health_effect effect_of_few_writable(const struct volume_summary *summary,
+                                                 unsigned min_replicas)
+{
+    if (!summary->readable)
+        return HEALTH_ALL;
+    if (summary->writable + summary->partly_writable < min_replicas)
+        return HEALTH_WRITES;
+    return HEALTH_SOME_WRITES;
+}
+
 /* Reports whether enough volumes are writable, and which volumes or disks are not. */
 static void report_availability(const struct volume_summary *summary, unsigned replicas,
                                 unsigned min_replicas, struct health *health)
 {
-    static const char first[] =
-        ADD_VOLUME_ADVICE ". If the store had volumes before, this is the wrong index: is --db "
-                          "right? See larder-recovery(7)";
-    static const char more[] =
-        ADD_VOLUME_ADVICE ", or lower --replicas (and --min-replicas, if you have set it)";
 
     phrase text = "";
     bool too_few = summary->writable < min_replicas;
@@ -732,20 +750,14 @@ static void report_availability(const struct volume_summary *summary, unsigned r
     else if (summary->members < min_replicas)
         health_add_labeled(health,
                            CODE(summary->members ? PROBLEM_CODE_NONE : PROBLEM_CODE_NO_VOLUMES),
-                           HEALTH_WRITES,
-                           summary->awaits_index ? NULL
-                           : summary->members    ? more
-                                                 : first,
+                           HEALTH_WRITES, advice_for_few_members(summary),
                            "a write needs %u volume%s, but the store has %zu", min_replicas,
                            min_replicas == 1 ? "" : "s", summary->members);
     else if (too_few)
         health_add_labeled(health, CODE(PROBLEM_CODE_VOLUMES_UNAVAILABLE),
-                           !summary->readable ? HEALTH_ALL
-                           : summary->writable + summary->partly_writable < min_replicas
-                               ? HEALTH_WRITES
-                               : HEALTH_SOME_WRITES,
-                           advice, "%s, and a write needs %u available volume%s", text,
-                           min_replicas, min_replicas == 1 ? "" : "s");
+                           effect_of_few_writable(summary, min_replicas), advice,
+                           "%s, and a write needs %u available volume%s", text, min_replicas,
+                           min_replicas == 1 ? "" : "s");
     else if (*text)
         health_add_labeled(health, CODE(PROBLEM_CODE_VOLUMES_UNAVAILABLE), HEALTH_WARNING, advice,
                            "%s", text);
@@ -923,6 +935,36 @@ static void report_fragments(const struct census_count *count, const char *what,
             what, count->crowded ? ", or have too many in one zone" : "");
 }
 
+static const char *advice_for_no_replica(const struct census_count *count, bool down)
+{
+    if (count->doubtful && down)
+        return "Bring back the volumes or disks that are down. The replicas on the others may be "
+               "missing, outdated or corrupt";
+    if (count->doubtful)
+        return "Their replicas are missing or corrupt. " COPY_ADVICE
+               "'larder verify', then 'larder repair --wait'. If that does not help, the objects "
+               "were lost with a disk or corrupted: mount the old disk, and run 'larder recover "
+               "OLD_DIR'" ACKNOWLEDGE_ADVICE;
+    if (down)
+        return "Bring back the volumes or disks that are down: they hold the only replicas";
+    return "Bring back the volumes or disks that had them. If those were given up or "
+           "replaced, run 'larder recover OLD_DIR'; see "
+           "larder-recovery(7), 'Recover objects from an old disk'" ACKNOWLEDGE_ADVICE;
+}
+
+static const char *advice_for_few_replicas(const struct census_count *count,
+                                           uint64_t short_of_replicas)
+{
+    if (count->reported > count->replicas[0])
+        return "Replicas were found to be missing or corrupt; 'larder verify' lists "
+               "them. Run 'larder repair --wait' to replace them. If an object has no "
+               "MD5 and its replicas differ, upload it again";
+    if (count->doubtful >= short_of_replicas)
+        return REPAIR_ADVICE;
+    return "If a volume or disk stays down for longer than --down-after, its "
+           "replicas are recreated on volumes that do not have the object yet";
+}
+
 static void report_replicas(const struct census_count *count, const char *what, unsigned wanted,
                             bool down, struct health *health)
 {
@@ -934,33 +976,14 @@ static void report_replicas(const struct census_count *count, const char *what, 
     else if (none)
         health_add_labeled(
             health, CODE(count->doubtful ? PROBLEM_CODE_NONE : PROBLEM_CODE_OBJECTS_UNAVAILABLE),
-            HEALTH_SOME_READS,
-            count->doubtful && down ? "Bring back the volumes or disks that are down. The replicas "
-                                      "on the others may be missing, outdated or corrupt"
-            : count->doubtful
-                ? "Their replicas are missing or corrupt. " COPY_ADVICE
-                  "'larder verify', then 'larder repair "
-                  "--wait'. If that does not help, the objects were lost with a disk or corrupted: "
-                  "mount the old disk, and run 'larder recover OLD_DIR'" ACKNOWLEDGE_ADVICE
-            : down ? "Bring back the volumes or disks that are down: they hold the only replicas"
-                   : "Bring back the volumes or disks that had them. If those were given up or "
-                     "replaced, run 'larder recover OLD_DIR'; see "
-                     "larder-recovery(7), 'Recover objects from an old disk'" ACKNOWLEDGE_ADVICE,
+            HEALTH_SOME_READS, advice_for_no_replica(count, down),
             "%" PRIu64 " of %" PRIu64 " %s have no available replica", none, count->keys, what);
 
     if (below > none)
-        health_add_labeled(
-            health, CODE(code_of_shortage(count, below - none)), HEALTH_WARNING,
-            count->reported > none
-                ? "Replicas were found to be missing or corrupt; 'larder verify' lists "
-                  "them. Run 'larder repair --wait' to replace them. If an object has no "
-                  "MD5 and its replicas differ, upload it again"
-            : count->doubtful >= below - none
-                ? REPAIR_ADVICE
-                : "If a volume or disk stays down for longer than --down-after, its "
-                  "replicas are recreated on volumes that do not have the object yet",
-            "%" PRIu64 " of %" PRIu64 " %s have fewer than %u available replicas", below - none,
-            count->keys, what, wanted);
+        health_add_labeled(health, CODE(code_of_shortage(count, below - none)), HEALTH_WARNING,
+                           advice_for_few_replicas(count, below - none),
+                           "%" PRIu64 " of %" PRIu64 " %s have fewer than %u available replicas",
+                           below - none, count->keys, what, wanted);
 }
 
 /* The counts are used even if they cover only some of the keys, since a sample also reveals missing
@@ -983,7 +1006,8 @@ void health_of_replicas(struct volumes *volumes, const struct census_report *cen
                    lost == 1 ? "" : "s");
 
     uint64_t confined = census_confined(census);
-    confined = confined && machine_layout_get(volumes, wanted).spreads ? confined : 0;
+    if (confined && !machine_layout_get(volumes, wanted).spreads)
+        confined = 0;
     if (confined && (census->count.coded || census->internal.coded))
         health_add(health, HEALTH_WARNING,
                    "Do not erase or replace a machine until 'larder repair --wait' has succeeded. "

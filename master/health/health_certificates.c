@@ -31,8 +31,9 @@ static void add_server(struct expiring *expiring, uint64_t expires, const char *
     else
         expiring->unnamed++;
 
-    if (!expiring->count++ || expires < expiring->first)
+    if (!expiring->count || expires < expiring->first)
         expiring->first = expires;
+    expiring->count++;
 }
 
 static void add_masters(struct expiring *expiring, const struct master *master)

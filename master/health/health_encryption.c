@@ -17,8 +17,9 @@ static void name_undeclared(struct volumes *volumes, bool only_with_variable, st
             volume->waits || (only_with_variable && !volume->minio_auto_encryption))
             continue;
 
-        if (!count++)
+        if (!count)
             buf_addf(out, "the volume %s", volume->name);
+        count++;
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
 

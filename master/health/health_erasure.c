@@ -23,9 +23,10 @@ code_set health_lasting_codes(const struct master *master)
     if (!index_has_fragments(master->index))
         return 0;
 
-    if (config->converts &&
-        (!config->erasure.data ||
-         code_fit_is_possible(master->volumes, config->erasure, config->replicas, why)))
+    bool can_convert = config->converts && (!config->erasure.data ||
+                                            code_fit_is_possible(master->volumes, config->erasure,
+                                                                 config->replicas, why));
+    if (can_convert)
         return code_set_of(config->erasure);
     return stored_codes(master);
 }

@@ -20,8 +20,11 @@ static void check_volumes(struct volumes *volumes, struct wake_hours audit, stru
         if (volume->facts.removed || !hours.minutes || !volume_readable(volume->state))
             continue;
 
-        if (volume->scrub_is_behind && !behind_count++)
-            behind = volume;
+        if (volume->scrub_is_behind) {
+            if (!behind)
+                behind = volume;
+            behind_count++;
+        }
         if (!different && (hours.start != audit.start || hours.minutes != audit.minutes))
             different = volume;
     }

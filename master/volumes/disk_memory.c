@@ -53,8 +53,8 @@ void disk_memory_save(struct disk_saver *saver, struct master *master, bool chan
 {
     uint64_t now = loop_now_ms();
     saver->changed = saver->changed || changed;
-    if (saver->busy || (!saver->changed && now - saver->started_ms < RECHECK_MS) ||
-        index_health(master->index))
+    bool is_due = saver->changed || now - saver->started_ms >= RECHECK_MS;
+    if (saver->busy || !is_due || index_health(master->index))
         return;
 
     saver->master = master;

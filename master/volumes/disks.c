@@ -326,8 +326,8 @@ bool volumes_await_sweep(struct volumes *volumes)
     bool awaits = false;
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++)
-        awaits =
-            awaits || (!volumes->list[i]->facts.removed && disks_await_sweep(volumes->list[i]));
+        if (!awaits && !volumes->list[i]->facts.removed)
+            awaits = disks_await_sweep(volumes->list[i]);
     (void)pthread_rwlock_unlock(&volumes->lock);
     return awaits;
 }

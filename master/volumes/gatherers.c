@@ -71,9 +71,14 @@ static enum status make_plan(struct volumes *volumes, const struct record *rec,
 enum status gatherers_add_path(struct buf *url, struct volumes *volumes, const struct key *key,
                                const struct record *rec, const struct manifest *manifest)
 {
+    if (!manifest)
+        return ST_UNAVAILABLE;
+
     struct gather_plan plan;
-    enum status st = manifest ? make_plan(volumes, rec, manifest, &plan) : ST_UNAVAILABLE;
-    if (st || (st = name_path(url, key, rec->generation, rec->naming, REPLICA_LABEL)))
+    enum status st = make_plan(volumes, rec, manifest, &plan);
+    if (!st)
+        st = name_path(url, key, rec->generation, rec->naming, REPLICA_LABEL);
+    if (st)
         return st;
 
     gather_plan_put(url, &plan);

@@ -28,7 +28,7 @@ bool layout_holds_objects(const struct volume *volume, unsigned subvolumes, cons
     return reported < subvolumes;
 }
 
-static bool counts(const struct volume *volume, unsigned subvolumes, size_t i)
+static bool counts_for_space(const struct volume *volume, unsigned subvolumes, size_t i)
 {
     const struct subvolume_report *disk = &volume->subvolumes[i];
     return disk->total && disk->state != VOLUME_DOWN &&
@@ -41,9 +41,10 @@ static void sum_space(struct volume *volume, unsigned subvolumes)
     volume->free = volume->total = volume->used = volume->usable = 0;
     for (size_t i = 0; i < volume->subvolume_count; i++) {
         const struct subvolume_report *disk = &volume->subvolumes[i];
-        bool first = counts(volume, subvolumes, i);
+        bool first = counts_for_space(volume, subvolumes, i);
         for (size_t j = 0; j < i && first; j++)
-            first = volume->subvolumes[j].device != disk->device || !counts(volume, subvolumes, j);
+            first = volume->subvolumes[j].device != disk->device ||
+                    !counts_for_space(volume, subvolumes, j);
         if (!first)
             continue;
 

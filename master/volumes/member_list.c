@@ -199,7 +199,10 @@ void member_list_send(struct member_list *list, size_t volume)
 {
     struct master *master = list->worker->master;
     char store[IDENTITY_SIZE + 1];
-    struct delivery *delivery = list->volumes.len ? delivery_at(list, volume) : NULL;
+    if (!list->volumes.len)
+        return;
+
+    struct delivery *delivery = delivery_at(list, volume);
     if (!delivery || delivery->call || delivery->stored == list->version ||
         loop_now_ms() < delivery->due_ms)
         return;

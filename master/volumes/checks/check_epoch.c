@@ -18,8 +18,9 @@ void check_begin_epoch(struct health_check *health)
     struct epoch epoch;
     struct master *master = health->worker->master;
     uint64_t term = master_term(master);
-    if (!term || health->epoch_term || index_epoch(master->index, &epoch) ||
-        durable_new_identity(health->epoch_id))
+    if (!term || health->epoch_term || index_epoch(master->index, &epoch))
+        return;
+    if (durable_new_identity(health->epoch_id))
         return;
 
     health->epoch_term = term;

@@ -43,7 +43,11 @@ static enum status decide_zoning(void *arg, bool known UNUSED, struct volume_fac
 {
     const struct check *check = arg;
     bool applies = strcmp(facts->id, check->id) == 0 && !facts->removed;
-    return applies && zoning_merge(&facts->zoning, &check->zoning) ? ST_OK : ST_CONFLICT;
+    if (!applies)
+        return ST_CONFLICT;
+
+    bool changed = zoning_merge(&facts->zoning, &check->zoning);
+    return changed ? ST_OK : ST_CONFLICT;
 }
 
 static enum status decide_left_behind(void *arg, bool known, struct volume_facts *facts)
@@ -65,6 +69,11 @@ static void submit_change(struct check *check, const char *name,
     registry_submit(check_master(check)->registry, &check->change);
 }
 
+static bool may_save_facts(struct master *master)
+{
+    return master_may_write(master) && trust_may_maintain(master) && !index_health(master->index);
+}
+
 /* Saves any changes to the volume's disks. Modifies `facts`, which is the caller's copy. */
 static void save_disks(struct check *check, const char *name, struct volume_facts *facts)
 {
@@ -72,9 +81,9 @@ static void save_disks(struct check *check, const char *name, struct volume_fact
     if (facts->removed || (facts->fresh && facts->id[0]))
         return;
 
-    disk_memory_save(&check->health->saver, master, disks_learn(master->volumes, name));
-    if (check->saving || !master_may_write(master) || !trust_may_maintain(master) ||
-        index_health(master->index))
+    bool has_learned = disks_learn(master->volumes, name);
+    disk_memory_save(&check->health->saver, master, has_learned);
+    if (check->saving || !may_save_facts(master))
         return;
 
     check->decides = !shards_active(master->shards) || shards_keep_volumes(master->shards);
@@ -88,11 +97,14 @@ static void save_zoning(struct check *check, const char *name, const struct volu
                         const struct volume_report *report)
 {
     struct master *master = check_master(check);
+    if (check->saving)
+        return;
+
     struct zoning zoning = facts->zoning;
-    if (check->saving || !zoning_merge(&zoning, &report->zoning) || facts->fresh ||
-        strcmp(facts->id, report->id) != 0 || !master_may_write(master) ||
-        !trust_may_maintain(master) || index_health(master->index) ||
-        (shards_active(master->shards) && !shards_keep_volumes(master->shards)))
+    bool differs = zoning_merge(&zoning, &report->zoning);
+    if (!differs || facts->fresh || strcmp(facts->id, report->id) != 0 || !may_save_facts(master))
+        return;
+    if (shards_active(master->shards) && !shards_keep_volumes(master->shards))
         return;
 
     char weight[WEIGHT_TEXT];

@@ -58,5 +58,6 @@ void check_send_name(struct check *check, const struct volume_report *report)
                                         .timeout_ms = NAME_TIMEOUT_MS};
 
     check->name_sent_ms = now;
-    check->name_call = buf_ok(&url) ? http_call_start(worker->client, &spec) : NULL;
+    if (buf_ok(&url))
+        check->name_call = http_call_start(worker->client, &spec);
 }

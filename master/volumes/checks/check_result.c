@@ -81,7 +81,9 @@ static bool judge_owners(struct check *check, const char *name, struct volume_re
 
     stale_keep_out_disks(master, name, report);
     claims_hold(check->claims, find_hold(check, name, report));
-    bool ours = !removed && claims_check(check->claims, name, report, !trust_is_accepted(master));
+    bool ours = false;
+    if (!removed)
+        ours = claims_check(check->claims, name, report, !trust_is_accepted(master));
 
     report->stale = report->foreign && claims_found_newer(check->claims);
     if (claims_found_newer(check->claims))

@@ -42,8 +42,10 @@ static void send_check(struct check *check);
 static void report_completion(const struct check *check)
 {
     const struct health_check *health = check->health;
-    if (!check->needs_repeat && !check->name_call && !health->saver.busy &&
-        !(claims_owns(check->claims) && member_list_is_pending(health->members, check->volume)))
+    bool is_pending =
+        check->needs_repeat || check->name_call || health->saver.busy ||
+        (claims_owns(check->claims) && member_list_is_pending(health->members, check->volume));
+    if (!is_pending)
         volumes_check_completed(check_master(check)->volumes, check->volume, check->started_ms);
 }
 
@@ -118,8 +120,8 @@ static void add_checks(struct health_check *health, size_t count)
         check->health = health;
         check->volume = health->count;
         check->plain = plain_owner_new(health->worker);
-        check->claims =
-            check->plain ? claims_new(health->worker, check->plain, claims_settled, check) : NULL;
+        if (check->plain)
+            check->claims = claims_new(health->worker, check->plain, claims_settled, check);
         if (!check->claims) {
             plain_owner_free(check->plain);
             free(check);
@@ -156,13 +158,15 @@ static void health_tick(void *arg)
     add_checks(health, volumes_count(health->worker->master->volumes));
     votes_update(health->votes);
     check_report_dates(health);
-    health->warned_of_code = health->warned_of_code || code_warning_log(health->worker->master);
+    if (!health->warned_of_code)
+        health->warned_of_code = code_warning_log(health->worker->master);
     member_list_update(health->members);
     for (size_t i = 0; i < health->count; i++)
         report_completion(health->checks[i]);
 
     uint64_t beat = beat_number(UP_PERIODS * PERIOD_MS);
-    bool all = beat != health->beat || ++health->periods >= UP_PERIODS;
+    health->periods++;
+    bool all = beat != health->beat || health->periods >= UP_PERIODS;
     health->beat = beat;
     if (all)
         health->periods = 0;

@@ -90,7 +90,11 @@ static void copy_owner(struct disk_owner *to, const struct disk_health *disk)
 static void copy_disks(struct volume_report *report, const struct volume_health *health)
 {
     size_t count = health->disk_count;
-    if (!count || !(report->subvolumes = calloc(count, sizeof *report->subvolumes)))
+    if (!count)
+        return;
+
+    report->subvolumes = calloc(count, sizeof *report->subvolumes);
+    if (!report->subvolumes)
         return;
     report->subvolume_count = count;
     if (health->disks[0].has_owners)
