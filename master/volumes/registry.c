@@ -35,6 +35,7 @@ struct registry *registry_new(struct index *index, struct volumes *volumes)
     struct registry *registry = calloc(1, sizeof *registry);
     if (!registry)
         return NULL;
+
     registry->index = index;
     registry->volumes = volumes;
     registry->end = &registry->first;
@@ -67,6 +68,7 @@ static enum status start_change(struct registry *registry, struct registry_chang
     enum status st = change->decide(change->arg, known, &change->facts);
     if (st)
         return st;
+
     volumes_describe(&json, change->name, &change->facts);
     if (buf_ok(&json)) { /* Truncated JSON must never reach the index. */
         index_change_begin(&change->change, change->loop, registry_committed, change);
@@ -104,6 +106,7 @@ static void run_queue(struct registry *registry)
         enum status st = start_change(registry, change);
         if (!st)
             return; /* Another thread may have freed the change already. */
+
         change->st = st;
         change->message = (struct loop_message){.fn = registry_refused, .arg = change};
         loop_post(change->loop, &change->message);
@@ -115,12 +118,14 @@ void registry_submit(struct registry *registry, struct registry_change *change)
 {
     change->registry = registry;
     change->next = NULL;
+
     (void)pthread_mutex_lock(&registry->lock);
     bool waits = registry->busy;
     *registry->end = change;
     registry->end = &change->next;
     registry->busy = true;
     (void)pthread_mutex_unlock(&registry->lock);
+
     if (!waits)
         run_queue(registry);
 }

@@ -36,6 +36,7 @@ static enum status rule_out(struct numbers *numbers, const struct volumes *volum
     const struct volume *volume = volumes_by_location(volumes, location, &disk);
     if (!volume)
         return ST_OK;
+
     const struct placement_volume offered = {.name = volume->name, .len = volume->name_len};
     enum status st = placement_offer(&best, key, &offered);
     for (unsigned n = 1; n <= PLACEMENT_SUBVOLUMES_MAX && !st; n++)
@@ -56,6 +57,7 @@ static enum status check_record(struct numbers *numbers, const struct volumes *v
     if (key_from_bytes(&key, cursor->key, cursor->key_len) ||
         record_view_decode(&view, cursor->value, cursor->value_len))
         return ST_OK;
+
     enum status st = ST_OK;
     for (size_t i = 0; i < view.location_count && !st; i++)
         st = rule_out(numbers, volumes, &key, view.locations[i]);
@@ -77,6 +79,7 @@ enum status subvolumes_check(struct index *index, struct volumes *volumes, unsig
     struct index_cursor cursor;
     enum status st = ST_OK;
     memset(numbers.possible, true, sizeof numbers.possible);
+
     index_cursor_begin(&cursor, index, "/", 1, NULL);
     for (unsigned keys = 0; !st && numbers.left && index_cursor_next(&cursor); keys++) {
         if (keys >= SAMPLE_KEYS && numbers.possible[subvolumes])
@@ -86,8 +89,10 @@ enum status subvolumes_check(struct index *index, struct volumes *volumes, unsig
     enum status end = index_cursor_end(&cursor);
     if (st || end == ST_NO_MEMORY)
         return st ? st : end;
+
     if (!numbers.left || numbers.possible[subvolumes])
         return ST_OK;
+
     log_event(LOG_ERROR, "master",
               "event=other-subvolumes given=%u made-with=%u advice=\"this store was made with "
               "--subvolumes %u: use that value, which cannot be changed\"",

@@ -41,6 +41,7 @@ bool undeclared_refuse(const struct master *master, const struct volume_report *
     if (report->encrypted || !undeclared_are_refused(master) ||
         (!trust_may_judge_volumes(master) && (has_owner(report) || !report->responded)))
         return false;
+
     const char *bucket = undeclared_find_bucket(master);
     if (bucket)
         (void)snprintf(why, VOLUMES_WHY,
@@ -63,6 +64,7 @@ const char *undeclared_hold(const struct master *master, const struct volume_fac
                   (!facts->id[0] || strcmp(facts->id, report->id) == 0);
     if (!report->responded || report->encrypted || !is_new || !undeclared_are_refused(master))
         return NULL;
+
     report->waits = true;
     (void)snprintf(report->why, sizeof report->why,
                    "this new volume is not used, because a bucket %s default encryption, and the "

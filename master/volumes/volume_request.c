@@ -26,8 +26,8 @@
 
 /* The headers of one request. Up to five are added to those of the caller. */
 struct headers {
-    const char
-        *lines[VOLUME_REQUEST_HEADERS + 5 + 1]; /* The "Name: value" lines, followed by NULL. */
+    /* The "Name: value" lines, followed by NULL. */
+    const char *lines[VOLUME_REQUEST_HEADERS + 5 + 1];
     size_t count;
     char shard[32], term[MASTER_TERM_HEADER], epoch[72]; /* Storage for lines. */
 };
@@ -47,11 +47,13 @@ static void add_all(struct headers *headers, struct master *master, const char *
     for (size_t i = 0; lines && lines[i] && i < VOLUME_REQUEST_HEADERS; i++)
         add(headers, lines[i]);
     add(headers, identity);
+
     unsigned self = shards_active(master->shards) ? shards_self(master->shards) : 0;
     if (self && sender != SEND_ANONYMOUSLY) {
         (void)snprintf(headers->shard, sizeof headers->shard, HEADER_SHARD ": %u", self);
         add(headers, headers->shard);
     }
+
     if (sender != SEND_AS_OWNER)
         return;
     if (with_term && shards_self(master->shards) == 1)
@@ -80,15 +82,18 @@ static struct http_call *call_location(struct worker *worker, const char *locati
     buf_adds(&url, url_scheme());
     const char *identity = volumes_reach(master->volumes, location, &url, line, &batch_base);
     buf_adds(&url, path);
+
     /* Every release that announces features has epochs. */
     bool with_term =
         master->cluster && !volumes_support(master->volumes, location, FEATURE_TRAILERS);
     add_all(&headers, master, spec->headers, identity, sender, with_term);
     full.url = buf_text(&url);
     full.headers = headers.lines;
+
     unsigned spin_up_ms = volumes_spin_up_ms(master->volumes, location);
     full.timeout_ms += full.timeout_ms ? spin_up_ms : 0;
     full.stall_ms += full.stall_ms ? spin_up_ms : 0;
+
     /* A PUT, DELETE or UNLINK may be repeated, because the master holds the key's lock until the
      * call ends, and a member list carries its version. */
     full.repeatable = spec->repeatable || strcmp(spec->method, "POST") != 0;
@@ -96,6 +101,7 @@ static struct http_call *call_location(struct worker *worker, const char *locati
         (void)stpcpy(mempcpy(batch_url, url.data, batch_base), ROUTE_BATCH);
         full.batch_url = batch_url;
     }
+
     if (buf_ok(&url) && (reads || sender == SEND_ANONYMOUSLY ||
                          (master_may_write(master) && shards_self(master->shards))))
         call = http_call_start(worker->client, &full);

@@ -63,6 +63,7 @@ void volumes_read(struct volume_facts *facts, const char *text)
     SCOPED_JSON *json = json_parse(text, strlen(text), NULL);
     const char *id = json_text(json_member(json, "id"));
     const char *address = json_text(json_member(json, "address"));
+
     memset(facts, 0, sizeof *facts);
     if (id && strlen(id) == IDENTITY_SIZE)
         memcpy(facts->id, id, IDENTITY_SIZE + 1);
@@ -89,6 +90,7 @@ bool volumes_facts(struct volumes *volumes, const char *name, struct volume_fact
     (void)pthread_rwlock_unlock(&volumes->lock);
     if (volume)
         return true;
+
     memset(facts, 0, sizeof *facts);
     memcpy(facts->address, name, strlen(name) + 1);
     facts->added_ms = loop_wall_ms();
@@ -112,9 +114,11 @@ static struct volume *add_volume(struct volumes *volumes, const char *name)
         free(volume);
         return NULL;
     }
+
     volume->name_len = strlen(name);
     memcpy(volume->name, name, volume->name_len + 1);
     memcpy(volume->facts.address, name, volume->name_len + 1);
+
     more[volumes->count++] = volume;
     volumes_add_name(volumes, volume);
     volumes_apply_zoning(volumes);
@@ -136,17 +140,20 @@ static void apply_facts(struct volumes *volumes, struct volume *volume,
     if (!facts->address[0])
         memcpy(volume->facts.address, volume->name, volume->name_len + 1);
     volume->facts.drain_changes = before.drain_changes + (before.draining != facts->draining);
+
     if (strcmp(before.address, volume->facts.address) != 0 && volume->checked) {
         volumes_set_state(volume, VOLUME_UNKNOWN, "its address has changed");
         volume->lost = false;
         volume->missed_checks = 0;
         volume->encrypted = false; /* Its files may have been copied to other disks. */
     }
+
     volumes_update_encrypted(volumes);
     volumes_update_digest(volumes, volume);
     volumes_zoning_changed(volumes, volume, &before.zoning);
     if (before.removed != facts->removed)
         volumes_apply_zoning(volumes);
+
     if (before.draining != facts->draining || (facts->removed && !before.removed) ||
         disks_need_sweep(volume, &before))
         volumes->loss_count++;
@@ -186,6 +193,7 @@ static const struct volume *by_address(const struct volumes *volumes, const char
             (!found || found->state == VOLUME_FOREIGN))
             found = volume;
     }
+
     /* Other spellings of the same address (address_same()) are tried only if nothing matches
      * exactly. An existing store may have two volumes whose addresses differ only in their
      * spelling. */
@@ -266,6 +274,7 @@ const char *volumes_reach(struct volumes *volumes, const char *location, struct 
     const struct volume *volume = volumes_by_location(volumes, location, &rest);
     *batch_base = volume && volume->takes_batches ? out->len + strlen(volume->facts.address) : 0;
     volumes_write_address(volume, location, out);
+
     bool known = volume && volume->facts.id[0];
     if (known)
         (void)stpcpy(stpcpy(header, HEADER_IDENTITY ": "), volume->facts.id);

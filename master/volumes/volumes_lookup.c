@@ -62,6 +62,7 @@ static bool check_stamp(const struct volumes *volumes, const struct key *key, si
     uint64_t now = placement_inputs(volumes);
     if (*stamp >> 1 == now)
         return *stamp & 1;
+
     struct placement_best best = {.limit = wanted, .count = 0};
     assert(wanted <= PLACEMENT_BEST_MAX);
     *stamp = 0;
@@ -75,6 +76,7 @@ static bool check_stamp(const struct volumes *volumes, const struct key *key, si
         if (volumes_keeps_replicas(volume, NULL) && placement_offer(&best, key, &offered))
             return false; /* A failed MD5 must not fail the read. This result is not cached. */
     }
+
     bool balanced = best.count == count;
     for (size_t i = 0; i < count && balanced; i++)
         balanced = placement_matches(&best, i, volumes->subvolumes, locations[i]);
@@ -112,6 +114,7 @@ uint64_t volumes_nearest(struct volumes *volumes, const char *address, const cha
 {
     uint64_t nearest = 0;
     bool any_remote = false;
+
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < count; i++) {
         const char *disk;
@@ -120,6 +123,7 @@ uint64_t volumes_nearest(struct volumes *volumes, const char *address, const cha
             any_remote = true;
             continue;
         }
+
         enum volume_state state = volumes_state_of(volume, disk);
         if (volume_readable(state) && state != VOLUME_SLOW && !is_lagging(volume) &&
             !disks_is_in_doubt(volume, disk))

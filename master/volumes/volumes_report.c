@@ -20,6 +20,7 @@ void volumes_count_states(struct volumes *volumes, size_t *writable, size_t *che
         const struct volume *volume = volumes->list[i];
         *checked += !volumes_is_settling(volume);
         *writable += volume_writable(volumes_state_of(volume, ""));
+
         bool any_full = volume->state == VOLUME_FULL;
         for (size_t j = 0; j < volume->subvolume_count; j++)
             any_full = any_full || volume->subvolumes[j].state == VOLUME_FULL;
@@ -63,6 +64,7 @@ static struct listed_disk list_disk(const struct volume *volume, unsigned subvol
 {
     /* A stall is out of date if the volume server no longer responds. */
     bool outdated = disk->stalled_ms && volume->state == VOLUME_DOWN;
+
     return (struct listed_disk){
         .name = disk->name,
         .now = {.state = outdated ? VOLUME_DOWN : disk->state,
@@ -87,6 +89,7 @@ static struct listed_volume list_volume(const struct volume *volume, unsigned su
     size_t disk_count = disks ? volume->subvolume_count : 0;
     for (size_t i = 0; i < disk_count; i++)
         disks[i] = list_disk(volume, subvolumes, &volume->subvolumes[i]);
+
     return (struct listed_volume){
         .name = volume->name,
         .address = volume->facts.address,
@@ -140,6 +143,7 @@ void volumes_metrics(struct volumes *volumes, struct buf *out)
         if (!volumes->list[i]->facts.removed)
             buf_addf(out, "larder_volume_up{volume=\"%s\"} %d\n", volumes->list[i]->name,
                      volumes->list[i]->state == VOLUME_UP);
+
     buf_adds(out, "# HELP larder_volume_errors_total Requests and checks with no response.\n"
                   "# TYPE larder_volume_errors_total counter\n");
     for (size_t i = 0; i < volumes->count; i++)

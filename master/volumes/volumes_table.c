@@ -35,6 +35,7 @@ struct volumes *volumes_new(unsigned subvolumes, uint64_t down_after_ms)
     struct volumes *volumes = calloc(1, sizeof *volumes);
     if (!volumes)
         return NULL;
+
     volumes->subvolumes = subvolumes;
     volumes->down_after_ms = down_after_ms;
     volumes->loss_count = VOLUMES_FIRST_LOSS_COUNT;
@@ -49,10 +50,12 @@ void volumes_free(struct volumes *volumes)
 {
     if (!volumes)
         return;
+
     for (size_t i = 0; i < volumes->count; i++) {
         free(volumes->list[i]->subvolumes);
         free(volumes->list[i]);
     }
+
     free(volumes->list);
     free(volumes->shares);
     (void)pthread_rwlock_destroy(&volumes->lock);
@@ -203,7 +206,8 @@ void volumes_update_encrypted(struct volumes *volumes)
     atomic_store(&volumes->all_encrypted, members && encrypted == members);
 }
 
-/* Ignores volumes that have stopped responding. The caller holds the write lock. */
+/* Adopts the wake hours of the first volume that has any. Ignores volumes that have stopped
+ * responding. The caller holds the write lock. */
 static void update_wake_hours(struct volumes *volumes)
 {
     struct wake_hours hours = {0};
@@ -224,6 +228,7 @@ unsigned volumes_spin_up_ms(struct volumes *volumes, const char *location)
     unsigned ms = wake_hours_spin_up_ms(volumes_wake_hours(volumes));
     if (!ms || !location)
         return ms;
+
     (void)pthread_rwlock_rdlock(&volumes->lock);
     const struct volume *volume = volumes_by_location(volumes, location, &disk);
     ms = volume ? wake_hours_spin_up_ms(volume->wake_hours) : 0;
@@ -260,6 +265,7 @@ static struct location_status status_of(struct volumes *volumes, const char *loc
 {
     struct location_status status = {.state = VOLUME_UNKNOWN, .kind = VOLUME_PLAIN, .keeps = true};
     const char *disk;
+
     (void)pthread_rwlock_rdlock(&volumes->lock);
     const struct volume *volume = volumes_by_location(volumes, location, &disk);
     if (volume)
@@ -353,6 +359,7 @@ enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_
     *count = 0;
     if (st || !*list)
         return st;
+
     spread_choose(&spread, wanted);
     /* The chosen entries are in list order, so none is overwritten before it has been moved. */
     for (size_t i = 0; i < spread.count; i++)
@@ -372,6 +379,7 @@ static enum status rank(const struct volumes *volumes, const struct key *key, st
     const char **names = malloc(volumes->count * sizeof *names);
     uint64_t *weights = malloc(volumes->count * sizeof *weights);
     enum status st = list && locations && members && names && weights ? ST_OK : ST_NO_MEMORY;
+
     for (size_t i = 0; !st && i < volumes->count; i++)
         if (!volumes->list[i]->facts.removed) {
             members[*count] = volumes->list[i];
@@ -381,6 +389,7 @@ static enum status rank(const struct volumes *volumes, const struct key *key, st
     if (!st)
         st = placement_rank_weighted(key, names, volumes->weighted ? weights : NULL, *count,
                                      volumes->subvolumes, locations);
+
     for (size_t i = 0; !st && i < *count; i++) {
         const struct volume *volume = members[locations[i].volume];
         const char *disk = locations[i].name + volume->name_len;
@@ -391,6 +400,7 @@ static enum status rank(const struct volumes *volumes, const struct key *key, st
         list[i].zone = volume->zone;
         list[i].keeps = volumes_keeps_replicas(volume, disk);
     }
+
     free(locations);
     free(members);
     free(names);
@@ -406,6 +416,7 @@ enum status volumes_rank(struct volumes *volumes, const struct key *key, struct 
     *list = volumes->count ? malloc(volumes->count * sizeof **list) : NULL;
     enum status st = volumes->count ? rank(volumes, key, *list, count) : ST_OK;
     (void)pthread_rwlock_unlock(&volumes->lock);
+
     if (st) {
         free(*list);
         *list = NULL;
@@ -448,6 +459,7 @@ static bool becomes_lost(struct volumes *volumes, const struct volume *volume, c
 {
     if (!down_since_ms || volume->facts.removed || now - down_since_ms < volumes->down_after_ms)
         return false;
+
     log_event(LOG_WARN, "volumes", "volume=%s%s%s event=lost down_seconds=%" PRIu64, volume->name,
               *disk ? " disk=" : "", disk, (now - down_since_ms) / 1000);
     volumes->loss_count++;
@@ -470,6 +482,7 @@ uint64_t volumes_loss_count(struct volumes *volumes)
             volume->lost || becomes_lost(volumes, volume, "", volume->down_since_ms, now);
         volumes_update_digest(volumes, volume);
     }
+
     volumes->loss_count += volumes_zone_opened(volumes);
     uint64_t loss_count = volumes->loss_count;
     (void)pthread_rwlock_unlock(&volumes->lock);
@@ -480,9 +493,11 @@ void volumes_set_state(struct volume *volume, enum volume_state state, const cha
 {
     if (volume->state == state)
         return;
+
     enum log_level level = volume_readable(state) ? LOG_INFO : LOG_WARN;
     log_event(level, "volumes", "volume=%s from=%s to=%s reason=\"%s\"", volume->name,
               volume_state_text(volume->state), volume_state_text(state), why);
+
     volume->state = state;
     volume->up_since_ms = state == VOLUME_UP ? loop_now_ms() : 0;
     volume->down_since_ms = state == VOLUME_DOWN ? loop_now_ms() : 0;
@@ -504,7 +519,8 @@ void volumes_failed(struct volumes *volumes, const char *location)
     (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
-/* `usable` leaves out the reserve and 1/32 of it, but one last object may take that margin. */
+/* Returns true if a writable disk lacks the space for `size` bytes. `usable` leaves out the reserve
+ * and 1/32 of it, but one last object may take that margin. */
 static bool lacks_space(const struct volume *volume, const char *name, uint64_t size)
 {
     const struct subvolume_report *disk = volumes_disk_report(volume, name);
@@ -628,6 +644,7 @@ void volumes_check_completed(struct volumes *volumes, size_t i, uint64_t started
     (void)pthread_rwlock_unlock(&volumes->lock);
     if (is_recorded)
         return;
+
     (void)pthread_rwlock_wrlock(&volumes->lock);
     if (!volumes_is_settling(volumes->list[i]))
         volumes->list[i]->completed_ms = started_ms;
@@ -642,9 +659,11 @@ static void check_failed(struct volume *volume, const char *why)
         log_event(LOG_WARN, "volumes", "volume=%s error=\"%s\"", volume->name, why);
     if (*why || strstr(volume->why, HTTP_TLS_FAULT) || strstr(volume->why, HTTP_REFUSED_FAULT))
         (void)snprintf(volume->why, sizeof volume->why, "%s", why);
+
     volume->errors++;
     volume->missed_checks++;
     volume->claims = 0;
+
     if (volume->missed_checks >= 2 || !volume->checked)
         volumes_set_state(volume, VOLUME_DOWN, "health checks get no response");
     else if (volume->state == VOLUME_UP)
@@ -671,14 +690,17 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
 {
     bool first = false;
     struct volume_facts *facts = &volume->facts;
+
     volume->missed_checks = 0;
     volume->responded = true;
     volume->kind = report->kind;
     memcpy(volume->host, report->host, sizeof volume->host);
     memcpy(volume->dir, report->dir, sizeof volume->dir);
+
     volume->free = volume->usable = report->free;
     volume->total = report->total;
     volume->used = report->total > report->free ? report->total - report->free : 0;
+
     volume->scrub_objects = report->scrub_objects;
     volume->scrub_bytes = report->scrub_bytes;
     volume->scrub_is_behind = report->scrub_is_behind;
@@ -686,12 +708,15 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
     volume->wake_hours = report->wake_hours;
     if (report->wake_hours.minutes || volumes_wake_hours(volumes).minutes)
         update_wake_hours(volumes);
+
     volume->certificate_expires = report->certificate_expires;
     volume->minio_auto_encryption = report->minio_auto_encryption;
+
     volume->waits = report->waits;
     if (report->claims != volume->claims)
         volume->claims_since_ms = loop_now_ms();
     volume->claims = report->claims;
+
     volume->lacks_shards = report->lacks_shards;
     volume->features = report->features;
     volume->takes_batches = report->takes_batches;
@@ -699,12 +724,15 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
     volume->refused = report->foreign;
     volume->stale = report->stale;
     memcpy(volume->why, report->why, sizeof volume->why);
+
     for (size_t i = 0; i < report->subvolume_count; i++)
         carry_down_time(volume, &report->subvolumes[i]);
     free(volume->subvolumes);
     volume->subvolumes = report->subvolumes;
     volume->subvolume_count = report->subvolume_count;
     layout_check(volume, volumes->subvolumes);
+
+    /* The server's identity and the report's verdict decide the volume's state. */
     const struct volume *other =
         report->id[0] ? volumes_by_id(volumes, report->id, false, volume) : NULL;
     volume->displaced = other && facts->id[0];
@@ -727,25 +755,28 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
                                         : "the server at its address is not a larder-volume; "
                                           "see larder-recovery(7), 'A volume is foreign'");
     } else if (report->foreign) { /* The identity is right, but the volume must not be used. */
-        /* Checks of a known identity carry the epoch, which would make a stale disk look current.
-         */
+        /* A stale disk's identity is not kept. Checks of a known identity carry the epoch, which
+         * would make that disk look current. */
         if (!report->stale)
             memcpy(facts->id, report->id, sizeof facts->id);
         volumes_set_state(volume, VOLUME_FOREIGN, report->why);
     } else {
         first = report->id[0] && !facts->id[0];
         memcpy(facts->id, report->id, sizeof facts->id);
+
         /* A new volume must not get objects before its zone and weight apply. They are saved
          * together with its identity. Later changes go through the registry (check_facts.c). */
         struct zoning before = facts->zoning;
         if ((first || facts->fresh) && zoning_merge(&facts->zoning, &report->zoning))
             volumes_zoning_changed(volumes, volume, &before);
+
         if (volume->encrypted != report->encrypted) {
             volume->encrypted = report->encrypted;
             volumes_update_encrypted(volumes);
         }
         volumes_set_state(volume, VOLUME_UP, "it responds");
     }
+
     disks_seen(volume, volume->state == VOLUME_UP ? report : NULL);
     report->subvolumes = NULL;
     return first;
@@ -759,6 +790,7 @@ bool volumes_checked(struct volumes *volumes, size_t i, struct volume_report *re
     if (report->responded)
         volume->reported_ms = volume->check_started_ms;
     volume->check_started_ms = 0;
+
     if (strcmp(report->address, volume->facts.address) == 0) {
         if (report->responded)
             first = check_succeeded(volumes, volume, report);

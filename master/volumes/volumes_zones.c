@@ -37,6 +37,7 @@ static void set_effective_weights(struct volumes *volumes)
                 (struct share){.volume = i, .name = volume->name, .zoning = &volume->facts.zoning};
     }
     shares_compute(shares, count, volumes->replicas);
+
     volumes->weighted = false;
     for (size_t i = 0; i < count; i++) {
         volumes->list[shares[i].volume]->effective_weight = shares[i].effective_weight;
@@ -65,6 +66,7 @@ void volumes_zoning_changed(struct volumes *volumes, const struct volume *volume
     if (zoning_equal(before, &volume->facts.zoning))
         return;
     volumes_apply_zoning(volumes);
+
     if (strcmp(before->zone, volume->facts.zoning.zone) != 0)
         for (size_t i = 0; i < volumes->count; i++)
             volumes->list[i]->zone_openness = 0;
@@ -93,6 +95,7 @@ static size_t zone_openness(const struct volumes *volumes, size_t zone)
         const struct volume *volume = volumes->list[i];
         if (volume->zone != zone || !accepts_replicas(volume))
             continue;
+
         size_t refusing = 0;
         for (size_t n = 0; n < volume->subvolume_count; n++)
             refusing += !volume_writable(volume->subvolumes[n].state);
@@ -147,6 +150,7 @@ static void find_holders(const struct volumes *volumes, const char *const *locat
         const struct volume *volume = volumes_by_location(volumes, locations[i], &disk);
         if (!volume || !volumes_keeps_replicas(volume, disk) || is_holder(holders, volume))
             continue;
+
         holders->list[holders->count++] = volume;
         size_t together = holders_in_zone(holders, volume->zone);
         holders->zones += together == 1;
@@ -171,6 +175,7 @@ bool volumes_lack_zones(struct volumes *volumes, const char *const *locations, s
 {
     struct holders holders;
     bool lacks = false;
+
     (void)pthread_rwlock_rdlock(&volumes->lock);
     find_holders(volumes, locations, volumes->zoned ? count : 0, &holders);
     if (holders.most > 1 && holders.zones < wanted)
@@ -186,6 +191,7 @@ enum spreading volumes_spreading(struct volumes *volumes, const struct key *key,
 {
     struct holders holders;
     bool can = false;
+
     (void)pthread_rwlock_rdlock(&volumes->lock);
     find_holders(volumes, locations, volumes->zoned ? count : 0, &holders);
     if (holders.most > 1 && holders.zones < wanted)
@@ -196,6 +202,7 @@ enum spreading volumes_spreading(struct volumes *volumes, const struct key *key,
                   accepts_key(volumes, volume, key);
         }
     (void)pthread_rwlock_unlock(&volumes->lock);
+
     if (can)
         return SPREADING_POSSIBLE;
     bool is_confined = holders.zones == 1 && holders.count == count && count >= wanted;
@@ -213,6 +220,7 @@ bool volumes_on_most_hosts(struct volumes *volumes, bool (*test)(const void *arg
                            const void *arg)
 {
     size_t hosts = 0, passing = 0;
+
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         bool is_first = !volumes->list[i]->facts.removed, passes = false;

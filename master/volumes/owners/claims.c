@@ -65,8 +65,8 @@ struct claims {
     void *arg;
     char name[VOLUME_NAME_MAX + 1]; /* The volume's name. */
     char address[VOLUME_NAME_MAX + 1];
-    struct owner
-        owner; /* The owner to give the disks. Its `location` is set for each disk in turn. */
+    /* The owner to give the disks. Its `location` is set for each disk in turn. */
+    struct owner owner;
     /* The disks, in the order of the volume's report. The array is not resized while claims are in
      * progress. */
     struct disk *disks;
@@ -105,6 +105,7 @@ void claims_free(struct claims *claims)
 {
     if (!claims)
         return;
+
     for (size_t i = 0; i < claims->count; i++)
         if (claims->disks[i].call)
             http_call_cancel(claims->disks[i].call);
@@ -112,6 +113,7 @@ void claims_free(struct claims *claims)
         http_call_cancel(claims->release_call);
     if (claims->list_call)
         http_call_cancel(claims->list_call);
+
     buf_free(&claims->list);
     free(claims->disks);
     free(claims);
@@ -142,6 +144,7 @@ static struct http_call *post(struct claims *claims, const char *disk, const cha
     }
     if (if_empty)
         headers[count] = HEADER_EMPTY ": 1";
+
     const struct http_call_spec spec = {
         .method = "POST",
         .headers = headers,
@@ -174,6 +177,7 @@ static void claim_next(struct claims *claims)
         SCOPED_BUF line = BUF_INIT;
         if (!disk->claimable || !set_location(claims, disk->name))
             continue;
+
         owner_write(&claims->owner, &line);
         if (buf_ok(&line))
             disk->call = post(claims, disk->name, buf_text(&line), &disk->saw, disk->if_empty,
@@ -191,6 +195,7 @@ static void claim_done(void *arg, struct http_call *call, enum status st)
     int status = st ? -1 : http_call_status(call);
     bool claimed = status == 200;
     disk->call = NULL;
+
     if (claimed) {
         claims->changed = true;
         claims->ours = true;
@@ -201,6 +206,7 @@ static void claim_done(void *arg, struct http_call *call, enum status st)
                   claims->name, disk->name, (int)strcspn(text, "\r\n"), text);
     }
     disk->refused = claimed ? 0 : status;
+
     claims->in_progress--;
     claim_next(claims);
     if (claims->in_progress == 0 && claims->changed)
@@ -213,9 +219,11 @@ static void list_sent(void *arg, struct http_call *call, enum status st)
     size_t len;
     bool accepted = !st && http_call_status(call) == 200;
     const char *text = st ? status_text(st) : http_call_body(call, &len);
+
     if (!accepted && !claims->list_failed)
         log_event(LOG_WARN, "claims", "volume=%s event=shards-not-told error=\"%.*s\"",
                   claims->name, (int)strcspn(text, "\r\n"), text);
+
     claims->list_failed = !accepted;
     claims->list_call = NULL;
     if (accepted)
@@ -228,9 +236,11 @@ static void send_list(struct claims *claims, const char *list)
 {
     if (claims->list_call || loop_now_ms() - claims->list_sent_ms < LIST_INTERVAL_MS)
         return;
+
     claims->list_sent_ms = loop_now_ms();
     buf_clear(&claims->list);
     buf_adds(&claims->list, list);
+
     const struct http_call_spec spec = {.method = "POST",
                                         .has_body = true,
                                         .body = buf_text(&claims->list),
@@ -259,6 +269,7 @@ static void reset_disks(struct claims *claims, const struct volume_report *repor
     if (!more)
         return; /* A later health check tries again. */
     claims->disks = more;
+
     for (size_t i = 0; i < report->subvolume_count; i++) {
         struct disk *disk = &more[i];
         const char *name = report->subvolumes[i].name;
@@ -325,14 +336,17 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
     struct volume_facts facts;
     char why[OWNERSHIP_WHY];
     struct owner *self = &claims->owner;
+
     if (!sharing_applies(master, name, report))
         return false;
     if (!report->owners || (master->cluster && !master_term(master)))
         return report->responded && !report->waits;
+
     (void)volumes_facts(master->volumes, name, &facts);
     /* A different volume has taken over the address, so its disks must not be claimed. */
     if (facts.id[0] && strcmp(facts.id, report->id) != 0)
         return false;
+
     bool plain = report->kind == VOLUME_PLAIN;
     bool idle = claims->in_progress == 0;
     (void)snprintf(claims->address, sizeof claims->address, "%s", report->address);
@@ -340,9 +354,11 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
     index_store(master->index, self->store);
     config_address(master->config, http_server_port(master->workers[0].server), self->master,
                    sizeof self->master);
+
     claims->changed = false;
     if (idle)
         reset_disks(claims, report);
+
     struct ownership_case disk_case = {.store = self->store,
                                        .master = self->master,
                                        .location = self->location,
@@ -356,6 +372,7 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
                                        .restored = !trust_may_judge_volumes(master)};
     disk_case.has_epoch = index_epoch(master->index, &disk_case.epoch);
     self->epoch = disk_case.epoch;
+
     enum ownership root = OWNERSHIP_OTHER, best = OWNERSHIP_OURS;
     for (size_t i = 0; i < report->subvolume_count; i++) {
         struct subvolume_report *disk = &report->subvolumes[i];
@@ -364,12 +381,15 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
         bool is_root = disk->name[0] == '\0';
         if (!set_location(claims, disk->name))
             continue;
+
         describe_owner(&disk_case, master, found);
         enum ownership owned = ownership_judge(&disk_case, why);
         if (claims->hold && (owned == OWNERSHIP_FREE || owned == OWNERSHIP_EMPTY)) {
             owned = OWNERSHIP_WAIT;
             (void)snprintf(why, sizeof why, "%s", claims->hold);
         }
+
+        /* The state of the shards can worsen the verdict on every disk. */
         bool same_store = strcmp(found->owner.store, self->store) == 0;
         bool other_shard = same_store && found->other_shard;
         if (i == 0)
@@ -378,6 +398,7 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
             owned = best;
             (void)snprintf(why, sizeof why, "%s", report->why);
         }
+
         if (is_root && found->owner.store[0] && owned <= OWNERSHIP_FREE)
             disk_case.fresh = false;
         if (is_root)
@@ -391,18 +412,21 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
              * root or may claim it, because the root's owner shows which copy of this shard's index
              * is the current one. */
             owned = OWNERSHIP_WAIT;
+
         if (plain && owned <= OWNERSHIP_FREE)
             plain_owner_write(claims->plain, self, owned == OWNERSHIP_FREE);
         if (owned == OWNERSHIP_OURS) {
             claims->ours = !plain;
             continue;
         }
+
         /* The master learns that a disk has objects only when a claim fails with 409. A WebDAV
          * server cannot check whether it is empty, so the master assumes that it has objects. A
          * volume that was foreign at the last check stays so until a claim succeeds. */
         bool was_foreign = is_root && claims->vote == VOTE_OTHER_STORE;
         bool has_objects =
             owned == OWNERSHIP_EMPTY && (plain || was_foreign || (claim && claim->refused == 409));
+
         if (owned == OWNERSHIP_EMPTY && !has_objects)
             why[0] = '\0';
         if (why[0] && !report->why[0]) {
@@ -411,6 +435,7 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
                 (void)strncat(report->why, "; if that store is gone, remove .larder/owner there",
                               sizeof report->why - strlen(report->why) - 1);
         }
+
         claims->outdated = claims->outdated || owned == OWNERSHIP_OLDER;
         /* `larder verify --repair` does not start while a disk has an active owner other than this
          * master. The repair must not start either if the volume reports shards that this index
@@ -419,6 +444,7 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
             disk->owner = found->owner.epoch;
             disk->owner_active = found->active || report->unknown_shards;
         }
+
         if (disk_case.restored && owned == OWNERSHIP_WAIT)
             /* The disk need not be marked read-only, because a restored index writes nothing until
              * it has been repaired. */
@@ -428,12 +454,14 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
             report->waits = state != VOLUME_FOREIGN;
             report->foreign = state == VOLUME_FOREIGN;
         }
+
         bool usable = volume_erasable(disk->state);
         if (idle && claim && usable && !plain) {
             claim->claimable = owned == OWNERSHIP_FREE || owned == OWNERSHIP_EMPTY;
             claim->if_empty = owned == OWNERSHIP_EMPTY;
             claim->saw = other_shard ? (struct epoch){.number = 0} : found->owner.epoch;
         }
+
         /* An upload from any shard can create a new disk directory on a volume that this master
          * owns. Such a disk stays writable while it is being claimed. */
         bool just_created =
@@ -441,13 +469,16 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
                         : claims->all_claimed && !found->owner.store[0] && !is_refused(claim);
         if (just_created && owned == OWNERSHIP_FREE && root == OWNERSHIP_OURS)
             continue;
+
         /* Writes do not wait for the claim on a stalled disk. */
         report->claims += usable && !why[0] && !disk->stalled_ms;
         if (disk->state < state)
             disk->state = state;
     }
+
     claims->owns = root == OWNERSHIP_OURS;
     claims->all_claimed = root == OWNERSHIP_OURS && (claims->all_claimed || !report->claims);
+
     /* At startup, if a newer copy of this index has written to one disk, claim none of the volume's
      * disks. A claim would lock out the master that has the newer index. */
     if (idle && !(starting && claims->outdated)) {
@@ -470,6 +501,7 @@ static enum vote find_vote(struct master *master, const char *name,
         return VOTE_NO_RESPONSE;
     if (!report->owners || !report->subvolume_count)
         return report->foreign ? VOTE_NO_RESPONSE : VOTE_ACCEPTS;
+
     bool follows = master->cluster && !master_term(master);
     const char *owner = report->owners->owner.store;
     index_store(master->index, store);
@@ -479,6 +511,7 @@ static enum vote find_vote(struct master *master, const char *name,
         return VOTE_SHARD_GONE;
     if (outdated)
         return VOTE_NEWER_INDEX;
+
     struct epoch epoch;
     bool judged = index_epoch(master->index, &epoch) || !stale_has_unknown_changes(master, report);
     return judged ? VOTE_ACCEPTS : VOTE_UNJUDGED;

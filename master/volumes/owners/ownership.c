@@ -23,6 +23,7 @@ static enum ownership judge_unowned(const struct ownership_case *disk, char why[
         return OWNERSHIP_WAIT;
     if (!disk->fresh)
         return OWNERSHIP_FREE;
+
     (void)snprintf(
         why, OWNERSHIP_WHY,
         "%s has objects but no owner: start the master with their index, or create one with "
@@ -39,11 +40,13 @@ static enum ownership judge_epoch(const struct ownership_case *disk, char why[OW
     const struct owner *owner = disk->owner;
     if (disk->has_epoch && strcmp(owner->epoch.id, disk->epoch.id) == 0)
         return OWNERSHIP_OURS;
+
     if (disk->knows_epoch && disk->last >= owner->epoch.number) {
         if (!disk->has_epoch || disk->restored)
             return OWNERSHIP_WAIT;
         if (owner_has_released(owner) || !disk->active)
             return OWNERSHIP_FREE;
+
         /* The owner is this master's previous run, which was killed. */
         if (strcmp(owner->master, disk->master) == 0)
             return OWNERSHIP_WAIT;
@@ -53,6 +56,7 @@ static enum ownership judge_epoch(const struct ownership_case *disk, char why[OW
                        owner->master, disk->volume);
         return OWNERSHIP_WAIT;
     }
+
     if (!disk->has_epoch)
         return OWNERSHIP_WAIT;
     if (disk->restored &&
@@ -63,6 +67,7 @@ static enum ownership judge_epoch(const struct ownership_case *disk, char why[OW
                        disk->volume);
         return OWNERSHIP_WAIT;
     }
+
     (void)snprintf(why, OWNERSHIP_WHY,
                    "this index is older than %s: %s%s wrote to it later; stop this master and use "
                    "the newer index, or, if that is lost, run 'larder verify --repair'",
@@ -77,6 +82,7 @@ enum ownership ownership_judge(const struct ownership_case *disk, char why[OWNER
     why[0] = '\0';
     if (!owner->store[0])
         return judge_unowned(disk, why);
+
     if (strcmp(owner->store, disk->store) != 0) {
         const char *master = owner_has_released(owner) ? "stopped" : owner->master;
         if (disk->blank)
@@ -90,10 +96,12 @@ enum ownership ownership_judge(const struct ownership_case *disk, char why[OWNER
                            "%s belongs to store %s (master %s), not to this one (%s): drain it and "
                            "remove it from that store first",
                            disk->volume, owner->store, master, disk->store);
+
         /* An empty disk can be taken from another store, because nothing is lost. */
         bool inactive = owner_has_released(owner) || !disk->active;
         return inactive && disk->has_epoch && !disk->restored ? OWNERSHIP_EMPTY : OWNERSHIP_OTHER;
     }
+
     if (strcmp(owner->location, disk->location) != 0 && !disk->moved) {
         (void)snprintf(why, OWNERSHIP_WHY,
                        "the disk at %s is misplaced; its location is %s: mount it there, or empty "
@@ -101,6 +109,7 @@ enum ownership ownership_judge(const struct ownership_case *disk, char why[OWNER
                        disk->location, owner->location);
         return OWNERSHIP_OTHER;
     }
+
     if (disk->other_shard || strcmp(owner->epoch.id, OWNER_NO_EPOCH) == 0)
         return disk->has_epoch && !disk->restored ? OWNERSHIP_FREE : OWNERSHIP_WAIT;
     return judge_epoch(disk, why);

@@ -144,6 +144,7 @@ static struct http_call *start(struct plain_owner *plain, const char *method, co
     unsigned timeout = plain->worker->master->config->voltimeout_ms;
     char path[sizeof "/.larder/" + OWNER_FILE_SIZE];
     (void)snprintf(path, sizeof path, "/.larder/%s", file);
+
     struct http_call_spec spec = {.method = method,
                                   .done = done,
                                   .arg = arg,
@@ -158,6 +159,7 @@ static struct http_call *start(struct plain_owner *plain, const char *method, co
     }
     if (!buf_ok(&plain->body))
         return NULL;
+
     plain->sent_ms = loop_now_ms();
     return volume_request_at(plain->worker, address, path, SEND_ANONYMOUSLY, &spec);
 }
@@ -180,6 +182,7 @@ static void release_after_leaving(struct plain_owner *plain)
 {
     if (plain->shard <= 1 || !plain->written || plain->release_call)
         return;
+
     plain->leftovers = 0;
     plain->leaves = true;
     plain->released_shard = plain->shard;
@@ -194,6 +197,7 @@ plain_owner_request(struct plain_owner *plain, const char *address, const char *
     const struct master *master = plain->worker->master;
     unsigned shard = shards_self(master->shards);
     bool sharded = shards_active(master->shards);
+
     if (!shard && !strcmp(plain->address, address))
         release_after_leaving(plain);
     if (strcmp(plain->address, address) != 0 || plain->shard != shard) {
@@ -201,6 +205,7 @@ plain_owner_request(struct plain_owner *plain, const char *address, const char *
         (void)snprintf(plain->address, sizeof plain->address, "%s", address);
         reset(plain);
     }
+
     if (plain->step >= READ && !may_own(plain->worker->master)) {
         plain->step = HEALTH; /* Another master maintains the owner file now. */
         plain->claiming = plain->ours = false;
@@ -209,6 +214,8 @@ plain_owner_request(struct plain_owner *plain, const char *address, const char *
         plain->step = READ;
         plain->claiming = false;
     }
+
+    /* Begin the round of plain_shards.c if this READ needs one. */
     if (plain->step != READ) {
         plain->shards_read = false;
         plain->shards.step = PLAIN_DONE;
@@ -216,6 +223,7 @@ plain_owner_request(struct plain_owner *plain, const char *address, const char *
         plain->shards_read = true;
         plain_shards_begin(&plain->shards, sharded ? shard : 0);
     }
+
     if (plain->shards.step != PLAIN_DONE)
         return start(plain, plain_shards_request(&plain->shards, file), address, file, done, arg);
     if (plain->step == HEALTH)
@@ -293,6 +301,7 @@ static bool note_content(struct plain_owner *plain, const char *text, size_t len
     bool confirms = plain->slow_read && !changed;
     plain->read_ms = loop_now_ms();
     plain->slow_read = plain->read_ms - plain->sent_ms > FRESH_MS;
+
     if (changed) {
         plain->changed_ms = plain->read_ms;
         buf_clear(&plain->text);
@@ -309,9 +318,11 @@ static void read_owner(struct plain_owner *plain, int status, const char *text, 
     bool claimed = plain->claiming;
     plain->fresh = note_content(plain, text, len);
     plain->claiming = plain->ours = false;
+
     bool owned = owner_parse(&owner, buf_text(&plain->text));
     plain->written = plain->written && (!owned || !strcmp(owner.epoch.id, plain->owner.epoch.id) ||
                                         plain->store_marker);
+
     if (owned || (plain->shard > 1 && plain_shards_first(&plain->shards)))
         plain->supports_owner = true;
     else if (claimed || (status != 200 && status != 404))
@@ -326,6 +337,7 @@ static void report_owner(const struct plain_owner *plain, struct volume_report *
         report->waits = true;
         return;
     }
+
     report->recent = loop_now_ms() - plain->claimed_ms < CLEAN_MS;
     report->subvolume_count = 1;
     report->subvolumes->state = VOLUME_UP;
@@ -347,6 +359,7 @@ static bool read_shards(struct plain_owner *plain, int status, const char *text)
         plain_shards_advance(&plain->shards, text);
         return true;
     }
+
     plain->shards_read = plain->claiming = false;
     plain->shards.step = PLAIN_DONE;
     return false;
@@ -360,6 +373,7 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
     const char *text = status == 200 ? http_call_body(call, &len) : "";
     enum step step = plain->step;
     plain->due_ms = 0;
+
     if (!st && probe_is_master(call)) {
         reset(plain);
         probe_read(report, call, st);
@@ -367,6 +381,7 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
     }
     if (plain->shards.step != PLAIN_DONE)
         return !read_shards(plain, status, text);
+
     plain->shards_read = false;
     if (step == HEALTH) {
         probe_read(report, call, st);
@@ -394,8 +409,10 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
         if (plain->claiming && status / 100 != 2)
             refuse(plain, status);
     }
+
     if (plain->step != step && step != WRITE)
         return false;
+
     report->responded = true;
     report->kind = VOLUME_PLAIN;
     report->lacks_shards = plain->hides_list || plain->refused;
@@ -414,6 +431,7 @@ void plain_owner_write(struct plain_owner *plain, const struct owner *owner, boo
 {
     if (!plain->fresh)
         return;
+
     plain->fresh = false;
     plain->written = true;
     plain->owner = *owner;
@@ -422,6 +440,7 @@ void plain_owner_write(struct plain_owner *plain, const struct owner *owner, boo
         plain->owner.epoch = (struct epoch){.id = OWNER_NO_EPOCH};
         (void)snprintf(plain->owner.master, sizeof plain->owner.master, OWNER_RELEASED);
     }
+
     plain->claiming = claiming;
     plain->ours = !claiming;
     if (claiming)
@@ -452,11 +471,13 @@ static void released(void *arg, struct http_call *call, enum status st)
     struct plain_owner *plain = arg;
     int status = st ? 0 : http_call_status(call);
     plain->release_call = NULL;
+
     if (plain->leftovers) {
         plain->leftovers--;
         const char *file = plain->leftovers ? OWNER_FILE : OWNER_LIST_FILE;
         plain->release_call = start(plain, "DELETE", plain->address, file, released, plain);
     }
+
     if (status / 100 != 2 && status != 404)
         log_event(LOG_WARN, "plain-owner",
                   "volume=%s event=not-let-go status=%d error=\"%s\" advice=\"the next master will "
@@ -475,14 +496,17 @@ static void release_if_ours(void *arg, struct http_call *call, enum status st)
     int status = st ? 0 : http_call_status(call);
     const char *text = status == 200 ? http_call_body(call, &len) : "";
     plain->release_call = NULL;
+
     if (status != 200 && status != 404) {
         plain->leftovers = 0;
         released(plain, call, st);
         return;
     }
+
     if (owner_parse(&found, text) && strcmp(found.epoch.id, plain->owner.epoch.id) != 0 &&
         strcmp(text, buf_text(&plain->text)) != 0)
         return;
+
     owner_file(plain->released_shard, file);
     if (!note_content(plain, text, len))
         read_for_release(plain);
@@ -506,6 +530,7 @@ void plain_owner_end(struct plain_owner *plain, bool leaves)
     shared = shared && (!first || strcmp(first->store, plain->owner.store) == 0);
     if (!ours || plain->release_call || !may_own(plain->worker->master))
         return;
+
     plain->ours = plain->claiming = plain->written = false;
     if (!shared)
         plain->leftovers = 0;
@@ -513,6 +538,7 @@ void plain_owner_end(struct plain_owner *plain, bool leaves)
         plain->leftovers = 2; /* OWNER_FILE, then OWNER_LIST_FILE. */
     else
         plain->leftovers = 1; /* Only OWNER_LIST_FILE. */
+
     plain->step = HEALTH;
     plain->leaves = leaves;
     plain->released_shard = plain->shard;

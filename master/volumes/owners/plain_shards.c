@@ -63,6 +63,7 @@ static void remove_next(struct plain_shards *shards)
     } else {
         shards->current = 0;
     }
+
     shards->step = shards->current ? PLAIN_REMOVE : PLAIN_WRITE_LIST;
 }
 
@@ -73,6 +74,7 @@ void plain_shards_begin(struct plain_shards *shards, unsigned self)
     shards->self = self;
     shards->current = 1;
     shards->step = PLAIN_LIST;
+
     if (shards->new_list.len && buf_ok(&shards->new_list) &&
         loop_now_ms() - shards->read_ms < PLAIN_INACTIVE_MS)
         remove_next(shards);
@@ -84,6 +86,7 @@ const char *plain_shards_request(const struct plain_shards *shards, char file[OW
         owner_file(shards->current, file);
     else
         (void)snprintf(file, OWNER_FILE_SIZE, OWNER_LIST_FILE);
+
     if (shards->step == PLAIN_REMOVE)
         return "DELETE";
     if (shards->step == PLAIN_WRITE_LIST)
@@ -113,6 +116,7 @@ void plain_shards_advance(struct plain_shards *shards, const char *text)
         shards->hash = hash_bytes(shards->hash, text, strlen(text));
         shards->current = shards->self ? 0 : next_listed(&found->list, shards->current);
     }
+
     shards->step = shards->current ? PLAIN_OWNER : PLAIN_DONE;
     if (!shards->current && shards->hash != shards->hash_before) {
         shards->hash_before = shards->hash;
@@ -134,6 +138,7 @@ void plain_shards_report(const struct plain_shards *shards, struct volume_report
     const struct owner *first = plain_shards_first(shards);
     struct sharing *sharing = report->sharing;
     bool heard = loop_now_ms() - shards->changed_ms < PLAIN_INACTIVE_MS;
+
     buf_adds(&sharing->list, buf_text(&found->list));
     sharing->failed = found->failed || !buf_ok(&found->list);
     for (size_t i = 0; !shards->self && i < found->other_count; i++) {
@@ -142,6 +147,7 @@ void plain_shards_report(const struct plain_shards *shards, struct volume_report
         sharing_add_other(sharing, buf_text(&line), heard);
         sharing->failed = sharing->failed || !buf_ok(&line);
     }
+
     if (shards->self > 1 && !first)
         *report->owners = (struct disk_owner){.active = false};
     else if (shards->self > 1 && strcmp(first->store, report->owners->owner.store) != 0)

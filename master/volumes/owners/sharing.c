@@ -31,6 +31,7 @@ void sharing_add_other(struct sharing *sharing, const char *line, bool active)
     if (!line || !owner_parse(&other.owner, line))
         return;
     other.active = active && !owner_has_released(&other.owner);
+
     struct disk_owner *more = realloc(sharing->others, (sharing->other_count + 1) * sizeof *more);
     if (!more) {
         sharing->failed = true;
@@ -47,8 +48,8 @@ void sharing_free(struct sharing *sharing)
     *sharing = (struct sharing){.shard = 0};
 }
 
-/* The report may be for the wrong shard, because this master may have become a shard during the
- * check. */
+/* Checks that the report is for this master's shard. It may be for another shard, because this
+ * master may have become a shard during the check. */
 bool sharing_applies(const struct master *master, const char *name, struct volume_report *report)
 {
     const struct sharing *found = report->sharing;
@@ -57,6 +58,7 @@ bool sharing_applies(const struct master *master, const char *name, struct volum
         return true;
     if (self == (found->shard ? found->shard : 1) && !found->failed && buf_ok(&found->list))
         return true;
+
     if (self > 1 && report->lacks_shards)
         (void)snprintf(report->why, sizeof report->why,
                        "the larder-volume at %s is too old for a store with shards: upgrade it",
@@ -88,6 +90,7 @@ static enum ownership judge_without_shards(const struct judgment *judgment, stru
     const struct owner_list *list = &judgment->list;
     if (judgment->root == OWNERSHIP_OURS)
         return OWNERSHIP_OURS;
+
     bool listed = list->count > 1 || owner_has_left(list, 1);
     bool may_judge = trust_may_judge_volumes(judgment->master);
     bool older = listed && (judgment->root == OWNERSHIP_OLDER || !may_judge);
@@ -103,6 +106,7 @@ static enum ownership judge_without_shards(const struct judgment *judgment, stru
         active = active || found->others[i].active;
         last = found->highest > last ? found->highest : last;
     }
+
     if (older) {
         (void)snprintf(report->why, sizeof report->why,
                        "%s says that " SHARDS_UNKNOWN ". " SHARDS_UNKNOWN_ADVICE, judgment->name);
@@ -110,6 +114,7 @@ static enum ownership judge_without_shards(const struct judgment *judgment, stru
         shards_note_unknown(judgment->master->shards);
         return may_judge ? OWNERSHIP_OLDER : OWNERSHIP_WAIT;
     }
+
     if (!list->number && last == list->last_name)
         return OWNERSHIP_OURS;
     if (!active && judgment->root == OWNERSHIP_FREE)
@@ -132,6 +137,7 @@ static enum ownership judge_shard(const struct judgment *judgment, unsigned self
                                  .last_name =
                                      map->last > list->last_name ? map->last : list->last_name};
     memcpy(current.store, judgment->store, sizeof current.store);
+
     bool same = current.number == list->number && map->count == list->count;
     for (; current.count < map->count; current.count++) {
         struct owner_shard *shard = &current.shards[current.count];
@@ -140,6 +146,7 @@ static enum ownership judge_shard(const struct judgment *judgment, unsigned self
         shard->masters_len = (unsigned)strlen(shard->masters);
         same = same && same_masters(shard, owner_find_shard(list, shard->name));
     }
+
     if (owner_has_left(list, self)) {
         (void)snprintf(report->why, sizeof report->why,
                        "%s does not know this master as shard %u: if that shard has left the "
@@ -147,6 +154,7 @@ static enum ownership judge_shard(const struct judgment *judgment, unsigned self
                        judgment->name, self);
         return OWNERSHIP_WAIT;
     }
+
     if (judgment->root == OWNERSHIP_OURS && current.number && current.number >= list->number &&
         !report->lacks_shards && (!same || report->sharing->resend_list))
         owner_write_list(&current, new_list);
@@ -161,10 +169,13 @@ enum ownership sharing_judge(struct master *master, const char *name, struct vol
     if (owner_parse_list(&judgment.list, buf_text(&report->sharing->list)) &&
         strcmp(judgment.list.store, judgment.store) != 0)
         memset(&judgment.list, 0, sizeof judgment.list);
+
     if (judgment.list.last_name > master->last_shard)
         master->last_shard = judgment.list.last_name;
+
     if (!shards_active(master->shards))
         return judge_without_shards(&judgment, new_list);
+
     unsigned self = shards_self(master->shards);
     enum ownership best = judge_shard(&judgment, self, shards_hold(master->shards), new_list);
     shards_release(master->shards);
@@ -183,6 +194,7 @@ bool sharing_is_gone(struct master *master, const struct volume_report *report)
     if (!self || !owner_parse_list(&list, buf_text(&report->sharing->list)) ||
         strcmp(list.store, store) != 0 || !owner_has_left(&list, self))
         return false;
+
     const struct shard_map *map = shards_hold(master->shards);
     bool moves = list.number && (map->joins == self || map->leaves == self);
     shards_release(master->shards);

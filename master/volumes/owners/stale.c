@@ -73,9 +73,11 @@ bool stale_was_given_up(struct master *master, const struct volume_report *repor
     if (!owner || !volumes_facts(master->volumes, owner->location, &facts) ||
         !(facts.removed || stale_awaits_check(&facts)))
         return false;
+
     bool was_drained = facts.local.drained && strcmp(facts.id, report->id) == 0;
     if (was_drained || has_missed_nothing(master, owner))
         return false;
+
     explain(master, report, "gave it up", why);
     return true;
 }
@@ -92,12 +94,14 @@ bool stale_was_replaced(struct master *master, const struct volume_report *repor
     const struct owner *owner = our_owner(master, report);
     if (!owner || !volumes_facts(master->volumes, owner->location, &facts) || facts.removed)
         return false;
+
     bool has_successor = facts.id[0] && strcmp(facts.id, report->id) != 0;
     /* Without a predecessor, this is the member's own disk, which has only lost its identity. */
     bool is_harmless = !stale_has_unknown_changes(master, report) &&
                        (!had_predecessor(&facts) || has_missed_nothing(master, owner));
     if (!has_successor || (replaces && is_harmless))
         return false;
+
     explain(master, report, "replaced it", why);
     return true;
 }
@@ -107,9 +111,11 @@ bool stale_may_appear(struct master *master, const char *name, char why[VOLUMES_
     struct volume_facts facts;
     if (!volumes_facts(master->volumes, name, &facts))
         return false;
+
     bool was_given_up = stale_left_with_files(&facts);
     if (!was_given_up && (facts.removed || !had_predecessor(&facts)))
         return false;
+
     (void)snprintf(why, VOLUMES_WHY,
                    "%s does not respond, and may have the files of a disk that the store has %s, "
                    "which could bring back deleted or replaced objects. Start the volume server, "
@@ -118,8 +124,9 @@ bool stale_may_appear(struct master *master, const char *name, char why[VOLUMES_
     return true;
 }
 
-/* A newer copy of the index would have continued from this one's sequence number. In a cluster of
- * `larder server`, a lower number comes from a machine that ran alone from a snapshot. */
+/* Returns true if the volume's history branched off before this index's sequence number. A newer
+ * copy of the index would have continued from that number. In a cluster of `larder server`, a lower
+ * number comes from a machine that ran alone from a snapshot. */
 static bool has_branched_earlier(struct master *master, const struct volume_report *report)
 {
     return master->cluster && master->config->cluster_maintain &&
@@ -135,16 +142,19 @@ bool stale_member(struct master *master, const char *name, const struct volume_r
     if (!our_owner(master, report) || !trust_may_judge_volumes(master) ||
         !volumes_facts(master->volumes, name, &facts))
         return false;
+
     /* A server can be added, or accepted as a replacement, before it has said what it is. */
     if ((facts.fresh || facts.replaced_ms) && shards_keep_volumes(master->shards) &&
         stale_was_given_up(master, report, why))
         return true;
     if (facts.fresh)
         return false;
+
     bool was_left = facts.local.left_behind || has_branched_earlier(master, report);
     if (!was_left || !index_epoch(master->index, &epoch) ||
         !stale_has_unknown_changes(master, report))
         return false;
+
     explain(master, report, "went on without it", why);
     return true;
 }
@@ -164,16 +174,19 @@ void stale_keep_out_disks(struct master *master, const char *name, struct volume
     if (!our_owner(master, report) || !trust_may_judge_volumes(master) ||
         !volumes_facts(master->volumes, name, &facts))
         return;
+
     for (size_t i = 0; i < report->subvolume_count; i++) {
         struct subvolume_report *disk = &report->subvolumes[i];
         size_t number = disks_number(disk->name);
         if (!number || number >= VOLUME_DISKS || !volume_readable(disk->state))
             continue;
+
         /* A new disk must get no owner until the index has accepted it, or it would look old. */
         if (facts.given_up[number])
             disk->state = VOLUME_READ_ONLY;
         if (!is_given_up_disk(master, &report->owners[i].owner))
             continue;
+
         disk->state = VOLUME_DOWN;
         report->owners[i] = (struct disk_owner){0};
         (void)snprintf(

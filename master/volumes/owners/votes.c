@@ -80,6 +80,7 @@ static bool has_keys(struct votes *votes)
     struct index_cursor cursor;
     if (votes->has_keys)
         return true;
+
     index_cursor_begin(&cursor, votes->master->index, "/", 1, NULL);
     votes->has_keys = index_cursor_next(&cursor);
     return index_cursor_end(&cursor) || votes->has_keys;
@@ -104,12 +105,14 @@ static struct vote_count count_votes(struct votes *votes)
     struct volumes *volumes = votes->master->volumes;
     struct vote_count counts = {.voters = 0};
     bool all_count = !votes->has_quorum && has_keys(votes);
+
     for (size_t i = 0, count = volumes_count(volumes); i < count; i++) {
         struct volume_facts facts;
         const char *name = volumes_name(volumes, i);
         enum vote vote = i < votes->count ? votes->of[i] : VOTE_UNCHECKED;
         if (!volumes_facts(volumes, name, &facts) || facts.removed)
             continue;
+
         counts.with[vote]++;
         counts.members++;
         counts.claimed += !facts.fresh;
@@ -121,6 +124,7 @@ static struct vote_count count_votes(struct votes *votes)
             counts.founders +=
                 facts.added_ms < index_created_ms(votes->master->index) + FOUNDING_MS;
         }
+
         bool lost = vote == VOTE_NO_RESPONSE && !volumes_keeps(volumes, name);
         if (lost || (facts.fresh && !all_count))
             continue;
@@ -129,6 +133,7 @@ static struct vote_count count_votes(struct votes *votes)
         counts.unjudged += vote == VOTE_UNJUDGED;
         counts.responded += vote > VOTE_NO_RESPONSE;
     }
+
     counts.most_machines = !votes->has_quorum && !counts.unchecked && votes->master->cluster &&
                            votes->master->config->cluster_maintain &&
                            volumes_on_most_hosts(volumes, has_responded, votes);
@@ -210,12 +215,14 @@ static enum trust_state judge(struct votes *votes, const struct vote_count *coun
     size_t accepts = with[VOTE_ACCEPTS] + with[VOTE_UNJUDGED] + with[VOTE_NEWER_INDEX];
     if (with[VOTE_SHARD_GONE] > accepts)
         return TRUST_SHARD_GONE;
+
     /* The index is superseded if more volumes report a newer index than accept this one. That does
      * not apply in a cluster: a former leader gets the same reports, but it catches up from the
      * log. */
     if (trust_is_accepted(master) && !master->cluster &&
         with[VOTE_NEWER_INDEX] > with[VOTE_ACCEPTS] && trust_may_judge_volumes(master))
         return TRUST_SUPERSEDED;
+
     bool unsharded = !shards_active(master->shards);
     bool empty = unsharded && !has_keys(votes);
     enum trust_state state = empty ? judge_empty_index(votes, counts, accepts) : TRUST_FULL;
@@ -223,6 +230,7 @@ static enum trust_state judge(struct votes *votes, const struct vote_count *coun
         state = judge_quorum(votes, counts);
     if (state != TRUST_FULL)
         return state;
+
     /* Volumes of another store make the index suspect if one of them is a founder, or if there are
      * several and they are at least half of all volumes. A single such volume that was added later
      * does not. */
@@ -240,6 +248,7 @@ void votes_update(struct votes *votes)
     struct vote_count counts = count_votes(votes);
     votes->has_quorum = votes->has_quorum || reaches_quorum(votes, &counts);
     enum trust_state state = judge(votes, &counts);
+
     votes->hold[0] = '\0';
     if (state == TRUST_NO_QUORUM)
         (void)snprintf(votes->hold, sizeof votes->hold,
@@ -260,11 +269,13 @@ bool votes_record(struct votes *votes, size_t volume, enum vote vote)
         while (votes->count <= volume)
             more[votes->count++] = VOTE_UNCHECKED;
     }
+
     /* A volume of another store keeps that vote while it is offline, and while the master tries to
      * claim it. The claim succeeds only if the volume is empty. */
     if (votes->of[volume] == vote || (votes->of[volume] == VOTE_OTHER_STORE &&
                                       (vote == VOTE_NO_RESPONSE || vote == VOTE_UNCLAIMED)))
         return false;
+
     bool had_quorum = votes->has_quorum;
     votes->of[volume] = vote;
     votes_update(votes);

@@ -109,6 +109,7 @@ static bool has_enough(struct volumes *volumes, enum fragment_volumes which, str
     char name[CODE_TEXT];
     if (zone_sizes_accept(&usable, &all, code))
         return true;
+
     bool lacks_zones = usable.volumes >= code_fragments(code);
     buf_addf(&text, "%s needs %u volumes", code_text(code, name), code_fragments(code));
     if (lacks_zones)
@@ -122,6 +123,7 @@ static bool has_enough(struct volumes *volumes, enum fragment_volumes which, str
         buf_addf(&text, "; add volumes%s, or ", lacks_zones ? " in another one" : "");
         zone_sizes_advise(&usable, &all, code, replicas, &text);
     }
+
     (void)snprintf(why, CODE_FIT_WHY, "%s",
                    buf_ok(&text) ? buf_text(&text) : "too few volumes accept fragments");
     return false;
@@ -134,6 +136,7 @@ bool code_fit_is_possible(struct volumes *volumes, struct code code, unsigned re
     if (code_fit_has_old_volume(volumes, why) ||
         !has_enough(volumes, FRAGMENT_MEMBERS, code, replicas, why))
         return false;
+
     if (replicas <= code.parity)
         (void)snprintf(why, CODE_FIT_WHY,
                        "%s needs --replicas %u or more, so that small and new objects survive as "
@@ -148,6 +151,7 @@ bool code_fit_check(struct volumes *volumes, struct code code, unsigned replicas
     if (!code_fit_is_possible(volumes, code, replicas, why) ||
         !has_enough(volumes, FRAGMENT_ACCEPTING, code, replicas, why))
         return false;
+
     const char *name = find_member(volumes, is_awaited);
     if (name)
         (void)snprintf(why, CODE_FIT_WHY,
@@ -183,6 +187,7 @@ bool code_fit_is_short_of_space(struct volumes *volumes, uint64_t bytes)
         }
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
+
     return usable < (double)bytes && usable < total / 2;
 }
 

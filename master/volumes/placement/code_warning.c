@@ -23,6 +23,11 @@ bool code_warning(const struct master *master, char text[CODE_WARNING_SIZE])
     *text = 0;
     if (!code.data)
         return false;
+
+    /*
+     * Compare the failures of zones if the code survives fewer of them, and otherwise those of
+     * disks.
+     */
     struct zone_sizes all = code_fit_zones(master->volumes, FRAGMENT_MEMBERS);
     unsigned before = all.above[0] < replicas ? all.above[0] : replicas;
     unsigned after = zone_sizes_redundancy(&all, code);
@@ -31,6 +36,7 @@ bool code_warning(const struct master *master, char text[CODE_WARNING_SIZE])
         before = replicas;
         after = code.parity + 1U;
     }
+
     if (after < before)
         (void)snprintf(text, CODE_WARNING_SIZE,
                        "with the erasure code %s, large objects survive the loss of only %u %s%s, "

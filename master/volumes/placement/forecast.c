@@ -53,6 +53,7 @@ static bool add_volume(struct model *model, const struct volume *volume, unsigne
     model->weights[position] = (double)zoning_weight(&volume->facts.zoning);
     for (size_t i = 0; i < volume->subvolume_count; i++)
         existing += layout_uses(subvolumes, volume->subvolumes[i].name);
+
     for (size_t i = 0; i < volume->subvolume_count; i++) {
         const struct subvolume_report *disk = &volume->subvolumes[i];
         if (!layout_holds_objects(volume, subvolumes, disk->name) ||
@@ -61,6 +62,7 @@ static bool add_volume(struct model *model, const struct volume *volume, unsigne
             continue;
         if (!disk->device)
             return false;
+
         /* The subvolumes that do not exist yet will be created in the volume's own directory. */
         double count = layout_uses(subvolumes, disk->name) ? 1 : subvolumes - existing;
         model->disks[model->disk_count++] = (struct model_disk){.device = disk->device,
@@ -68,6 +70,7 @@ static bool add_volume(struct model *model, const struct volume *volume, unsigne
                                                                 .keys = count / subvolumes,
                                                                 .space = (double)disk->usable};
     }
+
     return volume->subvolume_count || !volume_writable(volumes_state_of(volume, NULL));
 }
 
@@ -77,6 +80,7 @@ static bool build(struct model *model, const struct volumes *volumes)
     size_t size = volumes->count + 1, disks = 1;
     for (size_t i = 0; i < volumes->count; i++)
         disks += volumes->list[i]->subvolume_count;
+
     *model = (struct model){.volumes = calloc(size, sizeof *model->volumes),
                             .zones = calloc(size, sizeof *model->zones),
                             .weights = calloc(size, sizeof *model->weights),
@@ -85,6 +89,7 @@ static bool build(struct model *model, const struct volumes *volumes)
                             .replicas = volumes->replicas};
     if (!model->volumes || !model->zones || !model->weights || !model->zone_starts || !model->disks)
         return false;
+
     for (size_t zone = 0; zone < volumes->count; zone++) {
         for (size_t i = zone; i < volumes->count; i++) {
             const struct volume *volume = volumes->list[i];
@@ -127,8 +132,8 @@ static double space_left(const struct model_disk *disk)
     return left > disk->space * NEARLY_NOTHING + 1 ? left : 0;
 }
 
-/* Updates which part of the keys each volume and zone accepts. Returns how many zones accept any.
- */
+/* Updates which part of the keys each volume and zone accepts. Returns the number of zones that
+ * accept any keys. */
 static size_t find_accepting(struct model *model)
 {
     size_t open_zones = 0;
@@ -137,6 +142,7 @@ static size_t find_accepting(struct model *model)
     for (size_t i = 0; i < model->disk_count; i++)
         if (space_left(&model->disks[i]) > 0)
             model->volumes[model->disks[i].volume].most += model->disks[i].keys;
+
     for (size_t z = 0; z < model->zone_count; z++) {
         struct receiver *zone = &model->zones[z];
         *zone = (struct receiver){0};
@@ -157,17 +163,20 @@ static unsigned possible_replicas(const struct model *model, unsigned wanted)
     for (size_t i = 0; i < model->volume_count; i++)
         for (unsigned n = wanted; n > 0; n--)
             at_least[n] += (at_least[n - 1] - at_least[n]) * model->volumes[i].most;
+
     while (wanted && at_least[wanted] < NEARLY_ALL)
         wanted--;
     return wanted;
 }
 
-/* Divides `total` in proportion to the weights, as far as `least` and `most` allow. */
+/* Divides `total` in proportion to the weights, as far as `least` and `most` allow. It finds the
+ * share for each unit of weight by bisection. */
 static void divide(double total, struct receiver *list, size_t count)
 {
     double low = 1e-18, high = 1e6; /* The bounds of the share for each unit of weight. */
     if (count == 1)
         list->share = fmin(total, list->most);
+
     for (int step = 0; count > 1 && step < 24; step++) {
         double middle = sqrt(low * high), sum = 0;
         for (size_t i = 0; i < count; i++) {
@@ -178,7 +187,8 @@ static void divide(double total, struct receiver *list, size_t count)
     }
 }
 
-/* A zone gets a further replica of an object only if no other zone with fewer can accept it. */
+/* Divides the replicas among the zones, and then among their volumes. A zone gets a further replica
+ * of an object only if no other zone with fewer can accept it. */
 static void set_shares(struct model *model, unsigned replicas)
 {
     unsigned level = 0;
@@ -188,10 +198,12 @@ static void set_shares(struct model *model, unsigned replicas)
         for (size_t z = 0; z < model->zone_count; z++)
             placed += fmin(model->zones[z].most, level);
     }
+
     for (size_t z = 0; z < model->zone_count; z++) {
         model->zones[z].least = fmin(model->zones[z].most, level - 1);
         model->zones[z].most = fmin(model->zones[z].most, level);
     }
+
     divide(replicas, model->zones, model->zone_count);
     for (size_t z = 0; z < model->zone_count; z++)
         divide(model->zones[z].share, model->volumes + model->zone_starts[z],
@@ -209,9 +221,11 @@ static double fill(struct model *model)
         if (space_left(disk) > 0)
             disk->file_system->rate += volume->share * disk->keys / volume->most;
     }
+
     for (const struct model_disk *disk = model->disks; disk < end; disk++)
         if (space_left(disk) > 0)
             bytes = fmin(bytes, space_left(disk) / disk->file_system->rate);
+
     for (struct model_disk *disk = model->disks; disk < end; disk++)
         disk->left -= bytes * disk->rate;
     return bytes;
@@ -232,6 +246,7 @@ static struct forecast run(struct model *model, unsigned wanted, unsigned min_re
     unsigned replicas = possible_replicas(model, wanted);
     if (!replicas || replicas < min_replicas)
         return (struct forecast){0};
+
     /* Every round fills at least one disk. */
     for (size_t round = 0;
          round < model->disk_count && possible_replicas(model, replicas) == replicas; round++) {
@@ -241,6 +256,7 @@ static struct forecast run(struct model *model, unsigned wanted, unsigned min_re
             bytes_in_zones = bytes;
         open_zones = find_accepting(model);
     }
+
     return (struct forecast){replicas, whole_bytes(bytes), whole_bytes(bytes_in_zones), 0};
 }
 
@@ -298,8 +314,10 @@ uint64_t forecast_coded_space(struct volumes *volumes, const struct code *code)
         set_shares(&model, code_fragments(*code));
         bytes += fill(&model) * code->data;
     }
+
     if (bytes > 0)
         bytes += (double)run(&model, model.replicas, model.replicas).bytes_in_zones;
+
     free_model(&model);
     return whole_bytes(bytes);
 }

@@ -13,12 +13,14 @@ struct machine_layout machine_layout_get(struct volumes *volumes, unsigned repli
 {
     struct machine_layout layout = {0};
     bool has_two_zones = false, zones_fit = true;
+
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
         unsigned on_machine = 1;
         if (!stays(volume))
             continue;
+
         zones_fit &= volume->facts.zoning.zone[0] != 0;
         for (size_t j = 0; j < i; j++) {
             const struct volume *other = volumes->list[j];
@@ -29,10 +31,12 @@ struct machine_layout machine_layout_get(struct volumes *volumes, unsigned repli
             has_two_zones |= other->zone != volume->zone;
             zones_fit &= !shares_machine || other->zone == volume->zone;
         }
+
         if (on_machine > layout.most_volumes)
             layout.most_volumes = on_machine;
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
+
     layout.spreads = replicas > 1 && has_two_zones && zones_fit;
     return layout;
 }

@@ -55,6 +55,7 @@ void redundancy_find_domains(struct volumes *volumes, const char *const *locatio
 {
     struct position seen[RECORD_REPLICAS_MAX];
     assert(count <= RECORD_REPLICAS_MAX);
+
     (void)pthread_rwlock_rdlock(&volumes->lock);
     bool zoned = all_have_zones(volumes);
     for (size_t i = 0; i < count; i++) {
@@ -63,6 +64,7 @@ void redundancy_find_domains(struct volumes *volumes, const char *const *locatio
             chosen >> i & 1 ? volumes_by_location(volumes, locations[i], &disk) : NULL;
         seen[i] = volume ? position_of(volume, disk, zoned) : (struct position){0};
         domains[i] = (struct domains){{0}};
+
         /* A domain gets the bit of its first location. */
         for (size_t j = i + 1; volume && j-- > 0;) {
             if (!seen[j].volume)
@@ -113,11 +115,13 @@ static enum acceptance acceptance_of(const struct volumes *volumes, const struct
     bool slow = volume->state == VOLUME_SLOW;
     if (!volume_writable(volumes_state_of(volume, NULL)))
         return ACCEPTS_NONE;
+
     for (size_t i = 0; i < volume->subvolume_count; i++) {
         used += layout_holds_objects(volume, volumes->subvolumes, volume->subvolumes[i].name);
         accepting += disk_accepts(volumes, volume, i);
         slow = slow || volume->subvolumes[i].state == VOLUME_SLOW;
     }
+
     if (accepting < used)
         return accepting ? ACCEPTS_SOME : ACCEPTS_NONE;
     return slow ? ACCEPTS_SLOWLY : ACCEPTS_ALL;
@@ -195,10 +199,12 @@ static struct redundancy redundancy_of_new_objects(const struct volumes *volumes
         some += acceptance != ACCEPTS_NONE;
         all += acceptance >= ACCEPTS_SLOWLY;
     }
+
     for (size_t i = 0; zoned && i < volumes->count; i++)
         zones += zone_accepts(volumes, i, some > replicas ? ACCEPTS_ALL : ACCEPTS_SLOWLY);
     if (some < min_replicas)
         return (struct redundancy){0};
+
     struct redundancy found = {.volumes = all < min_replicas ? min_replicas : MIN(all, replicas)};
     found.zones = zones ? MIN(zones, found.volumes) : 1;
     found.disks = fewest_disks(volumes, zoned, found);
@@ -214,6 +220,7 @@ struct redundancy redundancy_of_code(struct volumes *volumes, const struct code 
     struct redundancy found = {fatal, fatal, fatal};
     if (!zone_sizes_accept(used, &all, *code))
         return found;
+
     (void)pthread_rwlock_rdlock(&volumes->lock);
     bool zoned = all_have_zones(volumes);
     found.zones = zoned ? zone_sizes_redundancy(used, *code) : 1;
@@ -247,17 +254,20 @@ struct redundancy_outlook redundancy_get_outlook(struct volumes *volumes, unsign
         .checked = true, .one_zone = true, .machines = true, .disks_known = true};
     const char *zone = NULL;
     bool any_available = false;
+
     (void)pthread_rwlock_rdlock(&volumes->lock);
     outlook.zoned = all_have_zones(volumes);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
         if (volume->facts.removed)
             continue;
+
         outlook.checked &= volume->checked;
         outlook.one_zone &= !zone || strcmp(zone, volume->facts.zoning.zone) == 0;
         zone = volume->facts.zoning.zone;
         outlook.zone_closed |= volumes_keeps_replicas(volume, NULL) &&
                                !zone_accepts(volumes, volume->zone, ACCEPTS_SLOWLY);
+
         if (!volume_readable(volume->state))
             continue;
         outlook.machines &= volume->host[0] && zone_is_host(volume);
@@ -267,6 +277,7 @@ struct redundancy_outlook redundancy_get_outlook(struct volumes *volumes, unsign
             outlook.disks_known &=
                 volume->subvolumes[n].device || !volume_readable(volume->subvolumes[n].state);
     }
+
     outlook.machines &= any_available;
     outlook.new_objects = redundancy_of_new_objects(volumes, outlook.zoned, replicas, min_replicas);
     (void)pthread_rwlock_unlock(&volumes->lock);
@@ -332,6 +343,7 @@ struct location_condition redundancy_condition(struct volumes *volumes, const ch
 {
     struct location_condition condition = {0};
     const char *disk;
+
     (void)pthread_rwlock_rdlock(&volumes->lock);
     const struct volume *volume = volumes_by_location(volumes, location, &disk);
     if (volume) {
@@ -344,6 +356,7 @@ struct location_condition redundancy_condition(struct volumes *volumes, const ch
                                   disks_is_in_doubt(volume, disk),
                                   device != 0,
                                   is_shared(volumes, volume, device) ? device : 0};
+
         uint64_t name = hash_bytes(0, volume->name, volume->name_len);
         condition = (struct location_condition){
             volume, hash_bytes(name, (const char *)facts, sizeof facts), device};

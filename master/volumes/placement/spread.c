@@ -32,6 +32,7 @@ static void add_best(struct spread *spread, size_t zone, enum spread_fit worst)
         const struct ranked *location = &spread->ranked[i];
         if ((zone != ANY_ZONE && location->zone != zone) || is_chosen(spread, location))
             continue;
+
         enum spread_fit fit = spread->fit(spread->arg, location);
         size_t cost = (size_t)fit * SPREAD_MAX + chosen_in_zone(spread, 0, location->zone);
         if (fit <= worst && cost < lowest) {
@@ -39,6 +40,7 @@ static void add_best(struct spread *spread, size_t zone, enum spread_fit worst)
             lowest = cost;
         }
     }
+
     if (best)
         spread->chosen[spread->count++] = best;
 }
@@ -54,6 +56,8 @@ void spread_choose(struct spread *spread, size_t wanted)
     assert(wanted <= PLACEMENT_BEST_MAX);
     for (size_t i = 0; i < wanted && spread->count == i; i++) {
         add_best(spread, ANY_ZONE, SPREAD_LAST_RESORT);
+
+        /* Move the new location ahead of those that fit equally well but rank lower. */
         for (size_t at = i; spread->count > i && at && precedes(spread, chosen[at], chosen[at - 1]);
              at--) {
             const struct ranked *moved = chosen[at];
