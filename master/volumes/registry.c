@@ -70,15 +70,14 @@ static enum status start_change(struct registry *registry, struct registry_chang
         return st;
 
     volumes_describe(&json, change->name, &change->facts);
-    if (buf_ok(&json)) { /* Truncated JSON must never reach the index. */
-        index_change_begin(&change->change, change->loop, registry_committed, change);
-        change->change.term = term;
-        index_change_volume(&change->change, change->name, buf_text(&json));
-        index_commit(registry->index, &change->change);
-    } else {
-        st = ST_NO_MEMORY;
-    }
-    return st;
+    if (!buf_ok(&json)) /* Truncated JSON must never reach the index. */
+        return ST_NO_MEMORY;
+
+    index_change_begin(&change->change, change->loop, registry_committed, change);
+    change->change.term = term;
+    index_change_volume(&change->change, change->name, buf_text(&json));
+    index_commit(registry->index, &change->change);
+    return ST_OK;
 }
 
 /* Removes and returns the first waiting change. If there is none, marks the registry as idle and

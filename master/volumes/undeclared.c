@@ -38,8 +38,9 @@ static bool has_owner(const struct volume_report *report)
 bool undeclared_refuse(const struct master *master, const struct volume_report *report,
                        char why[VOLUMES_WHY])
 {
-    if (report->encrypted || !undeclared_are_refused(master) ||
-        (!trust_may_judge_volumes(master) && (has_owner(report) || !report->responded)))
+    if (report->encrypted || !undeclared_are_refused(master))
+        return false;
+    if (!trust_may_judge_volumes(master) && (has_owner(report) || !report->responded))
         return false;
 
     const char *bucket = undeclared_find_bucket(master);

@@ -71,7 +71,6 @@ static struct http_call *call_location(struct worker *worker, const char *locati
 {
     struct master *master = worker->master;
     struct http_call_spec full = *spec;
-    struct http_call *call = NULL;
     struct headers headers = {.count = 0};
     SCOPED_BUF url = BUF_INIT;
     char line[VOLUMES_HEADER];
@@ -102,10 +101,13 @@ static struct http_call *call_location(struct worker *worker, const char *locati
         full.batch_url = batch_url;
     }
 
-    if (buf_ok(&url) && (reads || sender == SEND_ANONYMOUSLY ||
-                         (master_may_write(master) && shards_self(master->shards))))
-        call = http_call_start(worker->client, &full);
-    return call;
+    if (!buf_ok(&url))
+        return NULL;
+    bool may_send = reads || sender == SEND_ANONYMOUSLY ||
+                    (master_may_write(master) && shards_self(master->shards));
+    if (!may_send)
+        return NULL;
+    return http_call_start(worker->client, &full);
 }
 
 struct http_call *volume_request(struct worker *worker, const char *location, const char *path,
@@ -132,5 +134,7 @@ struct http_call *volume_request_at(struct worker *worker, const char *address, 
             strcmp(spec->method, "GET") == 0);
     full.url = buf_text(&url);
     full.headers = headers.lines;
-    return buf_ok(&url) ? http_call_start(worker->client, &full) : NULL;
+    if (!buf_ok(&url))
+        return NULL;
+    return http_call_start(worker->client, &full);
 }

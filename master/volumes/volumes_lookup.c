@@ -73,7 +73,9 @@ static bool check_stamp(const struct volumes *volumes, const struct key *key, si
             .len = volume->name_len,
             .zone = volume->zone,
             .weight = volumes->weighted ? volume->effective_weight : 0};
-        if (volumes_keeps_replicas(volume, NULL) && placement_offer(&best, key, &offered))
+        if (!volumes_keeps_replicas(volume, NULL))
+            continue;
+        if (placement_offer(&best, key, &offered))
             return false; /* A failed MD5 must not fail the read. This result is not cached. */
     }
 

@@ -413,8 +413,12 @@ enum status volumes_rank(struct volumes *volumes, const struct key *key, struct 
 {
     *count = 0;
     (void)pthread_rwlock_rdlock(&volumes->lock);
-    *list = volumes->count ? malloc(volumes->count * sizeof **list) : NULL;
-    enum status st = volumes->count ? rank(volumes, key, *list, count) : ST_OK;
+    *list = NULL;
+    enum status st = ST_OK;
+    if (volumes->count) {
+        *list = malloc(volumes->count * sizeof **list);
+        st = rank(volumes, key, *list, count);
+    }
     (void)pthread_rwlock_unlock(&volumes->lock);
 
     if (st) {
@@ -475,11 +479,11 @@ uint64_t volumes_loss_count(struct volumes *volumes)
         struct volume *volume = volumes->list[i];
         for (size_t j = 0; j < volume->subvolume_count; j++) {
             struct subvolume_report *disk = &volume->subvolumes[j];
-            disk->lost =
-                disk->lost || becomes_lost(volumes, volume, disk->name, disk->down_since_ms, now);
+            if (!disk->lost)
+                disk->lost = becomes_lost(volumes, volume, disk->name, disk->down_since_ms, now);
         }
-        volume->lost =
-            volume->lost || becomes_lost(volumes, volume, "", volume->down_since_ms, now);
+        if (!volume->lost)
+            volume->lost = becomes_lost(volumes, volume, "", volume->down_since_ms, now);
         volumes_update_digest(volumes, volume);
     }
 
@@ -604,18 +608,19 @@ bool volumes_is_settling(const struct volume *volume)
 bool volumes_settling(struct volumes *volumes, unsigned enough)
 {
     size_t writable = 0;
-    bool old = false;
-    bool fresh = false;
+    bool old_is_settling = false;
+    bool any_is_settling = false;
+
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
         bool settling = volumes_is_settling(volume);
-        old = old || (settling && !volume->facts.fresh);
-        fresh = fresh || settling;
+        old_is_settling = old_is_settling || (settling && !volume->facts.fresh);
+        any_is_settling = any_is_settling || settling;
         writable += !settling && volume_writable(volumes_state_of(volume, NULL));
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
-    return old || (fresh && writable < enough);
+    return old_is_settling || (any_is_settling && writable < enough);
 }
 
 void volumes_will_be_claimed(struct volumes *volumes)

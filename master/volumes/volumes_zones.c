@@ -206,8 +206,9 @@ enum spreading volumes_spreading(struct volumes *volumes, const struct key *key,
     if (can)
         return SPREADING_POSSIBLE;
     bool is_confined = holders.zones == 1 && holders.count == count && count >= wanted;
-    return is_confined && machine_layout_get(volumes, (unsigned)wanted).spreads ? SPREADING_BLOCKED
-                                                                                : SPREADING_DONE;
+    if (is_confined && machine_layout_get(volumes, (unsigned)wanted).spreads)
+        return SPREADING_BLOCKED;
+    return SPREADING_DONE;
 }
 
 static bool share_host(const struct volume *a, const struct volume *b)

@@ -319,9 +319,12 @@ static enum ownership check_shards(struct claims *claims, struct volume_report *
 {
     SCOPED_BUF list = BUF_INIT;
     enum ownership best = sharing_judge(claims->worker->master, claims->name, report, root, &list);
-    if (list.len && buf_ok(&list) && report->kind == VOLUME_PLAIN)
+    if (!list.len || !buf_ok(&list))
+        return best;
+
+    if (report->kind == VOLUME_PLAIN)
         plain_owner_set_list(claims->plain, buf_text(&list));
-    else if (list.len && buf_ok(&list))
+    else
         send_list(claims, buf_text(&list));
     return best;
 }

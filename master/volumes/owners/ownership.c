@@ -59,8 +59,9 @@ static enum ownership judge_epoch(const struct ownership_case *disk, char why[OW
 
     if (!disk->has_epoch)
         return OWNERSHIP_WAIT;
-    if (disk->restored &&
-        (owner_has_released(owner) || !disk->active || strcmp(owner->master, disk->master) == 0)) {
+    bool has_no_rival =
+        owner_has_released(owner) || !disk->active || strcmp(owner->master, disk->master) == 0;
+    if (disk->restored && has_no_rival) {
         (void)snprintf(why, OWNERSHIP_WHY,
                        "this index is older than %s, as is usual after a restore; unless you still "
                        "have the newer index, run 'larder verify --repair'",

@@ -133,7 +133,8 @@ static void write_body(struct plain_owner *plain)
 {
     buf_clear(&plain->body);
     owner_write(&plain->owner, &plain->body);
-    buf_addf(&plain->body, "%*s\n", (int)(++plain->count % COUNTS), "");
+    plain->count++;
+    buf_addf(&plain->body, "%*s\n", (int)(plain->count % COUNTS), "");
 }
 
 static struct http_call *start(struct plain_owner *plain, const char *method, const char *address,
@@ -224,8 +225,10 @@ plain_owner_request(struct plain_owner *plain, const char *address, const char *
         plain_shards_begin(&plain->shards, sharded ? shard : 0);
     }
 
-    if (plain->shards.step != PLAIN_DONE)
-        return start(plain, plain_shards_request(&plain->shards, file), address, file, done, arg);
+    if (plain->shards.step != PLAIN_DONE) {
+        const char *method = plain_shards_request(&plain->shards, file);
+        return start(plain, method, address, file, done, arg);
+    }
     if (plain->step == HEALTH)
         return probe_start(plain->worker, address, id, done, arg);
     if (plain->step == IDENTITY)
@@ -353,7 +356,8 @@ static void report_owner(const struct plain_owner *plain, struct volume_report *
 static bool read_shards(struct plain_owner *plain, int status, const char *text)
 {
     bool transient = status == 408 || status == 429 || (status >= 500 && status != 501);
-    if (status && !(transient && plain->shards.step >= PLAIN_LIST)) {
+    bool has_failed = !status || (transient && plain->shards.step >= PLAIN_LIST);
+    if (!has_failed) {
         if (plain->shards.step == PLAIN_LIST)
             plain->hides_list = status != 200 && status != 404;
         plain_shards_advance(&plain->shards, text);
@@ -508,7 +512,8 @@ static void release_if_ours(void *arg, struct http_call *call, enum status st)
         return;
 
     owner_file(plain->released_shard, file);
-    if (!note_content(plain, text, len))
+    bool is_fresh = note_content(plain, text, len);
+    if (!is_fresh)
         read_for_release(plain);
     else if (plain->leaves || status == 200)
         plain->release_call =

@@ -177,7 +177,8 @@ enum ownership sharing_judge(struct master *master, const char *name, struct vol
         return judge_without_shards(&judgment, new_list);
 
     unsigned self = shards_self(master->shards);
-    enum ownership best = judge_shard(&judgment, self, shards_hold(master->shards), new_list);
+    const struct shard_map *map = shards_hold(master->shards);
+    enum ownership best = judge_shard(&judgment, self, map, new_list);
     shards_release(master->shards);
     return best;
 }

@@ -83,7 +83,8 @@ static bool has_keys(struct votes *votes)
 
     index_cursor_begin(&cursor, votes->master->index, "/", 1, NULL);
     votes->has_keys = index_cursor_next(&cursor);
-    return index_cursor_end(&cursor) || votes->has_keys;
+    enum status st = index_cursor_end(&cursor);
+    return st || votes->has_keys; /* If the index cannot be read, assume that it has keys. */
 }
 
 /* Returns true if the volume at position `i` has responded. */
@@ -239,8 +240,8 @@ static enum trust_state judge(struct votes *votes, const struct vote_count *coun
         return TRUST_MIXED;
     if (empty && counts->joining)
         return TRUST_CHECKING;
-    return empty && counts->silent && 2 * counts->silent >= counts->members ? TRUST_UNCONFIRMED
-                                                                            : TRUST_FULL;
+    bool is_unconfirmed = empty && counts->silent && 2 * counts->silent >= counts->members;
+    return is_unconfirmed ? TRUST_UNCONFIRMED : TRUST_FULL;
 }
 
 void votes_update(struct votes *votes)
@@ -272,8 +273,9 @@ bool votes_record(struct votes *votes, size_t volume, enum vote vote)
 
     /* A volume of another store keeps that vote while it is offline, and while the master tries to
      * claim it. The claim succeeds only if the volume is empty. */
-    if (votes->of[volume] == vote || (votes->of[volume] == VOTE_OTHER_STORE &&
-                                      (vote == VOTE_NO_RESPONSE || vote == VOTE_UNCLAIMED)))
+    bool stays_foreign = votes->of[volume] == VOTE_OTHER_STORE &&
+                         (vote == VOTE_NO_RESPONSE || vote == VOTE_UNCLAIMED);
+    if (votes->of[volume] == vote || stays_foreign)
         return false;
 
     bool had_quorum = votes->has_quorum;

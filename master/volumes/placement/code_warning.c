@@ -12,7 +12,9 @@
 static const char *zone_word(const struct master *master)
 {
     struct redundancy_outlook outlook = redundancy_get_outlook(master->volumes, 1, 1);
-    return !outlook.zoned ? "volume" : outlook.machines ? "machine" : "zone";
+    if (!outlook.zoned)
+        return "volume";
+    return outlook.machines ? "machine" : "zone";
 }
 
 bool code_warning(const struct master *master, char text[CODE_WARNING_SIZE])

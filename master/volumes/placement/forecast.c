@@ -183,7 +183,10 @@ static void divide(double total, struct receiver *list, size_t count)
             list[i].share = fmin(fmax(middle * list[i].weight, list[i].least), list[i].most);
             sum += list[i].share;
         }
-        *(sum < total ? &low : &high) = middle;
+        if (sum < total)
+            low = middle;
+        else
+            high = middle;
     }
 }
 
