@@ -733,7 +733,6 @@ static enum health_effect effect_of_few_writable(const struct volume_summary *su
 static void report_availability(const struct volume_summary *summary, unsigned replicas,
                                 unsigned min_replicas, struct health *health)
 {
-
     phrase text = "";
     bool too_few = summary->writable < min_replicas;
     const char *step = append_reasons(summary, too_few, text);
@@ -777,17 +776,20 @@ static void report_warnings(const struct volume_summary *summary, struct health 
         health_add(health, HEALTH_WARNING, REPAIR_ADVICE,
                    "%s %s replaced or rolled back, so the replicas there count as missing",
                    summary->replaced.names, summary->replaced.count == 1 ? "was" : "were");
+
     if (summary->too_small.count)
         health_add(health, HEALTH_WARNING,
                    "Free space or add a disk on that machine. Repair cannot use the reserve of a "
                    "disk (--reserve) for replicas",
                    "%s %s too full for the objects that need repair", summary->too_small.names,
                    summary->too_small.count == 1 ? "is" : "are");
+
     if (summary->no_xattrs.count)
         health_add(health, HEALTH_WARNING,
                    "Use a file system that supports them, such as ext4 or XFS",
                    "corruption is not detected on disks without extended attributes (%s)",
                    summary->no_xattrs.names);
+
     if (summary->quarantined)
         health_add(health, HEALTH_WARNING,
                    "The master replaces each one if an intact replica exists. Check the disk: it "
