@@ -135,6 +135,7 @@ static void begin_due(struct worker *worker)
     struct run *run = worker->run;
     const struct benchplan *plan = run->plan;
     struct benchthread *thread = &worker->thread;
+
     while (thread->idle && !is_finished(worker)) {
         uint64_t ns = plan->rate ? due_ns(worker, worker->due_count) : thread->now_ns;
         if (ns > thread->now_ns) {
@@ -144,9 +145,11 @@ static void begin_due(struct worker *worker)
             worker->timer_ns = ns;
             return;
         }
+
         uint64_t number = atomic_fetch_add_explicit(&run->begun, 1, memory_order_relaxed);
         if (plan->count && number >= plan->count)
             return;
+
         worker->due_count++;
         uint64_t key = plan->random ? bench_random(&worker->random) : number;
         benchclient_start(thread, number, plan->keys ? key % plan->keys : key, ns);
@@ -163,6 +166,7 @@ static void count_missed(struct worker *worker)
     uint64_t end = run->end_ns < now ? run->end_ns : now;
     if (!plan->rate || (plan->count && atomic_load(&run->begun) >= plan->count))
         return;
+
     double seconds = (double)(end - run->start_ns) / 1e9;
     uint64_t total = (uint64_t)(seconds * (double)plan->rate) / plan->threads;
     if (total > worker->due_count)
@@ -188,6 +192,7 @@ static void poll_events(struct worker *worker)
     struct epoll_event events[EVENTS];
     int count = epoll_wait(thread->epoll, events, EVENTS, TICK_MS);
     thread->now_ns = bench_now();
+
     for (int i = 0; i < count; i++) {
         uint64_t expired;
         if (events[i].data.ptr)
@@ -196,6 +201,7 @@ static void poll_events(struct worker *worker)
             (void)!read(worker->timer, &expired, sizeof expired);
         begin_due(worker);
     }
+
     if (thread->now_ns - worker->ticked_ns >= TICK_MS * MS_NS) {
         worker->ticked_ns = thread->now_ns;
         benchthread_tick(thread);
@@ -212,11 +218,13 @@ static void *worker_main(void *arg)
     struct run *run = worker->run;
     struct benchthread *thread = &worker->thread;
     uint64_t cpu = cpu_ns();
+
     thread->now_ns = bench_now();
     begin_due(worker);
     while (!atomic_load_explicit(&run->stop, memory_order_relaxed) &&
            !(is_finished(worker) && thread->idle_count == thread->client_count))
         poll_events(worker);
+
     count_missed(worker);
     worker->stats.cpu_ns = cpu_ns() - cpu;
     atomic_fetch_sub(&run->working, 1);
@@ -240,17 +248,21 @@ static struct worker *worker_new(struct run *run, unsigned number, unsigned clie
     struct worker *worker = calloc(1, sizeof *worker);
     if (!worker)
         return NULL;
+
     worker->run = run;
     worker->number = number;
     worker->random = run->plan->seed + number;
     worker->timer = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
+
     worker->thread.plan = run->plan;
     worker->thread.stats = &worker->stats;
     worker->thread.servers[0] = run->server;
     worker->thread.server_count = 1;
+
     if (benchthread_begin(&worker->thread, clients) && worker->timer >= 0 &&
         epoll_ctl(worker->thread.epoll, EPOLL_CTL_ADD, worker->timer, &event) == 0)
         return worker;
+
     worker_free(worker);
     return NULL;
 }
@@ -270,11 +282,13 @@ static bool run_workers(struct run *run, struct worker **workers, unsigned count
     struct progress *progress =
         output_is_terminal() ? progress_new("running", "operations", plan->count) : NULL;
     unsigned started = 0;
+
     run->start_ns = bench_now();
     run->end_ns = plan->duration_ms ? run->start_ns + plan->duration_ms * MS_NS : UINT64_MAX;
     atomic_store(&run->working, count);
     while (started < count && thread_start(&workers[started]->id, worker_main, workers[started]))
         started++;
+
     for (int i = 1; started == count && atomic_load(&run->working) && !interrupt_seen(); i++) {
         interrupt_sleep(10);
         uint64_t begun = atomic_load(&run->begun);
@@ -283,11 +297,13 @@ static bool run_workers(struct run *run, struct worker **workers, unsigned count
             progress_set(progress, plan->count && begun > plan->count ? plan->count : begun,
                          plan->count);
     }
+
     if (atomic_load(&run->working))
         atomic_store(&run->stop, true);
     progress_free(progress);
     for (unsigned i = 0; i < started; i++)
         (void)pthread_join(workers[i]->id, NULL);
+
     if (started < count)
         output_error("bench: could not start %u threads", count);
     return started == count;
@@ -301,12 +317,15 @@ static int report(const struct run *run, struct worker **workers, bool json)
     static struct benchstats total; /* Too large for the stack. */
     SCOPED_BUF out = BUF_INIT;
     bool interrupted = atomic_load(&run->stop);
+
     for (unsigned i = 0; i < run->plan->threads; i++)
         benchstats_merge(&total, &workers[i]->stats);
+
     uint64_t last = interrupted ? bench_now() : total.last_ns;
     uint64_t elapsed = last > run->start_ns ? last - run->start_ns : 0;
     benchreport(run->plan, &total, elapsed, interrupted, json, &out);
     output_bytes(buf_text(&out), out.len);
+
     bool good = buf_ok(&out) && !total.errors && total.operations;
     return output_flush() && good ? EXIT_OK : EXIT_FAILED;
 }
@@ -320,6 +339,7 @@ static bool check_server(struct run *run)
     const char *why = benchserver_resolve(&run->server, host, strlen(host));
     if (!why)
         why = benchserver_try(&run->server, ms > 60000 ? 60000 : ms);
+
     if (why && !strncmp(why, HTTP_TLS_FAULT, strlen(HTTP_TLS_FAULT)))
         output_error("bench: no secure connection to %s: %s. Check --tls-ca, the host name, and "
                      "whether the server uses TLS",
@@ -340,6 +360,7 @@ static int run_bench(const struct benchplan *plan, bool json)
     unsigned threads = plan->threads;
     int result = EXIT_FAILED;
     bool good = check_server(&run);
+
     /* A client has a connection to each server that it is redirected to. */
     client_raise_fd_limit();
     for (unsigned i = 0; good && i < threads; i++) {
@@ -350,11 +371,13 @@ static int run_bench(const struct benchplan *plan, bool json)
             output_error("bench: could not prepare %u clients: out of memory or file descriptors",
                          plan->clients);
     }
+
     if (good) {
         interrupt_watch();
         if (run_workers(&run, workers, threads))
             result = report(&run, workers, json);
     }
+
     for (unsigned i = 0; i < threads; i++)
         worker_free(workers[i]);
     return result;
@@ -377,6 +400,7 @@ static bool parse_number(const char *name, const char *text, uint64_t *number)
 {
     if (!text)
         return true;
+
     const char *end = text;
     uint64_t value = 0, unit = 1;
     bool good = decimal_next(&end, &value);
@@ -384,6 +408,7 @@ static bool parse_number(const char *name, const char *text, uint64_t *number)
         unit = 1000;
     else if (*end == 'm' || *end == 'M')
         unit = 1000000;
+
     good = good && end[unit > 1] == 0 && value < UINT64_MAX / unit;
     if (!good)
         output_error("bench: --%s: '%s' is not a valid number; use a form such as 1000, 10k or 1M",
@@ -405,6 +430,7 @@ static bool make_plan(struct settings *settings, const char *url)
             "one. To connect directly, use --proxy ''");
         return false;
     }
+
     static char first[ADDRESS_URL_SIZE]; /* The plan points into the URL. */
     url = arguments_master(url ? url : settings->master);
     if (url == local_config_master()) { /* The local configuration may list several masters. */
@@ -417,10 +443,12 @@ static bool make_plan(struct settings *settings, const char *url)
                      options_redact(url), why);
         return false;
     }
+
     if ((why = benchsize_parse(&plan->size, settings->size ? settings->size : "1K"))) {
         output_error("bench: --size %s: %s", settings->size, why);
         return false;
     }
+
     if (settings->prefix && s3_url_is(settings->prefix)) {
         SCOPED_BUF prefix = BUF_INIT;
         s3_url_convert(settings->prefix, false, &prefix);
@@ -434,11 +462,13 @@ static bool make_plan(struct settings *settings, const char *url)
                      BENCHPLAN_PREFIX_MAX);
         return false;
     }
+
     if (!parse_number("keys", settings->keys, &plan->keys) ||
         !parse_number("count", settings->count, &plan->count) ||
         !parse_number("rate", settings->rate, &plan->rate) ||
         !parse_number("seed", settings->seed, &plan->seed))
         return false;
+
     plan->any_size = !settings->size && plan->op != BENCH_CYCLE;
     bool writes = plan->op == BENCH_PUT || plan->op == BENCH_CYCLE;
     if (plan->random && !plan->keys && writes) {
@@ -447,10 +477,12 @@ static bool make_plan(struct settings *settings, const char *url)
     }
     if (!plan->keys && !writes)
         plan->keys = KEYS_DEFAULT;
+
     /* Sequential writes and deletes end after the last key. */
     bool sequential = !plan->random && (plan->op == BENCH_PUT || plan->op == BENCH_DELETE);
     if (sequential && plan->keys && (!plan->count || plan->count > plan->keys))
         plan->count = plan->keys;
+
     if (!plan->count && !plan->duration_ms)
         plan->duration_ms = SECONDS_DEFAULT * 1000;
     if (plan->threads > plan->clients)
@@ -469,19 +501,23 @@ static bool fetch_shards(struct benchplan *plan)
         output_error("bench: out of memory");
         return false;
     }
+
     (void)snprintf(url, sizeof url, "%s%s" ROUTE_SHARDS, url_scheme(), plan->host);
     const struct http_call_spec spec = {
         .method = "GET", .url = url, .timeout_ms = plan->timeout_ms};
     enum status st = http_fetch(fetcher, &spec);
+
     const char *body = http_fetch_body(fetcher, &len);
     SCOPED_JSON *json = json_parse(body, len, NULL);
     plan->shards = shard_map_read(json_member(json, "map"));
+
     if (st)
         output_error("bench: --direct: could not fetch %s: %s", url, http_fetch_why(fetcher));
     else if (!plan->shards)
         output_error("bench: --direct: %s responded with %d and no shard map. The server must be a "
                      "master, and you need permission to read its status",
                      url, http_fetch_status(fetcher));
+
     http_fetcher_free(fetcher);
     return plan->shards != NULL;
 }
@@ -495,10 +531,12 @@ static int bench_with(void *arg, char *const *args, int count)
         return EXIT_TROUBLE;
     if (settings->direct && !fetch_shards(plan))
         return EXIT_FAILED;
+
     if (benchplan_fill(plan))
         result = run_bench(plan, settings->json);
     else
         output_error("bench: out of memory");
+
     free(plan->shards);
     free(plan->sequence);
     return result;
@@ -540,6 +578,7 @@ int bench_run(int argc, char **argv)
                                          .page = 1000,
                                          .seed = 1,
                                          .timeout_ms = 30000}};
+
     const struct option_spec options[] = {
         MASTER_OPTION(settings.master),
         {"op", 'o', OPTION_CHOICE, &settings.plan.op, 0, 0, ops + 1, "OP",
@@ -575,6 +614,7 @@ int bench_run(int argc, char **argv)
          "send each request directly to the key's shard"},
         {"json", 'j', OPTION_FLAG, &settings.json, 0, 0, NULL, NULL, "print the report as JSON"},
     };
+
     const struct option_program program = {"larder bench", "[URL] [OPTION]...", summary, options,
                                            sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 0, 1, bench_with, &settings);

@@ -145,9 +145,11 @@ static void fail(struct benchclient *client, enum bench_fault fault, const char 
     va_start(args, format);
     (void)vsnprintf(why, sizeof why, format, args);
     va_end(args);
+
     (void)snprintf(text, sizeof text, "%.60s at %.60s: %.120s", buf_text(&client->key),
                    thread->servers[client->conn - client->conns].name, why);
     benchstats_fail(thread->stats, fault, client->response.status, text);
+
     thread->now_ns = bench_now();
     if (fault == BENCH_CONNECT || fault == BENCH_LOCAL) {
         client->state = PAUSING;
@@ -170,16 +172,19 @@ const char *benchserver_resolve(struct benchserver *server, const char *name, si
         len < BENCHPLAN_HOST ? address_parse(&address, name, len, 0) : "its name is too long";
     if (why)
         return why;
+
     memset(server, 0, sizeof *server);
     memcpy(server->name, name, len);
     memcpy(server->host, address.host, strlen(address.host) + 1);
     unsigned default_port = url_scheme_is_tls() ? 443 : 80;
     (void)snprintf(port, sizeof port, "%u", address.port ? address.port : default_port);
+
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     struct addrinfo *found = NULL;
     int code = getaddrinfo(server->host, port, &hints, &found);
     if (code)
         return gai_strerror(code);
+
     memcpy(&server->address, found->ai_addr, found->ai_addrlen);
     server->address_len = found->ai_addrlen;
     freeaddrinfo(found);
@@ -194,9 +199,11 @@ static const char *try_handshake(const struct benchserver *server, int fd)
     struct http_tls *tls = http_tls_connect(fd, server->host);
     if (!tls)
         return strerror(ENOMEM);
+
     enum http_handshake state = http_tls_handshake(tls);
     (void)snprintf(why, sizeof why, "%s",
                    state == HTTP_HANDSHAKE_FAILED ? http_tls_why(tls) : strerror(ETIMEDOUT));
+
     http_tls_free(tls, false);
     return state == HTTP_HANDSHAKE_DONE ? NULL : why;
 }
@@ -209,8 +216,10 @@ const char *benchserver_try(const struct benchserver *server, uint64_t timeout_m
     int fd = socket(server->address.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return strerror(errno);
+
     (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
     (void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
+
     int err =
         connect(fd, (const struct sockaddr *)&server->address, server->address_len) ? errno : 0;
     const char *why = !err && url_scheme_is_tls() ? try_handshake(server, fd) : NULL;
@@ -227,6 +236,7 @@ static int server_of(struct benchthread *thread, const char *name, size_t len, c
         if (strncmp(known, name, len) == 0 && known[len] == '\0')
             return i;
     }
+
     *why = thread->server_count == BENCHCLIENT_SERVERS
                ? "there are more than 64 servers"
                : benchserver_resolve(&thread->servers[thread->server_count], name, len);
@@ -266,11 +276,13 @@ static bool conn_open(struct conn *conn)
     conn->fd = socket(server->address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (conn->fd < 0)
         return false;
+
     (void)setsockopt(conn->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     if (url_scheme_is_tls() && !(conn->tls = http_tls_connect(conn->fd, server->host))) {
         errno = ENOMEM;
         return false;
     }
+
     int failed = connect(conn->fd, (const struct sockaddr *)&server->address, server->address_len);
     return (!failed || errno == EINPROGRESS) && conn_watch(conn, EPOLL_CTL_ADD) == 0;
 }
@@ -303,6 +315,7 @@ bool benchthread_begin(struct benchthread *thread, unsigned clients)
     thread->epoll = epoll_create1(EPOLL_CLOEXEC);
     thread->clients = calloc(clients, sizeof *thread->clients);
     thread->client_count = thread->clients ? clients : 0;
+
     for (unsigned i = 0; i < thread->client_count; i++) {
         struct benchclient *client = &thread->clients[i];
         client->thread = thread;
@@ -311,6 +324,7 @@ bool benchthread_begin(struct benchthread *thread, unsigned clients)
             client->conns[k] = (struct conn){.client = client, .fd = -1};
         become_idle(client);
     }
+
     return thread->epoll >= 0 && thread->clients;
 }
 
@@ -325,6 +339,7 @@ void benchthread_clear(struct benchthread *thread)
         buf_free(&client->list);
         response_parser_free(&client->response);
     }
+
     free(thread->clients);
     if (thread->epoll >= 0)
         (void)close(thread->epoll);
@@ -339,14 +354,17 @@ void benchclient_start(struct benchthread *thread, uint64_t number, uint64_t ind
     struct benchclient *client = thread->idle;
     thread->idle = client->next;
     thread->idle_count--;
+
     client->state = BUSY;
     client->number = number;
     client->step = 0;
     client->intended_ns = intended_ns;
     client->until_ns = thread->now_ns + plan->timeout_ms * 1000000ULL;
+
     buf_clear(&client->key);
     benchplan_key(plan, index, &client->key);
     benchobject_of(plan, buf_text(&client->key), client->key.len, &client->object);
+
     step_begin(client);
 }
 
@@ -360,6 +378,7 @@ static int first_server(struct benchclient *client)
     const char *why;
     if (!map || !map->number)
         return 0;
+
     struct shard_route way = shard_map_route(map, buf_text(&client->key), client->key.len);
     const struct shard *shard = shard_map_find(map, way.to);
     int server = shard && shard->name != map->self
@@ -405,6 +424,7 @@ static void request_begin(struct benchclient *client, int server, const char *pa
     const struct benchthread *thread = client->thread;
     struct buf *head = &client->head;
     client->conn = &client->conns[server];
+
     buf_clear(head);
     buf_adds(head, methods[client->op]);
     if (path)
@@ -416,18 +436,22 @@ static void request_begin(struct benchclient *client, int server, const char *pa
     if (client->op == BENCH_PUT)
         buf_addf(head, "\r\nContent-Length: %" PRIu64, client->object.size);
     buf_adds(head, "\r\n\r\n");
+
     /* Do not sign a request that follows a redirect to another server. Either its URL already has a
      * ticket (a short-lived signature), or it goes to a different store (the master's
      * --fallback). */
     if (!path || server == 0)
         http_signing_apply(head);
+
     client->sent = 0;
     client->total = head->len + (client->op == BENCH_PUT ? client->object.size : 0);
+
     response_parser_begin(&client->response, client->op == BENCH_HEAD);
     client->sampled = thread->plan->check == BENCH_CHECK_ALL ||
                       (thread->plan->check == BENCH_CHECK_SAMPLE && client->number % SAMPLE == 0);
     client->wrong_at = NOT_WRONG;
     buf_clear(&client->list);
+
     if (buf_ok(&client->key) && buf_ok(head))
         request_send(client);
     else
@@ -446,6 +470,7 @@ static size_t gather(const struct benchclient *client, struct iovec *pieces)
         pieces[count++] = (struct iovec){client->head.data + at, head - (size_t)at};
         at = head;
     }
+
     for (; at < client->total && count < PIECES; at += pieces[count++].iov_len)
         pieces[count] = benchobject_piece(client->thread->plan, &client->object, at - head,
                                           client->total - head);
@@ -469,6 +494,7 @@ static void request_send(struct benchclient *client)
     }
     if (conn->tls && !handshake(conn))
         return;
+
     while (client->sent < client->total) {
         struct iovec pieces[PIECES];
         struct msghdr message = {.msg_iov = pieces, .msg_iovlen = gather(client, pieces)};
@@ -537,6 +563,7 @@ static void check_body(void *arg, uint64_t offset, const char *data, size_t len)
     uint64_t size = plan->any_size ? UINT64_MAX : client->object.size;
     if (client->wrong_at != NOT_WRONG)
         return;
+
     if (is_list(client)) {
         if (offset + len > LIST_MAX)
             client->wrong_at = offset;
@@ -564,12 +591,14 @@ static bool receive(struct benchclient *client)
     struct http_tls *tls = client->conn->tls;
     bool drop = !tls && left > 0 && !is_object(client) && !is_list(client);
     size_t max = drop && left < BENCHCLIENT_SCRATCH ? (size_t)left : BENCHCLIENT_SCRATCH;
+
     ssize_t got = tls ? http_tls_receive(tls, scratch, BENCHCLIENT_SCRATCH)
                       : recv(client->conn->fd, scratch, max, drop ? MSG_TRUNC : 0);
     if (got < 0 && errno == EINTR)
         return true;
     if (got < 0 && errno == EAGAIN)
         return false;
+
     if (got <= 0)
         response_parser_end(response);
     else if (drop)
@@ -586,6 +615,7 @@ static void read_response(struct benchclient *client)
     while (response->state == RESPONSE_HEAD || response->state == RESPONSE_BODY)
         if (!receive(client))
             return;
+
     if (response->state == RESPONSE_DONE)
         response_complete(client);
     else
@@ -626,6 +656,7 @@ static enum status check_md5(const struct benchclient *client, const char *md5)
     char sent[MD5_HEX + 1];
     char expected[MD5_HEX + 1];
     uint64_t size = client->object.size;
+
     if (plan->any_size)
         size = response->status != 200  ? 0
                : response->head_request ? response->length
@@ -633,6 +664,7 @@ static enum status check_md5(const struct benchclient *client, const char *md5)
     if (!md5 || !client->sampled || !size ||
         (size > SAMPLE_MD5_MAX && plan->check != BENCH_CHECK_ALL))
         return ST_OK;
+
     if (!benchobject_md5(plan, &client->object, size, expected))
         return ST_INTERNAL;
     return md5_parse(md5, sent) == 0 && strcmp(sent, expected) == 0 ? ST_OK : ST_DIGEST;
@@ -650,6 +682,7 @@ static bool list_is_valid(const struct benchclient *client)
     size_t count = json_count(keys);
     const char *before = "";
     bool good = keys && json_text(json_member(page, "next")) && count <= plan->page;
+
     for (size_t i = 0; good && i < count; i++) {
         const char *key = json_text(json_item(keys, i));
         good =
@@ -668,11 +701,13 @@ static void response_complete(struct benchclient *client)
     uint64_t length = response->head_request ? response->length : response->received;
     bool any_length = client->thread->plan->any_size || (response->head_request && !length);
     enum status st;
+
     client->conn->used = true;
     /* Also close the connection if the server responded before the whole request was sent.
      * Otherwise, the server would treat the next request as the rest of this one. */
     if (!response->reusable || client->sent < client->total)
         conn_close(client->conn);
+
     if (response->status == 307 ||
         (client->op == BENCH_GET_FOLLOW && is_redirect(response->status)))
         redirected(client);
@@ -718,11 +753,13 @@ static void redirected(struct benchclient *client)
     const char *why = "more than 50 redirects, or one that is not a full URL with the same scheme";
     const char *path = NULL;
     int server = -1;
+
     if (location && url_scheme_length(location) && client->hops++ < HOPS_MAX) {
         const char *name = location + url_scheme_length(location);
         path = strchr(name, '/');
         server = path ? server_of(client->thread, name, (size_t)(path - name), &why) : -1;
     }
+
     if (server < 0)
         fail(client, BENCH_REDIRECT, "%s", why);
     else
@@ -737,10 +774,12 @@ static void step_ended(struct benchclient *client)
 {
     struct benchstats *stats = client->thread->stats;
     uint64_t now = client->thread->now_ns = bench_now();
+
     if (client->op == BENCH_PUT)
         stats->bytes += client->object.size;
     else if (client->response.status == 200)
         stats->bytes += client->response.received;
+
     if (client->thread->plan->op == BENCH_CYCLE) {
         benchhist_add(&stats->steps[client->step], now - client->step_ns);
         if (++client->step < BENCHSTATS_STEPS) {
@@ -748,6 +787,7 @@ static void step_ended(struct benchclient *client)
             return;
         }
     }
+
     stats->operations++;
     benchhist_add(&stats->latency, now - client->intended_ns);
     finish(client);
@@ -769,8 +809,10 @@ void benchclient_event(void *data, uint32_t events)
             conn_close(conn);
         return;
     }
+
     if (client->sent < client->total)
         request_send(client);
+
     /* On a new TLS connection, data that arrives before the request is sent belongs to the
      * handshake. */
     if (readable && client->conn == conn && (!conn->tls || conn->used || client->sent))

@@ -42,6 +42,7 @@ const char *benchplan_url(struct benchplan *plan, const char *url)
         return why;
     if (address.authority_len >= BENCHPLAN_HOST)
         return "the host name is too long";
+
     (void)snprintf(plan->host, sizeof plan->host, "%.*s", address.authority_len, address.text);
     plan->base = address.text + address.authority_len;
     plan->base_len = address.len - address.authority_len;
@@ -76,6 +77,7 @@ static uint64_t parse_bytes(const char **text)
 static const char *parse_part(struct benchsize_part *part, const char **text)
 {
     const char *why = "a size must be from 1 to 1T, with an optional unit such as K, M or G";
+
     part->min = part->max = parse_bytes(text);
     part->weight = 1;
     if (**text == '-') {
@@ -86,12 +88,14 @@ static const char *parse_part(struct benchsize_part *part, const char **text)
         return why;
     if (part->max < part->min)
         return "a range must start with the smaller size";
+
     if (**text == ':') {
         why = "a weight must be a number from 1 to 1000000";
         (*text)++;
         if (!decimal_next(text, &part->weight) || !part->weight || part->weight > WEIGHT_MAX)
             return why;
     }
+
     return **text == ',' || **text == '\0' ? NULL : why;
 }
 
@@ -124,6 +128,7 @@ uint64_t benchsize_of(const struct benchsize *size, uint64_t random)
         chosen -= part->weight;
     if (part->min == part->max)
         return part->min;
+
     double u = (double)(random >> 32) / (double)UINT32_MAX;
     double ratio = (double)part->max / (double)part->min;
     uint64_t bytes = (uint64_t)llround((double)part->min * pow(ratio, u));
@@ -164,6 +169,7 @@ void benchobject_of(const struct benchplan *plan, const void *key, size_t len,
     uint64_t hash = 0xcbf29ce484222325ULL ^ plan->seed;
     for (size_t i = 0; i < len; i++)
         hash = (hash ^ bytes[i]) * 0x100000001b3ULL;
+
     object->hash = bench_random(&hash);
     object->size = benchsize_of(&plan->size, object->hash);
     for (size_t i = 0; i < BENCHOBJECT_FRONT; i++)
@@ -180,6 +186,7 @@ struct iovec benchobject_piece(const struct benchplan *plan, const struct bencho
         at = plan->sequence + start;
         available = PERIOD - start;
     }
+
     uint64_t left = end - offset;
     return (struct iovec){(void *)(uintptr_t)at, (size_t)(available < left ? available : left)};
 }
@@ -204,11 +211,13 @@ bool benchobject_md5(const struct benchplan *plan, const struct benchobject *obj
     struct md5 *md5 = md5_new();
     if (!md5)
         return false;
+
     for (uint64_t offset = 0; offset < size;) {
         struct iovec piece = benchobject_piece(plan, object, offset, size);
         offset += piece.iov_len;
         md5_update(md5, piece.iov_base, piece.iov_len);
     }
+
     enum status st = md5_finish_hex(md5, hex);
     md5_free(md5);
     return st == ST_OK;

@@ -41,6 +41,7 @@ void benchhist_add(struct benchhist *hist, uint64_t ns)
     if (clamped >> BENCHHIST_BITS)
         octave = 63U - (unsigned)__builtin_clzll(clamped) - BENCHHIST_BITS;
     hist->buckets[((size_t)octave << BENCHHIST_BITS) + (size_t)(clamped >> octave)]++;
+
     hist->count++;
     hist->sum_ns += ns;
     if (ns > hist->max_ns)
@@ -66,6 +67,7 @@ uint64_t benchhist_quantile(const struct benchhist *hist, double part)
     uint64_t rank = (uint64_t)exact;
     if ((double)rank < exact || rank == 0)
         rank++;
+
     uint64_t seen = 0;
     for (size_t i = 0; i + 1 < BENCHHIST_BUCKETS; i++) {
         seen += hist->buckets[i];
@@ -113,9 +115,11 @@ void benchstats_merge(struct benchstats *to, const struct benchstats *from)
     to->cpu_ns += from->cpu_ns;
     if (from->last_ns > to->last_ns)
         to->last_ns = from->last_ns;
+
     merge_hist(&to->latency, &from->latency);
     for (int i = 0; i < BENCHSTATS_STEPS; i++)
         merge_hist(&to->steps[i], &from->steps[i]);
+
     for (int i = 0; i < BENCH_FAULT_COUNT; i++) {
         to->faults[i] += from->faults[i];
         if (!to->examples[i][0])
@@ -153,6 +157,7 @@ static void text_faults(struct buf *out, const struct benchstats *stats)
     buf_adds(out, "errors       ");
     progress_number(out, stats->errors);
     buf_addc(out, '\n');
+
     for (int i = 0; i < BENCH_FAULT_COUNT; i++) {
         if (!stats->faults[i])
             continue;
@@ -160,6 +165,7 @@ static void text_faults(struct buf *out, const struct benchstats *stats)
         progress_number(out, stats->faults[i]);
         buf_addf(out, "  first: %s\n", stats->examples[i]);
     }
+
     for (int i = 0; i < BENCHSTATS_STATUSES; i++)
         if (stats->statuses[i])
             buf_addf(out, "  HTTP %d: %" PRIu64 " times\n", i, stats->statuses[i]);
@@ -170,11 +176,13 @@ static void report_text(const struct benchplan *plan, const struct benchstats *s
                         uint64_t elapsed_ns, bool interrupted, struct buf *out)
 {
     double cores = per_second((double)stats->cpu_ns / 1e9, elapsed_ns);
+
     buf_addf(out, "%s at %s%s%.*s%s, %u clients, ", ops[plan->op], url_scheme(), plan->host,
              plan->base_len, plan->base, plan->prefix, plan->clients);
     if (plan->rate)
         buf_addf(out, "open loop at %" PRIu64 "/s, ", plan->rate);
     buf_addf(out, "%.2f s%s\n", (double)elapsed_ns / 1e9, interrupted ? ", interrupted" : "");
+
     buf_adds(out, "operations   ");
     progress_number(out, stats->operations);
     buf_addf(out, ", %.1f/s", per_second((double)stats->operations, elapsed_ns));
@@ -182,9 +190,11 @@ static void report_text(const struct benchplan *plan, const struct benchstats *s
         buf_addf(out, ", %.2f MB/s of object data",
                  per_second((double)stats->bytes / 1e6, elapsed_ns));
     buf_addc(out, '\n');
+
     text_latency(out, "latency", &stats->latency);
     for (int i = 0; plan->op == BENCH_CYCLE && i < BENCHSTATS_STEPS; i++)
         text_latency(out, steps[i], &stats->steps[i]);
+
     text_faults(out, stats);
     if (stats->missed)
         buf_addf(out,
@@ -194,6 +204,7 @@ static void report_text(const struct benchplan *plan, const struct benchstats *s
     if (stats->reconnects)
         buf_addf(out, "reconnects   %" PRIu64 " (the server had closed an idle connection)\n",
                  stats->reconnects);
+
     buf_addf(out, "generator    %.2f cores used by %u threads%s\n", cores, plan->threads,
              cores > 0.9 * plan->threads ? ": it is the bottleneck; increase --threads" : "");
 }
@@ -219,6 +230,7 @@ static void json_faults(struct buf *out, const struct benchstats *stats)
         if (stats->faults[i])
             json_put_uint(out, faults[i], stats->faults[i]);
     json_close_object(out);
+
     json_open_object(out, "statuses");
     for (int i = 0; i < BENCHSTATS_STATUSES; i++) {
         char status[16];
@@ -228,6 +240,7 @@ static void json_faults(struct buf *out, const struct benchstats *stats)
         json_put_uint(out, status, stats->statuses[i]);
     }
     json_close_object(out);
+
     json_open_object(out, "examples");
     for (int i = 0; i < BENCH_FAULT_COUNT; i++)
         if (stats->faults[i])
@@ -251,6 +264,7 @@ static void report_json(const struct benchplan *plan, const struct benchstats *s
     SCOPED_BUF url = BUF_INIT;
     url_begin(&url, plan->host, "");
     buf_add(&url, plan->base, (size_t)plan->base_len);
+
     json_begin(out);
     json_put_text(out, "op", ops[plan->op]);
     json_put_text(out, "url", buf_text(&url));
@@ -260,6 +274,7 @@ static void report_json(const struct benchplan *plan, const struct benchstats *s
         json_put_uint(out, "rate_wanted", plan->rate);
     else
         json_put_raw(out, "rate_wanted", "null");
+
     json_put_bool(out, "interrupted", interrupted);
     json_put_decimal(out, "seconds", (double)elapsed_ns / 1e9, 6);
     json_put_uint(out, "operations", stats->operations);
@@ -271,6 +286,7 @@ static void report_json(const struct benchplan *plan, const struct benchstats *s
     json_put_decimal(out, "mb_per_second", per_second((double)stats->bytes / 1e6, elapsed_ns), 3);
     json_put_decimal(out, "generator_cores", per_second((double)stats->cpu_ns / 1e9, elapsed_ns),
                      3);
+
     json_latency(out, "latency_us", &stats->latency);
     if (plan->op == BENCH_CYCLE) {
         json_open_object(out, "steps_us");
@@ -278,6 +294,7 @@ static void report_json(const struct benchplan *plan, const struct benchstats *s
             json_latency(out, steps[i], &stats->steps[i]);
         json_close_object(out);
     }
+
     json_faults(out, stats);
     json_close_object(out);
     json_break(out);

@@ -43,6 +43,7 @@ static bool parse_status_line(struct response_parser *parser, const char *line)
     if (strncmp(line, "HTTP/1.", 7) != 0 || (line[7] != '0' && line[7] != '1') || line[8] != ' ' ||
         !decimal_parse_bytes(line + 9, 3, &status))
         return false;
+
     parser->reusable = line[7] == '1';
     parser->status = (int)status;
     return status >= 100 && status <= 599 && (line[12] == '\0' || line[12] == ' ');
@@ -55,6 +56,7 @@ static bool parse_length(struct response_parser *parser, const char *value)
     uint64_t length;
     if (!decimal_parse(value, &length) || length > INT64_MAX)
         return false;
+
     bool same = !parser->has_length || parser->length == length;
     parser->has_length = true;
     parser->length = length;
@@ -93,6 +95,8 @@ static bool parse_header(struct response_parser *parser, char *line, size_t len,
     if (!colon || colon == line || colon[-1] == ' ' || colon[-1] == '\t')
         /* A folded line (RFC 9112, 5.2) is rejected here too, unless it contains a colon. */
         return false;
+
+    /* Trim the whitespace around the value. */
     char *value = colon + 1;
     char *end = line + len;
     while (value < end && (*value == ' ' || *value == '\t'))
@@ -100,9 +104,11 @@ static bool parse_header(struct response_parser *parser, char *line, size_t len,
     while (end > value && (end[-1] == ' ' || end[-1] == '\t'))
         end--;
     *colon = *end = '\0';
+
     size_t name_size = (size_t)(colon - line) + 1;
     if (!apply_header(parser, line, name_size - 1, value))
         return false;
+
     char *to = parser->head.data + *used;
     size_t value_size = (size_t)(end - value) + 1;
     memmove(to, line, name_size);
@@ -120,6 +126,7 @@ static bool parse_head(struct response_parser *parser)
     size_t used = 0;
     if (memchr(at, '\0', parser->head.len))
         return false;
+
     for (bool first = true; at < end; first = false) {
         char *next = (char *)memchr(at, '\n', (size_t)(end - at)) + 1;
         char *stop = memchr(at, '\r', (size_t)(next - at));
@@ -131,6 +138,7 @@ static bool parse_head(struct response_parser *parser)
             return false;
         at = next;
     }
+
     buf_truncate(&parser->head, used);
     return parser->status != 0;
 }
@@ -144,6 +152,7 @@ static void begin_body(struct response_parser *parser)
         parser->begun = true;
         return;
     }
+
     parser->state = RESPONSE_BODY;
     if (parser->head_request || status == 204 || status == 304) {
         parser->state = RESPONSE_DONE;
@@ -171,17 +180,20 @@ static size_t feed_head(struct response_parser *parser, const char *data, size_t
     const char *end = before ? NULL : memmem(data, more, "\r\n\r\n", 4);
     if (end)
         more = (size_t)(end + 4 - data);
+
     buf_add(&parser->head, data, more);
     if (!buf_ok(&parser->head)) {
         response_parser_fail(parser);
         return more;
     }
+
     if (before) {
         size_t from = before < 3 ? 0 : before - 3; /* The empty line may span two reads. */
         end = memmem(parser->head.data + from, parser->head.len - from, "\r\n\r\n", 4);
         if (end)
             buf_truncate(&parser->head, (size_t)(end + 4 - parser->head.data));
     }
+
     size_t consumed = parser->head.len - before;
     if (!end && parser->head.len < RESPONSE_HEAD_MAX)
         return consumed;
@@ -237,6 +249,7 @@ size_t response_parser_feed(struct response_parser *parser, const char *data, si
 {
     size_t used = 0;
     parser->begun = parser->begun || len > 0;
+
     while (used < len && parser->state == RESPONSE_HEAD)
         used += feed_head(parser, data + used, len - used);
     while (used < len && parser->state == RESPONSE_BODY)
@@ -263,6 +276,7 @@ void response_parser_end(struct response_parser *parser)
     bool ends_body = parser->state == RESPONSE_BODY && !parser->chunked && !parser->has_length;
     if (ends_body)
         parser->state = RESPONSE_DONE;
+
     parser->truncated = parser->state == RESPONSE_HEAD || parser->state == RESPONSE_BODY;
     if (parser->truncated)
         response_parser_fail(parser);

@@ -17,9 +17,12 @@ void outage_add_machine(struct buf *out, const struct volume_list *volumes, cons
     for (size_t i = 0; !*name && i < volumes->count; i++)
         if (address_same_host(volumes->items[i].address, address))
             report_find_machine(volumes, &volumes->items[i], name);
+
+    /* The name is ambiguous if a volume on another host reports it too. */
     for (size_t i = 0; i < volumes->count; i++)
         is_shared = is_shared || (strcmp(volumes->items[i].host, name) == 0 &&
                                   !address_same_host(volumes->items[i].address, address));
+
     int len = (int)address_host_length(address);
     if (!*name)
         buf_addf(out, "%.*s", len, address);
@@ -46,6 +49,7 @@ static const char *own_address(const struct outage *outage)
     for (size_t i = 0; i < availability->machine_count; i++)
         if (availability->machines[i].master == MASTER_SINGLE)
             return availability->machines[i].address;
+
     if (outage->status->survives.supervised && !outage->status->has_availability &&
         !outage->status->has_cluster)
         return outage->volumes->count ? outage->volumes->items[0].address : "";
@@ -86,6 +90,7 @@ static bool has_lost_master(const struct outage *outage, const char *address)
     if (address_same_host(address, own_address(outage)))
         return problems_find(&outage->status->problems, PROBLEM_CODE_INDEX_MISSING) &&
                (outage->status->has_cluster || outage->status->survives.supervised);
+
     if (!machine)
         return false;
     return machine->master == MASTER_DOWN ||
@@ -101,11 +106,13 @@ static bool is_machine_down(const struct outage *outage, const char *address)
     const struct status_machine *machine = machine_at(outage, address);
     if (!machine)
         return false;
+
     bool lacks_master = machine->master == MASTER_DOWN || machine->master == MASTER_NONE ||
                         machine->master == MASTER_UNKNOWN;
     bool is_silent = machine->etcd == SEAT_DOWN || (lacks_master && machine->etcd != SEAT_UP);
     if (!is_silent || address_same_host(address, own_address(outage)))
         return false;
+
     for (size_t i = 0; i < outage->volumes->count; i++) {
         const struct listed_volume *volume = &outage->volumes->items[i];
         if (address_same_host(volume->address, address) && !volume_offline(volume->now.state))
@@ -128,6 +135,7 @@ static void add_cause(struct outage *outage, struct cause cause)
         outage->causes = causes;
         outage->capacity = capacity;
     }
+
     outage->causes[outage->count++] = cause;
 }
 
@@ -185,6 +193,7 @@ static bool add_disk_cause(struct outage *outage, struct cause cause, enum shown
     case SHOWN_UNRECOGNIZED:
         return false;
     }
+
     cause.affects_master = (cause.kind == CAUSE_DISK_DOWN || cause.kind == CAUSE_DISK_STALLED) &&
                            has_lost_master(outage, cause.address);
     add_cause(outage, cause);
@@ -230,9 +239,11 @@ static void examine_problem(struct outage *outage, const struct status_problem *
         full->affects_master = true;
         return;
     }
+
     const struct cause *down = cause_at(outage, CAUSE_DISK_DOWN, cause.address);
     if (problem->code == PROBLEM_CODE_MASTER_SICK && down && down->affects_master)
         return;
+
     if (problem->code == PROBLEM_CODE_INDEX_DISK_FULL)
         cause.kind = CAUSE_INDEX_FULL;
     else if (problem->code == PROBLEM_CODE_MASTER_SICK)
@@ -251,6 +262,7 @@ bool outage_find(struct outage *outage, const struct store_status *status,
 {
     const struct status_problems *problems = &status->problems;
     *outage = (struct outage){.status = status, .volumes = volumes};
+
     if (problems_find(&status->problems, PROBLEM_CODE_VOLUMES_UNAVAILABLE))
         for (size_t i = 0; i < volumes->count; i++)
             examine_volume(outage, &volumes->items[i]);
@@ -352,6 +364,7 @@ bool outage_explains_availability(const struct outage *outage)
         return true;
     if (availability->machine_count && !availability->is_cluster)
         return !availability->wanted;
+
     for (size_t i = 0; i < availability->machine_count; i++) {
         const struct status_machine *machine = &availability->machines[i];
         bool master_works = machine->serves || machine->master == MASTER_SICK;

@@ -29,6 +29,7 @@ static void add_directory(struct buf *out, const struct writer *writer, const st
 {
     const char *dir = cause->volume->dir, *last = strrchr(dir, '/');
     bool is_part = cause->disk && *cause->disk->name;
+
     if (!*dir)
         buf_addf(out, "volume %s", volume_shown_name(cause->volume->name, cause->volume->address));
     else if (writer->supervised && !is_part && last && last > dir && strcmp(last, "/volume") == 0)
@@ -37,6 +38,7 @@ static void add_directory(struct buf *out, const struct writer *writer, const st
         buf_adds(out, dir);
     if (is_part)
         buf_addf(out, "/%s", cause->disk->name);
+
     buf_adds(out, " on ");
     add_machine(out, writer, cause);
 }
@@ -83,6 +85,7 @@ static void add_since(struct buf *out, const struct writer *writer, enum cause_k
     const struct cause *cause;
     int64_t seconds = -1;
     bool is_exact = false;
+
     for (size_t i = 0; (cause = outage_get(&writer->outage, kind, i)); i++) {
         note_downtime(&seconds, cause->disk ? &cause->disk->now : &cause->volume->now);
         if (!cause->disk && !volume_offline(cause->volume->now.state))
@@ -90,6 +93,7 @@ static void add_since(struct buf *out, const struct writer *writer, enum cause_k
                 note_downtime(&seconds, &cause->volume->disks[n].now);
         is_exact = is_exact || *cause->volume->host;
     }
+
     time_t then = writer->now - (time_t)seconds;
     struct tm local;
     char text[64];
@@ -163,12 +167,14 @@ static void tell_disks(struct story_item *item, const struct writer *writer, enu
             (with_master && strcmp(cause->volume->host, with_master->volume->host) != 0);
         with_master = cause;
     }
+
     bool several = count > 1;
     buf_adds(&item->problem, several ? "the disks of " : "the disk of ");
     add_list(&item->problem, writer, kind, add_directory);
     buf_addf(&item->problem, " %s", disk_texts[kind].state[several]);
     if (kind == CAUSE_DISK_DOWN)
         add_since(&item->problem, writer, kind);
+
     if (with_master) {
         buf_adds(&item->problem, ", and ");
         if (several_masters)
@@ -177,6 +183,7 @@ static void tell_disks(struct story_item *item, const struct writer *writer, enu
             add_master(&item->problem, writer, with_master);
         buf_addf(&item->problem, " %s", disk_texts[kind].master);
     }
+
     buf_adds(&item->advice, disk_texts[kind].step[several]);
     /* Warn against discarding the disks. Their fragments still count as available, so the story may
      * call the data safe although it depends on them. */
@@ -218,6 +225,7 @@ static void tell_no_quorum(struct story_item *item, const struct writer *writer)
         buf_adds(&item->problem, " has no quorum");
         return;
     }
+
     if (down) {
         add_machines_down(&item->problem, writer);
         buf_adds(&item->problem, down > 1 ? ", so " : ", and ");
@@ -226,6 +234,7 @@ static void tell_no_quorum(struct story_item *item, const struct writer *writer)
     } else {
         buf_adds(&item->problem, cause->problem->problem);
     }
+
     if (!writer->supervised) {
         buf_adds(&item->advice, cause->problem->advice);
     } else if (down) {
@@ -306,12 +315,14 @@ static void tell(struct story *story, const struct writer *writer, enum cause_ki
         return;
     if (kind == CAUSE_DISK_DOWN && writer->supervised && blames_disks(&writer->outage))
         return;
+
     if (kind == CAUSE_MASTER_SICK || kind == CAUSE_INDEX_FULL) {
         for (size_t i = 0; (cause = outage_get(&writer->outage, kind, i)); i++)
             (kind == CAUSE_MASTER_SICK ? tell_sick_master : tell_full_index)(
                 &story->others[story->other_count++], writer, cause);
         return;
     }
+
     struct story_item *item = &story->others[story->other_count++];
     if (kind == CAUSE_NO_INDEX)
         tell_no_index(item, writer);
@@ -337,11 +348,13 @@ static enum data_state assess_data(const struct store_status *status)
     const struct status_problems *problems = &status->problems;
     if (problems_find(&status->problems, PROBLEM_CODE_OBJECTS_UNAVAILABLE))
         return DATA_UNAVAILABLE;
+
     for (size_t i = 0; i < problems->count; i++) {
         enum health_effect refuses = problems->list[i].refuses;
         if (refuses != HEALTH_WARNING && refuses != HEALTH_WRITES && refuses != HEALTH_SOME_WRITES)
             return DATA_UNKNOWN;
     }
+
     if (!survives->known || !status->census.whole || status->partial || status->restored)
         return DATA_UNKNOWN;
     bool has_spare = survives->volumes > 0 && survives->disks != 0;
@@ -412,11 +425,13 @@ static void add_margin(struct buf *out, const struct outage *outage, enum data_s
     SCOPED_BUF names = BUF_INIT;
     bool serves = worst_problem(outage)->refuses == HEALTH_WARNING;
     size_t critical = serves ? list_critical(&names, outage) : 0;
+
     if (critical > 1 && outage_count(outage, CAUSE_MACHINE_DOWN))
         buf_adds(out, ", but it cannot lose another machine");
     else if (critical)
         buf_addf(out, ", but it stops if %s fails", buf_text(&names));
     buf_addc(out, '.');
+
     bool is_coded = report_is_coded(outage->status);
     if (state == DATA_UNAVAILABLE && is_coded)
         buf_adds(out, " Do not erase, replace or give up any disk: those objects need them.");
@@ -432,6 +447,7 @@ static void add_margin(struct buf *out, const struct outage *outage, enum data_s
         buf_adds(out, " A further disk failure could lose data.");
     else if (state == DATA_SAFE && !critical) /* That failure may still stop the store. */
         buf_adds(out, " No data is lost if a disk fails now.");
+
     out->failed |= !buf_ok(&names);
 }
 
@@ -444,6 +460,7 @@ static void add_shortage(struct buf *out, const struct outage *outage)
         outage_count(outage, CAUSE_MACHINE_DOWN) || outage_count(outage, CAUSE_SERVER_DOWN) ||
         outage_count(outage, CAUSE_DISK_DOWN) || !outage->causes[0].volume)
         return;
+
     progress_counts(out,
                     census->coded_below ? " Replicas or fragments are missing for # of # objects."
                     : below == 1        ? " # of # objects has fewer than # available replicas."
@@ -464,11 +481,13 @@ static void add_consequences(struct buf *out, const struct outage *outage)
     } else {
         enum data_state state = assess_data(outage->status);
         add_data(out, outage->status, state);
+
         bool refuses = worst_problem(outage)->refuses != HEALTH_WARNING;
         if (state == DATA_UNKNOWN)
             buf_adds(out, "; ");
         else
             buf_adds(out, refuses && state != DATA_UNAVAILABLE ? ", but " : ", and ");
+
         add_service(out, outage);
         add_margin(out, outage, state);
         add_shortage(out, outage);
@@ -494,6 +513,7 @@ static void add_independent_problems(struct story *story, const struct outage *o
         const struct status_problem *problem = &problems->list[i];
         if (outage_explains(outage, problem))
             continue;
+
         struct story_item *item = &story->others[story->other_count++];
         buf_adds(&item->problem, problem->problem);
         /* Omit the advice for unavailable volumes, because it may concern volumes that the story
@@ -510,6 +530,7 @@ static void promote_first(struct story *story, const struct outage *outage)
     story->step = story->others[0].advice;
     memmove(story->others, story->others + 1, --story->other_count * sizeof *story->others);
     story->others[story->other_count] = (struct story_item){0};
+
     bool starts_with_name =
         outage_count(outage, CAUSE_MACHINE_DOWN) && !outage_count(outage, CAUSE_NO_INDEX);
     if (story->cause.len && !starts_with_name)
@@ -532,6 +553,7 @@ bool story_compose(struct story *story, const struct store_status *status,
 {
     struct writer writer = {.now = now, .supervised = status->survives.supervised};
     *story = (struct story){0};
+
     if (outage_find(&writer.outage, status, volumes))
         story->others = calloc(CAUSE_KINDS + status->problems.count, sizeof *story->others);
     if (story->others) {
@@ -542,6 +564,7 @@ bool story_compose(struct story *story, const struct store_status *status,
         add_independent_problems(story, &writer.outage);
         story->needs_availability = !outage_explains_availability(&writer.outage);
     }
+
     outage_free(&writer.outage);
     return story->others && is_complete(story);
 }
