@@ -259,7 +259,8 @@ static struct worker *worker_new(struct run *run, unsigned number, unsigned clie
     worker->thread.servers[0] = run->server;
     worker->thread.server_count = 1;
 
-    if (benchthread_begin(&worker->thread, clients) && worker->timer >= 0 &&
+    bool ready = benchthread_begin(&worker->thread, clients);
+    if (ready && worker->timer >= 0 &&
         epoll_ctl(worker->thread.epoll, EPOLL_CTL_ADD, worker->timer, &event) == 0)
         return worker;
 
@@ -286,8 +287,9 @@ static bool run_workers(struct run *run, struct worker **workers, unsigned count
     run->start_ns = bench_now();
     run->end_ns = plan->duration_ms ? run->start_ns + plan->duration_ms * MS_NS : UINT64_MAX;
     atomic_store(&run->working, count);
-    while (started < count && thread_start(&workers[started]->id, worker_main, workers[started]))
-        started++;
+    for (; started < count; started++)
+        if (!thread_start(&workers[started]->id, worker_main, workers[started]))
+            break;
 
     for (int i = 1; started == count && atomic_load(&run->working) && !interrupt_seen(); i++) {
         interrupt_sleep(10);
@@ -327,7 +329,9 @@ static int report(const struct run *run, struct worker **workers, bool json)
     output_bytes(buf_text(&out), out.len);
 
     bool good = buf_ok(&out) && !total.errors && total.operations;
-    return output_flush() && good ? EXIT_OK : EXIT_FAILED;
+    if (!output_flush())
+        return EXIT_FAILED;
+    return good ? EXIT_OK : EXIT_FAILED;
 }
 
 /* Makes one test connection, so that an unreachable server produces one clear error instead of a
@@ -423,7 +427,6 @@ static bool parse_number(const char *name, const char *text, uint64_t *number)
 static bool make_plan(struct settings *settings, const char *url)
 {
     struct benchplan *plan = &settings->plan;
-    const char *why;
     if (proxy_is_used()) {
         output_error(
             "bench: the load generator cannot use a proxy, but --proxy or LARDER_PROXY sets "
@@ -438,13 +441,15 @@ static bool make_plan(struct settings *settings, const char *url)
         url = first;
     }
     arguments_scheme(url);
-    if ((why = benchplan_url(plan, url))) {
+    const char *why = benchplan_url(plan, url);
+    if (why) {
         output_error("bench: '%s' is not a valid URL: %s. Use http[s]://HOST:PORT[/PATH]",
                      options_redact(url), why);
         return false;
     }
 
-    if ((why = benchsize_parse(&plan->size, settings->size ? settings->size : "1K"))) {
+    why = benchsize_parse(&plan->size, settings->size ? settings->size : "1K");
+    if (why) {
         output_error("bench: --size %s: %s", settings->size, why);
         return false;
     }

@@ -220,9 +220,13 @@ const char *benchserver_try(const struct benchserver *server, uint64_t timeout_m
     (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
     (void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
 
-    int err =
-        connect(fd, (const struct sockaddr *)&server->address, server->address_len) ? errno : 0;
-    const char *why = !err && url_scheme_is_tls() ? try_handshake(server, fd) : NULL;
+    int err = 0;
+    const char *why = NULL;
+    if (connect(fd, (const struct sockaddr *)&server->address, server->address_len) != 0)
+        err = errno;
+    else if (url_scheme_is_tls())
+        why = try_handshake(server, fd);
+
     (void)close(fd);
     return err ? strerror(err == EINPROGRESS ? ETIMEDOUT : err) : why;
 }
@@ -237,10 +241,15 @@ static int server_of(struct benchthread *thread, const char *name, size_t len, c
             return i;
     }
 
-    *why = thread->server_count == BENCHCLIENT_SERVERS
-               ? "there are more than 64 servers"
-               : benchserver_resolve(&thread->servers[thread->server_count], name, len);
-    return *why ? -1 : thread->server_count++;
+    if (thread->server_count == BENCHCLIENT_SERVERS) {
+        *why = "there are more than 64 servers";
+        return -1;
+    }
+
+    *why = benchserver_resolve(&thread->servers[thread->server_count], name, len);
+    if (*why)
+        return -1;
+    return thread->server_count++;
 }
 
 /* --- Connections --- */
@@ -278,13 +287,18 @@ static bool conn_open(struct conn *conn)
         return false;
 
     (void)setsockopt(conn->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    if (url_scheme_is_tls() && !(conn->tls = http_tls_connect(conn->fd, server->host))) {
-        errno = ENOMEM;
-        return false;
+    if (url_scheme_is_tls()) {
+        conn->tls = http_tls_connect(conn->fd, server->host);
+        if (!conn->tls) {
+            errno = ENOMEM;
+            return false;
+        }
     }
 
     int failed = connect(conn->fd, (const struct sockaddr *)&server->address, server->address_len);
-    return (!failed || errno == EINPROGRESS) && conn_watch(conn, EPOLL_CTL_ADD) == 0;
+    if (failed && errno != EINPROGRESS)
+        return false;
+    return conn_watch(conn, EPOLL_CTL_ADD) == 0;
 }
 
 /* Fails the operation after a connection error. A lack of local resources is counted separately
@@ -381,9 +395,10 @@ static int first_server(struct benchclient *client)
 
     struct shard_route way = shard_map_route(map, buf_text(&client->key), client->key.len);
     const struct shard *shard = shard_map_find(map, way.to);
-    int server = shard && shard->name != map->self
-                     ? server_of(client->thread, shard->masters, strcspn(shard->masters, ","), &why)
-                     : 0;
+    if (!shard || shard->name == map->self)
+        return 0;
+
+    int server = server_of(client->thread, shard->masters, strcspn(shard->masters, ","), &why);
     return server < 0 ? 0 : server;
 }
 
@@ -471,9 +486,12 @@ static size_t gather(const struct benchclient *client, struct iovec *pieces)
         at = head;
     }
 
-    for (; at < client->total && count < PIECES; at += pieces[count++].iov_len)
+    while (at < client->total && count < PIECES) {
         pieces[count] = benchobject_piece(client->thread->plan, &client->object, at - head,
                                           client->total - head);
+        at += pieces[count].iov_len;
+        count++;
+    }
     return count;
 }
 
@@ -657,12 +675,13 @@ static enum status check_md5(const struct benchclient *client, const char *md5)
     char expected[MD5_HEX + 1];
     uint64_t size = client->object.size;
 
-    if (plan->any_size)
-        size = response->status != 200  ? 0
-               : response->head_request ? response->length
-                                        : response->received;
-    if (!md5 || !client->sampled || !size ||
-        (size > SAMPLE_MD5_MAX && plan->check != BENCH_CHECK_ALL))
+    if (plan->any_size) {
+        uint64_t length = response->head_request ? response->length : response->received;
+        size = response->status == 200 ? length : 0;
+    }
+
+    bool too_large = size > SAMPLE_MD5_MAX && plan->check != BENCH_CHECK_ALL;
+    if (!md5 || !client->sampled || !size || too_large)
         return ST_OK;
 
     if (!benchobject_md5(plan, &client->object, size, expected))
@@ -675,9 +694,10 @@ static enum status check_md5(const struct benchclient *client, const char *md5)
 static bool list_is_valid(const struct benchclient *client)
 {
     const struct benchplan *plan = client->thread->plan;
-    SCOPED_JSON *page = client->wrong_at != NOT_WRONG || !buf_ok(&client->list)
-                            ? NULL
-                            : json_parse(buf_text(&client->list), client->list.len, NULL);
+    if (client->wrong_at != NOT_WRONG || !buf_ok(&client->list))
+        return false;
+
+    SCOPED_JSON *page = json_parse(buf_text(&client->list), client->list.len, NULL);
     const struct json *keys = json_member(page, "keys");
     size_t count = json_count(keys);
     const char *before = "";
@@ -690,6 +710,20 @@ static bool list_is_valid(const struct benchclient *client)
         before = key;
     }
     return good;
+}
+
+/* Returns advice to append to the message about an unexpected status, or "". */
+static const char *status_hint(const struct response_parser *response)
+{
+    if (response_parser_header(response, HEADER_TLS))
+        return ": it speaks TLS only; use https://";
+    if (response_parser_header(response, "x-amz-request-id"))
+        return ": that is an S3 port; check the bucket and the access key, or use the native port";
+    if (response->status == 401)
+        return ": set LARDER_ACCESS_KEY and LARDER_SECRET_KEY";
+    if (response->status == 403)
+        return ": the key exists, or the access key is wrong or lacks permission";
+    return "";
 }
 
 /* Checks a complete response. Only the first failed check is reported. The length is checked before
@@ -712,15 +746,7 @@ static void response_complete(struct benchclient *client)
         (client->op == BENCH_GET_FOLLOW && is_redirect(response->status)))
         redirected(client);
     else if (!good_status(client->op, response->status))
-        fail(client, BENCH_STATUS, "responded with %d%s", response->status,
-             response_parser_header(response, HEADER_TLS) ? ": it speaks TLS only; use https://"
-             : response_parser_header(response, "x-amz-request-id")
-                 ? ": that is an S3 port; check the bucket and the access key, or use the native "
-                   "port"
-             : response->status == 401 ? ": set LARDER_ACCESS_KEY and LARDER_SECRET_KEY"
-             : response->status == 403
-                 ? ": the key exists, or the access key is wrong or lacks permission"
-                 : "");
+        fail(client, BENCH_STATUS, "responded with %d%s", response->status, status_hint(response));
     else if (client->op == BENCH_MISSING)
         step_ended(client); /* There is no object to compare. */
     else if (is_object(client) && !any_length && length != client->object.size)
@@ -757,7 +783,8 @@ static void redirected(struct benchclient *client)
     if (location && url_scheme_length(location) && client->hops++ < HOPS_MAX) {
         const char *name = location + url_scheme_length(location);
         path = strchr(name, '/');
-        server = path ? server_of(client->thread, name, (size_t)(path - name), &why) : -1;
+        if (path)
+            server = server_of(client->thread, name, (size_t)(path - name), &why);
     }
 
     if (server < 0)
@@ -773,7 +800,8 @@ static void redirected(struct benchclient *client)
 static void step_ended(struct benchclient *client)
 {
     struct benchstats *stats = client->thread->stats;
-    uint64_t now = client->thread->now_ns = bench_now();
+    uint64_t now = bench_now();
+    client->thread->now_ns = now;
 
     if (client->op == BENCH_PUT)
         stats->bytes += client->object.size;
@@ -815,7 +843,8 @@ void benchclient_event(void *data, uint32_t events)
 
     /* On a new TLS connection, data that arrives before the request is sent belongs to the
      * handshake. */
-    if (readable && client->conn == conn && (!conn->tls || conn->used || client->sent))
+    bool awaits_response = client->conn == conn && (!conn->tls || conn->used || client->sent);
+    if (readable && awaits_response)
         read_response(client);
 }
 

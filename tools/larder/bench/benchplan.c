@@ -132,7 +132,9 @@ uint64_t benchsize_of(const struct benchsize *size, uint64_t random)
     double u = (double)(random >> 32) / (double)UINT32_MAX;
     double ratio = (double)part->max / (double)part->min;
     uint64_t bytes = (uint64_t)llround((double)part->min * pow(ratio, u));
-    return bytes < part->min ? part->min : bytes > part->max ? part->max : bytes;
+    if (bytes < part->min)
+        return part->min;
+    return bytes > part->max ? part->max : bytes;
 }
 
 /* --- Object contents --- */
@@ -150,12 +152,15 @@ bool benchplan_fill(struct benchplan *plan)
 {
     uint64_t state = plan->seed;
     plan->sequence = malloc(PERIOD);
-    for (size_t i = 0; plan->sequence && i < PERIOD; i += sizeof state) {
+    if (!plan->sequence)
+        return false;
+
+    for (size_t i = 0; i < PERIOD; i += sizeof state) {
         uint64_t word = bench_random(&state);
         size_t available = PERIOD - i;
         memcpy(plan->sequence + i, &word, available < sizeof word ? available : sizeof word);
     }
-    return plan->sequence;
+    return true;
 }
 
 /* The size is derived from the key's hash, so that a later run can compute it for any key, in any

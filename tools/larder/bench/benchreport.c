@@ -303,5 +303,8 @@ static void report_json(const struct benchplan *plan, const struct benchstats *s
 void benchreport(const struct benchplan *plan, const struct benchstats *stats, uint64_t elapsed_ns,
                  bool interrupted, bool json, struct buf *out)
 {
-    (json ? report_json : report_text)(plan, stats, elapsed_ns, interrupted, out);
+    if (json)
+        report_json(plan, stats, elapsed_ns, interrupted, out);
+    else
+        report_text(plan, stats, elapsed_ns, interrupted, out);
 }

@@ -132,9 +132,11 @@ static bool parse_head(struct response_parser *parser)
         char *stop = memchr(at, '\r', (size_t)(next - at));
         if (!stop || stop + 2 != next) /* The line has a bare CR or LF. */
             return false;
+
         *stop = '\0';
-        if (first ? !parse_status_line(parser, at)
-                  : !parse_header(parser, at, (size_t)(stop - at), &used))
+        bool parsed = first ? parse_status_line(parser, at)
+                            : parse_header(parser, at, (size_t)(stop - at), &used);
+        if (!parsed)
             return false;
         at = next;
     }
@@ -252,9 +254,12 @@ size_t response_parser_feed(struct response_parser *parser, const char *data, si
 
     while (used < len && parser->state == RESPONSE_HEAD)
         used += feed_head(parser, data + used, len - used);
-    while (used < len && parser->state == RESPONSE_BODY)
-        used += parser->chunked ? feed_chunks(parser, data + used, len - used)
-                                : feed_unchunked(parser, data + used, len - used);
+    while (used < len && parser->state == RESPONSE_BODY) {
+        if (parser->chunked)
+            used += feed_chunks(parser, data + used, len - used);
+        else
+            used += feed_unchunked(parser, data + used, len - used);
+    }
     return used;
 }
 

@@ -99,8 +99,11 @@ static void add_since(struct buf *out, const struct writer *writer, enum cause_k
     char text[64];
     if (seconds < 0 || !localtime_r(&then, &local))
         return;
-    if (seconds < DAY_SECONDS / 2 ? strftime(text, sizeof text, "%H:%M %Z", &local)
-                                  : strftime(text, sizeof text, "%Y-%m-%d %H:%M %Z", &local))
+
+    size_t len = seconds < DAY_SECONDS / 2
+                     ? strftime(text, sizeof text, "%H:%M %Z", &local)
+                     : strftime(text, sizeof text, "%Y-%m-%d %H:%M %Z", &local);
+    if (len)
         buf_addf(out, " since %s%s", text, is_exact ? "" : " or earlier");
 }
 
@@ -162,9 +165,8 @@ static void tell_disks(struct story_item *item, const struct writer *writer, enu
     for (; (cause = outage_get(&writer->outage, kind, count)); count++) {
         if (!cause->affects_master)
             continue;
-        several_masters =
-            several_masters ||
-            (with_master && strcmp(cause->volume->host, with_master->volume->host) != 0);
+        if (with_master && strcmp(cause->volume->host, with_master->volume->host) != 0)
+            several_masters = true;
         with_master = cause;
     }
 
@@ -311,15 +313,23 @@ static void tell_full_index(struct story_item *item, const struct writer *writer
 static void tell(struct story *story, const struct writer *writer, enum cause_kind kind)
 {
     const struct cause *cause = outage_get(&writer->outage, kind, 0);
-    if (!cause || (kind == CAUSE_MACHINE_DOWN && outage_count(&writer->outage, CAUSE_NO_QUORUM)))
+    if (!cause)
+        return;
+
+    /* These causes are part of the item about the lost quorum. */
+    if (kind == CAUSE_MACHINE_DOWN && outage_count(&writer->outage, CAUSE_NO_QUORUM))
         return;
     if (kind == CAUSE_DISK_DOWN && writer->supervised && blames_disks(&writer->outage))
         return;
 
     if (kind == CAUSE_MASTER_SICK || kind == CAUSE_INDEX_FULL) {
-        for (size_t i = 0; (cause = outage_get(&writer->outage, kind, i)); i++)
-            (kind == CAUSE_MASTER_SICK ? tell_sick_master : tell_full_index)(
-                &story->others[story->other_count++], writer, cause);
+        for (size_t i = 0; (cause = outage_get(&writer->outage, kind, i)); i++) {
+            struct story_item *item = &story->others[story->other_count++];
+            if (kind == CAUSE_MASTER_SICK)
+                tell_sick_master(item, writer, cause);
+            else
+                tell_full_index(item, writer, cause);
+        }
         return;
     }
 
@@ -365,13 +375,16 @@ static void add_data(struct buf *out, const struct store_status *status, enum da
 {
     const struct status_census *census = &status->census;
     uint64_t none = status_copies(census, 0);
-    if (report_is_coded(status) && state != DATA_SAFE)
-        buf_adds(out, state == DATA_FRAGILE ? "Every object can still be read"
-                      : state == DATA_UNKNOWN
-                          ? "It is not known whether every object can be read"
-                          : "Some objects have too few available replicas or fragments to be read");
-    else if (state == DATA_SAFE)
+    bool is_coded = report_is_coded(status);
+
+    if (state == DATA_SAFE)
         buf_adds(out, "Your data is safe");
+    else if (is_coded && state == DATA_FRAGILE)
+        buf_adds(out, "Every object can still be read");
+    else if (is_coded && state == DATA_UNKNOWN)
+        buf_adds(out, "It is not known whether every object can be read");
+    else if (is_coded)
+        buf_adds(out, "Some objects have too few available replicas or fragments to be read");
     else if (state == DATA_FRAGILE)
         buf_adds(out, "Every object still has a replica");
     else if (state == DATA_UNKNOWN)
@@ -413,7 +426,9 @@ static size_t list_critical(struct buf *out, const struct outage *outage)
     for (size_t i = 0; i < availability->machine_count; i++) {
         if (!availability->machines[i].critical)
             continue;
-        buf_adds(out, count++ ? " or " : "");
+        if (count)
+            buf_adds(out, " or ");
+        count++;
         outage_add_machine(out, outage->volumes, availability->machines[i].address);
     }
     return count;
@@ -456,16 +471,21 @@ static void add_shortage(struct buf *out, const struct outage *outage)
 {
     const struct status_census *census = &outage->status->census;
     uint64_t below = census->below;
-    if (!below || !problems_find(&outage->status->problems, PROBLEM_CODE_REPLICAS_MISSING) ||
-        outage_count(outage, CAUSE_MACHINE_DOWN) || outage_count(outage, CAUSE_SERVER_DOWN) ||
-        outage_count(outage, CAUSE_DISK_DOWN) || !outage->causes[0].volume)
+    if (!below || !problems_find(&outage->status->problems, PROBLEM_CODE_REPLICAS_MISSING))
         return;
 
-    progress_counts(out,
-                    census->coded_below ? " Replicas or fragments are missing for # of # objects."
-                    : below == 1        ? " # of # objects has fewer than # available replicas."
-                                        : " # of # objects have fewer than # available replicas.",
-                    (uint64_t[]){below, census->counted, census->wanted});
+    bool is_obvious = outage_count(outage, CAUSE_MACHINE_DOWN) ||
+                      outage_count(outage, CAUSE_SERVER_DOWN) ||
+                      outage_count(outage, CAUSE_DISK_DOWN);
+    if (is_obvious || !outage->causes[0].volume)
+        return;
+
+    const char *text = " # of # objects have fewer than # available replicas.";
+    if (census->coded_below)
+        text = " Replicas or fragments are missing for # of # objects.";
+    else if (below == 1)
+        text = " # of # objects has fewer than # available replicas.";
+    progress_counts(out, text, (uint64_t[]){below, census->counted, census->wanted});
 }
 
 static void add_consequences(struct buf *out, const struct outage *outage)
@@ -528,7 +548,8 @@ static void promote_first(struct story *story, const struct outage *outage)
 {
     story->cause = story->others[0].problem;
     story->step = story->others[0].advice;
-    memmove(story->others, story->others + 1, --story->other_count * sizeof *story->others);
+    story->other_count--;
+    memmove(story->others, story->others + 1, story->other_count * sizeof *story->others);
     story->others[story->other_count] = (struct story_item){0};
 
     bool starts_with_name =
