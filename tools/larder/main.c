@@ -102,6 +102,7 @@ static int help(void)
 {
     say("Usage: larder [-m URL] COMMAND [ARGUMENT]...\n"
         "Stores and fetches objects, and administers a larder store.\n");
+
     for (size_t i = 0; i < COMMANDS; i++) {
         for (size_t j = 0; j < sizeof headings / sizeof *headings; j++)
             if (strcmp(headings[j].first, commands[i].name) == 0)
@@ -109,6 +110,7 @@ static int help(void)
         say("  %-13s %s\n", commands[i].name, commands[i].summary);
     }
     say("  %-13s %s\n", "help", "print this list, or the details with 'larder help COMMAND'");
+
     say("\n"
         "Options for connecting, and the environment variables that set their defaults:\n"
         "  -m, --master URL        LARDER_MASTER       default: http://127.0.0.1:3000\n"
@@ -137,6 +139,7 @@ static int reject_unknown(char *const *words)
     for (size_t i = 0; i < COMMANDS; i++)
         names[i] = commands[i].name;
     suggestions_add_similar(&similar, words[0], names, COMMANDS + 1);
+
     if (*words[0] == '-')
         output_error("'%s' lacks its value, or cannot precede the command; see 'larder help'",
                      shown);
@@ -156,6 +159,7 @@ static int run(int argc, char **argv)
     const struct command *command = find_command(argv[0]);
     if (!command)
         return reject_unknown(argv);
+
     static char title[32];
     (void)snprintf(title, sizeof title, "larder %s", command->name);
     argv[0] = title;
@@ -194,11 +198,13 @@ static int parse_global_option(int argc, char **argv)
         {"-secret", "LARDER_SECRET_FILE"}, {"-credentials", "LARDER_CREDENTIALS"},
         {"-proxy", "LARDER_PROXY"},
     };
+
     for (size_t i = 0; i < sizeof options / sizeof options[0] && argc > 1; i++) {
         const char *name = options[i].name;
         size_t len = strlen(name);
         bool is_long = i > 0; /* Long options accept a second dash, and "=VALUE". */
         const char *word = argv[1] + (is_long && strncmp(argv[1], "--", 2) == 0);
+
         if (strcmp(word, name) == 0 && argc > 2)
             return pass_on(options[i].variable, argv[2]) ? 2 : 0;
         if (is_long && strncmp(word, name, len) == 0 && word[len] == '=')
@@ -221,12 +227,14 @@ int main(int argc, char **argv)
 {
     reserve_standard_fds();
     (void)signal(SIGXFSZ, SIG_IGN); /* Report the file size limit as a write error. */
+
     for (int consumed; (consumed = parse_global_option(argc, argv)) > 0;) {
         if (strncmp(argv[1] + strspn(argv[1], "-"), "credentials", strlen("credentials")) == 0)
             key_set_default_file(getenv("LARDER_CREDENTIALS"));
         argc -= consumed;
         argv += consumed;
     }
+
     const char *name = argc > 1 ? argv[1] : "";
     if (strcmp(name, "--version") == 0 || strcmp(name, "-version") == 0) {
         say("larder %s\n", LARDER_VERSION);
@@ -236,6 +244,7 @@ int main(int argc, char **argv)
         return help();
     if (strcmp(name, "help") == 0)
         return run_help(argc - 1, argv + 1);
+
     if (!*name) {
         output_error("a command is missing; see 'larder help'");
         return EXIT_TROUBLE;

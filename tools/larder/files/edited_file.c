@@ -1,4 +1,6 @@
 /*
+ * Reads a file and replaces it atomically, keeping its owner and permissions.
+ *
  * The lock is held on the file's directory. A lock on the file would be lost with each replacement,
  * and could not cover its creation.
  */
@@ -35,6 +37,7 @@ static bool follow_links(char resolved[PATH_MAX], const char *path)
             errno = ENAMETOOLONG;
             return false;
         }
+
         ssize_t len = readlink(resolved, target, sizeof target - 1);
         if (len < 0)
             return true;
@@ -42,6 +45,7 @@ static bool follow_links(char resolved[PATH_MAX], const char *path)
         kept = *target == '/' ? 0 : (size_t)(tree_name(resolved) - resolved);
         path = target;
     }
+
     errno = ELOOP;
     return false;
 }
@@ -52,6 +56,7 @@ static bool lock_directory(struct edited_file *file, struct buf *why)
     memcpy(copy, file->path, sizeof copy);
     const char *dir = dirname(copy);
     file->dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
     for (int waited = 0; file->dir_fd >= 0; waited += LOCK_POLL_MS) {
         if (flock(file->dir_fd, LOCK_EX | LOCK_NB) == 0)
             return true;
@@ -59,6 +64,7 @@ static bool lock_directory(struct edited_file *file, struct buf *why)
             break;
         (void)usleep(LOCK_POLL_MS * 1000);
     }
+
     buf_addf(why, "cannot edit %s: cannot lock the directory %s: %s", file->path, dir,
              errno == EWOULDBLOCK ? "another process has held the lock for 10 seconds; try again"
              : errno == EACCES    ? "permission denied; run the command as its owner or as root"
@@ -73,8 +79,10 @@ bool edited_file_open(struct edited_file *file, const char *path, bool lock, str
         buf_addf(why, "cannot read %s: %s", path, strerror(errno));
         return false;
     }
+
     if (lock && !lock_directory(file, why))
         return false;
+
     file->exists = stat(path, &file->stat) == 0 || errno != ENOENT;
     if (!file->exists)
         return true;
@@ -82,6 +90,7 @@ bool edited_file_open(struct edited_file *file, const char *path, bool lock, str
         buf_addf(why, "cannot edit %s: it is not a regular file", path);
         return false;
     }
+
     bool is_finished;
     enum status st = file_writers_read(path, &file->content, &is_finished);
     /* Replacing the file would make half a line permanent. */
@@ -90,6 +99,7 @@ bool edited_file_open(struct edited_file *file, const char *path, bool lock, str
         buf_addf(why, "cannot edit %s: another process is writing it. Try again later", path);
         return false;
     }
+
     if (st)
         buf_addf(why, "cannot read %s: %s", path,
                  st == ST_CORRUPT ? "it is larger than " EDITED_FILE_MAX_TEXT
@@ -104,10 +114,12 @@ static bool set_new_access(const struct edited_file *file, int fd)
     struct stat dir;
     if (fchmod(fd, 0600) || fstat(file->dir_fd, &dir))
         return false;
+
     if (geteuid() != 0)
         return true;
     if (dir.st_uid != 0)
         return fchown(fd, dir.st_uid, dir.st_gid) == 0;
+
     bool is_package = faccessat(file->dir_fd, "master.conf", F_OK, 0) == 0 ||
                       faccessat(file->dir_fd, "server.conf", F_OK, 0) == 0;
     const struct group *service = is_package ? getgrnam(SERVICE_GROUP) : NULL;
@@ -128,15 +140,18 @@ static bool copy_access(const struct edited_file *file, int fd)
     char value[XATTR_SIZE_MAX];
     if (!copy_owner(&file->stat, fd))
         return false;
+
     /* If the policy forbids setting the label, the file keeps the default of its directory. */
     ssize_t len = getxattr(file->path, SELINUX_LABEL, value, sizeof value);
     if (len > 0)
         (void)fsetxattr(fd, SELINUX_LABEL, value, (size_t)len, 0);
+
     len = getxattr(file->path, ACL, value, sizeof value);
     if (len <= 0)
         (void)fremovexattr(fd, ACL); /* The new file may have inherited one. */
     else if (fsetxattr(fd, ACL, value, (size_t)len, 0))
         return false;
+
     return fchmod(fd, file->stat.st_mode & ALLPERMS) == 0;
 }
 
@@ -148,12 +163,14 @@ static int write_temporary(const struct edited_file *file, const char *name,
     int fd = openat(file->dir_fd, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
         return errno;
+
     bool ok = file->exists ? copy_access(file, fd) : set_new_access(file, fd);
     for (size_t at = 0; ok && at < content->len;) {
         ssize_t written = write(fd, content->data + at, content->len - at);
         ok = written > 0;
         at += (size_t)written;
     }
+
     int error = ok && fsync(fd) == 0 ? 0 : errno;
     return close(fd) && !error ? errno : error;
 }
@@ -173,9 +190,11 @@ bool edited_file_replace(const struct edited_file *file, const struct buf *conte
         buf_addf(why, "cannot write %s: it would be larger than " EDITED_FILE_MAX_TEXT, file->path);
         return false;
     }
+
     const char *name = tree_name(file->path);
     char temporary[NAME_MAX + 1];
     (void)snprintf(temporary, sizeof temporary, ".%.200s.larder-new", name);
+
     int error = write_temporary(file, temporary, content);
     if (!error && renameat(file->dir_fd, temporary, file->dir_fd, name))
         error = errno;
@@ -184,6 +203,7 @@ bool edited_file_replace(const struct edited_file *file, const struct buf *conte
         buf_addf(why, "cannot write %s: %s%s", file->path, strerror(error), advice(error));
         return false;
     }
+
     if (fsync(file->dir_fd) == 0)
         return true;
     buf_addf(why,

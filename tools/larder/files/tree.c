@@ -39,11 +39,13 @@ static bool walk_directory(struct walk *walk)
     DIR *dir = opendir(walk->path);
     if (!dir)
         return report(walk, errno);
+
     char *name = strchr(walk->path, 0);
     if (name[-1] != '/')
         *name++ = '/';
     if (!walk->entry.relative)
         walk->entry.relative = name;
+
     bool more = true;
     while (more) {
         errno = 0;
@@ -55,6 +57,7 @@ static bool walk_directory(struct walk *walk)
         }
         if (is_dots(found->d_name, strlen(found->d_name)))
             continue;
+
         if (snprintf(name, NAME_MAX + 1, "%s", found->d_name) > NAME_MAX)
             more = report(walk, ENAMETOOLONG);
         else if (lstat(walk->path, &walk->entry.stat) != 0)
@@ -62,6 +65,7 @@ static bool walk_directory(struct walk *walk)
         else
             more = S_ISDIR(walk->entry.stat.st_mode) ? walk_directory(walk) : report(walk, 0);
     }
+
     (void)closedir(dir);
     return more;
 }
@@ -92,10 +96,12 @@ static int descend(int top, const char *path, const char *end, int flags)
         size_t len = strcspn(path, "/");
         char *part = strndup(path, len);
         int next = part ? make_and_open(dir, part, flags) : -1;
+
         int error = errno;
         free(part);
         (void)close(dir);
         errno = error;
+
         dir = next;
         path += len;
     }

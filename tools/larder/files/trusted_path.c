@@ -21,6 +21,7 @@ static int expand_link(int link, const char *rest, char path[PATH_MAX])
         return errno;
     if ((size_t)len + 1 + strlen(rest) >= sizeof joined)
         return ENAMETOOLONG;
+
     (void)snprintf(joined + len, sizeof joined - (size_t)len, "/%s", rest);
     memcpy(path, joined, strlen(joined) + 1);
     return 0;
@@ -30,8 +31,12 @@ int trusted_path_open(const char *typed, int *dir)
 {
     char path[PATH_MAX], *rest = path;
     (void)snprintf(path, sizeof path, "%s", typed);
+
     int at = AT_FDCWD, error = *path ? 0 : ENOENT;
     for (unsigned links = 0; !error && rest;) {
+        /*
+         * An empty component is the root at the start of the path, and otherwise changes nothing.
+         */
         const char *empty = rest == path ? "/" : ".", *name = strsep(&rest, "/");
         int next = openat(at, *name ? name : empty, O_PATH | O_NOFOLLOW | O_CLOEXEC), unused = next;
         struct stat info;
@@ -45,9 +50,11 @@ int trusted_path_open(const char *typed, int *dir)
             unused = at;
             at = next;
         }
+
         if (unused >= 0)
             (void)close(unused);
     }
+
     if (!error && (*dir = openat(at, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0)
         error = errno;
     if (at >= 0)

@@ -26,7 +26,10 @@ enum {
 
 /* --- Names --- */
 
-/* Windows ignores final dots and spaces, separates folders with '\', and takes "C:" for a drive.
+/* Appends one component of a name, with '_' for each unsafe character. If the component has changed
+ * or is taken, it gets the checksum of the original as a prefix.
+ *
+ * Windows ignores final dots and spaces, separates folders with '\', and takes "C:" for a drive.
  * unzip drops control characters, which could leave "..". */
 static void add_safe_component(struct buf *out, const char *text, size_t len, bool is_taken)
 {
@@ -43,6 +46,7 @@ static void add_safe_component(struct buf *out, const char *text, size_t len, bo
             buf_add(&safe, text + at, step);
         }
     }
+
     if (is_changed || is_taken)
         buf_addf(out, "%08" PRIx32 "~", zip_crc32_update(0, text, len));
     buf_adds(out, buf_text(&safe));
@@ -95,6 +99,7 @@ static void put_header(struct buf *out, const struct zip_writer *zip, bool is_ce
     const struct zip_entry *entry = &zip->entry;
     bool needs_zip64 = is_zip64(entry);
     unsigned zip64_len = !needs_zip64 ? 0 : is_central ? 24 : 16;
+
     buf_adds(out, is_central ? "PK\1\2" : "PK\3\4");
     if (is_central)
         put(out, 2, MADE_BY);
@@ -107,11 +112,13 @@ static void put_header(struct buf *out, const struct zip_writer *zip, bool is_ce
     put(out, 4, needs_zip64 ? UINT32_MAX : entry->size);
     put(out, 2, zip->name.len);
     put(out, 2, (needs_zip64 ? EXTRA_HEADER + zip64_len : 0) + EXTRA_HEADER + TIME_EXTRA);
+
     if (is_central) {
         put(out, 8, 0); /* No comment, disk number, or attributes other than the mode. */
         put(out, 2, zip->name.data[zip->name.len - 1] == '/' ? S_IFDIR | 0755 : S_IFREG | 0644);
         put(out, 4, needs_zip64 ? UINT32_MAX : entry->offset);
     }
+
     buf_add(out, zip->name.data, zip->name.len);
     if (needs_zip64) { /* 4.5.3 */
         put(out, 2, 1);
@@ -121,6 +128,7 @@ static void put_header(struct buf *out, const struct zip_writer *zip, bool is_ce
         if (is_central)
             put(out, 8, entry->offset);
     }
+
     buf_adds(out, "UT"); /* Info-ZIP's field for the modification time in UTC. */
     put(out, 2, TIME_EXTRA);
     put(out, 1, 1);
@@ -140,11 +148,13 @@ static void put_end(struct buf *out, uint64_t count, uint64_t start, uint64_t en
         put(out, 8, count);
         put(out, 8, end - start);
         put(out, 8, start);
+
         buf_adds(out, "PK\6\7");
         put(out, 4, 0);
         put(out, 8, end);
         put(out, 4, 1); /* The number of disks. */
     }
+
     buf_adds(out, "PK\5\6");
     put(out, 4, 0);
     put(out, 2, count);
@@ -176,6 +186,7 @@ static bool flush(struct zip_writer *zip, size_t least)
         return false;
     if (zip->unsent.len < least)
         return true;
+
     bool is_sent = zip->send(zip->arg, zip->unsent.data, zip->unsent.len);
     zip->sent += zip->unsent.len;
     buf_clear(&zip->unsent);
@@ -221,6 +232,7 @@ static bool send_spilled(struct zip_writer *zip)
     char block[BUFSIZ];
     if (fseek(zip->spilled, 0, SEEK_SET))
         return fail_temporary(zip);
+
     while (!feof(zip->spilled)) {
         size_t len = fread(block, 1, sizeof block, zip->spilled);
         if (ferror(zip->spilled))
@@ -242,6 +254,7 @@ bool zip_writer_begin(struct zip_writer *zip, const char *path, bool is_taken, u
     zip_add_safe_name(&zip->name, path, !size, is_taken);
     if (!has_memory(zip))
         return false;
+
     put_header(&zip->unsent, zip, false);
     return true;
 }
@@ -263,10 +276,12 @@ bool zip_writer_end(struct zip_writer *zip)
                  entry->size);
         return false;
     }
+
     buf_adds(&zip->unsent, "PK\7\10"); /* The data descriptor (4.3.9). */
     put(&zip->unsent, 4, entry->crc);
     put(&zip->unsent, size_bytes, entry->size);
     put(&zip->unsent, size_bytes, entry->size);
+
     put_header(&zip->directory, zip, true);
     zip->count++;
     return flush(zip, PIECE_SIZE) &&
@@ -278,6 +293,7 @@ bool zip_writer_finish(struct zip_writer *zip)
     uint64_t start = position(zip);
     if (zip->spilled && !send_spilled(zip))
         return false;
+
     buf_add(&zip->unsent, buf_text(&zip->directory), zip->directory.len);
     put_end(&zip->unsent, zip->count, start, position(zip));
     return flush(zip, 0);

@@ -87,6 +87,7 @@ static void trim(void *arg)
         for (struct connection *at = TAILQ_FIRST(&all->open); at; at = TAILQ_NEXT(at, entry))
             if (!at->held && at->memory > (largest ? largest->memory : 0))
                 largest = at;
+
         if (!largest || (largest->memory <= REQUEST_MEMORY && all->memory <= TOTAL_MEMORY))
             return;
         evhttp_connection_free(largest->http);
@@ -99,6 +100,7 @@ static void measure(struct evbuffer *input UNUSED, const struct evbuffer_cb_info
     struct connection *connection = arg;
     struct connections *all = connection->all;
     size_t memory = change->n_added + (change->n_deleted ? STEP_MEMORY : 0);
+
     connection->deadline_ms += change->n_added / BYTES_PER_MS;
     connection->memory += memory;
     all->memory += memory;
@@ -115,6 +117,7 @@ static void close_overdue(void *arg)
         if (!at->held && at->deadline_ms < now)
             evhttp_connection_free(at->http);
     }
+
     loop_timer_set(all->timer, SWEEP_MS);
 }
 
@@ -159,16 +162,19 @@ static void closed(struct evhttp_connection *http UNUSED, void *arg)
 {
     struct connection *connection = arg;
     struct connections *all = connection->all;
+
     if (all->tls)
         explain_missing_tls(connection->stream);
     if (connection->req && !evhttp_request_get_connection(connection->req))
         evhttp_request_free(connection->req);
+
     (void)evbuffer_remove_cb_entry(bufferevent_get_input(connection->stream), connection->meter);
     TAILQ_REMOVE(&all->open, connection, entry);
     all->count--;
     all->memory -= connection->memory;
     connection->req = NULL;
     connection->http = NULL;
+
     if (connection->held)
         end_piece(connection, false);
     else
@@ -185,9 +191,11 @@ static void adopt(void *arg)
     void *http = NULL;
     if (!connection)
         return;
+
     all->newcomer = NULL;
     bufferevent_getcb(connection->stream, NULL, NULL, NULL, &http);
     (void)bufferevent_decref(connection->stream);
+
     if (http)
         connection->meter =
             evbuffer_add_cb(bufferevent_get_input(connection->stream), measure, connection);
@@ -197,6 +205,7 @@ static void adopt(void *arg)
         free(connection);
         return;
     }
+
     connection->http = http;
     evhttp_connection_set_closecb(http, closed, connection);
     TAILQ_INSERT_TAIL(&all->open, connection, entry);
@@ -221,6 +230,7 @@ static struct bufferevent *accepted(struct event_base *base, void *arg)
 {
     struct connections *all = arg;
     adopt(all);
+
     struct connection *connection = malloc(sizeof *connection);
     if (!connection)
         return NULL;
@@ -233,6 +243,7 @@ static struct bufferevent *accepted(struct event_base *base, void *arg)
         free(connection);
         return NULL;
     }
+
     bufferevent_incref(connection->stream);
     all->newcomer = connection;
     loop_later(all->loop, &all->adoption);
@@ -249,6 +260,7 @@ static void arrived(struct evhttp_request *req, void *arg)
         evhttp_send_error(req, HTTP_SERVUNAVAIL, NULL);
         return;
     }
+
     (void)bufferevent_disable(connection->stream, EV_READ);
     connection->req = req;
     connection->held = true;
@@ -324,6 +336,7 @@ bool connection_send(struct connection *connection, int status, const char *data
     if (!connection->req || connection_method(connection) == HTTP_HEAD ||
         evbuffer_add(piece, data, len))
         return false;
+
     if (!connection->begun)
         evhttp_send_reply_start(connection->req, status, NULL);
     connection->begun = true;
@@ -340,10 +353,12 @@ void connection_end(struct connection *connection, int status, const char *body,
         free(connection);
         return;
     }
+
     bool has_body = connection_method(connection) != HTTP_HEAD;
     connection->req = NULL;
     connection->held = false;
     connection->deadline_ms = loop_now_ms() + (uint64_t)RESPONSE_S * 1000;
+
     if (connection->begun)
         evhttp_send_reply_end(req);
     else if (has_body && evbuffer_add(evhttp_request_get_output_buffer(req), body, len))
@@ -381,6 +396,7 @@ struct connections *connections_new(struct loop *loop, bool tls, connection_hand
         connections_free(all);
         return NULL;
     }
+
     evhttp_set_allowed_methods(all->http,
                                EVHTTP_REQ_GET | EVHTTP_REQ_HEAD | EVHTTP_REQ_POST | EVHTTP_REQ_PUT);
     evhttp_set_max_headers_size(all->http, HEADERS_MAX);
@@ -388,6 +404,7 @@ struct connections *connections_new(struct loop *loop, bool tls, connection_hand
     evhttp_set_timeout(all->http, RESPONSE_S);
     evhttp_set_bevcb(all->http, accepted, all);
     evhttp_set_gencb(all->http, arrived, all);
+
     loop_timer_set(all->timer, SWEEP_MS);
     return all;
 }
@@ -404,6 +421,7 @@ static bool listen_at(struct connections *all, const struct addrinfo *info, unsi
                                 SOMAXCONN, info->ai_addr, (int)info->ai_addrlen);
     if (!listener)
         return false;
+
     int socket = evconnlistener_get_fd(listener);
     if (setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) ||
         getsockname(socket, (struct sockaddr *)&bound, &len) ||
@@ -411,6 +429,7 @@ static bool listen_at(struct connections *all, const struct addrinfo *info, unsi
         evconnlistener_free(listener);
         return false;
     }
+
     *port = ntohs(bound.sin6_port); /* An IPv4 address has its port at the same offset. */
     return true;
 }
@@ -437,6 +456,7 @@ bool connections_listen(struct connections *all, const char *address, unsigned *
                  gai_strerror(code));
         return false;
     }
+
     for (info = list; info && !listen_at(all, info, port);)
         info = info->ai_next;
     bool listening = info != NULL;
@@ -458,6 +478,7 @@ void connections_free(struct connections *all)
 {
     if (!all)
         return;
+
     connections_close(all);
     loop_later_clear(all->loop, &all->adoption);
     loop_later_clear(all->loop, &all->trimming);

@@ -22,6 +22,7 @@ const char *offsite_config_path(const char *name, struct buf *path)
 {
     const char *home = getenv("HOME");
     buf_clear(path);
+
     if (geteuid() == 0 || getenv("LARDER_CONFIG_DIR"))
         local_config_find_dir(path);
     if (!path->len)
@@ -114,6 +115,7 @@ bool offsite_config_load(struct offsite_config *config)
         load_environment(config, NULL);
         return true;
     }
+
     if (durable_read(AT_FDCWD, path.data, &text)) {
         output_file_error("cannot read", path.data, file_advice_unreadable(path.data, errno));
         return false;
@@ -126,6 +128,7 @@ bool offsite_config_load(struct offsite_config *config)
     buf_adds(&config->name, string_member(json, "name"));
     buf_adds(&config->target, string_member(json, "target"));
     load_environment(config, json_member(json, "environment"));
+
     if (config->target.len && !offsite_token_parse(&config->token, token, strlen(token)))
         return true;
     output_error("%s is corrupt. Delete it, and run 'larder offsite setup' again", path.data);

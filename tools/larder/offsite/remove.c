@@ -60,10 +60,12 @@ static bool remove_own_copy(struct offsite_config *config)
                      "machine, run 'larder offsite remove NAME'");
         return false;
     }
+
     if (!offsite_disable() || !retire_file_by_hand())
         return false;
     if (!offsite_config_delete(OFFSITE_CONFIG_FILE) || !offsite_resume())
         return false;
+
     say("This machine no longer copies the store. The files in TARGET remain.\n");
     if (config->origin == OFFSITE_BY_HAND)
         return true;

@@ -190,6 +190,7 @@ static bool select_folder(struct restore *restore, const char *folder)
         say("Skipping '%s' in TARGET, because no bucket can have that name.\n", folder);
         return true;
     }
+
     for (size_t i = 0; i < restore->count; i++)
         if (!strcmp(restore->buckets[i].name, bucket.name))
             return true;
@@ -548,6 +549,7 @@ static bool run(struct restore *restore)
 {
     if (!offsite_config_load(&restore->config))
         return false;
+
     if (!offsite_store_get_token(&restore->store, restore->options, true)) {
         if (restore->config.origin != OFFSITE_NONE)
             output_note("If the store is on another machine, pipe the output of 'larder offsite "
