@@ -65,10 +65,14 @@ static bool lock_directory(struct edited_file *file, struct buf *why)
         (void)usleep(LOCK_POLL_MS * 1000);
     }
 
-    buf_addf(why, "cannot edit %s: cannot lock the directory %s: %s", file->path, dir,
-             errno == EWOULDBLOCK ? "another process has held the lock for 10 seconds; try again"
-             : errno == EACCES    ? "permission denied; run the command as its owner or as root"
-                                  : strerror(errno));
+    const char *reason;
+    if (errno == EWOULDBLOCK)
+        reason = "another process has held the lock for 10 seconds; try again";
+    else if (errno == EACCES)
+        reason = "permission denied; run the command as its owner or as root";
+    else
+        reason = strerror(errno);
+    buf_addf(why, "cannot edit %s: cannot lock the directory %s: %s", file->path, dir, reason);
     return false;
 }
 
@@ -123,15 +127,22 @@ static bool set_new_access(const struct edited_file *file, int fd)
     bool is_package = faccessat(file->dir_fd, "master.conf", F_OK, 0) == 0 ||
                       faccessat(file->dir_fd, "server.conf", F_OK, 0) == 0;
     const struct group *service = is_package ? getgrnam(SERVICE_GROUP) : NULL;
-    return !service || (fchown(fd, 0, service->gr_gid) == 0 && fchmod(fd, 0640) == 0);
+    if (!service)
+        return true;
+    if (fchown(fd, 0, service->gr_gid) != 0)
+        return false;
+    return fchmod(fd, 0640) == 0;
 }
 
 /* The service's unit forbids fchown(), even if it changes nothing. Sets errno on failure. */
 static bool copy_owner(const struct stat *old, int fd)
 {
     struct stat info;
-    return !fstat(fd, &info) && ((info.st_uid == old->st_uid && info.st_gid == old->st_gid) ||
-                                 !fchown(fd, old->st_uid, old->st_gid));
+    if (fstat(fd, &info) != 0)
+        return false;
+    if (info.st_uid == old->st_uid && info.st_gid == old->st_gid)
+        return true;
+    return fchown(fd, old->st_uid, old->st_gid) == 0;
 }
 
 /* Sets errno on failure. */
@@ -171,8 +182,12 @@ static int write_temporary(const struct edited_file *file, const char *name,
         at += (size_t)written;
     }
 
-    int error = ok && fsync(fd) == 0 ? 0 : errno;
-    return close(fd) && !error ? errno : error;
+    int error = 0;
+    if (!ok || fsync(fd) != 0)
+        error = errno;
+    if (close(fd) != 0 && !error)
+        error = errno;
+    return error;
 }
 
 static const char *advice(int error)

@@ -52,7 +52,8 @@ static bool walk_directory(struct walk *walk)
         const struct dirent *found = readdir(dir);
         if (!found) {
             *name = 0;
-            more = !errno || report(walk, errno);
+            if (errno)
+                more = report(walk, errno);
             break;
         }
         if (is_dots(found->d_name, strlen(found->d_name)))
@@ -62,8 +63,10 @@ static bool walk_directory(struct walk *walk)
             more = report(walk, ENAMETOOLONG);
         else if (lstat(walk->path, &walk->entry.stat) != 0)
             more = report(walk, errno);
+        else if (S_ISDIR(walk->entry.stat.st_mode))
+            more = walk_directory(walk);
         else
-            more = S_ISDIR(walk->entry.stat.st_mode) ? walk_directory(walk) : report(walk, 0);
+            more = report(walk, 0);
     }
 
     (void)closedir(dir);
@@ -111,7 +114,9 @@ static int descend(int top, const char *path, const char *end, int flags)
 int tree_make(const char *path)
 {
     errno = ENOENT;
-    return *path ? descend(AT_FDCWD, path, strchr(path, 0), 0) : -1;
+    if (!*path)
+        return -1;
+    return descend(AT_FDCWD, path, strchr(path, 0), 0);
 }
 
 bool tree_is_normalized(const char *path)
@@ -129,7 +134,9 @@ int tree_enter(int top, const char *path, const char **name)
 {
     *name = tree_name(path);
     errno = EINVAL;
-    return tree_is_normalized(path) ? descend(top, path, *name, O_NOFOLLOW) : -1;
+    if (!tree_is_normalized(path))
+        return -1;
+    return descend(top, path, *name, O_NOFOLLOW);
 }
 
 const char *tree_name(const char *path)

@@ -37,14 +37,20 @@ int trusted_path_open(const char *typed, int *dir)
         /*
          * An empty component is the root at the start of the path, and otherwise changes nothing.
          */
-        const char *empty = rest == path ? "/" : ".", *name = strsep(&rest, "/");
-        int next = openat(at, *name ? name : empty, O_PATH | O_NOFOLLOW | O_CLOEXEC), unused = next;
+        const char *empty = rest == path ? "/" : ".";
+        const char *name = strsep(&rest, "/");
+        int next = openat(at, *name ? name : empty, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+
+        int unused = next;
         struct stat info;
         if (next < 0 || fstat(next, &info)) {
             error = errno;
         } else if (S_ISLNK(info.st_mode)) {
-            bool may_follow = (!info.st_uid || info.st_uid == geteuid()) && ++links < LINKS_MAX;
-            error = may_follow ? expand_link(next, rest ? rest : "", path) : ELOOP;
+            bool is_trusted = !info.st_uid || info.st_uid == geteuid();
+            if (is_trusted && ++links < LINKS_MAX)
+                error = expand_link(next, rest ? rest : "", path);
+            else
+                error = ELOOP;
             rest = path;
         } else {
             unused = at;
@@ -55,8 +61,11 @@ int trusted_path_open(const char *typed, int *dir)
             (void)close(unused);
     }
 
-    if (!error && (*dir = openat(at, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0)
-        error = errno;
+    if (!error) {
+        *dir = openat(at, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        if (*dir < 0)
+            error = errno;
+    }
     if (at >= 0)
         (void)close(at);
     return error;

@@ -37,8 +37,9 @@ static void add_safe_component(struct buf *out, const char *text, size_t len, bo
     bool has_only_dots = strspn(text, ". ") == len, is_changed = has_only_dots;
     for (size_t at = 0, step; at < len; at += step) {
         step = text_utf8(text + at, len - at);
-        if (has_only_dots || !step || iscntrl((unsigned char)text[at]) || text[at] == '\\' ||
-            (at == 1 && text[at] == ':')) {
+        bool is_unsafe = has_only_dots || !step || iscntrl((unsigned char)text[at]) ||
+                         text[at] == '\\' || (at == 1 && text[at] == ':');
+        if (is_unsafe) {
             buf_addc(&safe, '_');
             is_changed = true;
             step = 1;
@@ -98,7 +99,7 @@ static void put_header(struct buf *out, const struct zip_writer *zip, bool is_ce
 {
     const struct zip_entry *entry = &zip->entry;
     bool needs_zip64 = is_zip64(entry);
-    unsigned zip64_len = !needs_zip64 ? 0 : is_central ? 24 : 16;
+    unsigned zip64_len = is_central ? 24 : 16;
 
     buf_adds(out, is_central ? "PK\1\2" : "PK\3\4");
     if (is_central)
@@ -198,12 +199,16 @@ static FILE *open_temporary(void)
 {
     const char *const directories[] = {getenv("TMPDIR"), "/var/tmp", "/tmp"};
     for (size_t i = 0; i < sizeof directories / sizeof *directories; i++) {
-        int fd = directories[i] ? open(directories[i], O_TMPFILE | O_RDWR | O_CLOEXEC, 0600) : -1;
-        FILE *file = fd < 0 ? NULL : fdopen(fd, "w+");
+        if (!directories[i])
+            continue;
+        int fd = open(directories[i], O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+        if (fd < 0)
+            continue;
+
+        FILE *file = fdopen(fd, "w+");
         if (file)
             return file;
-        if (fd >= 0)
-            (void)close(fd);
+        (void)close(fd);
     }
     return tmpfile(); /* This also works on a file system without O_TMPFILE. */
 }
@@ -284,8 +289,12 @@ bool zip_writer_end(struct zip_writer *zip)
 
     put_header(&zip->directory, zip, true);
     zip->count++;
-    return flush(zip, PIECE_SIZE) &&
-           (zip->directory.len < DIRECTORY_MEMORY || spill_directory(zip));
+
+    if (!flush(zip, PIECE_SIZE))
+        return false;
+    if (zip->directory.len < DIRECTORY_MEMORY)
+        return true;
+    return spill_directory(zip);
 }
 
 bool zip_writer_finish(struct zip_writer *zip)
@@ -304,9 +313,12 @@ bool zip_writer_finish(struct zip_writer *zip)
 void zip_writer_abandon(struct zip_writer *zip)
 {
     static const char zeros[4096];
-    size_t len = 0;
-    while (zip->sent && len < PIECE_SIZE && zip->send(zip->arg, zeros, sizeof zeros))
-        len += sizeof zeros;
+    if (!zip->sent)
+        return;
+
+    for (size_t len = 0; len < PIECE_SIZE; len += sizeof zeros)
+        if (!zip->send(zip->arg, zeros, sizeof zeros))
+            return;
 }
 
 void zip_writer_free(struct zip_writer *zip)

@@ -333,8 +333,9 @@ bool connection_send(struct connection *connection, int status, const char *data
                      void (*done)(void *arg, bool sent), void *arg)
 {
     struct evbuffer *piece = connection->all->piece;
-    if (!connection->req || connection_method(connection) == HTTP_HEAD ||
-        evbuffer_add(piece, data, len))
+    if (!connection->req || connection_method(connection) == HTTP_HEAD)
+        return false;
+    if (evbuffer_add(piece, data, len))
         return false;
 
     if (!connection->begun)
@@ -447,7 +448,7 @@ bool connections_listen(struct connections *all, const char *address, unsigned *
                         struct buf *why)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
-    struct addrinfo *list, *info;
+    struct addrinfo *list;
     char service[8];
     (void)snprintf(service, sizeof service, "%u", *port);
     int code = getaddrinfo(address, service, &hints, &list);
@@ -457,9 +458,9 @@ bool connections_listen(struct connections *all, const char *address, unsigned *
         return false;
     }
 
-    for (info = list; info && !listen_at(all, info, port);)
-        info = info->ai_next;
-    bool listening = info != NULL;
+    bool listening = false;
+    for (const struct addrinfo *info = list; info && !listening; info = info->ai_next)
+        listening = listen_at(all, info, port);
     if (!listening)
         buf_addf(why, "%s; %s", strerror(errno), listen_advice(errno, address));
     freeaddrinfo(list);

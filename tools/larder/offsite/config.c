@@ -43,10 +43,12 @@ bool offsite_config_write(const char *name, const struct buf *text)
 
     int dir = open(buf_text(&path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     mode_t mask = umask(077);
-    bool is_written =
-        dir >= 0 && buf_ok(text) && !durable_write(dir, name, buf_text(text), text->len);
+    bool is_written = false;
+    if (dir >= 0 && buf_ok(text))
+        is_written = !durable_write(dir, name, buf_text(text), text->len);
     if (!is_written)
         output_error("cannot write %s%s: %s", buf_text(&path), name, strerror(errno));
+
     (void)umask(mask);
     if (dir >= 0)
         (void)close(dir);

@@ -37,9 +37,15 @@ static bool add_ca(struct offsite_token *token)
         output_file_error("cannot read the CA certificate", path, strerror(errno));
         return false;
     }
-    for (const char *at = buf_text(&text), *end;
-         (at = strstr(at, CERTIFICATE_BEGIN)) && (end = strstr(at, CERTIFICATE_END)); at = end)
+
+    const char *at = buf_text(&text);
+    while ((at = strstr(at, CERTIFICATE_BEGIN))) {
+        const char *end = strstr(at, CERTIFICATE_END);
+        if (!end)
+            break;
         buf_addf(&token->ca, "%.*s" CERTIFICATE_END "\n", (int)(end - at), at);
+        at = end;
+    }
     return true;
 }
 

@@ -45,9 +45,9 @@ static bool remove_other_copy(const char *name)
 static bool retire_file_by_hand(void)
 {
     SCOPED_BUF from = BUF_INIT, to = BUF_INIT;
-    if (!rename(offsite_config_path(OFFSITE_BY_HAND_FILE, &from),
-                offsite_config_path(OFFSITE_BY_HAND_FILE ".removed", &to)) ||
-        errno == ENOENT)
+    const char *old_path = offsite_config_path(OFFSITE_BY_HAND_FILE, &from);
+    const char *new_path = offsite_config_path(OFFSITE_BY_HAND_FILE ".removed", &to);
+    if (!rename(old_path, new_path) || errno == ENOENT)
         return true;
     output_file_error("cannot rename", buf_text(&from), strerror(errno));
     return false;
@@ -87,8 +87,11 @@ int offsite_remove(const struct offsite_options *options)
     const char *name = options->argument;
     bool ok = offsite_config_load(&config);
     bool is_own = !name || (*name && !strcmp(name, buf_text(&config.name)));
-    if (ok)
-        ok = is_own ? remove_own_copy(&config) : remove_other_copy(name);
+    if (ok && is_own)
+        ok = remove_own_copy(&config);
+    else if (ok)
+        ok = remove_other_copy(name);
+
     offsite_config_free(&config);
     return ok ? EXIT_OK : EXIT_FAILED;
 }

@@ -84,8 +84,10 @@ static bool read_arguments(struct restore *restore)
     }
     restore->path = without_root(options->argument ? options->argument : "");
 
-    const char *why =
-        options->at ? past_time_parse(options->at, loop_wall_ms(), &restore->at_ms) : NULL;
+    if (!options->at)
+        return true;
+
+    const char *why = past_time_parse(options->at, loop_wall_ms(), &restore->at_ms);
     if (why)
         output_error("--at: '%s' %s", options->at, why);
     return !why;
@@ -112,8 +114,9 @@ static bool go_back_in_time(struct restore *restore)
         buf_addc(&variable, (char)toupper((unsigned char)base[i]));
     buf_adds(&variable, "_VERSION_AT");
     buf_adds(&path, buf_text(&restore->target.path));
-    if (!buf_ok(&variable) || !buf_ok(&path) ||
-        setenv(variable.data, iso_time_text(restore->at_ms, time), 1))
+    if (!buf_ok(&variable) || !buf_ok(&path))
+        return fail_for_memory();
+    if (setenv(variable.data, iso_time_text(restore->at_ms, time), 1))
         return fail_for_memory();
 
     say("Reading the copy as it was at %s, without the versions that have expired since.\n", time);
@@ -258,10 +261,13 @@ static void show_objects(const struct restore *restore, const struct bucket *buc
                             : ", and keep # existing object~",
                         &existing);
 
+    const char *where = "";
+    if (bucket->is_closed)
+        where = " in an unfinished bucket";
+    else if (bucket->is_new)
+        where = " in a new bucket";
     say("/%s/%s: %s%s\n", objects->to.data + strlen(OFFSITE_REMOTE), objects->only, buf_text(&line),
-        bucket->is_closed ? " in an unfinished bucket"
-        : bucket->is_new  ? " in a new bucket"
-                          : "");
+        where);
 }
 
 static void check_tags(struct restore *restore, const struct bucket *bucket,
@@ -513,8 +519,9 @@ static bool carry_out(struct restore *restore)
 {
     bool pauses = !restore->options->settings_only && restore->config.origin != OFFSITE_NONE;
     bool is_finished = true, may_resume = false;
-    if (!remote_open(&restore->s3, &restore->store.s3) ||
-        setenv("RCLONE_S3_NO_CHECK_BUCKET", "true", 1) || setenv("RCLONE_TRANSFERS", "16", 0))
+    if (!remote_open(&restore->s3, &restore->store.s3))
+        return fail_for_memory();
+    if (setenv("RCLONE_S3_NO_CHECK_BUCKET", "true", 1) || setenv("RCLONE_TRANSFERS", "16", 0))
         return fail_for_memory();
     if (pauses && !pause_copy(restore->path, &may_resume))
         return false;

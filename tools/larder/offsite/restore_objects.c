@@ -91,7 +91,8 @@ static bool list(struct restore_objects *objects, const struct buf *path, const 
     bool good =
         run_selected(objects, &run,
                      RCLONE_WORDS("lsf", "--recursive", "--files-only", format, "--", path->data));
-    if ((good || (run.found_no_directory && !objects->count)) && buf_ok(&objects->present))
+    bool is_absent = run.found_no_directory && !objects->count;
+    if ((good || is_absent) && buf_ok(&objects->present))
         return true;
 
     output_error("rclone could not list /%s/ in %s", folder_of(objects),
