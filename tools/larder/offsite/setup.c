@@ -53,6 +53,7 @@ static bool check_earlier_copy(const struct setup *setup)
                      "To give that copy up, run 'larder offsite remove'");
         return false;
     }
+
     const char *colon = strrchr(buf_text(&config->source), ':');
     if (colon && colon[strspn(colon, ":/")]) {
         output_error(
@@ -120,6 +121,7 @@ static bool check_contents(struct setup *setup)
                      "repeat this command with <FILE");
         return false;
     }
+
     if (!buckets_summarize(setup->store.client, NULL, &setup->buckets, &why) ||
         objects == OBJECT_UNKNOWN) {
         output_error("could not list the store%s", buf_text(&why));
@@ -133,6 +135,7 @@ static bool check_contents(struct setup *setup)
     if (*marked)
         facts.marker =
             strcmp(marked, setup->store.token.store) ? MARKER_OF_OTHER_STORE : MARKER_OF_STORE;
+
     for (const char *at = buf_text(&setup->target.entries); *at; at += strcspn(at, "\n") + 1) {
         size_t len = strcspn(at, "/\n");
         bool is_folder = at[len] == '/', is_stray = !is_folder || !has_bucket(setup, at, len);
@@ -316,6 +319,7 @@ static void explain(const struct setup *setup)
         [OFFSITE_VERSIONS_UNKNOWN] =
             "larder cannot tell whether TARGET keeps old versions. If it "
             "does not, a deletion or an\noverwrite reaches the copy for good."};
+
     say("The copy '%s' is set up to run %s.\n%s\n"
         "It has the current objects and the buckets' settings, but no old versions, tags or "
         "locks.\n"
@@ -323,6 +327,7 @@ static void explain(const struct setup *setup)
         buf_text(&setup->config.name),
         setup->config.nightly ? "every night at 03:00" : "continuously",
         versions[offsite_target_versions(&setup->target)]);
+
     if (lacks_attributes(setup->target.base.data))
         say("TARGET's file system has no extended attributes, so the copy lacks the objects'\n"
             "Content-Type and user metadata, and cannot hold encrypted objects.\n");

@@ -31,6 +31,7 @@ static bool list_copies(struct client *client, const char *name)
         if (!name || !strcmp(name, copy->name))
             is_current &= copy->last_success && !copy->overdue;
     }
+
     if (!is_known)
         say(name ? "The store has no record of this copy.\n"
                  : "The store knows of no copy. Create one with 'larder offsite setup TARGET'.\n");
@@ -57,11 +58,13 @@ static bool check_own_copy(struct offsite_config *config)
                      "to retry after an error",
                      offsite_has_units() ? "larder-offsite.service" : "larder offsite run");
     is_well &= offsite_check_not_paused();
+
     if (offsite_store_connect_saved(&store, &config->token))
         is_well &= list_copies(store.client, buf_text(&config->name));
     else
         is_well = false;
     is_well &= offsite_target_check_marker(target, store.token.store);
+
     offsite_store_close(&store);
     return is_well;
 }

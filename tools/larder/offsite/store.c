@@ -143,6 +143,7 @@ static bool set_up_client(const struct offsite_token *token)
         output_error("cannot use the token's CA certificate: %s", why);
         return false;
     }
+
     if (!*token->access_key)
         return true;
 
@@ -168,6 +169,7 @@ static bool extend_rclone_trust(const struct offsite_token *token)
         if (files[i] && !durable_read(AT_FDCWD, files[i], &text))
             buf_addf(&bundle, "\n%s", buf_text(&text));
     }
+
     (void)unsetenv("AWS_CA_BUNDLE"); /* With it, rclone 1.60 cannot open any S3 remote. */
     if (!bundle.len)
         return true;
@@ -206,6 +208,7 @@ bool offsite_fetch_store_id(struct client *client, char id[IDENTITY_SIZE + 1])
         client_skip_master(client);
         json = client_get_json(client, LINEAGE_PATH, &st);
     }
+
     if (!json) {
         client_explain(client, st, "identify the store", NULL);
         return false;

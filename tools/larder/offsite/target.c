@@ -95,6 +95,7 @@ static bool find_base(struct offsite_target *target)
     buf_adds(&target->base, buf_text(&target->path));
     if (offsite_path_is_local(buf_text(&target->base)))
         return false;
+
     (void)rclone_run(&(struct rclone_run){.output = &dump}, RCLONE_WORDS("config", "dump"));
     SCOPED_JSON *remotes = json_parse(buf_text(&dump), dump.len, NULL);
 

@@ -1,4 +1,6 @@
-/* The copy deletes whatever the store lacks, so TARGET must be empty, or be a copy of that store.
+/*
+ * Decides whether a TARGET may be used. The copy deletes whatever the store lacks, so TARGET must
+ * be empty, or be a copy of that store.
  */
 #include "tools/larder/offsite/target_rules.h"
 

@@ -1,4 +1,6 @@
 /*
+ * Prints the figures of `larder status`: the progress of background work, and internal counters.
+ *
  * Most figures are printed under their JSON names, so those of a newer master appear without a
  * change here. The members that need special formatting are listed in `formatted`.
  */
@@ -78,6 +80,7 @@ static void add_census(struct buf *out, const struct status_census *census)
         progress_duration(out, age * 1000);
         buf_adds(out, " ago");
     }
+
     for (size_t i = census->copy_count; i-- > 0;) {
         uint64_t keys = census->copies[i];
         if (!keys)
@@ -86,6 +89,7 @@ static void add_census(struct buf *out, const struct status_census *census)
         progress_counts(out, "# key~", &keys);
         buf_adds(out, i < census->wanted ? "   <- TOO FEW" : "");
     }
+
     const uint64_t coded[] = {census->coded, census->coded_below};
     if (coded[0]) {
         buf_addf(out, "\n  %-18s ", "fragments");
@@ -162,6 +166,7 @@ void figures_add_wake_hours(struct buf *out, const struct store_status *status)
     struct tm local;
     if (!audit->wake_minutes || !localtime_r(&now, &local))
         return;
+
     unsigned start =
         (unsigned)(utc_start + WAKE_DAY_MINUTES + local.tm_gmtoff / 60) % WAKE_DAY_MINUTES;
     unsigned end = (unsigned)((start + audit->wake_minutes - 1) % WAKE_DAY_MINUTES) + 1;
@@ -183,6 +188,7 @@ static void print_counter(void *arg, const char *name, const struct json *value)
     for (size_t i = 0; i < sizeof formatted / sizeof formatted[0]; i++)
         if (strcmp(name, formatted[i]) == 0)
             return;
+
     if (json_text(value) || json_int(value, INT64_MIN) != INT64_MIN || is_bool(value)) {
         print_scalar(arg, name, value);
     } else {
@@ -245,6 +251,7 @@ void figures_print_scrub(const struct scrub_lines *scrubs, const struct listed_v
     SCOPED_BUF text = BUF_INIT;
     if (!volume_can_scrub(volume) || !scrubs->fetcher || loop_now_ms() >= scrubs->until_ms)
         return;
+
     struct scrub_report scrub;
     if (volume_get_scrub_within(scrubs->fetcher, volume->address, SCRUB_MS, &scrub) &&
         add_run_state(&text, scrub.running, !wake_hours_allow(scrub.hours, loop_wall_ms()),
@@ -252,6 +259,7 @@ void figures_print_scrub(const struct scrub_lines *scrubs, const struct listed_v
         figures_add_bytes_of(&text, scrub.bytes, scrub.total);
         progress_counts(&text, " read, # corrupt", (uint64_t[]){scrub.corrupt});
     }
+
     if (text.len)
         say("%sscrub: %s\n", indent, buf_text(&text));
 }

@@ -16,6 +16,7 @@ bool leader_fetch_status(struct store_status *leader, const struct store_status 
     struct http_fetcher *fetcher = *address ? http_fetcher_new() : NULL;
     if (!fetcher)
         return false;
+
     SCOPED_BUF url = BUF_INIT;
     struct json *json = NULL;
     url_begin(&url, address, ROUTE_STATUS "?part");
@@ -23,11 +24,13 @@ bool leader_fetch_status(struct store_status *leader, const struct store_status 
                                         .url = buf_text(&url),
                                         .timeout_ms = LEADER_MS,
                                         .name_timeout_ms = LEADER_MS};
+
     if (buf_ok(&url) && !http_fetch(fetcher, &spec) && http_fetch_status(fetcher) == 200) {
         size_t len;
         const char *text = http_fetch_body(fetcher, &len);
         json = json_parse(text, len, NULL);
     }
+
     http_fetcher_free(fetcher);
     return store_status_take(leader, json);
 }

@@ -38,6 +38,7 @@ static const char *state_for_scripts(const struct listed_volume *volume)
         any_full |= volume->disks[i].now.state == VOLUME_FULL;
         any_up |= volume->disks[i].now.state == VOLUME_UP && *volume->disks[i].name;
     }
+
     bool is_full = volume->now.state == VOLUME_UP && any_full && !any_up;
     if (is_full)
         return volume_state_text(VOLUME_FULL);
@@ -62,6 +63,7 @@ static void print_disk(const struct listed_volume *volume, const struct listed_d
         return;
     if (!disk->stalled && (disk->now.state == VOLUME_UP || shares_state(volume, disk)))
         return;
+
     say("  %c%-30s %-10s %-8s", *name ? '/' : '(', *name ? name : "its disk)",
         or_dash(report_disk_state(disk).text), "");
     print_space(&disk->now, 0);
@@ -90,6 +92,7 @@ static void print_volumes(const struct volume_list *volumes)
     struct scrub_lines scrubs = figures_begin_scrubs();
     struct buf text = BUF_INIT;
     bool wide = has_zones_or_weights(volumes);
+
     say("%-33s %-10s %-8s %-16s %s\n", "VOLUME", "STATE", "KIND", "FREE",
         wide ? "ERRORS WEIGHT   ZONE" : "ERRORS");
     for (size_t i = 0; i < volumes->count; i++) {
@@ -100,6 +103,7 @@ static void print_volumes(const struct volume_list *volumes)
         if (wide)
             print_weight_and_zone(volume);
         say("\n");
+
         if (strcmp(volume->address, volume->name) != 0)
             say("  at %s\n", volume->address);
         if (*volume->why)
@@ -110,6 +114,7 @@ static void print_volumes(const struct volume_list *volumes)
         report_describe_removal(&text, volume);
         section_remark(0, "  ", &text);
     }
+
     say("\n");
     figures_end_scrubs(&scrubs);
 }

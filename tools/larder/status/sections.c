@@ -32,6 +32,7 @@ void section_line(unsigned columns, const char *format, ...)
     if (vasprintf(&line, format, args) < 0)
         line = NULL;
     va_end(args);
+
     const char *text = line ? line : "(out of memory)";
     int indent = *text == ' ' ? (int)strspn(text, " ") : 2, column = 0;
     while (*text) {
@@ -46,6 +47,7 @@ void section_line(unsigned columns, const char *format, ...)
         column += len;
         text += len;
     }
+
     say("\n");
     free(line);
 }
@@ -92,6 +94,7 @@ void section_health(const struct store_status *status, unsigned columns, bool ve
     const struct status_problems *problems = &status->problems;
     if (!*status->verdict)
         return;
+
     section_line(columns, "%s", status->verdict);
     for (size_t i = 0; i < problems->count; i++) {
         const struct status_problem *problem = &problems->list[i];
@@ -103,9 +106,11 @@ void section_health(const struct store_status *status, unsigned columns, bool ve
         if (*advice)
             section_line(columns, "  %s.", advice);
     }
+
     print_statement(&status->survives.statement, "survives", columns, verbose);
     print_statement(&status->availability.statement, "availability", columns, verbose);
     print_offsite(&status->offsite, columns);
+
     const char *warning = status->erasure.warning;
     if (*warning)
         section_line(columns, "note: %s.", warning);
@@ -133,11 +138,13 @@ void section_story(const struct store_status *status, const struct story *story,
     section_line(columns, "%s", buf_text(&story->cause));
     section_line(columns, "%s", buf_text(&story->consequences));
     section_line(columns, "%s", buf_text(&story->step));
+
     for (size_t i = 0; i < story->other_count; i++) {
         section_line(columns, "also: %s", buf_text(&story->others[i].problem));
         if (story->others[i].advice.len)
             section_line(columns, "  %s.", buf_text(&story->others[i].advice));
     }
+
     if (story->needs_availability)
         print_statement(&status->availability.statement, "availability", columns, false);
     print_offsite(&status->offsite, columns);
@@ -165,6 +172,7 @@ static void print_machines(const struct status_availability *availability,
 {
     if (!availability->machine_count)
         return;
+
     say("%-33s %-10s %s\n", "MACHINE", "MASTER", "ETCD");
     for (size_t i = 0; i < availability->machine_count; i++) {
         const struct status_machine *machine = &availability->machines[i];
@@ -182,6 +190,7 @@ static void print_shards(const struct store_status *status)
     SCOPED_BUF text = BUF_INIT;
     if (!status->has_shards)
         return;
+
     say("%-6s %-10s %15s  %s\n", "SHARD", "STATE", "KEYS", "MASTERS");
     for (size_t i = 0; i < status->shard_count; i++) {
         const struct status_shard *shard = &status->shards[i];
@@ -192,6 +201,7 @@ static void print_shards(const struct store_status *status)
         say("\n");
         buf_clear(&text);
     }
+
     if (status->has_move) {
         report_describe_shard_move(&text, &status->move, "keys");
         buf_addc(&text, '\n');
@@ -221,12 +231,14 @@ static void print_target(const struct status_webhook *target, bool has_counts)
     uint64_t seconds = target->oldest_seconds;
     if (seconds || target->backlog)
         progress_duration(&age, seconds * 1000);
+
     say("%-33s", target->name);
     print_count(target->backlog, has_counts);
     say(" %10s", age.len ? buf_text(&age) : "-");
     print_count(target->delivered, has_counts);
     print_count(target->dropped, has_counts);
     say("\n");
+
     if (!target->configured)
         say("  It is not in the --webhooks file.\n");
     if (*target->error)
@@ -242,6 +254,7 @@ static void webhook_table_print(const struct store_status *status)
         return;
     if (!is_complete(status) && leader_fetch_status(&leader, status) && is_complete(&leader))
         status = &leader;
+
     say("%-33s %10s %10s %10s %10s\n", "WEBHOOK", "BACKLOG", "OLDEST", "DELIVERED", "DROPPED");
     for (size_t i = 0; i < status->webhook_count; i++)
         print_target(&status->webhooks[i], is_complete(status));
@@ -268,6 +281,7 @@ static void print_buckets(const struct totals_report *totals)
     SCOPED_BUF text = BUF_INIT;
     if (!totals->folder_count)
         return;
+
     say("%-33s %15s %9s %9s %9s\n", "BUCKET", "OBJECTS", "SIZE", "VERSIONS", "UPLOADS");
     for (size_t i = 0; i < totals->folder_count && i < BUCKETS_SHOWN; i++) {
         const uint64_t *figures = totals->folders[i].figures;
@@ -279,6 +293,7 @@ static void print_buckets(const struct totals_report *totals)
         say("\n");
         buf_clear(&text);
     }
+
     if (totals->folder_count > BUCKETS_SHOWN || !totals->listed)
         say("  There are more buckets; see 'larder du --quick'.\n");
     if (!totals->current) {

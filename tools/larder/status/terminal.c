@@ -52,12 +52,14 @@ static void print_summary(const struct store_status *status, const struct volume
     section_remark(columns, "warning: ", &text);
     report_describe_fit(&text, status, progress_bytes);
     section_remark(columns, "space: ", &text);
+
     add_objects(&text, status);
     section_remark(columns, "objects: ", &text);
     leader_describe_erasure(&text, status);
     section_remark(columns, "erasure: ", &text);
     report_describe_encryption(&text, volumes);
     section_remark(columns, "encryption: ", &text);
+
     if (status->repair.queue)
         figures_add_repair(&text, status);
     section_remark(columns, "repair: ", &text);
@@ -66,6 +68,7 @@ static void print_summary(const struct store_status *status, const struct volume
     section_remark(columns, "audit: ", &text);
     figures_add_wake_hours(&text, status);
     section_remark(columns, "wake hours: ", &text);
+
     say("\n");
 }
 
@@ -108,6 +111,7 @@ static void print_row(const struct table *table, int indent, const char *place, 
     int padding = table->place_width - indent - (int)text_characters(place);
     say("%*s%s%s%*s  %-*s  %-9s  ", indent, "", place, padding < 0 ? "\n" : "",
         padding < 0 ? table->place_width : padding, "", table->name_width, name, state);
+
     progress_bytes(&left, space.free);
     if (space.known)
         say("%3" PRIu64 "%%  %6s", space.percent_used, buf_text(&left));
@@ -126,6 +130,7 @@ static void print_disk(const struct table *table, const struct listed_volume *vo
                disk->now.total != volume->now.total;
     if (!report_disk_matters(disk) || !(own_problem || low))
         return;
+
     print_row(table, 4, *disk->name ? disk->name : "(root disk)", "", state.text, &disk->now);
     say("\n");
 }
@@ -138,6 +143,7 @@ static void print_details(const struct table *table, const struct listed_volume 
     progress_counts(&text, "# request~ without a response since the master started",
                     (uint64_t[]){volume->now.errors});
     section_remark(table->columns, "    ", &text);
+
     if (strcmp(volume_shown_name(volume->name, volume->address), volume->name) != 0)
         section_line(table->columns, "    called %s in the index, logs and metrics", volume->name);
     figures_print_scrub(&table->scrubs, volume, "    ");
@@ -152,8 +158,10 @@ static void print_remarks(const struct table *table, const struct listed_volume 
         section_line(table->columns, "    now at %s", volume->address);
     if (!problems_quote(table->problems, why))
         section_line(table->columns, "    %s", why);
+
     report_describe_removal(&text, volume);
     section_remark(table->columns, "    ", &text);
+
     for (size_t i = 0; i < volume->disk_count; i++)
         errors += volume->disks[i].now.errors;
     if (errors)
@@ -168,11 +176,13 @@ static void print_volume(void *arg, const char *machine, bool first,
     const char *zone = volume->zoning.zone;
     if (first)
         say("%s\n", machine);
+
     print_row(table, 2, directory_of(volume), volume_shown_name(volume->name, volume->address),
               report_volume_state(volume).text, &volume->now);
     if (table->zone_width)
         say("  %s", *zone ? zone : "-");
     say("\n");
+
     if (volume_readable(volume->now.state))
         for (size_t i = 0; i < volume->disk_count; i++)
             print_disk(table, volume, &volume->disks[i]);
@@ -189,6 +199,7 @@ static void print_volumes(struct table *table, const struct volume_list *volumes
     if (table->place_width > available)
         table->place_width = available;
     widen(&table->place_width, (int)text_characters(FIRST_HEADING));
+
     say("%-*s  %-*s  %-9s  %4s  %6s%s\n", table->place_width, FIRST_HEADING, table->name_width,
         "VOLUME", "STATE", "USED", "FREE", table->zone_width ? "  ZONE" : "");
     table->scrubs = figures_begin_scrubs();
@@ -206,16 +217,19 @@ void layout_for_terminal(const struct store_status *status, const struct volume_
     if (has_story)
         section_story(status, &story, columns);
     story_free(&story);
+
     bool summary_first = !has_story || verbose;
     if (summary_first) {
         section_health(status, columns, verbose);
         print_summary(status, volumes, columns);
     }
+
     if (volumes->count)
         print_volumes(&table, volumes);
     section_tables(status, volumes);
     if (!summary_first)
         print_summary(status, volumes, columns);
+
     if (!verbose)
         return;
     figures_print(status);

@@ -69,6 +69,7 @@ static bool read_file(const char *path)
     enum status st = durable_read(AT_FDCWD, path, &raw);
     const char *why = st && st != ST_CORRUPT ? file_advice_unreadable(path, errno)
                                              : "expected a line ACCESS-KEY SECRET";
+
     char *rest = !st && text_decode(&text, buf_text(&raw), raw.len) ? text.data : NULL;
     bool found = false;
     while (rest && !found) {
@@ -77,6 +78,7 @@ static bool read_file(const char *path)
     }
     found = found && *secret;
     decode_secret();
+
     if (!found)
         output_error("--credentials or LARDER_CREDENTIALS: cannot use %s: %s",
                      file_advice_secret_name(path), why);

@@ -128,9 +128,11 @@ bool arguments_names_differ(char *const *args, size_t count, bool raw)
         output_error("out of memory");
         return false;
     }
+
     bool ok = true;
     for (size_t i = 0; i < count && ok; i++)
         ok = arguments_prefix(args[i], raw, &paths[i]);
+
     qsort(paths, count, sizeof *paths, by_name);
     for (size_t i = 1; i < count && ok; i++)
         if (by_name(&paths[i - 1], &paths[i]) == 0) {
@@ -138,6 +140,7 @@ bool arguments_names_differ(char *const *args, size_t count, bool raw)
                               "they would get the same key");
             ok = false;
         }
+
     for (size_t i = 0; i < count; i++)
         buf_free(&paths[i]);
     free(paths);
@@ -209,6 +212,7 @@ static bool set_up_local(const struct option_program *program, const char *store
         output_error("--store and the address of a master both select a store; use only one");
         return false;
     }
+
     if (names_store)
         (void)unsetenv("LARDER_MASTER"); /* An option overrides the environment. */
     if (names_master || path_option(NULL, "LARDER_MASTER")) {
@@ -216,6 +220,7 @@ static bool set_up_local(const struct option_program *program, const char *store
             local_config_load_for(arguments_master(*option));
         return true;
     }
+
     if ((store = path_option(store, "LARDER_STORE")))
         return local_config_load_store(store);
     /* The volumes that `rebuild` is given may belong to any store, and through a proxy, a loopback
@@ -254,6 +259,7 @@ static bool set_up_tls(const char *servers, char *option, const char *local_ca)
     char *ca = option ? option : getenv("LARDER_TLS_CA");
     has_ca = ca && *ca;
     arguments_scheme(servers);
+
     char *local = ca ? NULL : (char *)local_ca;
     if (local && !http_tls_setup(&(struct http_tls_files){.ca = local}, why))
         local_config_skip(local);
@@ -277,6 +283,7 @@ static bool set_up_signing(const struct option_program *program, const char *cre
     }
     if (!access_key_setup(path_option(credentials, "LARDER_CREDENTIALS")))
         return false;
+
     bool use_local =
         !secret && !secret_is_set() && !access_key_is_set() && !is_command(program, "console");
     if (use_local && !secret_setup(local_config_secret(), why))
@@ -289,16 +296,19 @@ bool arguments_connect(const char *master, char *ca, const char *secret)
     char why[SECRET_WHY];
     if (!proxy_setup(NULL))
         return false;
+
     if (!local_config_master())
         local_config_load_for(master);
     bool is_local = local_config_lists(master);
     bool prefers_secret = master == local_config_master();
     if (!set_up_tls(master, ca, is_local ? local_config_ca() : NULL))
         return false;
+
     if (!secret_setup(path_option(secret, "LARDER_SECRET_FILE"), why)) {
         output_error("%s%s", secret ? "" : "LARDER_SECRET_FILE or ", why);
         return false;
     }
+
     const char *credentials = path_option(NULL, "LARDER_CREDENTIALS");
     if (!prefers_secret && !secret_is_set() && !access_key_setup(credentials))
         return false;
@@ -331,6 +341,7 @@ static enum options_result parse(const struct option_program *program, int argc,
          "connect through this HTTP or SOCKS proxy, except in 'larder bench' (default: "
          "LARDER_PROXY)"},
     };
+
     size_t shared_count = sizeof shared / sizeof *shared;
     struct option_program combined = *program;
     combined.count += shared_count;
@@ -342,12 +353,14 @@ static enum options_result parse(const struct option_program *program, int argc,
     memcpy(options, program->options, program->count * sizeof *options);
     memcpy(options + program->count, shared, sizeof shared);
     combined.options = options;
+
     enum options_result parsed = options_parse(&combined, argc, argv, rest);
     if (parsed == OPTIONS_OK &&
         !(proxy_setup(proxy) && set_up_local(program, store, *rest < argc ? argv[*rest] : NULL) &&
           set_up_tls(first_servers(program), ca, local_config_ca()) &&
           set_up_signing(program, credentials, secret)))
         parsed = OPTIONS_BAD;
+
     free(options);
     options_free(&(struct option_program){.options = shared, .count = shared_count});
     return parsed;

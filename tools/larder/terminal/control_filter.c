@@ -64,6 +64,7 @@ static void pass_if_complete(struct control_filter *filter, struct buf *out)
     if (first == ESC ? last != 'm' && last != 'K'
                      : first != '\r' && !text_utf8(filter->held, filter->held_len))
         return;
+
     if (first == ESC && last == 'm')
         filter->coloured = !is_reset(filter);
     if (first == BIDI_LEAD && control_code(filter->held) >= 0)
@@ -85,6 +86,7 @@ void control_filter_add(struct control_filter *filter, const char *text, size_t 
             pass_if_complete(filter, out);
             continue;
         }
+
         release(filter, out);
         if (byte == ESC || byte == '\r' || byte >= C1_LEAD)
             filter->held[filter->held_len++] = byte;

@@ -1,4 +1,7 @@
-/* Implements destination.h with a temporary file and a rename. */
+/*
+ * Writes a download to a file, a device or standard output. A regular file is written under a
+ * temporary name, and is renamed when it is complete.
+ */
 #include "tools/larder/terminal/destination.h"
 
 #include <errno.h>
@@ -37,6 +40,7 @@ static bool open_temp(struct destination *output)
     if (getrandom(&suffix, sizeof suffix, 0) < 0 ||
         asprintf(&temp, "%.*s.larder-%08" PRIx32, (int)len, output->file, suffix) < 0)
         return destination_fail(output, "could not write");
+
     struct stat old;
     bool replaces =
         fstatat(output->dir, output->file, &old, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(old.st_mode);
@@ -47,6 +51,7 @@ static bool open_temp(struct destination *output)
         return destination_fail(output, "could not create a temporary file for");
     }
     output->temp = temp;
+
     /* openat() has applied the umask to the mode. Restore the old file's exact mode only if its
      * owner and group can be preserved, because the same mode could otherwise give access to
      * different users. */
@@ -78,6 +83,7 @@ bool destination_open(struct destination *output, const char *file, int dir, con
         output->file = strdup(name);
         return output->file ? open_temp(output) : destination_fail(output, "could not write");
     }
+
     if (strcmp(file, "-") == 0) {
         output->fd = STDOUT_FILENO;
         output->shown = "standard output";
@@ -96,6 +102,7 @@ bool destination_open(struct destination *output, const char *file, int dir, con
         output->file = strdup(file);
     if (!output->file)
         return destination_fail(output, "could not write");
+
     if (stat(output->file, &info) != 0 || S_ISREG(info.st_mode))
         return open_temp(output);
     output->fd = open(output->file, O_WRONLY | O_CLOEXEC);
@@ -120,6 +127,7 @@ bool destination_write(struct destination *output, const char *data, size_t len)
             continue;
         if (n < 0)
             return interrupt_seen() ? false : destination_fail(output, "could not write to");
+
         data += n;
         len -= (size_t)n;
         output->written += (uint64_t)n;
@@ -137,6 +145,7 @@ bool destination_show(struct destination *output, const char *data, size_t len)
         control_filter_add(&output->filter, data, len, &shown);
     else
         control_filter_end(&output->filter, &shown);
+
     bool good = buf_ok(&shown) ? destination_write(output, shown.data, shown.len)
                                : destination_fail(output, "could not write to");
     output->written = before + len; /* This includes bytes that the filter has buffered. */
@@ -164,10 +173,12 @@ bool destination_finish(struct destination *output)
 {
     if (!output->temp)
         return true;
+
     int failed = close(output->fd);
     output->fd = -1;
     if (failed || renameat(output->dir, output->temp, output->dir, output->file) != 0)
         return destination_fail(output, "could not save");
+
     free(output->temp);
     output->temp = NULL;
     return true;

@@ -1,4 +1,5 @@
-/* Implements key_file.h. The forms of a key differ in their lengths. */
+/* Reads a client's encryption key from a file. The key may be raw, in base64 or in hex, and these
+ * forms differ in their lengths. */
 #include "tools/larder/terminal/key_file.h"
 
 #include <errno.h>
@@ -51,6 +52,7 @@ bool key_file_read(struct client_key *key, const char *path)
     FILE *file = fopen(path, "rbe");
     size_t len = file ? fread(content, 1, sizeof content, file) : 0;
     key->is_set = false;
+
     if (!file)
         output_error("could not open the key file %s: %s. KEYFILE must be the path of a file that "
                      "contains the key, and not the key itself",
@@ -60,6 +62,7 @@ bool key_file_read(struct client_key *key, const char *path)
     else if (!key_file_parse(key, content, len))
         output_file_error("found no key in", path,
                           "it must contain 32 bytes, either raw, in base64 or in hex");
+
     if (file)
         (void)fclose(file);
     return key->is_set;

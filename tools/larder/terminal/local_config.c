@@ -66,10 +66,12 @@ static int read_file(const char *dir, const char *name)
     buf_addf(&path, "%s/%s", dir, name);
     options_free(&program);
     parsed.port = DEFAULT_PORT;
+
     enum status st = durable_read(AT_FDCWD, buf_text(&path), &text);
     int error = !st ? 0 : st == ST_CORRUPT ? EFBIG : errno;
     if (!st && !options_config_subset(&program, buf_text(&text), text.len, buf_text(&path)))
         error = EINVAL;
+
     if (error == EACCES || error == EIO)
         local_config_skip(buf_text(&path));
     return error;
@@ -122,12 +124,14 @@ void local_config_find_dir(struct buf *dir)
         buf_adds(dir, variable);
         return;
     }
+
     char self[PATH_MAX] = "";
     const char *name =
         readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? strrchr(self, '/') : NULL;
     SCOPED_BUF path = BUF_INIT;
     if (name)
         buf_addf(&path, "%.*s/../share/larder/config-dir", (int)(name - self), self);
+
     if (durable_read(AT_FDCWD, buf_text(&path), dir)) {
         buf_clear(dir);
         buf_adds(dir, "/etc/larder");
@@ -182,6 +186,7 @@ static int load_disk(const char *dir)
     int error = read_file(dir, "client.conf");
     if (error || !parsed.masters.count)
         return error ? error : EINVAL;
+
     clear_results();
     from_server = keep_masters();
     buf_adds(&disk, dir);
@@ -209,11 +214,13 @@ static bool try_server(const char *config_dir, const char *name, const char *mem
 {
     if (read_file(config_dir, name))
         return false;
+
     struct option_list dirs = parsed.dirs;
     parsed.dirs = (struct option_list){0};
     bool applies = !member;
     for (size_t i = 0; i < dirs.count && !applies; i++)
         applies = is_same_path(dirs.items[i], member);
+
     for (size_t i = 0; i < dirs.count; i++) {
         if (applies && !has_usable_disk())
             (void)load_disk(dirs.items[i]);
@@ -250,6 +257,7 @@ bool local_config_load_store(const char *dir)
         if (config_dir.len)
             (void)try_server(config_dir.data, "server.conf", dir);
     }
+
     if (!from_server)
         report_unusable_store(dir, error);
     options_free(&program);
@@ -292,14 +300,17 @@ static bool try_master(const char *config_dir)
 {
     if (read_file(config_dir, "master.conf") || !parsed.port)
         return false;
+
     if (parsed.listen)
         address_trim_host(parsed.listen);
     const char *host = parsed.listen ? parsed.listen : LOOPBACK;
     if (strcmp(host, LOOPBACK) == 0 && parsed.port == DEFAULT_PORT && !is_set(parsed.cert) &&
         !is_set(parsed.secret) && !is_set(parsed.credentials))
         return false;
+
     if (!*host || !strcmp(host, "*") || address_is_wildcard(host))
         host = LOOPBACK;
+
     /* A certificate is normally for the advertised name. That name may belong to a proxy that is
      * not reachable from here, so the listening address is tried too. */
     if (is_set(parsed.cert) && is_set(parsed.advertise))
@@ -308,6 +319,7 @@ static bool try_master(const char *config_dir)
     (void)address_format(address, sizeof address, host, parsed.port);
     if (!master.len || strcmp(address, parsed.advertise) != 0)
         add_master(address);
+
     keep_files(parsed.credentials);
     return true;
 }
@@ -330,6 +342,7 @@ void local_config_discover(void)
     SCOPED_BUF dir = BUF_INIT;
     has_searched = true;
     local_config_find_dir(&dir);
+
     is_service = dir.len && try_server(dir.data, "server.conf", NULL);
     if (dir.len && !is_service && !try_master(dir.data) && !try_volume(dir.data))
         (void)try_server(dir.data, "image.conf", NULL);

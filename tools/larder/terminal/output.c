@@ -56,6 +56,7 @@ static void write_locked(FILE *stream, const char *text, size_t len)
         (void)fwrite(text, 1, len, stream);
         return;
     }
+
     struct control_filter filter = {0};
     SCOPED_BUF shown = BUF_INIT;
     control_filter_add(&filter, text, len, &shown);
@@ -70,6 +71,7 @@ static PRINTF_LIKE(2, 0) void print_locked(FILE *stream, const char *format, va_
         (void)vfprintf(stream, format, args);
         return;
     }
+
     int len = vasprintf(&text, format, args);
     if (len < 0) {
         (void)fputs("(out of memory)", stream);
@@ -198,6 +200,7 @@ static void show_if_due_locked(struct progress *progress)
     uint64_t now = loop_now_ms();
     if (now - progress->printed_ms < progress->every_ms)
         return;
+
     progress->printed_ms = now;
     progress->figures.elapsed_ms = now - progress->started_ms;
     SCOPED_BUF line = BUF_INIT;
@@ -327,6 +330,7 @@ static int64_t left_ms(const struct progress_figures *figures)
 void progress_text(struct buf *out, const struct progress_figures *figures)
 {
     void (*add)(struct buf *, uint64_t) = figures->unit ? progress_number : progress_bytes;
+
     buf_addf(out, "%s: ", figures->label);
     add(out, figures->done);
     if (figures->total) {
@@ -335,15 +339,18 @@ void progress_text(struct buf *out, const struct progress_figures *figures)
     }
     if (figures->unit)
         buf_addf(out, " %s", figures->unit);
+
     double part = part_done(figures);
     if (part >= 0)
         buf_addf(out, " (%u %%)", (unsigned)(part * 100));
+
     buf_adds(out, ", ");
     /* Show the average rate since the start. Directory listings arrive in bursts, so the current
      * rate would fluctuate too much. */
     double elapsed_ms = (double)figures->elapsed_ms;
     add(out, figures->elapsed_ms ? (uint64_t)((double)figures->done * 1000 / elapsed_ms) : 0);
     buf_adds(out, "/s");
+
     int64_t left = left_ms(figures);
     if (left >= 0) {
         buf_adds(out, ", ");

@@ -57,6 +57,7 @@ bool proxy_setup(const char *option)
         note_ignored_variable();
         return true;
     }
+
     const char *why = address_parse(&address, text, strlen(text),
                                     ADDRESS_ANY_SCHEME | ADDRESS_EXTRAS | ADDRESS_STRICT_HOST);
     if (why || (why = check_scheme(address.scheme))) {
@@ -66,8 +67,10 @@ bool proxy_setup(const char *option)
             strchr(text, '@') ? ", and percent-encode special characters in the password" : "");
         return false;
     }
+
     (void)snprintf(url, sizeof url, "%s://%.*s", *address.scheme ? address.scheme : "http",
                    address.len, address.text);
+
     (void)address_format(shown, sizeof shown, address.host,
                          address.port ? address.port : DEFAULT_PORT);
     (void)snprintf(advice, sizeof advice,

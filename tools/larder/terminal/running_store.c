@@ -29,6 +29,7 @@ static bool shares_namespace(const char *pid, const char *kind)
     (void)snprintf(path, sizeof path, "/proc/self/ns/%s", kind);
     if (stat(path, &ours) != 0)
         return false;
+
     (void)snprintf(path, sizeof path, "/proc/%s/ns/%s", pid, kind);
     return stat(path, &theirs) == 0 && ours.st_dev == theirs.st_dev && ours.st_ino == theirs.st_ino;
 }
@@ -64,12 +65,14 @@ static bool find_open_directory(const char *pid, struct buf *dir)
     DIR *fds = opendir(path);
     if (!fds)
         return false;
+
     for (const struct dirent *fd; !dir->len && (fd = readdir(fds));) {
         ssize_t len = readlinkat(dirfd(fds), fd->d_name, path, sizeof path);
         if (len > 0 && is_own_directory(dirfd(fds), fd->d_name) &&
             contains(dirfd(fds), fd->d_name, "client.conf", "\nmaster = http://127.0.0.1:3000\n"))
             buf_add(dir, path, (size_t)len);
     }
+
     (void)closedir(fds);
     return dir->len > 0;
 }
@@ -82,6 +85,7 @@ bool running_store_find(struct buf *dir)
     buf_clear(dir);
     if (!proc)
         return false;
+
     for (const struct dirent *entry; !found && (entry = readdir(proc));)
         found =
             is_own_server(dirfd(proc), entry->d_name) && find_open_directory(entry->d_name, dir);

@@ -121,6 +121,7 @@ static size_t count_edits(const char *word, const char *name)
                 edits[i][j] = i + j;
                 continue;
             }
+
             int letter = tolower((unsigned char)word[i - 1]);
             edits[i][j] = smaller(smaller(edits[i - 1][j], edits[i][j - 1]) + 1,
                                   edits[i - 1][j - 1] + (letter != name[j - 1]));
@@ -138,6 +139,7 @@ static size_t distance(const char *word, const char *name)
     size_t len = strlen(word);
     if (len > WORD_MAX || strlen(name) > WORD_MAX)
         return UINT_MAX;
+
     size_t edits = count_edits(word, name);
     if (len >= 3 && strncasecmp(word, name, len) == 0)
         return smaller(edits, 1);
@@ -150,6 +152,7 @@ void suggestions_add_similar(struct buf *out, const char *word, const char *cons
     size_t least = UINT_MAX, added = 0;
     for (size_t i = 0; i < count; i++)
         least = smaller(least, distance(word, names[i]));
+
     for (size_t i = 0; i < count && least != UINT_MAX; i++)
         if (distance(word, names[i]) == least)
             buf_addf(out, "%s'larder %s'", added++ ? " or " : "", names[i]);

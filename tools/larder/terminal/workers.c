@@ -73,9 +73,11 @@ struct workers *workers_new(unsigned threads, const struct workers_callbacks *wo
     struct workers *workers = calloc(1, sizeof *workers + threads * sizeof(struct worker));
     if (!workers)
         return NULL;
+
     workers->work = *work;
     (void)pthread_mutex_init(&workers->lock, NULL);
     (void)pthread_cond_init(&workers->changed, NULL);
+
     while (workers->prepared < threads) {
         struct worker *worker = &workers->list[workers->prepared];
         worker->workers = workers;
@@ -84,12 +86,14 @@ struct workers *workers_new(unsigned threads, const struct workers_callbacks *wo
             break;
         workers->prepared++;
     }
+
     while (workers->prepared == threads && workers->started < threads) {
         struct worker *worker = &workers->list[workers->started];
         if (pthread_create(&worker->thread, NULL, worker_run, worker))
             break;
         workers->started++;
     }
+
     if (workers->started)
         return workers;
     workers_finish(workers);
@@ -122,14 +126,17 @@ void workers_finish(struct workers *workers)
 {
     if (!workers)
         return;
+
     (void)pthread_mutex_lock(&workers->lock);
     workers->closed = true;
     (void)pthread_cond_broadcast(&workers->changed);
     (void)pthread_mutex_unlock(&workers->lock);
+
     for (unsigned i = 0; i < workers->started; i++)
         (void)pthread_join(workers->list[i].thread, NULL);
     for (unsigned i = 0; i < workers->prepared; i++)
         workers->work.end(workers->list[i].state);
+
     (void)pthread_cond_destroy(&workers->changed);
     (void)pthread_mutex_destroy(&workers->lock);
     free(workers);
@@ -166,6 +173,7 @@ uint64_t throttle_wait_ms(struct throttle *throttle, uint64_t bytes, uint64_t no
 {
     if (throttle->rate <= 0)
         return 0;
+
     (void)pthread_mutex_lock(&throttle->lock);
     /* Idle time is not saved up for a later burst. */
     if (throttle->due_ms < (double)now_ms)
