@@ -123,7 +123,9 @@ bool restore_begin_bucket(struct remote *store, const char *bucket, const struct
         output_error("could not create the bucket /%s/: %s", bucket, store->why);
         return false;
     }
-    return apply_phase(store, bucket, saved, RESTORE_BEFORE_OBJECTS, &omitted) && !omitted;
+    if (!apply_phase(store, bucket, saved, RESTORE_BEFORE_OBJECTS, &omitted))
+        return false;
+    return !omitted;
 }
 
 /* Replaces the closing policy. If the bucket gets a stricter policy than `text`, the reason is

@@ -122,8 +122,8 @@ static bool check_contents(struct setup *setup)
         return false;
     }
 
-    if (!buckets_summarize(setup->store.client, NULL, &setup->buckets, &why) ||
-        objects == OBJECT_UNKNOWN) {
+    bool is_listed = buckets_summarize(setup->store.client, NULL, &setup->buckets, &why);
+    if (!is_listed || objects == OBJECT_UNKNOWN) {
         output_error("could not list the store%s", buf_text(&why));
         return false;
     }
@@ -345,7 +345,9 @@ static bool configure(struct setup *setup)
     if (!offsite_target_open(&setup->target, setup->options->argument) || !check_target(setup))
         return false;
 
-    if (!claim_target(setup) || !check_case(&setup->target.path) || !save(setup))
+    if (!claim_target(setup) || !check_case(&setup->target.path))
+        return false;
+    if (!save(setup))
         return false;
     explain(setup);
     return true;
@@ -386,5 +388,8 @@ int offsite_setup(const struct offsite_options *options)
     offsite_target_free(&setup.target);
     offsite_store_close(&setup.store);
     offsite_config_free(&setup.config);
-    return is_configured ? start(options->nightly) : EXIT_FAILED;
+
+    if (!is_configured)
+        return EXIT_FAILED;
+    return start(options->nightly);
 }

@@ -82,7 +82,9 @@ static bool check(struct offsite_config *config, bool names_store)
     }
 
     SCOPED_CLIENT *admin = offsite_admin_client();
-    return admin ? list_copies(admin, NULL) : false;
+    if (!admin)
+        return false;
+    return list_copies(admin, NULL);
 }
 
 int offsite_status(const struct offsite_options *options)

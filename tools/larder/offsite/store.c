@@ -57,7 +57,9 @@ struct client *offsite_admin_client(void)
     }
 
     const char *masters = arguments_master(NULL);
-    return arguments_connect(masters, NULL, NULL) ? client_new(masters) : NULL;
+    if (!arguments_connect(masters, NULL, NULL))
+        return NULL;
+    return client_new(masters);
 }
 
 static bool run_larder(const char *const *words, struct buf *output)
@@ -86,9 +88,13 @@ static bool read_input(struct buf *text)
             "Waiting for a token on standard input. For this machine's store, use --local.");
 
     char data[4096];
-    ssize_t len;
-    while (text->len < OFFSITE_TOKEN_MAX && (len = read(STDIN_FILENO, data, sizeof data)) > 0)
+    while (text->len < OFFSITE_TOKEN_MAX) {
+        ssize_t len = read(STDIN_FILENO, data, sizeof data);
+        if (len <= 0)
+            break;
         buf_add(text, data, (size_t)len);
+    }
+
     if (!text->len)
         output_error("standard input has no token. Check the command that should print it, or add "
                      "--local to use the store on this machine");

@@ -253,9 +253,11 @@ void figures_print_scrub(const struct scrub_lines *scrubs, const struct listed_v
         return;
 
     struct scrub_report scrub;
-    if (volume_get_scrub_within(scrubs->fetcher, volume->address, SCRUB_MS, &scrub) &&
-        add_run_state(&text, scrub.running, !wake_hours_allow(scrub.hours, loop_wall_ms()),
-                      scrub.forced, scrub.finished)) {
+    if (!volume_get_scrub_within(scrubs->fetcher, volume->address, SCRUB_MS, &scrub))
+        return;
+
+    bool paused = !wake_hours_allow(scrub.hours, loop_wall_ms());
+    if (add_run_state(&text, scrub.running, paused, scrub.forced, scrub.finished)) {
         figures_add_bytes_of(&text, scrub.bytes, scrub.total);
         progress_counts(&text, " read, # corrupt", (uint64_t[]){scrub.corrupt});
     }

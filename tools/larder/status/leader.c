@@ -38,6 +38,8 @@ bool leader_fetch_status(struct store_status *leader, const struct store_status 
 void leader_describe_erasure(struct buf *out, const struct store_status *status)
 {
     SCOPED_STATUS leader = {0};
-    bool has_leader = report_lacks_conversions(status) && leader_fetch_status(&leader, status);
+    bool has_leader = false;
+    if (report_lacks_conversions(status))
+        has_leader = leader_fetch_status(&leader, status);
     report_describe_erasure(out, status, has_leader ? &leader : NULL);
 }

@@ -252,8 +252,12 @@ static void webhook_table_print(const struct store_status *status)
     SCOPED_STATUS leader = {0};
     if (!status->webhook_count)
         return;
-    if (!is_complete(status) && leader_fetch_status(&leader, status) && is_complete(&leader))
-        status = &leader;
+
+    if (!is_complete(status)) {
+        bool has_leader = leader_fetch_status(&leader, status);
+        if (has_leader && is_complete(&leader))
+            status = &leader;
+    }
 
     say("%-33s %10s %10s %10s %10s\n", "WEBHOOK", "BACKLOG", "OLDEST", "DELIVERED", "DROPPED");
     for (size_t i = 0; i < status->webhook_count; i++)

@@ -70,10 +70,14 @@ static bool read_file(const char *path)
     const char *why = st && st != ST_CORRUPT ? file_advice_unreadable(path, errno)
                                              : "expected a line ACCESS-KEY SECRET";
 
-    char *rest = !st && text_decode(&text, buf_text(&raw), raw.len) ? text.data : NULL;
+    char *rest = NULL;
+    if (!st && text_decode(&text, buf_text(&raw), raw.len))
+        rest = text.data;
+
     bool found = false;
     while (rest && !found) {
-        (void)read_word(secret, read_word(name, strsep(&rest, "\r\n"), ':'), 0);
+        const char *after_name = read_word(name, strsep(&rest, "\r\n"), ':');
+        (void)read_word(secret, after_name, 0);
         found = *name && *name != '#' && strcmp(secret, "-") != 0;
     }
     found = found && *secret;
@@ -90,7 +94,8 @@ static bool read_file(const char *path)
 static void read_secret(const char *text)
 {
     char second[WORD_SIZE];
-    (void)read_word(second, read_word(secret, text, 0), ',');
+    const char *after_secret = read_word(secret, text, 0);
+    (void)read_word(second, after_secret, ',');
     if (*second && *second != '#' && !credentials_permission(second))
         output_error("only the first word of LARDER_SECRET_KEY is used. If the secret key is 'open "
                      "sesame', write it as with-spaces:open%%20sesame");
@@ -137,10 +142,13 @@ static void keep_if_admin(void *arg UNUSED, const struct account_line *line)
 {
     const struct account *account = line->account;
     uint64_t expires_ms = account_expires_ms(account);
-    if (account_is_anonymous(account) || !account_may(account, RIGHT_ADMIN, "/", 1) ||
-        (expires_ms && expires_ms <= loop_wall_ms()) ||
-        (*name && strcmp(account_name(account), "admin") != 0))
+    if (account_is_anonymous(account) || !account_may(account, RIGHT_ADMIN, "/", 1))
         return;
+    if (expires_ms && expires_ms <= loop_wall_ms())
+        return;
+    if (*name && strcmp(account_name(account), "admin") != 0)
+        return;
+
     (void)snprintf(name, sizeof name, "%s", account_name(account));
     (void)snprintf(secret, sizeof secret, "%s", account_secret(account));
 }

@@ -55,9 +55,12 @@ bool arguments_prefix(const char *text, bool raw, struct buf *out)
     bool has_slash = *text == '/' || (!raw && strncasecmp(text, "%2f", 3) == 0);
     if (!has_slash)
         buf_addc(out, '/');
+
+    bool ok = true;
     if (raw)
         buf_add(out, text, len);
-    bool ok = raw || add_decoded(out, text, len);
+    else
+        ok = add_decoded(out, text, len);
     if (!ok)
         output_error("'%s' is not a valid key: a %% must be followed by two hex digits. Write %%25 "
                      "for a literal %%%s",
@@ -221,8 +224,10 @@ static bool set_up_local(const struct option_program *program, const char *store
         return true;
     }
 
-    if ((store = path_option(store, "LARDER_STORE")))
+    store = path_option(store, "LARDER_STORE");
+    if (store)
         return local_config_load_store(store);
+
     /* The volumes that `rebuild` is given may belong to any store, and through a proxy, a loopback
      * address leads to another machine. */
     if (!is_command(program, "rebuild") && !proxy_is_used())
@@ -312,10 +317,14 @@ bool arguments_connect(const char *master, char *ca, const char *secret)
     const char *credentials = path_option(NULL, "LARDER_CREDENTIALS");
     if (!prefers_secret && !secret_is_set() && !access_key_setup(credentials))
         return false;
-    if (is_local && !secret_is_set() && !access_key_is_set() &&
-        !secret_setup(local_config_secret(), why))
+    bool use_local = is_local && !secret_is_set() && !access_key_is_set();
+    if (use_local && !secret_setup(local_config_secret(), why))
         local_config_skip(local_config_secret());
-    return !prefers_secret || secret_is_set() || access_key_setup(credentials);
+
+    /* If the local secret is preferred, the access key is only a fallback. */
+    if (!prefers_secret || secret_is_set())
+        return true;
+    return access_key_setup(credentials);
 }
 
 /* Parses the command's options and those that all commands share. Then sets up the proxy, the local
@@ -355,11 +364,14 @@ static enum options_result parse(const struct option_program *program, int argc,
     combined.options = options;
 
     enum options_result parsed = options_parse(&combined, argc, argv, rest);
-    if (parsed == OPTIONS_OK &&
-        !(proxy_setup(proxy) && set_up_local(program, store, *rest < argc ? argv[*rest] : NULL) &&
-          set_up_tls(first_servers(program), ca, local_config_ca()) &&
-          set_up_signing(program, credentials, secret)))
-        parsed = OPTIONS_BAD;
+    if (parsed == OPTIONS_OK) {
+        const char *first = *rest < argc ? argv[*rest] : NULL;
+        bool is_set_up = proxy_setup(proxy) && set_up_local(program, store, first) &&
+                         set_up_tls(first_servers(program), ca, local_config_ca()) &&
+                         set_up_signing(program, credentials, secret);
+        if (!is_set_up)
+            parsed = OPTIONS_BAD;
+    }
 
     free(options);
     options_free(&(struct option_program){.options = shared, .count = shared_count});

@@ -61,8 +61,12 @@ static bool is_reset(const struct control_filter *filter)
 static void pass_if_complete(struct control_filter *filter, struct buf *out)
 {
     unsigned char first = filter->held[0], last = filter->held[filter->held_len - 1];
-    if (first == ESC ? last != 'm' && last != 'K'
-                     : first != '\r' && !text_utf8(filter->held, filter->held_len))
+    bool is_complete;
+    if (first == ESC)
+        is_complete = last == 'm' || last == 'K';
+    else
+        is_complete = first == '\r' || text_utf8(filter->held, filter->held_len);
+    if (!is_complete)
         return;
 
     if (first == ESC && last == 'm')

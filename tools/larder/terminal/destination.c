@@ -81,7 +81,9 @@ bool destination_open(struct destination *output, const char *file, int dir, con
     if (name) {
         output->dir = dir;
         output->file = strdup(name);
-        return output->file ? open_temp(output) : destination_fail(output, "could not write");
+        if (!output->file)
+            return destination_fail(output, "could not write");
+        return open_temp(output);
     }
 
     if (strcmp(file, "-") == 0) {
@@ -94,7 +96,9 @@ bool destination_open(struct destination *output, const char *file, int dir, con
     int inherited = named_descriptor(file);
     if (inherited >= 0 && fstat(inherited, &info) == 0 && S_ISREG(info.st_mode)) {
         output->fd = fcntl(inherited, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
-        return output->fd >= 0 || destination_fail(output, "could not open");
+        if (output->fd < 0)
+            return destination_fail(output, "could not open");
+        return true;
     }
 
     output->file = realpath(file, NULL);
@@ -105,8 +109,11 @@ bool destination_open(struct destination *output, const char *file, int dir, con
 
     if (stat(output->file, &info) != 0 || S_ISREG(info.st_mode))
         return open_temp(output);
+
     output->fd = open(output->file, O_WRONLY | O_CLOEXEC);
-    return output->fd >= 0 || destination_fail(output, "could not open");
+    if (output->fd < 0)
+        return destination_fail(output, "could not open");
+    return true;
 }
 
 void destination_close(struct destination *output)
@@ -125,8 +132,10 @@ bool destination_write(struct destination *output, const char *data, size_t len)
         ssize_t n = write(output->fd, data, len);
         if (n < 0 && errno == EINTR && !interrupt_seen())
             continue;
+        if (n < 0 && interrupt_seen())
+            return false;
         if (n < 0)
-            return interrupt_seen() ? false : destination_fail(output, "could not write to");
+            return destination_fail(output, "could not write to");
 
         data += n;
         len -= (size_t)n;
@@ -146,8 +155,11 @@ bool destination_show(struct destination *output, const char *data, size_t len)
     else
         control_filter_end(&output->filter, &shown);
 
-    bool good = buf_ok(&shown) ? destination_write(output, shown.data, shown.len)
-                               : destination_fail(output, "could not write to");
+    bool good;
+    if (buf_ok(&shown))
+        good = destination_write(output, shown.data, shown.len);
+    else
+        good = destination_fail(output, "could not write to");
     output->written = before + len; /* This includes bytes that the filter has buffered. */
     return good;
 }

@@ -32,17 +32,23 @@ static bool parse_encoded(struct client_key *key, const struct buf *text)
             word[len++] = text->data[i];
     if (len == BASE64 - 1)
         word[len++] = '='; /* mc takes base64 without padding. */
-    return len == HEX ? hex_decode(key->bytes, word, CLIENT_KEY_SIZE)
-                      : len == BASE64 && base64_decode((char *)key->bytes, CLIENT_KEY_SIZE, word,
-                                                       len) == CLIENT_KEY_SIZE;
+
+    if (len == HEX)
+        return hex_decode(key->bytes, word, CLIENT_KEY_SIZE);
+    if (len != BASE64)
+        return false;
+    return base64_decode((char *)key->bytes, CLIENT_KEY_SIZE, word, len) == CLIENT_KEY_SIZE;
 }
 
 bool key_file_parse(struct client_key *key, const char *content, size_t len)
 {
     SCOPED_BUF text = BUF_INIT;
-    key->is_set = parse_raw(key, content, len) ||
-                  (len > CLIENT_KEY_SIZE && text_decode(&text, content, len) &&
-                   (parse_raw(key, text.data, text.len) || parse_encoded(key, &text)));
+    key->is_set = parse_raw(key, content, len);
+    if (key->is_set || len <= CLIENT_KEY_SIZE)
+        return key->is_set;
+
+    if (text_decode(&text, content, len))
+        key->is_set = parse_raw(key, text.data, text.len) || parse_encoded(key, &text);
     return key->is_set;
 }
 

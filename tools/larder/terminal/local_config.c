@@ -68,8 +68,10 @@ static int read_file(const char *dir, const char *name)
     parsed.port = DEFAULT_PORT;
 
     enum status st = durable_read(AT_FDCWD, buf_text(&path), &text);
-    int error = !st ? 0 : st == ST_CORRUPT ? EFBIG : errno;
-    if (!st && !options_config_subset(&program, buf_text(&text), text.len, buf_text(&path)))
+    int error = 0;
+    if (st)
+        error = st == ST_CORRUPT ? EFBIG : errno;
+    else if (!options_config_subset(&program, buf_text(&text), text.len, buf_text(&path)))
         error = EINVAL;
 
     if (error == EACCES || error == EIO)
@@ -106,13 +108,15 @@ static void keep_files(const char *accounts_path)
 /* Keeps the settings of client.conf or volume.conf. Returns false if it names no master. */
 static bool keep_masters(void)
 {
+    if (!parsed.masters.count)
+        return false;
+
     for (size_t i = 0; i < parsed.masters.count && i < MASTERS_KEPT; i++)
         add_master(parsed.masters.items[i]);
-    if (parsed.masters.count)
-        keep_files(parsed.accounts);
-    if (parsed.masters.count && !s3.len && is_set(parsed.s3))
+    keep_files(parsed.accounts);
+    if (!s3.len && is_set(parsed.s3))
         buf_adds(&s3, parsed.s3);
-    return parsed.masters.count > 0;
+    return true;
 }
 
 /* If the directory is not /etc/larder, `make install`
@@ -126,8 +130,8 @@ void local_config_find_dir(struct buf *dir)
     }
 
     char self[PATH_MAX] = "";
-    const char *name =
-        readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? strrchr(self, '/') : NULL;
+    ssize_t len = readlink("/proc/self/exe", self, sizeof self - 1);
+    const char *name = len > 0 ? strrchr(self, '/') : NULL;
     SCOPED_BUF path = BUF_INIT;
     if (name)
         buf_addf(&path, "%.*s/../share/larder/config-dir", (int)(name - self), self);
@@ -146,9 +150,11 @@ static int read_error(const char *path)
 {
     char byte;
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    int error = fd < 0 || read(fd, &byte, 1) < 0 ? errno : 0;
-    if (fd >= 0)
-        (void)close(fd);
+    if (fd < 0)
+        return errno;
+
+    int error = read(fd, &byte, 1) < 0 ? errno : 0;
+    (void)close(fd);
     return error;
 }
 
@@ -282,7 +288,11 @@ bool local_config_lists(const char *masters)
 void local_config_load_for(const char *masters)
 {
     const char *dir = getenv("LARDER_STORE");
-    if (is_set(dir) && !proxy_is_used() && !load_disk(dir) && !local_config_lists(masters)) {
+    bool is_loaded = false;
+    if (is_set(dir) && !proxy_is_used())
+        is_loaded = load_disk(dir) == 0;
+
+    if (is_loaded && !local_config_lists(masters)) {
         buf_addf(&skipped,
                  ". The CA and the cluster secret in %s were not used, because they apply only to "
                  "%s",
@@ -304,8 +314,9 @@ static bool try_master(const char *config_dir)
     if (parsed.listen)
         address_trim_host(parsed.listen);
     const char *host = parsed.listen ? parsed.listen : LOOPBACK;
-    if (strcmp(host, LOOPBACK) == 0 && parsed.port == DEFAULT_PORT && !is_set(parsed.cert) &&
-        !is_set(parsed.secret) && !is_set(parsed.credentials))
+    bool is_default = strcmp(host, LOOPBACK) == 0 && parsed.port == DEFAULT_PORT &&
+                      !is_set(parsed.cert) && !is_set(parsed.secret) && !is_set(parsed.credentials);
+    if (is_default)
         return false;
 
     if (!*host || !strcmp(host, "*") || address_is_wildcard(host))
@@ -332,7 +343,9 @@ static bool try_volume(const char *config_dir)
     bool is_default = parsed.masters.count == 1 &&
                       strcmp(parsed.masters.items[0], LOOPBACK ":3000") == 0 &&
                       !is_set(parsed.cert) && !is_set(parsed.secret);
-    return !is_default && keep_masters();
+    if (is_default)
+        return false;
+    return keep_masters();
 }
 
 /* Only the container image has image.conf, which lists the directories that are usual with MinIO.
@@ -343,9 +356,14 @@ void local_config_discover(void)
     has_searched = true;
     local_config_find_dir(&dir);
 
-    is_service = dir.len && try_server(dir.data, "server.conf", NULL);
-    if (dir.len && !is_service && !try_master(dir.data) && !try_volume(dir.data))
-        (void)try_server(dir.data, "image.conf", NULL);
+    is_service = false;
+    if (dir.len) {
+        /* The first file that describes a store is used. */
+        is_service = try_server(dir.data, "server.conf", NULL);
+        if (!is_service && !try_master(dir.data) && !try_volume(dir.data))
+            (void)try_server(dir.data, "image.conf", NULL);
+    }
+
     options_free(&program);
 }
 

@@ -271,13 +271,16 @@ void progress_bytes(struct buf *out, uint64_t bytes)
 void progress_counts(struct buf *out, const char *text, const uint64_t *numbers)
 {
     uint64_t last = 0;
-    for (; *text; text++)
-        if (*text == '#')
-            progress_number(out, last = *numbers++);
-        else if (*text == '~')
+    for (; *text; text++) {
+        if (*text == '#') {
+            last = *numbers++;
+            progress_number(out, last);
+        } else if (*text == '~') {
             buf_adds(out, last == 1 ? "" : "s");
-        else
+        } else {
             buf_addc(out, *text);
+        }
+    }
 }
 
 void progress_print(const char *text, const uint64_t *numbers)

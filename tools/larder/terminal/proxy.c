@@ -60,7 +60,9 @@ bool proxy_setup(const char *option)
 
     const char *why = address_parse(&address, text, strlen(text),
                                     ADDRESS_ANY_SCHEME | ADDRESS_EXTRAS | ADDRESS_STRICT_HOST);
-    if (why || (why = check_scheme(address.scheme))) {
+    if (!why)
+        why = check_scheme(address.scheme);
+    if (why) {
         output_error(
             "the URL in --proxy%s is not valid: %s. Use [SCHEME://][USER:PASSWORD@]HOST:PORT%s",
             option ? "" : " or LARDER_PROXY", why,

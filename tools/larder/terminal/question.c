@@ -28,9 +28,13 @@ bool question_ask(const char *question)
 
 bool question_ask_tty(const char *question)
 {
-    FILE *terminal = output_is_terminal() ? fopen("/dev/tty", "re") : NULL;
-    bool agrees = terminal && ask(terminal, question);
-    if (terminal)
-        (void)fclose(terminal);
+    if (!output_is_terminal())
+        return false;
+    FILE *terminal = fopen("/dev/tty", "re");
+    if (!terminal)
+        return false;
+
+    bool agrees = ask(terminal, question);
+    (void)fclose(terminal);
     return agrees;
 }

@@ -87,8 +87,8 @@ bool running_store_find(struct buf *dir)
         return false;
 
     for (const struct dirent *entry; !found && (entry = readdir(proc));)
-        found =
-            is_own_server(dirfd(proc), entry->d_name) && find_open_directory(entry->d_name, dir);
+        if (is_own_server(dirfd(proc), entry->d_name))
+            found = find_open_directory(entry->d_name, dir);
     (void)closedir(proc);
     return found;
 }

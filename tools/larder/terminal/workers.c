@@ -105,7 +105,8 @@ void workers_submit(struct workers *workers, void *item)
     (void)pthread_mutex_lock(&workers->lock);
     while (workers->count == QUEUE_SIZE)
         (void)pthread_cond_wait(&workers->changed, &workers->lock);
-    workers->queue[(workers->first + workers->count++) % QUEUE_SIZE] = item;
+    workers->queue[(workers->first + workers->count) % QUEUE_SIZE] = item;
+    workers->count++;
     (void)pthread_cond_broadcast(&workers->changed);
     (void)pthread_mutex_unlock(&workers->lock);
 }
