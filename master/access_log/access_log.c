@@ -69,10 +69,13 @@ static void add_time(struct buf *line)
     if (now_ms / 1000 != queue.second || !queue.time[0])
         (void)iso_time_text(now_ms, queue.time);
     queue.second = now_ms / 1000;
+
+    /* Replace the milliseconds, which change more often. */
     char *digits = queue.time + strlen("2030-01-31T12:00:00.");
     digits[0] = (char)('0' + now_ms / 100 % 10);
     digits[1] = (char)('0' + now_ms / 10 % 10);
     digits[2] = (char)('0' + now_ms % 10);
+
     buf_adds(line, queue.time);
 }
 
@@ -112,6 +115,8 @@ static void format_line(struct buf *line, const struct access_entry *entry)
     buf_clear(line);
     buf_adds(line, "{\"time\":\"");
     add_time(line);
+
+    /* Who sent the request. */
     add_text(line, "\",\"access_key\":", entry->access_key);
     add_if_any(line, ",\"claimed_access_key\":", entry->claim);
     if (entry->session)
@@ -119,12 +124,16 @@ static void format_line(struct buf *line, const struct access_entry *entry)
     add_text(line, ",\"client\":", entry->client);
     if (entry->via)
         add_text(line, ",\"via\":", entry->via);
+
+    /* What it asked for. */
     add_text(line, ",\"operation\":", entry->operation);
     add_if_any(line, ",\"detail\":", entry->detail);
     struct access_target target = access_log_target(entry);
     add_bytes(line, ",\"bucket\":", target.bucket, target.bucket_len);
     add_bytes(line, ",\"object\":", target.object, target.object_len);
     add_text(line, ",\"version\":", entry->version);
+
+    /* How it ended. */
     buf_adds(line, ",\"status\":");
     buf_add_number(line, (uint64_t)entry->status);
     add_if_any(line, ",\"error\":", entry->error);
@@ -144,6 +153,7 @@ void access_log_add(const struct access_entry *entry)
 {
     if (level == ACCESS_LOG_OFF)
         return;
+
     struct stream *stream = &streams[entry->stream];
     (void)pthread_mutex_lock(&queue.lock);
     format_line(&queue.line, entry);
@@ -154,10 +164,12 @@ void access_log_add(const struct access_entry *entry)
         stream->overflowed++;
         atomic_fetch_add(&stream->dropped, 1);
     }
+
     queue.is_busy = true;
     queue.is_urgent |= stream->used > BUFFER_SIZE / 4;
     bool wakes = queue.is_asleep || queue.is_urgent;
     (void)pthread_mutex_unlock(&queue.lock);
+
     if (wakes)
         (void)pthread_cond_signal(&queue.work);
 }
@@ -189,10 +201,12 @@ static bool report_gap(struct stream *stream)
     char line[128], time[ISO_TIME_TEXT];
     if (!stream->unreported)
         return true;
+
     size_t len = (size_t)snprintf(line, sizeof line, "{\"time\":\"%s\",\"dropped\":%" PRIu64 "}\n",
                                   iso_time_text(loop_wall_ms(), time), stream->unreported);
     if (log_series_append(&directory, &stream->files, line, len) < len)
         return false;
+
     stream->unreported = 0;
     return true;
 }
@@ -203,6 +217,8 @@ static void write_batch(struct stream *stream, const char *text, size_t len, uin
     if (done < len && !stream->is_failing)
         report_failure(stream->files.name, errno);
     stream->is_failing = done < len;
+
+    /* Count the lines that were not written. */
     uint64_t failed = 0;
     for (; done < len; done++)
         failed += text[done] == '\n';
@@ -220,9 +236,12 @@ static void flush(struct stream *stream)
     uint64_t overflowed = stream->overflowed;
     if (!len && !overflowed)
         return;
+
+    /* New lines go to the other buffer while this one is written. */
     stream->active = !stream->active;
     stream->used = 0;
     stream->overflowed = 0;
+
     (void)pthread_mutex_unlock(&queue.lock);
     write_batch(stream, text, len, overflowed);
     (void)pthread_mutex_lock(&queue.lock);
@@ -233,16 +252,20 @@ static void *write_lines(void *arg UNUSED)
 {
     if (!log_directory_open(&directory))
         report_failure("", errno);
+
     (void)pthread_mutex_lock(&queue.lock);
     for (;;) {
         queue.is_asleep = true;
         while (!queue.is_busy)
             (void)pthread_cond_wait(&queue.work, &queue.lock);
+
         queue.is_asleep = queue.is_urgent = false;
         flush(&streams[ACCESS_CHANGES]);
         flush(&streams[ACCESS_OTHER]);
         queue.is_busy = streams[ACCESS_CHANGES].used || streams[ACCESS_OTHER].used;
         (void)pthread_cond_signal(&queue.idle);
+
+        /* Pause, so that the next batch can grow. */
         const struct timespec until = thread_deadline(PAUSE_MS);
         while (!queue.is_urgent && thread_wait(&queue.work, &queue.lock, &until))
             continue;
@@ -257,18 +280,21 @@ bool access_log_start(const struct config *config)
     pthread_t thread;
     if (config->access_log == ACCESS_LOG_OFF)
         return true;
+
     uint64_t size = config->access_log_bytes / ACCESS_STREAMS;
     uint64_t floor = config->reserve_bytes + MARGIN_BYTES;
     streams[ACCESS_CHANGES].files = (struct log_series){"changes.jsonl", size, floor};
     streams[ACCESS_OTHER].files = (struct log_series){"other.jsonl", size, floor + MARGIN_BYTES};
     (void)snprintf(directory.path, sizeof directory.path, "%s", config->access_log_dir);
     directory.fd = -1;
+
     if (!thread_condition_init(&queue.work) || !thread_condition_init(&queue.idle) ||
         !thread_start(&thread, write_lines, NULL)) {
         log_event(LOG_ERROR, "access-log", "event=start-failed error=\"cannot create a thread\"");
         return false;
     }
     (void)pthread_detach(thread);
+
     level = (enum access_log_level)config->access_log;
     return true;
 }
@@ -277,6 +303,7 @@ void access_log_finish(void)
 {
     if (level == ACCESS_LOG_OFF)
         return;
+
     const struct timespec until = thread_deadline(FINISH_MS);
     (void)pthread_mutex_lock(&queue.lock);
     queue.is_urgent = true;

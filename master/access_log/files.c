@@ -1,4 +1,7 @@
-/* A file is opened for each batch of lines, so an operator may move or delete it at any time. */
+/*
+ * Appends lines to the files of the access log, and rotates the files. A file is opened for each
+ * batch of lines, so an operator may move or delete it at any time.
+ */
 #include "master/access_log/files.h"
 
 #include <errno.h>
@@ -13,18 +16,21 @@
 
 enum { GENERATIONS = 4, NAME_SIZE = 64 };
 
-/* A directory that has vanished may have been on a disk that is no longer mounted. */
+/* Creates the directory only before its first use. If it vanishes later, it may have been on a disk
+ * that is no longer mounted. */
 bool log_directory_open(struct log_directory *directory)
 {
     if (directory->fd >= 0)
         return true;
     if (!directory->has_opened && mkdir(directory->path, 0750) && errno != EEXIST)
         return false;
+
     directory->fd = open(directory->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     directory->has_opened |= directory->fd >= 0;
     return directory->fd >= 0;
 }
 
+/* Returns true also if the free space is unknown. Sets errno if it returns false. */
 static bool has_space(int directory, uint64_t needed)
 {
     struct statvfs info;
@@ -55,6 +61,8 @@ static ssize_t fill(int fd, uint64_t limit, const char *lines, size_t len)
     char last = '\n';
     if (fstat(fd, &info) || (info.st_size && pread(fd, &last, 1, info.st_size - 1) < 0))
         return -1;
+
+    /* Find the end of the last line that fits. */
     uint64_t used = (uint64_t)info.st_size + (last != '\n');
     uint64_t space = used < limit ? limit - used : 0;
     const char *end = memrchr(lines, '\n', space < len ? (size_t)space : len);
@@ -62,9 +70,12 @@ static ssize_t fill(int fd, uint64_t limit, const char *lines, size_t len)
         end = memchr(lines, '\n', len);
     if (!end)
         return 0;
+
     if ((last == '\n' || !durable_write_all(fd, "\n", 1)) &&
         !durable_write_all(fd, lines, (size_t)(end + 1 - lines)))
         return end + 1 - lines;
+
+    /* Remove whatever the failed write has left. */
     int error = errno;
     (void)!ftruncate(fd, info.st_size);
     errno = error;
@@ -79,10 +90,12 @@ static ssize_t append_some(int directory, const struct log_series *series, const
         openat(directory, series->name, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, 0640);
     if (fd < 0)
         return -1;
+
     ssize_t written = fill(fd, series->size / GENERATIONS, lines, len);
     int error = errno;
     (void)close(fd);
     errno = error;
+
     return written || rotate(directory, series->name) ? written : -1;
 }
 
@@ -91,6 +104,7 @@ size_t log_series_append(struct log_directory *directory, const struct log_serie
 {
     if (!log_directory_open(directory) || !has_space(directory->fd, series->floor + len))
         return 0;
+
     size_t done = 0;
     while (done < len) {
         ssize_t written = append_some(directory->fd, series, lines + done, len - done);

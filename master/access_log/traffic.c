@@ -1,4 +1,7 @@
-/* The tables are static, and take physical memory only for the rows that are in use. */
+/*
+ * Counts requests per access key and per bucket, and keeps the latest refusals. The tables are
+ * static, and take physical memory only for the rows that are in use.
+ */
 #include "master/access_log/traffic.h"
 
 #include <inttypes.h>
@@ -66,9 +69,13 @@ static void drop_unused_rows(struct table *table, uint64_t minute)
 {
     table->swept_minute = minute;
     table->latest = 0;
+
+    /* The last row takes the place of each dropped row. */
     for (size_t i = table->count; i > 0; i--)
         if (minute + 1 - table->rows[i].last_minute > RING)
             memmove(&table->rows[i], &table->rows[table->count--], sizeof(struct row));
+
+    /* Rebuild the hash table, because rows have moved. */
     memset(table->slots, 0, sizeof table->slots);
     for (size_t i = 1; i <= table->count; i++)
         *find_slot(table, table->rows[i].name, table->rows[i].len) = (uint16_t)i;
@@ -81,6 +88,7 @@ static size_t add_row(struct table *table, const char *name, size_t len, uint64_
         drop_unused_rows(table, minute);
     if (table->count == TRAFFIC_NAMES || !len || len > NAME_BYTES)
         return 0;
+
     struct row *row = &table->rows[++table->count];
     *row = (struct row){.len = len};
     memcpy(row->name, name, len);
@@ -100,6 +108,7 @@ static inline void count_in(struct table *table, const char *name, size_t len, b
     if (current->number != minute)
         *current = (struct minute){.number = minute};
     row->last_minute = minute;
+
     traffic_figures_add(current->figures, figures);
     traffic_figures_add(row->total, figures);
 }
@@ -108,6 +117,7 @@ void traffic_count(const struct traffic_request *request, uint64_t now_ms)
 {
     size_t len = strnlen(request->access_key, NAME_BYTES);
     uint64_t minute = now_ms / MINUTE_MS;
+
     (void)pthread_mutex_lock(&tables_lock);
     count_in(&tables[TRAFFIC_BY_ACCESS_KEY], request->access_key, len, true, request->figures,
              minute);
@@ -155,6 +165,8 @@ static struct kept_refusal describe_refusal(const struct access_entry *entry, ui
                                                       [REFUSED_ACTION] = entry->action,
                                                       [REFUSED_POLICY] = entry->policy,
                                                       [REFUSED_STATEMENT] = entry->statement}}};
+
+    /* Replace each text with a copy, and leave out the client's port. */
     const char **texts = kept.refusal.texts;
     for (size_t i = 0; i < REFUSED_TEXTS; i++) {
         size_t len = texts[i] ? strnlen(texts[i], TEXT_MAX) : 0;
@@ -163,6 +175,7 @@ static struct kept_refusal describe_refusal(const struct access_entry *entry, ui
         const char *port = may_have_port ? memrchr(texts[i], ':', len) : NULL;
         texts[i] = copy_printable(&kept.memory, texts[i], port ? (size_t)(port - texts[i]) : len);
     }
+
     struct access_target target = access_log_target(entry);
     texts[REFUSED_BUCKET] = copy_encoded(&kept.memory, target.bucket, target.bucket_len);
     texts[REFUSED_OBJECT] = copy_encoded(&kept.memory, target.object, target.object_len);
@@ -174,16 +187,20 @@ void traffic_note_refusal(const struct access_entry *entry, uint64_t now_ms)
 {
     struct kept_refusal newest = describe_refusal(entry, now_ms);
     size_t at = TRAFFIC_REFUSALS - 1;
+
+    /* Without a refusal that is alike, the last place in the list is replaced. */
     (void)pthread_mutex_lock(&refusals_lock);
     for (size_t i = 0; i <= at && refusals[i].refusal.count; i++)
         if (traffic_refusals_alike(&refusals[i].refusal, &newest.refusal)) {
             traffic_refusal_add(&newest.refusal, &refusals[i].refusal);
             at = i;
         }
+
     struct wire_memory replaced = refusals[at].memory;
     memmove(refusals + 1, refusals, at * sizeof *refusals);
     refusals[0] = newest;
     (void)pthread_mutex_unlock(&refusals_lock);
+
     wire_memory_free(&replaced);
 }
 
@@ -222,15 +239,18 @@ static void read_rows(struct traffic_report *report, enum traffic_group group, u
     const struct table *table = &tables[group];
     struct traffic_rows *rows = &report->groups[group];
     bool is_bucket = group == TRAFFIC_BY_BUCKET;
+
     (void)pthread_mutex_lock(&tables_lock);
     rows->list = wire_allocate(&report->memory, table->count + 1, sizeof *rows->list);
     for (size_t i = 0; rows->list && i <= table->count; i++) {
         const struct row *row = &table->rows[i];
+
         struct traffic_row sum = {.name = TRAFFIC_OTHERS};
         if (report->since_ms)
             sum_minutes(row, now_ms / MINUTE_MS, is_bucket, sum.figures, report);
         else
             traffic_figures_add(sum.figures, row->total);
+
         if (!sum.figures[TRAFFIC_REQUESTS])
             continue;
         if (i)
@@ -257,17 +277,20 @@ void traffic_metrics(struct buf *out)
         {"larder_bucket_errors_total", "Requests for the bucket that failed or were refused."},
         {"larder_bucket_received_bytes_total", "Bytes that clients have uploaded to the bucket."},
         {"larder_bucket_sent_bytes_total", "Bytes that this master has sent from the bucket."}};
+
     struct traffic_report report = {0};
     const struct traffic_rows *rows = &report.groups[TRAFFIC_BY_BUCKET];
     read_rows(&report, TRAFFIC_BY_BUCKET, 0);
+
     for (size_t figure = 0; rows->count && figure < TRAFFIC_FIGURES; figure++) {
         const char *name = metrics[figure][0];
         buf_addf(out, "# HELP %s %s\n# TYPE %s counter\n", name, metrics[figure][1], name);
-        /* The others get an empty label, because simple parsers split a line at its spaces. */
+        /* TRAFFIC_OTHERS gets an empty label, because simple parsers split a line at spaces. */
         for (const struct traffic_row *row = rows->list; row < rows->list + rows->count; row++)
             buf_addf(out, "%s{bucket=\"%s\"} %" PRIu64 "\n", name,
                      strcmp(row->name, TRAFFIC_OTHERS) != 0 ? row->name : "", row->figures[figure]);
     }
+
     out->failed |= report.memory.failed;
     wire_memory_free(&report.memory);
 }

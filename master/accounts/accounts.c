@@ -110,6 +110,7 @@ static enum status load_file(struct master *master, bool is_reload, struct buf *
     bool is_optional = master->config->credentials_role == SOURCE_MIRROR;
     enum status st =
         credentials_read(master->config->credentials, is_reload, is_optional, &text, why);
+
     if (!st && text.len) {
         report_mistyped_marks(&text);
         (void)pthread_mutex_lock(&accounts->lock);
@@ -119,6 +120,7 @@ static enum status load_file(struct master *master, bool is_reload, struct buf *
         (void)pthread_mutex_unlock(&accounts->lock);
         text = old;
     }
+
     buf_free(&text);
     return st;
 }
@@ -132,6 +134,7 @@ enum status accounts_open(struct master *master, struct buf *why)
         buf_adds(why, status_text(ST_NO_MEMORY));
         return ST_NO_MEMORY;
     }
+
     if (!master->config->credentials)
         return ST_OK;
     master->credentials = accounts->in_force;
@@ -193,6 +196,7 @@ bool accounts_encrypt(struct buf *out, uint64_t base, const struct buf *text)
     return secret_encrypt(out, PURPOSE, text);
 }
 
+/* Returns NULL on success, and otherwise the reason for the failure. */
 static const char *decrypt_table(const char *document, struct stored_accounts *stored)
 {
     SCOPED_BUF text = BUF_INIT;
@@ -202,6 +206,7 @@ static const char *decrypt_table(const char *document, struct stored_accounts *s
     stored->needs_reencryption = result == DECRYPTED_PREVIOUS;
     if (parsed)
         return NULL;
+
     account_table_free(&stored->table);
     if (result)
         return "this release cannot parse the store's access keys; upgrade this master";
@@ -213,9 +218,11 @@ const char *accounts_read_stored(const struct master *master, struct stored_acco
     const struct bucket_settings *settings = find_settings(master);
     if (!settings)
         return is_awaited(master) ? NOT_RECEIVED : NULL;
+
     const char *document = settings->text[SETTING_ACCOUNTS];
     const char *why = document ? decrypt_table(document, stored) : NULL;
     stored->number = settings->number;
+
     if (!bucket_settings_trusted(master))
         return RESTORED;
     if (settings->unknown)
@@ -257,6 +264,7 @@ static void suspend_builtin_policies(const struct account_table *table, struct b
 static void report_lost_override(const struct account_table *table)
 {
     SCOPED_BUF why = BUF_INIT;
+
     const struct account_entry *entry = table->first;
     while (entry && account_overrides_check(table, entry->name, NULL, &why))
         entry = entry->next;
@@ -264,33 +272,41 @@ static void report_lost_override(const struct account_table *table)
         log_event(LOG_WARN, "master", "event=policy-missing error=\"%s\"", buf_text(&why));
 }
 
-/* Stored accounts that may be outdated grant nothing, but they still keep an old file from reviving
- * what they know to be removed. Returns false if memory runs out, which leaves no account. */
+/* Replaces the accounts in force with the stored ones and those of the file. Stored accounts that
+ * may be outdated grant nothing, but they still keep an old file from reviving what they know to be
+ * removed. Returns false if memory runs out, which leaves no account. */
 static bool compute(struct master *master)
 {
     struct accounts *accounts = master->accounts;
     struct stored_accounts stored = {0};
     SCOPED_BUF lines = BUF_INIT;
+
     const char *why = accounts_read_stored(master, &stored);
     accounts->percent_full = account_space_percent(&stored.table, ACCOUNTS_TABLE_MAX);
     stored.table.is_doubtful = why != NULL;
+
     lines.failed = merge_file(master, &stored.table) != ST_OK;
     if (stored.table.refused.len && master->config->credentials_role == SOURCE_SEPARATE)
         log_event(LOG_WARN, "master", "event=accounts-refused accounts=\"%s\" error=\"%s\"",
                   buf_text(&stored.table.refused),
                   "they are in groups, so their lines in the credentials file need groups=");
+
+    /* Note since when the mirror has had edits that are not stored. */
     if (why || !stored.table.changed || master->config->credentials_role != SOURCE_MIRROR)
         accounts->unstored_since_ms = 0;
     else if (!accounts->unstored_since_ms)
         accounts->unstored_since_ms = loop_now_ms();
+
     report_lost_override(&stored.table);
     account_table_add_lines(&stored.table, why != NULL, &lines);
     report_mistyped_marks(&lines);
     if (why && lines.len && master->config->credentials_role != SOURCE_MIRROR)
         suspend_builtin_policies(&stored.table, &lines);
+
     if (why && why != accounts->logged && find_settings(master))
         log_event(LOG_ERROR, "master", "event=accounts-unavailable error=\"%s\"", why);
     accounts->logged = why;
+
     /* After a leak, this index and this file may both have the secret keys that were stolen. */
     accounts->may_have_missed_rotation =
         is_behind_with_new_secret(master) &&
@@ -301,6 +317,7 @@ static bool compute(struct master *master)
     }
     if (!why && !lines.len && !stored.number)
         why = NOT_RECEIVED;
+
     bool ok = credentials_replace(accounts->in_force, &lines, why);
     /* Set the era last, so that no request gets the new era with an old secret key. */
     master->key_era = account_rotation_era(&stored.table);
@@ -314,8 +331,10 @@ void accounts_refresh(struct master *master)
     if (!master->credentials && !find_settings(master))
         return;
     credentials_set_time(accounts->in_force, clock_latest_ms(master));
+
     if (accounts->inputs == current_inputs(master))
         return;
+
     (void)pthread_mutex_lock(&accounts->lock);
     uint64_t inputs = current_inputs(master);
     if (accounts->inputs != inputs) {
@@ -381,9 +400,11 @@ bool accounts_catch_up(struct worker *worker, enum status st, void (*retry)(void
     if ((st != ST_NO_ACCOUNT && st != ST_SIGNATURE) || !cluster || !secret_is_set() ||
         cluster_why_no_index(cluster))
         return false;
+
     struct catch_up *catch_up = malloc(sizeof *catch_up);
     if (!catch_up)
         return false;
+
     *catch_up = (struct catch_up){
         {.loop = worker->loop, .done = caught_up, .arg = catch_up}, worker->master, retry, arg};
     read_index_pass(cluster, &catch_up->wait, 0);

@@ -1,4 +1,5 @@
-/* Implements edits.h. */
+/* Checks requests that change accounts, groups and policies, and applies them to the table of
+ * stored accounts together with the relevant lines of the --credentials file. */
 #include "master/accounts/edits.h"
 
 #include <stdio.h>
@@ -18,6 +19,7 @@ const char *accounts_read_all(const struct master *master, struct account_table 
     const char *why = accounts_read_stored(master, &stored);
     if (!why && accounts_merge_file(master, &stored.table))
         why = status_text(ST_NO_MEMORY);
+
     *table = stored.table;
     return why;
 }
@@ -55,9 +57,11 @@ static enum status merge_one_group(const struct master *master, const struct gro
     char entry[GROUP_ENTRY_SIZE];
     const struct group_names lists[] = {change->add_members, change->remove_members};
     (void)snprintf(entry, sizeof entry, GROUP_ENTRY "%s", change->name);
+
     enum status st = accounts_merge_file(master, table); /* This applies the removals. */
     if (!st)
         st = merge_one_account(master, entry, table, others);
+
     for (size_t list = 0; list < sizeof lists / sizeof *lists; list++)
         for (size_t i = 0; i < lists[list].count; i++)
             if (account_table_line(others, lists[list].names[i])) /* A name may be repeated. */
@@ -80,6 +84,7 @@ static enum status apply(const struct master *master, struct account_table *tabl
         st = merge_one_account(master, buf_text(&request->name), table, &others);
     else if (role == SOURCE_MIRROR)
         st = accounts_merge_file(master, table);
+
     if (!st)
         st = account_request_apply(request, table, &others, why);
     account_table_free(&others);
@@ -93,10 +98,12 @@ static enum status check_document(const struct master *master, const char *docum
     struct policy *policy = policy_parse_stored(document, dialect, NULL, problem);
     enum status st = policy ? ST_OK : ST_BAD_REQUEST;
     buf_adds(why, problem);
+
     if (!old_servers_allow_policy(master, policy_needs(policy), too_old)) {
         buf_adds(why, too_old);
         st = ST_CONDITION;
     }
+
     policy_free(policy);
     return st;
 }
@@ -130,10 +137,12 @@ static enum status check_new_member(const struct master *master, const char *nam
     enum status st = check_groups_are_known(master, why) ? ST_OK : ST_CONDITION;
     if (!st && master->config->credentials_role == SOURCE_IMPORT)
         st = accounts_merge_file(master, &file);
+
     if (!st && account_table_line(&file, name)) {
         buf_addf(why, MEMBER_IS_IN_FILE, name);
         st = ST_CONDITION;
     }
+
     account_table_free(&file);
     return st;
 }
@@ -144,11 +153,13 @@ enum status accounts_apply_group(const struct master *master, struct account_tab
     if ((change->action == GROUP_ADD || change->add_members.count) &&
         !check_groups_are_known(master, why))
         return ST_CONDITION;
+
     struct account_table others = {0};
     bool is_mirror = master->config->credentials_role == SOURCE_MIRROR;
     enum status st = is_mirror && table->size_limit
                          ? merge_one_group(master, change, table, &others)
                          : accounts_merge_file(master, is_mirror ? table : &others);
+
     if (!st)
         st = account_groups_apply(change, table, &others, why);
     account_table_free(&others);
@@ -165,15 +176,18 @@ enum status accounts_apply_request(const struct master *master, struct account_t
         return ST_NO_MEMORY;
     if (request->action == ACCOUNT_REMOVE && !check_removal(table, request->name.data, why))
         return ST_CONDITION;
+
     const char *groups = request->wanted.details[DETAIL_GROUPS];
     enum status st = groups && *groups ? check_new_member(master, request->name.data, why) : ST_OK;
     if (st)
         return st;
+
     if (!document || !*document)
         return apply(master, table, request, why);
     st = check_document(master, document, request->wanted.details[DETAIL_DIALECT], why);
     if (st)
         return st;
+
     struct account_request compact = *request;
     SCOPED_BUF text = BUF_INIT;
     SCOPED_JSON *json = json_parse(document, strlen(document), NULL);

@@ -1,4 +1,5 @@
-/* Implements rotation.h. */
+/* Replaces the secret keys for `larder key rotate-all`, and lists the secrets that it leaves
+ * unchanged. */
 #include "master/accounts/rotation.h"
 
 #include "common/base/json.h"
@@ -16,16 +17,19 @@ enum status accounts_rotate(const struct master *master, struct account_table *t
         buf_adds(why, "send a JSON object with '" ROTATION_SECRET_KEYS "'; see larder-protocol(7)");
         return ST_BAD_REQUEST;
     }
+
     struct account_table others = {0};
     unsigned role = master->config->credentials_role;
     table->size_limit = 0; /* Merge the complete file, or its other lines would stay in force. */
     enum status st = accounts_merge_file(master, role == SOURCE_SEPARATE ? &others : table);
+
     /* Wait for an import, which would otherwise replace the new secret keys. */
     if (!st && role == SOURCE_IMPORT && table->changed) {
         buf_addf(why, "the store has not imported %s yet; make it identical on all machines",
                  master->config->credentials);
         st = ST_LAGGING;
     }
+
     if (!st)
         st = account_rotation_apply(request, table, &others, ACCOUNTS_TABLE_MAX, why);
     account_table_free(&others);
@@ -41,14 +45,17 @@ void accounts_add_unchanged(const struct master *master, const struct account_ta
         root = root->next;
     if (root)
         json_put_text(out, UNCHANGED_ROOT_PASSWORD, "");
+
     if (config->credentials && config->credentials_role == SOURCE_IMPORT)
         json_put_text(out, UNCHANGED_CREDENTIALS, config->credentials);
+
     /* A target without a token counts too, because its URL may contain one. */
     SCOPED_BUF targets = BUF_INIT;
     webhooks_list_names(master->webhooks, ", ", &targets);
     out->failed |= !buf_ok(&targets);
     if (targets.len)
         json_put_text(out, UNCHANGED_WEBHOOKS, targets.data);
+
     if (config->oidc.client_secret_file)
         json_put_text(out, UNCHANGED_CLIENT_SECRET, config->oidc.client_secret_file);
     if (config->tls.cert)

@@ -137,6 +137,7 @@ static bool parse_ownership(const char *bucket UNUSED, const char *text, size_t 
                               "the body must be <OwnershipControls> with one <Rule>, whose "
                               "<ObjectOwnership> is BucketOwnerEnforced, BucketOwnerPreferred or "
                               "ObjectWriter");
+
     return keep_copy(parsed, &found->use, sizeof found->use, error);
 }
 
@@ -162,11 +163,13 @@ static bool parse_public_access(const char *bucket UNUSED, const char *text, siz
                  !strcmp(root->name, "PublicAccessBlockConfiguration") &&
                  xml_has_shape(root, "BlockPublicAcls? IgnorePublicAcls? BlockPublicPolicy? "
                                      "RestrictPublicBuckets?");
+
     for (size_t i = 0; valid && i < PUBLIC_ACCESS_SWITCHES; i++) {
         const char *value = xml_text(root, public_access_names[i]);
         switches[i] = value && !strcasecmp(value, "true");
         valid = !value || switches[i] || !strcasecmp(value, "false");
     }
+
     if (!valid)
         return setting_refuse(error, "MalformedXML",
                               "the body must be a <PublicAccessBlockConfiguration> in which each "

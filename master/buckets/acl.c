@@ -68,10 +68,12 @@ bool acl_owner(struct acl acl, char owner[ACL_NAME_SIZE])
 
 bool acl_next(struct acl acl, size_t *at, struct acl_grant *grant)
 {
+    /* Each grant has the form " PERMISSION:NAME". */
     *at = find(acl, *at, ' ');
     size_t start = *at + 1, end = find(acl, start, ' '), colon = find(acl, start, ':');
     if (colon >= end)
         return false;
+
     const char *name = acl.text + colon + 1;
     size_t len = end - colon - 1;
     grant->permission = acl_permission_parse(acl.text + start, colon - start);
@@ -83,6 +85,7 @@ bool acl_next(struct acl acl, size_t *at, struct acl_grant *grant)
     bool named = decode_name(grant->name, name, len);
     if (!grant->permission || (grant->grantee == ACL_ACCOUNT && !named))
         return false;
+
     *at = end;
     return true;
 }
@@ -126,6 +129,7 @@ bool acl_is_private(struct acl acl)
     struct acl_grant grant;
     if (!acl_owner(acl, owner))
         return true;
+
     for (size_t at = 0; acl_next(acl, &at, &grant);)
         if (grant.grantee != ACL_ACCOUNT || strcmp(grant.name, owner) != 0)
             return false;

@@ -46,6 +46,7 @@ bool acl_add_canned(struct buf *out, const char *name, const char *owner, const 
                               "x-amz-acl must be private, public-read, public-read-write, "
                               "authenticated-read, bucket-owner-read or bucket-owner-full-control");
     }
+
     bool to_other = acl->grantee != ACL_ACCOUNT || strcmp(owner, bucket_owner) != 0;
     for (size_t i = 0; to_other && i < 2 && acl->permissions[i]; i++)
         acl_add(out, acl->permissions[i], acl->grantee, bucket_owner);
@@ -86,6 +87,7 @@ bool acl_add_header(struct buf *out, enum acl_permission permission, const char 
             return setting_refuse(error, "InvalidArgument",
                                   "an x-amz-grant- header must list grantees such as "
                                   "id=\"ACCESS-KEY\" or uri=\"GROUP\", separated by commas");
+
         if (!add_grantee(out, permission, kind, name, error))
             return false;
         value += end;
@@ -106,10 +108,12 @@ static bool add_grant(struct buf *out, const struct xml *grant, struct setting_e
         const char *element, *type;
     } kinds[] = {
         {"ID", "CanonicalUser"}, {"URI", "Group"}, {"EmailAddress", "AmazonCustomerByEmail"}};
+
     const struct xml *grantee = xml_child(grant, "Grantee");
     if (!xml_has_shape(grant, "Grantee/ Permission") ||
         !xml_has_shape(grantee, "ID? URI? EmailAddress? DisplayName? Type?"))
         return refuse_document(error);
+
     const char *text = xml_text(grant, "Permission");
     enum acl_permission permission = acl_permission_parse(text, strlen(text));
     for (size_t i = 0; permission && i < sizeof kinds / sizeof kinds[0]; i++) {
@@ -133,6 +137,7 @@ bool acl_add_document(struct buf *out, const struct xml *root, const char *owner
     if (named && *named && strcmp(named, owner) != 0)
         return setting_refuse(error, "AccessDenied",
                               "an ACL cannot change the owner; use the <Owner> of the current ACL");
+
     for (const struct xml *grant = xml_child(list, "Grant"); grant; grant = xml_next(grant))
         if (!add_grant(out, grant, error))
             return false;

@@ -1,4 +1,4 @@
-/* The table of actions. */
+/* The table of actions, and their counterparts for object versions and in MinIO's dialect. */
 #include "master/buckets/action.h"
 
 const struct action_facts actions[ACTION_COUNT] = {

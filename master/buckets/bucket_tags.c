@@ -16,10 +16,12 @@ static bool check_tags(const struct xml *root, struct setting_error *error)
     if (valid && xml_count(set, "Tag") > TAGS_PER_BUCKET)
         return setting_refuse(error, "InvalidTag", "A bucket can have at most %d tags",
                               TAGS_PER_BUCKET);
+
     for (const struct xml *tag = xml_child(set, "Tag"); tag && valid && !refusal; tag = tag->next)
         if ((valid = xml_has_shape(tag, "Key Value")))
             refusal =
                 tags_add(&tags, xml_text(tag, "Key"), xml_text(tag, "Value"), TAGS_PER_BUCKET);
+
     if (!valid)
         return setting_refuse(error, "MalformedXML",
                               "<Tagging> must contain one <TagSet>, in which each <Tag> has one "

@@ -1,4 +1,4 @@
-/* Implements claim_text.h. */
+/* Writes and reads the word in which a session of single sign-on carries its claims. */
 #include "master/buckets/claim_text.h"
 
 #include <string.h>
@@ -14,6 +14,8 @@ void claim_text_add(struct buf *text, enum claim claim, const struct buf *values
     if (text->len + strlen(claim_names[claim]) + strlen("&=" LEFT_OUT) > max)
         return;
     buf_addf(text, "%s%s=", text->len ? "&" : "", claim_names[claim]);
+
+    /* Add each value, and remove it again if it is empty or leaves no space for LEFT_OUT. */
     const char *comma = "";
     bool is_complete = true;
     for (size_t at = 0, len; at < values->len; at += len + 1) {
@@ -28,6 +30,7 @@ void claim_text_add(struct buf *text, enum claim claim, const struct buf *values
             is_complete = false;
         }
     }
+
     if (!is_complete)
         buf_addf(text, "%s" LEFT_OUT, comma);
     text->failed |= !buf_ok(values);
@@ -50,6 +53,7 @@ bool claim_text_next(const char **at, char value[CLAIM_VALUE_SIZE])
     size_t encoded_len = strcspn(encoded, ",&");
     long len = key_decode(value, CLAIM_VALUE_SIZE - 1, encoded, encoded_len);
     value[len < 0 || *encoded == *LEFT_OUT || memchr(value, 0, (size_t)len) ? 0 : len] = 0;
+
     *at += encoded_len + (encoded[encoded_len] == ',');
     return *at != encoded;
 }

@@ -26,6 +26,7 @@ static bool check_item(const struct xml *item, struct setting_error *error)
 {
     const char *name = item->name, *text = item->text, *star = strchr(text, '*');
     uint64_t seconds;
+
     if (!strcmp(name, "ID"))
         return strlen(text) <= ID_MAX ||
                setting_refuse(error, "InvalidArgument", "A rule's ID can have at most %d bytes",
@@ -38,6 +39,7 @@ static bool check_item(const struct xml *item, struct setting_error *error)
                                                  "The method '%.64s' is not supported in CORS "
                                                  "rules. Use GET, PUT, POST, DELETE or HEAD",
                                                  text);
+
     if (star && !strcmp(name, "ExposeHeader"))
         return setting_refuse(error, "InvalidRequest",
                               "ExposeHeader '%.64s' cannot have a wildcard. Name each header",
@@ -45,6 +47,7 @@ static bool check_item(const struct xml *item, struct setting_error *error)
     if (star && strchr(star + 1, '*'))
         return setting_refuse(error, "InvalidRequest",
                               "%s '%.64s' cannot have more than one wildcard", name, text);
+
     if (!strcmp(name, "AllowedOrigin"))
         return (*text && !strpbrk(text, ", \t\r\n")) ||
                setting_refuse(error, "InvalidRequest",
@@ -64,12 +67,14 @@ static bool check_rule(const struct xml *rule, struct setting_error *error)
         return setting_refuse(error, "MalformedXML",
                               "A <CORSRule> needs <AllowedOrigin> and <AllowedMethod>, and may "
                               "have <ID>, <AllowedHeader>, <ExposeHeader> and <MaxAgeSeconds>");
+
     for (const struct xml *item = rule->first; item; item = item->next) {
         if (!check_item(item, error))
             return false;
         if (!strcmp(item->name, "ExposeHeader"))
             exposed += strlen(item->text) + strlen(", ");
     }
+
     return exposed <= EXPOSED_MAX ||
            setting_refuse(error, "InvalidRequest",
                           "The ExposeHeader names of a rule can have at most %d bytes",
@@ -86,6 +91,7 @@ static bool parse(const char *bucket UNUSED, const char *text, size_t len, void 
         return setting_refuse(error, "MalformedXML",
                               "<CORSConfiguration> must contain 1 to %d <CORSRule> elements",
                               RULES_MAX);
+
     for (const struct xml *rule = root->first; rule; rule = rule->next)
         if (!check_rule(rule, error))
             return false;
@@ -107,6 +113,7 @@ static bool matches(const char *pattern, const char *text, size_t len)
     size_t before = strcspn(pattern, "*");
     if (!pattern[before])
         return before == len && !strncasecmp(pattern, text, len);
+
     size_t after = strlen(pattern + before + 1);
     return before + after <= len && !strncasecmp(pattern, text, before) &&
            !strncasecmp(pattern + before + 1, text + len - after, after);

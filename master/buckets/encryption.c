@@ -35,6 +35,7 @@ static bool check_rule(const struct xml *root, struct setting_error *error)
                               "<ApplyServerSideEncryptionByDefault> with an <SSEAlgorithm>, "
                               "<BucketKeyEnabled> with true or false, and "
                               "<BlockedEncryptionTypes> with NONE or SSE-C");
+
     const char *kms_key = xml_text(method, "KMSMasterKeyID");
     if (method && (strcmp(xml_text(method, "SSEAlgorithm"), ENCRYPTION_ALGORITHM) != 0 ||
                    (kms_key && *kms_key)))

@@ -69,6 +69,7 @@ struct xml *setting_parse_xml(const char *name, const char *text, size_t len,
     enum status st = xml_parse(&root, text, len);
     if (!st && !strcmp(root->name, name))
         return root;
+
     xml_free(root);
     if (st == ST_NO_MEMORY)
         (void)setting_refuse(error, "InternalError", "The master is out of memory");

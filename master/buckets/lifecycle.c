@@ -28,6 +28,7 @@ static bool read_number(const struct xml *parent, const char *name, uint64_t min
     const char *text = xml_text(parent, name);
     if (!text)
         return true;
+
     if (!decimal_parse(text + (*text == '-'), number))
         return setting_refuse(error, "MalformedXML", "<%s> must be an integer", name);
     return (*text != '-' && *number >= min && *number <= max) ||
@@ -49,14 +50,17 @@ static bool read_tags(struct lifecycle_rule *rule, const struct xml *terms,
     if (xml_count(terms, "Tag") > TAGS_PER_OBJECT)
         return setting_refuse(error, "InvalidRequest", "A filter can have at most %d tags",
                               TAGS_PER_OBJECT);
+
     rule->tags = xml_child(terms, "Tag");
     for (const struct xml *tag = rule->tags; tag; tag = xml_next(tag)) {
         if (!check_shape(tag, "Key Value", "one <Key> and one <Value>", error))
             return false;
+
         const char *key = xml_text(tag, "Key");
         const char *refusal = tag_refusal(key, xml_text(tag, "Value"));
         if (refusal)
             return setting_refuse(error, "InvalidTag", "%s", refusal);
+
         for (const struct xml *other = rule->tags; other != tag; other = xml_next(other))
             if (!strcmp(key, xml_text(other, "Key")))
                 return setting_refuse(error, "InvalidRequest",
@@ -72,6 +76,7 @@ static bool read_sizes(struct lifecycle_rule *rule, const struct xml *terms,
     if (!read_number(terms, "ObjectSizeGreaterThan", 0, INT64_MAX, &above, error) ||
         !read_number(terms, "ObjectSizeLessThan", 1, INT64_MAX, &below, error))
         return false;
+
     rule->size_min = xml_child(terms, "ObjectSizeGreaterThan") ? above + 1 : 0;
     rule->size_max = xml_child(terms, "ObjectSizeLessThan") ? below - 1 : UINT64_MAX;
     return above < below ||
@@ -95,12 +100,14 @@ static bool read_filter(struct lifecycle_rule *rule, const struct xml *element,
                               "combine several");
     if (!check_shape(all, "Prefix? Tag/* " SIZES, "only a prefix, tags and size limits", error))
         return false;
+
     const char *prefix = xml_text(filter ? terms : element, "Prefix");
     rule->prefix = prefix ? prefix : "";
     rule->prefix_len = strlen(rule->prefix);
     if (rule->prefix_len > PREFIX_MAX)
         return setting_refuse(error, "InvalidRequest", "A prefix can have at most %d bytes",
                               PREFIX_MAX);
+
     return read_tags(rule, terms, error) && read_sizes(rule, terms, error);
 }
 
@@ -128,15 +135,18 @@ static bool read_expiration(struct lifecycle_rule *rule, const struct xml *actio
                               "<Expiration> must contain exactly one of <Days>, <Date> and "
                               "<ExpiredObjectDeleteMarker>. Other elements, such as MinIO's "
                               "<ExpiredObjectAllVersions>, are not implemented");
+
     if (date && !iso_time_parse(date, &rule->date_ms))
         return setting_refuse(error, "MalformedXML",
                               "<Date> must have the form 2030-01-31T00:00:00Z");
     if (date && rule->date_ms % DAY_MS)
         return setting_refuse(error, "InvalidArgument", "<Date> must be at midnight UTC");
+
     rule->removes_markers = markers && !strcmp(markers, "true");
     if (markers && !rule->removes_markers && strcmp(markers, "false") != 0)
         return setting_refuse(error, "MalformedXML",
                               "<ExpiredObjectDeleteMarker> must be true or false");
+
     return read_days(action, "Days", &rule->days, error) &&
            (!rule->removes_markers || check_only_prefix(rule, "ExpiredObjectDeleteMarker", error));
 }
@@ -152,6 +162,7 @@ static bool read_noncurrent(struct lifecycle_rule *rule, const struct xml *actio
     if (!has_filter && xml_child(action, "NewerNoncurrentVersions"))
         return setting_refuse(error, "InvalidRequest",
                               "A rule with <NewerNoncurrentVersions> must have a <Filter>");
+
     return read_days(action, "NoncurrentDays", &rule->noncurrent_days, error) &&
            read_number(action, "NewerNoncurrentVersions", 1, LIFECYCLE_KEPT_MAX,
                        &rule->noncurrent_kept, error);
@@ -163,12 +174,14 @@ static bool read_actions(struct lifecycle_rule *rule, const struct xml *element,
     const struct xml *current = xml_child(element, "Expiration");
     const struct xml *noncurrent = xml_child(element, "NoncurrentVersionExpiration");
     const struct xml *uploads = xml_child(element, "AbortIncompleteMultipartUpload");
+
     if (xml_child(element, "Transition") || xml_child(element, "NoncurrentVersionTransition"))
         return setting_refuse(error, "NotImplemented",
                               "larder has no storage classes. Remove the transitions from the "
                               "rules");
     if (!current && !noncurrent && !uploads)
         return setting_refuse(error, "InvalidRequest", "A rule must have at least one action");
+
     return read_expiration(rule, current, error) &&
            read_noncurrent(rule, noncurrent, xml_child(element, "Filter") != NULL, error) &&
            check_shape(uploads, "DaysAfterInitiation", "one <DaysAfterInitiation>", error) &&
@@ -187,17 +200,20 @@ static bool add_rule(struct lifecycle *lifecycle, const struct xml *element,
                      "AbortIncompleteMultipartUpload/? Transition/* NoncurrentVersionTransition/*",
                      "one <Status>, and no unknown or repeated elements", error))
         return false;
+
     const char *id = xml_text(element, "ID"), *status = xml_text(element, "Status");
     rule->id = id ? id : "";
     rule->enabled = !strcmp(status, "Enabled");
     if (!rule->enabled && strcmp(status, "Disabled") != 0)
         return setting_refuse(error, "MalformedXML", "<Status> must be Enabled or Disabled");
+
     if (text_characters(rule->id) > ID_MAX)
         return setting_refuse(error, "InvalidArgument",
                               "A rule's ID can have at most %d characters", ID_MAX);
     for (const struct lifecycle_rule *other = lifecycle->rules; *rule->id && other < rule; other++)
         if (!strcmp(other->id, rule->id))
             return setting_refuse(error, "InvalidArgument", "Each rule must have a different ID");
+
     return read_filter(rule, element, error) && read_actions(rule, element, error);
 }
 
@@ -207,6 +223,7 @@ static bool parse(const char *bucket UNUSED, const char *text, size_t len, void 
     struct xml *root = setting_parse_xml(LIFECYCLE_ROOT, text, len, error);
     if (!root)
         return false;
+
     size_t count = xml_count(root, "Rule");
     struct lifecycle *lifecycle = calloc(1, sizeof *lifecycle + count * sizeof *lifecycle->rules);
     if (!lifecycle) {
@@ -215,6 +232,7 @@ static bool parse(const char *bucket UNUSED, const char *text, size_t len, void 
     }
     lifecycle->document = root;
     *parsed = lifecycle;
+
     if (count > RULES_MAX)
         return setting_refuse(error, "InvalidRequest", "A bucket can have at most %d rules",
                               RULES_MAX);

@@ -11,6 +11,7 @@ static bool matches(const struct lifecycle_rule *rule, const struct lifecycle_su
         memcmp(subject->name, rule->prefix, rule->prefix_len) != 0 ||
         subject->size < rule->size_min || subject->size > rule->size_max)
         return false;
+
     for (const struct xml *tag = rule->tags; tag && subject->headers; tag = xml_next(tag))
         if (!tags_have(subject->headers, xml_text(tag, "Key"), xml_text(tag, "Value")))
             return false;
@@ -29,12 +30,14 @@ static uint64_t due_by(const struct lifecycle_rule *rule, const struct lifecycle
     uint64_t since_ms = subject->since_ms;
     if (subject->role == LIFECYCLE_UPLOAD)
         return after_days(since_ms, rule->upload_days, day_ms);
+
     if (subject->role == LIFECYCLE_NONCURRENT && subject->newer < rule->noncurrent_kept)
         return LIFECYCLE_NEVER;
     if (subject->role == LIFECYCLE_NONCURRENT)
         return rule->noncurrent_kept && !rule->noncurrent_days
                    ? 0
                    : after_days(since_ms, rule->noncurrent_days, day_ms);
+
     if (subject->role == LIFECYCLE_LONE_MARKER && rule->removes_markers)
         return 0;
     return rule->days ? after_days(since_ms, rule->days, day_ms) : rule->date_ms;
@@ -70,6 +73,7 @@ const char *lifecycle_common_prefix(const struct lifecycle *lifecycle, bool uplo
         const struct lifecycle_rule *rule = &lifecycle->rules[i];
         if (!rule->enabled || !(uploads ? rule->upload_days > 0 : concerns_versions(rule)))
             continue;
+
         size_t shared = common ? 0 : rule->prefix_len;
         while (common && shared < *len && common[shared] == rule->prefix[shared])
             shared++;

@@ -67,6 +67,7 @@ static bool read_arn(struct notification_rule *rule, const char *arn, struct set
     size_t count = 1;
     for (const char *colon = arn; count < FIELDS && (colon = strchr(colon, ':'));)
         fields[count++] = ++colon;
+
     if (count < FIELDS || strncasecmp(arn, "arn:", 4) != 0 ||
         strncasecmp(fields[SERVICE], "sqs:", 4) != 0 ||
         !webhook_name_parse(rule->target, fields[NAME], strcspn(fields[NAME], ":")))
@@ -85,10 +86,12 @@ static bool read_filter(struct notification_rule *rule, const struct xml *filter
     if (!xml_has_shape(filter, "S3Key/?") || !xml_has_shape(keys, "FilterRule/*"))
         return setting_refuse(error, "MalformedXML",
                               "A <Filter> must contain an <S3Key> with <FilterRule> elements");
+
     for (const struct xml *item = xml_child(keys, "FilterRule"); item; item = item->next) {
         if (!xml_has_shape(item, "Name Value"))
             return setting_refuse(error, "MalformedXML",
                                   "A <FilterRule> needs a <Name> and a <Value>");
+
         const char *name = xml_text(item, "Name"), *value = xml_text(item, "Value");
         const char **to = strcasecmp(name, "prefix") ? &rule->suffix : &rule->prefix;
         if (**to || (to == &rule->suffix && strcasecmp(name, "suffix") != 0))
@@ -115,6 +118,7 @@ static bool read_rule(struct notification_rule *rule, const struct xml *element,
     if (strlen(rule->id) > ID_MAX)
         return setting_refuse(error, "InvalidArgument", "A rule's ID can have at most %d bytes",
                               ID_MAX);
+
     return read_arn(rule, xml_text(element, "Queue"), error) && read_events(rule, element, error) &&
            read_filter(rule, xml_child(element, "Filter"), error);
 }
@@ -128,6 +132,7 @@ static bool check_root(const struct xml *root, struct setting_error *error)
                               "larder sends events only to webhooks, and not to topics, Lambda or "
                               "EventBridge. Use a <QueueConfiguration> with the ARN "
                               "arn:minio:sqs::TARGET:webhook");
+
     return (xml_has_shape(root, "QueueConfiguration/+") &&
             xml_count(root, "QueueConfiguration") <= RULES_MAX) ||
            setting_refuse(error, "MalformedXML",
@@ -145,6 +150,7 @@ static bool read_rules(struct notification_rules *rules, struct setting_error *e
             return false;
         targets += !notification_has_target(rules->list, rules->count++, rule->target);
     }
+
     return targets <= WEBHOOK_TARGETS_MAX ||
            setting_refuse(error, "InvalidArgument", "A bucket's rules can name at most %d targets",
                           WEBHOOK_TARGETS_MAX);
@@ -158,12 +164,14 @@ static bool parse(const char *bucket UNUSED, const char *text, size_t len, void 
         xml_free(root);
         return false;
     }
+
     struct notification_rules *rules =
         calloc(1, sizeof *rules + xml_count(root, "QueueConfiguration") * sizeof *rules->list);
     if (!(*parsed = rules)) {
         xml_free(root);
         return setting_refuse(error, "InternalError", "The master is out of memory");
     }
+
     rules->document = root;
     return read_rules(rules, error);
 }
@@ -196,6 +204,7 @@ void notification_drop_repeats(struct buf *out, const char *text)
         buf_adds(out, text);
         return;
     }
+
     buf_addf(out, "<%s>", root->name);
     for (const struct xml *element = root->first; element; element = element->next) {
         bool repeats = false;
@@ -227,6 +236,7 @@ static bool has_affix(const char *name, size_t len, const char *affix, bool is_s
     size_t literal = strcspn(affix, "*?");
     if (!affix[literal])
         return literal <= len && !memcmp(is_suffix ? name + len - literal : name, affix, literal);
+
     (void)snprintf(pattern, sizeof pattern, is_suffix ? "*%s" : "%s*", affix);
     return wildcard_matches(pattern, name, len, false);
 }

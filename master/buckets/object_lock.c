@@ -39,17 +39,20 @@ static bool read_configuration(const struct xml *root, struct default_retention 
         return setting_refuse(error, "MalformedXML",
                               "the body must be an <ObjectLockConfiguration> whose "
                               "ObjectLockEnabled is 'Enabled'. Object lock cannot be disabled");
+
     const struct xml *rule = xml_child(root, "Rule");
     const struct xml *retention = xml_child(rule, "DefaultRetention");
     const char *days = xml_text(retention, "Days"), *years = xml_text(retention, "Years");
     if (!rule)
         return true;
+
     if (!xml_has_shape(rule, "DefaultRetention/") ||
         !xml_has_shape(retention, days ? "Mode Days" : "Mode Years") ||
         !(to->mode = retention_mode_of(xml_text(retention, "Mode"))))
         return setting_refuse(error, "MalformedXML",
                               "the Rule needs a DefaultRetention with the Mode GOVERNANCE or "
                               "COMPLIANCE, and with either Days or Years");
+
     return days ? read_period(days, DAYS_MAX, &to->days, error)
                 : read_period(years, YEARS_MAX, &to->years, error);
 }
@@ -59,6 +62,7 @@ static bool parse(const char *bucket UNUSED, const char *text, size_t len, void 
 {
     if (!(*parsed = calloc(1, sizeof(struct default_retention))))
         return setting_refuse(error, "InternalError", "the master is out of memory");
+
     SCOPED_XML *root = setting_parse_xml("ObjectLockConfiguration", text, len, error);
     return root && read_configuration(root, *parsed, error);
 }
@@ -69,6 +73,7 @@ static bool check(const struct bucket_settings *before, const struct bucket_sett
     bool was_enabled = object_lock_is_enabled(before);
     if (was_enabled && !object_lock_is_enabled(after))
         return setting_refuse(error, "InvalidBucketState", "object lock cannot be disabled");
+
     if (!object_lock_is_enabled(after) || after->versioning == VERSIONING_ENABLED)
         return true;
     return setting_refuse(error, "InvalidBucketState", "%s",
@@ -88,12 +93,14 @@ enum status object_lock_add_default(const struct bucket_settings *settings, stru
         return ST_OK;
     if (!now_ms) /* The retention might be over as soon as the clock is set. */
         return ST_CLOCK_UNSET;
+
     time_t now = (time_t)(now_ms / 1000);
     struct tm tm = {0};
     char text[RETENTION_TEXT];
     (void)gmtime_r(&now, &tm);
     tm.tm_year += period->years;
     tm.tm_mday += period->days;
+
     const struct retention retention = {period->mode, (uint64_t)timegm(&tm) * 1000 + now_ms % 1000};
     return stored_headers_add(lines, PROPERTY_RETENTION, retention_encode(&retention, text));
 }

@@ -13,6 +13,7 @@ static bool read_bytes(const struct xml *root, uint64_t *bytes, struct setting_e
 {
     if (!xml_has_shape(root, "Bytes"))
         return setting_refuse(error, "MalformedXML", "<BucketQuota> must contain only one <Bytes>");
+
     const char *text = xml_text(root, "Bytes");
     text += strspn(text, SPACE);
     size_t len = strcspn(text, SPACE);
@@ -29,6 +30,7 @@ static bool parse(const char *bucket UNUSED, const char *text, size_t len, void 
 {
     if (!(*parsed = malloc(sizeof(uint64_t))))
         return setting_refuse(error, "InternalError", "The master is out of memory");
+
     SCOPED_XML *root = setting_parse_xml("BucketQuota", text, len, error);
     return root && read_bytes(root, *parsed, error);
 }
