@@ -102,11 +102,15 @@ static void add_if_any(struct buf *line, const char *prefix, const char *text)
 struct access_target access_log_target(const struct access_entry *entry)
 {
     size_t len = entry->key_len;
-    const char *name = len ? entry->key + 1 : "", *end = len ? entry->key + len : name;
+    const char *name = len ? entry->key + 1 : "";
+    const char *end = len ? entry->key + len : name;
     const char *slash = memchr(name, '/', (size_t)(end - name));
     const char *object = slash && slash > name ? slash + 1 : name;
-    return (struct access_target){name, object, slash ? (size_t)(slash - name) : 0,
-                                  (size_t)(end - object)};
+
+    return (struct access_target){.bucket = name,
+                                  .object = object,
+                                  .bucket_len = slash ? (size_t)(slash - name) : 0,
+                                  .object_len = (size_t)(end - object)};
 }
 
 /* json_writer.h is not used, because it would escape the names of the members for every line. */
@@ -213,7 +217,9 @@ static bool report_gap(struct stream *stream)
 
 static void write_batch(struct stream *stream, const char *text, size_t len, uint64_t overflowed)
 {
-    size_t done = report_gap(stream) ? log_series_append(&directory, &stream->files, text, len) : 0;
+    size_t done = 0;
+    if (report_gap(stream))
+        done = log_series_append(&directory, &stream->files, text, len);
     if (done < len && !stream->is_failing)
         report_failure(stream->files.name, errno);
     stream->is_failing = done < len;

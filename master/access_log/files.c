@@ -22,8 +22,11 @@ bool log_directory_open(struct log_directory *directory)
 {
     if (directory->fd >= 0)
         return true;
-    if (!directory->has_opened && mkdir(directory->path, 0750) && errno != EEXIST)
-        return false;
+
+    if (!directory->has_opened) {
+        if (mkdir(directory->path, 0750) && errno != EEXIST)
+            return false;
+    }
 
     directory->fd = open(directory->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     directory->has_opened |= directory->fd >= 0;
@@ -59,7 +62,9 @@ static ssize_t fill(int fd, uint64_t limit, const char *lines, size_t len)
 {
     struct stat info;
     char last = '\n';
-    if (fstat(fd, &info) || (info.st_size && pread(fd, &last, 1, info.st_size - 1) < 0))
+    if (fstat(fd, &info))
+        return -1;
+    if (info.st_size && pread(fd, &last, 1, info.st_size - 1) < 0)
         return -1;
 
     /* Find the end of the last line that fits. */
@@ -71,8 +76,12 @@ static ssize_t fill(int fd, uint64_t limit, const char *lines, size_t len)
     if (!end)
         return 0;
 
-    if ((last == '\n' || !durable_write_all(fd, "\n", 1)) &&
-        !durable_write_all(fd, lines, (size_t)(end + 1 - lines)))
+    enum status st = ST_OK;
+    if (last != '\n')
+        st = durable_write_all(fd, "\n", 1);
+    if (!st)
+        st = durable_write_all(fd, lines, (size_t)(end + 1 - lines));
+    if (!st)
         return end + 1 - lines;
 
     /* Remove whatever the failed write has left. */
@@ -96,13 +105,19 @@ static ssize_t append_some(int directory, const struct log_series *series, const
     (void)close(fd);
     errno = error;
 
-    return written || rotate(directory, series->name) ? written : -1;
+    if (written)
+        return written;
+
+    /* Not even one line fits into the file. */
+    return rotate(directory, series->name) ? 0 : -1;
 }
 
 size_t log_series_append(struct log_directory *directory, const struct log_series *series,
                          const char *lines, size_t len)
 {
-    if (!log_directory_open(directory) || !has_space(directory->fd, series->floor + len))
+    if (!log_directory_open(directory))
+        return 0;
+    if (!has_space(directory->fd, series->floor + len))
         return 0;
 
     size_t done = 0;

@@ -96,14 +96,18 @@ static size_t add_row(struct table *table, const char *name, size_t len, uint64_
     return table->count;
 }
 
-static inline void count_in(struct table *table, const char *name, size_t len, bool is_real,
+/* A name without a row is counted in the first row, which is TRAFFIC_OTHERS. */
+static inline void count_in(struct table *table, const char *name, size_t len, bool may_add_row,
                             const uint64_t *figures, uint64_t minute)
 {
     const struct row *latest = &table->rows[table->latest];
     if (len && (latest->len != len || memcmp(latest->name, name, len) != 0))
         table->latest = *find_slot(table, name, len);
     size_t index = len ? table->latest : 0;
-    struct row *row = &table->rows[index || !is_real ? index : add_row(table, name, len, minute)];
+    if (!index && may_add_row)
+        index = add_row(table, name, len, minute);
+
+    struct row *row = &table->rows[index];
     struct minute *current = &row->ring[minute % RING];
     if (current->number != minute)
         *current = (struct minute){.number = minute};
@@ -131,15 +135,22 @@ void traffic_count(const struct traffic_request *request, uint64_t now_ms)
 /* Replaces control characters and invalid UTF-8, which would make the JSON unreadable, with '?'. */
 static const char *copy_printable(struct wire_memory *memory, const char *text, size_t len)
 {
-    char *copy = len ? wire_allocate(memory, len + 1, 1) : NULL;
-    for (size_t at = 0; copy && at < len;) {
+    if (!len)
+        return "";
+    char *copy = wire_allocate(memory, len + 1, 1);
+    if (!copy)
+        return "";
+
+    for (size_t at = 0; at < len;) {
         size_t size = text_utf8(text + at, len - at);
-        if (size && control_code(text + at) >= 0)
-            size = 0;
-        memcpy(copy + at, size ? text + at : "?", size ? size : 1);
-        at += size ? size : 1;
+        if (size && control_code(text + at) < 0) {
+            memcpy(copy + at, text + at, size);
+            at += size;
+        } else {
+            copy[at++] = '?';
+        }
     }
-    return copy ? copy : "";
+    return copy;
 }
 
 static const char *copy_encoded(struct wire_memory *memory, const char *name, size_t len)
@@ -253,9 +264,10 @@ static void read_rows(struct traffic_report *report, enum traffic_group group, u
 
         if (!sum.figures[TRAFFIC_REQUESTS])
             continue;
-        if (i)
-            sum.name =
-                (is_bucket ? copy_encoded : copy_printable)(&report->memory, row->name, row->len);
+        if (i && is_bucket)
+            sum.name = copy_encoded(&report->memory, row->name, row->len);
+        else if (i)
+            sum.name = copy_printable(&report->memory, row->name, row->len);
         rows->list[rows->count++] = sum;
     }
     (void)pthread_mutex_unlock(&tables_lock);

@@ -127,10 +127,13 @@ static enum status load_file(struct master *master, bool is_reload, struct buf *
 
 enum status accounts_open(struct master *master, struct buf *why)
 {
-    struct accounts *accounts = master->accounts = calloc(1, sizeof *accounts);
-    if (accounts)
+    struct accounts *accounts = calloc(1, sizeof *accounts);
+    master->accounts = accounts;
+    if (accounts) {
         (void)pthread_mutex_init(&accounts->lock, NULL);
-    if (!accounts || !(accounts->in_force = credentials_new(&policy_reader))) {
+        accounts->in_force = credentials_new(&policy_reader);
+    }
+    if (!accounts || !accounts->in_force) {
         buf_adds(why, status_text(ST_NO_MEMORY));
         return ST_NO_MEMORY;
     }
@@ -202,7 +205,9 @@ static const char *decrypt_table(const char *document, struct stored_accounts *s
     SCOPED_BUF text = BUF_INIT;
     const char *encrypted = strchr(document, ' ') + 1;
     enum decrypted result = secret_decrypt(&text, PURPOSE, encrypted, strlen(encrypted));
-    bool parsed = result && account_table_parse(&stored->table, buf_text(&text));
+    bool parsed = false;
+    if (result)
+        parsed = account_table_parse(&stored->table, buf_text(&text));
     stored->needs_reencryption = result == DECRYPTED_PREVIOUS;
     if (parsed)
         return NULL;
@@ -220,7 +225,9 @@ const char *accounts_read_stored(const struct master *master, struct stored_acco
         return is_awaited(master) ? NOT_RECEIVED : NULL;
 
     const char *document = settings->text[SETTING_ACCOUNTS];
-    const char *why = document ? decrypt_table(document, stored) : NULL;
+    const char *why = NULL;
+    if (document)
+        why = decrypt_table(document, stored);
     stored->number = settings->number;
 
     if (!bucket_settings_trusted(master))

@@ -17,8 +17,10 @@ const char *accounts_read_all(const struct master *master, struct account_table 
 {
     struct stored_accounts stored = {0};
     const char *why = accounts_read_stored(master, &stored);
-    if (!why && accounts_merge_file(master, &stored.table))
-        why = status_text(ST_NO_MEMORY);
+    if (!why) {
+        if (accounts_merge_file(master, &stored.table))
+            why = status_text(ST_NO_MEMORY);
+    }
 
     *table = stored.table;
     return why;
@@ -28,7 +30,9 @@ bool accounts_check_policy(const char *document, const char *dialect, struct buf
                            struct buf *why)
 {
     char problem[POLICY_WHY];
-    policy_free(policy_parse_stored(document ? document : "", dialect, ignored, problem));
+    struct policy *policy =
+        policy_parse_stored(document ? document : "", dialect, ignored, problem);
+    policy_free(policy);
     buf_adds(why, problem);
     return !*problem;
 }
@@ -45,9 +49,9 @@ static void move_entry(const char *name, struct account_table *table, struct acc
 static enum status merge_one_account(const struct master *master, const char *name,
                                      struct account_table *table, struct account_table *others)
 {
-    enum status st = accounts_read_all(master, others) ? ST_LAGGING : ST_OK;
+    const char *unavailable = accounts_read_all(master, others);
     move_entry(name, table, others);
-    return st;
+    return unavailable ? ST_LAGGING : ST_OK;
 }
 
 /* Works like merge_one_account() for a group, and for the users that join or leave it. */
@@ -150,15 +154,17 @@ static enum status check_new_member(const struct master *master, const char *nam
 enum status accounts_apply_group(const struct master *master, struct account_table *table,
                                  const struct group_change *change, struct buf *why)
 {
-    if ((change->action == GROUP_ADD || change->add_members.count) &&
-        !check_groups_are_known(master, why))
+    bool needs_groups = change->action == GROUP_ADD || change->add_members.count;
+    if (needs_groups && !check_groups_are_known(master, why))
         return ST_CONDITION;
 
     struct account_table others = {0};
     bool is_mirror = master->config->credentials_role == SOURCE_MIRROR;
-    enum status st = is_mirror && table->size_limit
-                         ? merge_one_group(master, change, table, &others)
-                         : accounts_merge_file(master, is_mirror ? table : &others);
+    enum status st;
+    if (is_mirror && table->size_limit)
+        st = merge_one_group(master, change, table, &others);
+    else
+        st = accounts_merge_file(master, is_mirror ? table : &others);
 
     if (!st)
         st = account_groups_apply(change, table, &others, why);
@@ -178,7 +184,9 @@ enum status accounts_apply_request(const struct master *master, struct account_t
         return ST_CONDITION;
 
     const char *groups = request->wanted.details[DETAIL_GROUPS];
-    enum status st = groups && *groups ? check_new_member(master, request->name.data, why) : ST_OK;
+    enum status st = ST_OK;
+    if (groups && *groups)
+        st = check_new_member(master, request->name.data, why);
     if (st)
         return st;
 
@@ -192,6 +200,9 @@ enum status accounts_apply_request(const struct master *master, struct account_t
     SCOPED_BUF text = BUF_INIT;
     SCOPED_JSON *json = json_parse(document, strlen(document), NULL);
     json_add_value(&text, json);
+    if (!json || !buf_ok(&text))
+        return ST_NO_MEMORY;
+
     compact.wanted.details[DETAIL_DOCUMENT] = text.data;
-    return json && buf_ok(&text) ? apply(master, table, &compact, why) : ST_NO_MEMORY;
+    return apply(master, table, &compact, why);
 }

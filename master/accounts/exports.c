@@ -37,7 +37,10 @@ static const char *read_store(const struct master *master, struct account_table 
         if (public_access_has(settings, RESTRICT_PUBLIC_BUCKETS))
             add_guard(guards, "the public access block", settings->bucket);
     }
-    return buf_ok(guards) ? accounts_read_all(master, all) : status_text(ST_NO_MEMORY);
+    if (!buf_ok(guards))
+        return status_text(ST_NO_MEMORY);
+
+    return accounts_read_all(master, all);
 }
 
 const char *accounts_export(const struct master *master, struct buf *out)
@@ -112,5 +115,7 @@ enum status accounts_import(const struct master *master, struct account_table *t
     }
     account_table_free(&all);
 
-    return st ? st : store_entries(master, &import->added, table, why);
+    if (st)
+        return st;
+    return store_entries(master, &import->added, table, why);
 }

@@ -17,7 +17,8 @@ static bool has_changed(const struct bucket_settings *before, const struct bucke
 
 static bool keep_copy(void **parsed, const void *value, size_t size, struct setting_error *error)
 {
-    if (!(*parsed = malloc(size)))
+    *parsed = malloc(size);
+    if (!*parsed)
         return setting_refuse(error, "InternalError", "the master is out of memory");
     memcpy(*parsed, value, size);
     return true;
@@ -30,7 +31,9 @@ static bool parse_policy(const char *bucket, const char *text, size_t len, void 
 {
     char why[POLICY_WHY];
     *parsed = policy_parse(bucket, text, len, why);
-    return *parsed || setting_refuse(error, "MalformedPolicy", "%s", why);
+    if (!*parsed)
+        return setting_refuse(error, "MalformedPolicy", "%s", why);
+    return true;
 }
 
 static void free_policy(void *parsed)
@@ -70,8 +73,9 @@ struct acl bucket_acl(const struct bucket_settings *settings)
 static bool parse_acl(const char *bucket UNUSED, const char *text, size_t len, void **parsed UNUSED,
                       struct setting_error *error)
 {
-    return acl_is_valid((struct acl){text, len}) ||
-           setting_refuse(error, "MalformedACLError", "the ACL is not valid");
+    if (!acl_is_valid((struct acl){text, len}))
+        return setting_refuse(error, "MalformedACLError", "the ACL is not valid");
+    return true;
 }
 
 static bool check_acl(const struct bucket_settings *before, const struct bucket_settings *after,
@@ -129,8 +133,9 @@ static bool parse_ownership(const char *bucket UNUSED, const char *text, size_t 
 {
     SCOPED_XML *root = NULL;
     const struct ownership *found = NULL;
-    if (!xml_parse(&root, text, len) && !strcmp(root->name, "OwnershipControls") &&
-        xml_has_shape(root, "Rule/") && xml_has_shape(root->first, "ObjectOwnership"))
+    enum status st = xml_parse(&root, text, len);
+    if (!st && !strcmp(root->name, "OwnershipControls") && xml_has_shape(root, "Rule/") &&
+        xml_has_shape(root->first, "ObjectOwnership"))
         found = find_ownership(root->first->first->text);
     if (!found)
         return setting_refuse(error, "MalformedXML",
@@ -159,8 +164,8 @@ static bool parse_public_access(const char *bucket UNUSED, const char *text, siz
 {
     bool switches[PUBLIC_ACCESS_SWITCHES] = {0};
     SCOPED_XML *root = NULL;
-    bool valid = !xml_parse(&root, text, len) &&
-                 !strcmp(root->name, "PublicAccessBlockConfiguration") &&
+    enum status st = xml_parse(&root, text, len);
+    bool valid = !st && !strcmp(root->name, "PublicAccessBlockConfiguration") &&
                  xml_has_shape(root, "BlockPublicAcls? IgnorePublicAcls? BlockPublicPolicy? "
                                      "RestrictPublicBuckets?");
 

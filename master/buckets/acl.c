@@ -56,7 +56,10 @@ static size_t find(struct acl acl, size_t at, char c)
 
 static bool decode_name(char name[ACL_NAME_SIZE], const char *text, size_t len)
 {
-    long decoded = len && *text != '*' ? key_decode(name, ACL_NAME_SIZE - 1, text, len) : -1;
+    long decoded = -1;
+    if (len && *text != '*')
+        decoded = key_decode(name, ACL_NAME_SIZE - 1, text, len);
+
     name[decoded < 0 ? 0 : decoded] = 0;
     return decoded > 0 && strlen(name) == (size_t)decoded;
 }
@@ -106,11 +109,16 @@ unsigned acl_granted(struct acl acl, const char *account, bool groups)
     unsigned granted = 0;
     if (!acl_owner(acl, owner))
         return 0;
-    for (size_t at = 0; acl_next(acl, &at, &grant);)
-        if (grant.grantee == ACL_ACCOUNT
-                ? account && !strcmp(grant.name, account) && strcmp(account, owner) != 0
-                : groups && (account || grant.grantee == ACL_GROUP_EVERYONE))
+
+    for (size_t at = 0; acl_next(acl, &at, &grant);) {
+        bool applies;
+        if (grant.grantee == ACL_ACCOUNT)
+            applies = account && !strcmp(grant.name, account) && strcmp(account, owner) != 0;
+        else
+            applies = groups && (account || grant.grantee == ACL_GROUP_EVERYONE);
+        if (applies)
             granted |= grant.permission;
+    }
     return granted;
 }
 

@@ -80,8 +80,11 @@ bool acl_add_header(struct buf *out, enum acl_permission permission, const char 
     do {
         char kind[16], name[ACL_NAME_SIZE];
         int end = 0;
-        if (sscanf(value, " %15[a-zA-Z] = \"%255[^\"]\" %n", kind, name, &end) != 2 &&
-            sscanf(value, " %15[a-zA-Z] = %255[^\", ] %n", kind, name, &end) != 2)
+        /* The name may be in quotes or not. */
+        int found = sscanf(value, " %15[a-zA-Z] = \"%255[^\"]\" %n", kind, name, &end);
+        if (found != 2)
+            found = sscanf(value, " %15[a-zA-Z] = %255[^\", ] %n", kind, name, &end);
+        if (found != 2)
             end = 0;
         if (!end || (value[end] && value[end] != ','))
             return setting_refuse(error, "InvalidArgument",
@@ -118,7 +121,12 @@ static bool add_grant(struct buf *out, const struct xml *grant, struct setting_e
     enum acl_permission permission = acl_permission_parse(text, strlen(text));
     for (size_t i = 0; permission && i < sizeof kinds / sizeof kinds[0]; i++) {
         const char *name = xml_text(grantee, kinds[i].element);
-        if (name && (grantee->type ? !strcmp(grantee->type, kinds[i].type) : *name != 0))
+        if (!name)
+            continue;
+
+        /* A grantee without a type counts as the first kind for which it has a name. */
+        bool is_of_kind = grantee->type ? !strcmp(grantee->type, kinds[i].type) : *name != 0;
+        if (is_of_kind)
             return add_grantee(out, permission, kinds[i].element, name, error);
     }
     return refuse_document(error);

@@ -17,10 +17,12 @@ static bool check_tags(const struct xml *root, struct setting_error *error)
         return setting_refuse(error, "InvalidTag", "A bucket can have at most %d tags",
                               TAGS_PER_BUCKET);
 
-    for (const struct xml *tag = xml_child(set, "Tag"); tag && valid && !refusal; tag = tag->next)
-        if ((valid = xml_has_shape(tag, "Key Value")))
+    for (const struct xml *tag = xml_child(set, "Tag"); tag && valid && !refusal; tag = tag->next) {
+        valid = xml_has_shape(tag, "Key Value");
+        if (valid)
             refusal =
                 tags_add(&tags, xml_text(tag, "Key"), xml_text(tag, "Value"), TAGS_PER_BUCKET);
+    }
 
     if (!valid)
         return setting_refuse(error, "MalformedXML",
@@ -28,7 +30,9 @@ static bool check_tags(const struct xml *root, struct setting_error *error)
                               "<Key> and one <Value>");
     if (refusal)
         return setting_refuse(error, "InvalidTag", "%s", refusal);
-    return buf_ok(&tags) || setting_refuse(error, "InternalError", "The master is out of memory");
+    if (!buf_ok(&tags))
+        return setting_refuse(error, "InternalError", "The master is out of memory");
+    return true;
 }
 
 static bool parse(const char *bucket UNUSED, const char *text, size_t len, void **parsed UNUSED,

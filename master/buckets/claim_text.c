@@ -52,7 +52,9 @@ bool claim_text_next(const char **at, char value[CLAIM_VALUE_SIZE])
     const char *encoded = *at;
     size_t encoded_len = strcspn(encoded, ",&");
     long len = key_decode(value, CLAIM_VALUE_SIZE - 1, encoded, encoded_len);
-    value[len < 0 || *encoded == *LEFT_OUT || memchr(value, 0, (size_t)len) ? 0 : len] = 0;
+
+    bool is_unknown = len < 0 || *encoded == *LEFT_OUT || memchr(value, 0, (size_t)len);
+    value[is_unknown ? 0 : len] = 0;
 
     *at += encoded_len + (encoded[encoded_len] == ',');
     return *at != encoded;

@@ -27,18 +27,27 @@ static bool check_item(const struct xml *item, struct setting_error *error)
     const char *name = item->name, *text = item->text, *star = strchr(text, '*');
     uint64_t seconds;
 
-    if (!strcmp(name, "ID"))
-        return strlen(text) <= ID_MAX ||
-               setting_refuse(error, "InvalidArgument", "A rule's ID can have at most %d bytes",
+    if (!strcmp(name, "ID")) {
+        if (strlen(text) <= ID_MAX)
+            return true;
+        return setting_refuse(error, "InvalidArgument", "A rule's ID can have at most %d bytes",
                               ID_MAX);
-    if (!strcmp(name, "MaxAgeSeconds"))
-        return (decimal_parse(text, &seconds) && seconds <= INT32_MAX && strlen(text) <= 10) ||
-               setting_refuse(error, "MalformedXML", "MaxAgeSeconds must be a number of seconds");
-    if (!strcmp(name, "AllowedMethod"))
-        return is_method(text) || setting_refuse(error, "InvalidRequest",
-                                                 "The method '%.64s' is not supported in CORS "
-                                                 "rules. Use GET, PUT, POST, DELETE or HEAD",
-                                                 text);
+    }
+
+    if (!strcmp(name, "MaxAgeSeconds")) {
+        if (decimal_parse(text, &seconds) && seconds <= INT32_MAX && strlen(text) <= 10)
+            return true;
+        return setting_refuse(error, "MalformedXML", "MaxAgeSeconds must be a number of seconds");
+    }
+
+    if (!strcmp(name, "AllowedMethod")) {
+        if (is_method(text))
+            return true;
+        return setting_refuse(error, "InvalidRequest",
+                              "The method '%.64s' is not supported in CORS "
+                              "rules. Use GET, PUT, POST, DELETE or HEAD",
+                              text);
+    }
 
     if (star && !strcmp(name, "ExposeHeader"))
         return setting_refuse(error, "InvalidRequest",
@@ -48,14 +57,19 @@ static bool check_item(const struct xml *item, struct setting_error *error)
         return setting_refuse(error, "InvalidRequest",
                               "%s '%.64s' cannot have more than one wildcard", name, text);
 
-    if (!strcmp(name, "AllowedOrigin"))
-        return (*text && !strpbrk(text, ", \t\r\n")) ||
-               setting_refuse(error, "InvalidRequest",
+    if (!strcmp(name, "AllowedOrigin")) {
+        if (*text && !strpbrk(text, ", \t\r\n"))
+            return true;
+        return setting_refuse(error, "InvalidRequest",
                               "AllowedOrigin '%.64s' must be a single origin without spaces, such "
                               "as https://app.example",
                               text);
-    return http_is_token(text) ||
-           setting_refuse(error, "InvalidRequest", "%s '%.64s' must be a single header name", name,
+    }
+
+    /* The item is an AllowedHeader or an ExposeHeader. */
+    if (http_is_token(text))
+        return true;
+    return setting_refuse(error, "InvalidRequest", "%s '%.64s' must be a single header name", name,
                           text);
 }
 
@@ -75,17 +89,19 @@ static bool check_rule(const struct xml *rule, struct setting_error *error)
             exposed += strlen(item->text) + strlen(", ");
     }
 
-    return exposed <= EXPOSED_MAX ||
-           setting_refuse(error, "InvalidRequest",
-                          "The ExposeHeader names of a rule can have at most %d bytes",
-                          EXPOSED_MAX);
+    if (exposed > EXPOSED_MAX)
+        return setting_refuse(error, "InvalidRequest",
+                              "The ExposeHeader names of a rule can have at most %d bytes",
+                              EXPOSED_MAX);
+    return true;
 }
 
 static bool parse(const char *bucket UNUSED, const char *text, size_t len, void **parsed,
                   struct setting_error *error)
 {
     struct xml *root = setting_parse_xml("CORSConfiguration", text, len, error);
-    if (!(*parsed = root))
+    *parsed = root;
+    if (!root)
         return false;
     if (!xml_has_shape(root, "CORSRule/+") || xml_count(root, "CORSRule") > RULES_MAX)
         return setting_refuse(error, "MalformedXML",
@@ -132,12 +148,16 @@ static const struct xml *find(const struct xml *rule, const char *name, const ch
 /* No request can have more than HTTP_HEADERS_MAX headers, which also bounds the work. */
 static bool allows_headers(const struct xml *rule, const char *list)
 {
-    for (size_t count = 0, len; *(list += strspn(list, ", \t")); list += len) {
-        len = strcspn(list, ", \t");
-        if (++count > HTTP_HEADERS_MAX || !find(rule, "AllowedHeader", list, len))
+    for (size_t count = 1;; count++) {
+        list += strspn(list, ", \t");
+        if (!*list)
+            return true;
+
+        size_t len = strcspn(list, ", \t");
+        if (count > HTTP_HEADERS_MAX || !find(rule, "AllowedHeader", list, len))
             return false;
+        list += len;
     }
-    return true;
 }
 
 const struct xml *cors_rules_match(const struct xml *rules, const char *origin, const char *method,

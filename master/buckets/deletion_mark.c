@@ -5,8 +5,9 @@ static bool parse(const char *bucket UNUSED, const char *text, size_t len UNUSED
                   void **parsed UNUSED, struct setting_error *error)
 {
     uint64_t mark;
-    return (decimal_parse(text, &mark) && mark != DELETION_MARK_NONE) ||
-           setting_refuse(error, "InvalidArgument", "The deletion mark is not a time");
+    if (!decimal_parse(text, &mark) || mark == DELETION_MARK_NONE)
+        return setting_refuse(error, "InvalidArgument", "The deletion mark is not a time");
+    return true;
 }
 
 const struct setting_kind deletion_mark_kind = {.parse = parse};

@@ -10,8 +10,9 @@ static bool parse(const char *bucket, const char *text, size_t len UNUSED, void 
                   struct setting_error *error)
 {
     uint64_t base;
-    return (strcmp(bucket, ACCOUNTS_BUCKET) == 0 && decimal_next(&text, &base) && *text == ' ') ||
-           setting_refuse(error, "InvalidArgument",
+    if (strcmp(bucket, ACCOUNTS_BUCKET) == 0 && decimal_next(&text, &base) && *text == ' ')
+        return true;
+    return setting_refuse(error, "InvalidArgument",
                           "These are not the store's encrypted access keys");
 }
 
@@ -19,8 +20,9 @@ static bool check(const struct bucket_settings *before, const struct bucket_sett
                   struct setting_error *error)
 {
     const char *text = after->text[SETTING_ACCOUNTS];
-    return !text || strtoull(text, NULL, 10) == before->number ||
-           setting_refuse(error, ACCOUNTS_CONFLICT, "The access keys have changed meanwhile");
+    if (text && strtoull(text, NULL, 10) != before->number)
+        return setting_refuse(error, ACCOUNTS_CONFLICT, "The access keys have changed meanwhile");
+    return true;
 }
 
 const struct setting_kind encrypted_accounts_kind = {.parse = parse, .check = check};

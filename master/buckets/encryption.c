@@ -37,8 +37,10 @@ static bool check_rule(const struct xml *root, struct setting_error *error)
                               "<BlockedEncryptionTypes> with NONE or SSE-C");
 
     const char *kms_key = xml_text(method, "KMSMasterKeyID");
-    if (method && (strcmp(xml_text(method, "SSEAlgorithm"), ENCRYPTION_ALGORITHM) != 0 ||
-                   (kms_key && *kms_key)))
+    bool needs_kms =
+        method && (strcmp(xml_text(method, "SSEAlgorithm"), ENCRYPTION_ALGORITHM) != 0 ||
+                   (kms_key && *kms_key));
+    if (needs_kms)
         return setting_refuse(error, "NotImplemented",
                               "larder has no KMS. Set <SSEAlgorithm> to " ENCRYPTION_ALGORITHM
                               ", and leave out <KMSMasterKeyID>");

@@ -17,8 +17,9 @@ enum { RULES_MAX = 1000, ID_MAX = 255, PREFIX_MAX = 1024, DAY_MS = 24 * 60 * 60 
 static bool check_shape(const struct xml *element, const char *shape, const char *expected,
                         struct setting_error *error)
 {
-    return !element || xml_has_shape(element, shape) ||
-           setting_refuse(error, "MalformedXML", "<%s> must contain %s", element->name, expected);
+    if (!element || xml_has_shape(element, shape))
+        return true;
+    return setting_refuse(error, "MalformedXML", "<%s> must contain %s", element->name, expected);
 }
 
 /* Reads the child `name` into `*number`, if that child exists. */
@@ -31,9 +32,10 @@ static bool read_number(const struct xml *parent, const char *name, uint64_t min
 
     if (!decimal_parse(text + (*text == '-'), number))
         return setting_refuse(error, "MalformedXML", "<%s> must be an integer", name);
-    return (*text != '-' && *number >= min && *number <= max) ||
-           setting_refuse(error, "InvalidArgument", "<%s> must be between %llu and %llu", name,
-                          (unsigned long long)min, (unsigned long long)max);
+    if (*text == '-' || *number < min || *number > max)
+        return setting_refuse(error, "InvalidArgument", "<%s> must be between %llu and %llu", name,
+                              (unsigned long long)min, (unsigned long long)max);
+    return true;
 }
 
 static bool read_days(const struct xml *parent, const char *name, uint64_t *days,
@@ -79,9 +81,10 @@ static bool read_sizes(struct lifecycle_rule *rule, const struct xml *terms,
 
     rule->size_min = xml_child(terms, "ObjectSizeGreaterThan") ? above + 1 : 0;
     rule->size_max = xml_child(terms, "ObjectSizeLessThan") ? below - 1 : UINT64_MAX;
-    return above < below ||
-           setting_refuse(error, "InvalidRequest",
-                          "<ObjectSizeLessThan> must be larger than <ObjectSizeGreaterThan>");
+    if (above >= below)
+        return setting_refuse(error, "InvalidRequest",
+                              "<ObjectSizeLessThan> must be larger than <ObjectSizeGreaterThan>");
+    return true;
 }
 
 static bool read_filter(struct lifecycle_rule *rule, const struct xml *element,
@@ -117,8 +120,9 @@ static bool read_filter(struct lifecycle_rule *rule, const struct xml *element,
 static bool check_only_prefix(const struct lifecycle_rule *rule, const char *action,
                               struct setting_error *error)
 {
-    return (!rule->tags && !rule->size_min && rule->size_max == UINT64_MAX) ||
-           setting_refuse(error, "InvalidRequest",
+    if (!rule->tags && !rule->size_min && rule->size_max == UINT64_MAX)
+        return true;
+    return setting_refuse(error, "InvalidRequest",
                           "<%s> cannot be used with a filter by tag or size. Give it its own rule",
                           action);
 }
@@ -147,8 +151,11 @@ static bool read_expiration(struct lifecycle_rule *rule, const struct xml *actio
         return setting_refuse(error, "MalformedXML",
                               "<ExpiredObjectDeleteMarker> must be true or false");
 
-    return read_days(action, "Days", &rule->days, error) &&
-           (!rule->removes_markers || check_only_prefix(rule, "ExpiredObjectDeleteMarker", error));
+    if (!read_days(action, "Days", &rule->days, error))
+        return false;
+    if (rule->removes_markers)
+        return check_only_prefix(rule, "ExpiredObjectDeleteMarker", error);
+    return true;
 }
 
 static bool read_noncurrent(struct lifecycle_rule *rule, const struct xml *action, bool has_filter,
@@ -182,11 +189,16 @@ static bool read_actions(struct lifecycle_rule *rule, const struct xml *element,
     if (!current && !noncurrent && !uploads)
         return setting_refuse(error, "InvalidRequest", "A rule must have at least one action");
 
-    return read_expiration(rule, current, error) &&
-           read_noncurrent(rule, noncurrent, xml_child(element, "Filter") != NULL, error) &&
-           check_shape(uploads, "DaysAfterInitiation", "one <DaysAfterInitiation>", error) &&
-           read_days(uploads, "DaysAfterInitiation", &rule->upload_days, error) &&
-           (!uploads || check_only_prefix(rule, uploads->name, error));
+    if (!read_expiration(rule, current, error) ||
+        !read_noncurrent(rule, noncurrent, xml_child(element, "Filter") != NULL, error))
+        return false;
+
+    if (!check_shape(uploads, "DaysAfterInitiation", "one <DaysAfterInitiation>", error) ||
+        !read_days(uploads, "DaysAfterInitiation", &rule->upload_days, error))
+        return false;
+    if (uploads)
+        return check_only_prefix(rule, uploads->name, error);
+    return true;
 }
 
 /* --- Rules --- */

@@ -31,12 +31,13 @@ static uint64_t due_by(const struct lifecycle_rule *rule, const struct lifecycle
     if (subject->role == LIFECYCLE_UPLOAD)
         return after_days(since_ms, rule->upload_days, day_ms);
 
-    if (subject->role == LIFECYCLE_NONCURRENT && subject->newer < rule->noncurrent_kept)
-        return LIFECYCLE_NEVER;
-    if (subject->role == LIFECYCLE_NONCURRENT)
-        return rule->noncurrent_kept && !rule->noncurrent_days
-                   ? 0
-                   : after_days(since_ms, rule->noncurrent_days, day_ms);
+    if (subject->role == LIFECYCLE_NONCURRENT) {
+        if (subject->newer < rule->noncurrent_kept)
+            return LIFECYCLE_NEVER;
+        if (rule->noncurrent_kept && !rule->noncurrent_days)
+            return 0;
+        return after_days(since_ms, rule->noncurrent_days, day_ms);
+    }
 
     if (subject->role == LIFECYCLE_LONE_MARKER && rule->removes_markers)
         return 0;
@@ -71,7 +72,8 @@ const char *lifecycle_common_prefix(const struct lifecycle *lifecycle, bool uplo
     *len = 0;
     for (size_t i = 0; i < lifecycle->count; i++) {
         const struct lifecycle_rule *rule = &lifecycle->rules[i];
-        if (!rule->enabled || !(uploads ? rule->upload_days > 0 : concerns_versions(rule)))
+        bool is_relevant = uploads ? rule->upload_days > 0 : concerns_versions(rule);
+        if (!rule->enabled || !is_relevant)
             continue;
 
         size_t shared = common ? 0 : rule->prefix_len;

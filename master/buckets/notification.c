@@ -73,10 +73,11 @@ static bool read_arn(struct notification_rule *rule, const char *arn, struct set
         !webhook_name_parse(rule->target, fields[NAME], strcspn(fields[NAME], ":")))
         return setting_refuse(error, "InvalidArgument",
                               "<Queue> must have the form arn:minio:sqs::TARGET:webhook");
-    return !strcasecmp(fields[TYPE], "webhook") ||
-           setting_refuse(error, "NotImplemented",
-                          "larder sends events only to webhooks, so <Queue> must have the form "
-                          "arn:minio:sqs::TARGET:webhook");
+    if (strcasecmp(fields[TYPE], "webhook") != 0)
+        return setting_refuse(error, "NotImplemented",
+                              "larder sends events only to webhooks, so <Queue> must have the form "
+                              "arn:minio:sqs::TARGET:webhook");
+    return true;
 }
 
 static bool read_filter(struct notification_rule *rule, const struct xml *filter,
@@ -93,8 +94,10 @@ static bool read_filter(struct notification_rule *rule, const struct xml *filter
                                   "A <FilterRule> needs a <Name> and a <Value>");
 
         const char *name = xml_text(item, "Name"), *value = xml_text(item, "Value");
-        const char **to = strcasecmp(name, "prefix") ? &rule->suffix : &rule->prefix;
-        if (**to || (to == &rule->suffix && strcasecmp(name, "suffix") != 0))
+        bool is_prefix = !strcasecmp(name, "prefix");
+        const char **to = is_prefix ? &rule->prefix : &rule->suffix;
+        bool is_repeated = **to != 0;
+        if (is_repeated || (!is_prefix && strcasecmp(name, "suffix") != 0))
             return setting_refuse(error, "InvalidArgument",
                                   "A filter can have one 'prefix' and one 'suffix', and nothing "
                                   "else");
@@ -133,12 +136,13 @@ static bool check_root(const struct xml *root, struct setting_error *error)
                               "EventBridge. Use a <QueueConfiguration> with the ARN "
                               "arn:minio:sqs::TARGET:webhook");
 
-    return (xml_has_shape(root, "QueueConfiguration/+") &&
-            xml_count(root, "QueueConfiguration") <= RULES_MAX) ||
-           setting_refuse(error, "MalformedXML",
-                          "<NotificationConfiguration> can contain only <QueueConfiguration> "
-                          "elements, and at most %d",
-                          RULES_MAX);
+    if (!xml_has_shape(root, "QueueConfiguration/+") ||
+        xml_count(root, "QueueConfiguration") > RULES_MAX)
+        return setting_refuse(error, "MalformedXML",
+                              "<NotificationConfiguration> can contain only <QueueConfiguration> "
+                              "elements, and at most %d",
+                              RULES_MAX);
+    return true;
 }
 
 static bool read_rules(struct notification_rules *rules, struct setting_error *error)
@@ -148,12 +152,15 @@ static bool read_rules(struct notification_rules *rules, struct setting_error *e
         struct notification_rule *rule = &rules->list[rules->count];
         if (!read_rule(rule, element, error))
             return false;
-        targets += !notification_has_target(rules->list, rules->count++, rule->target);
+        if (!notification_has_target(rules->list, rules->count, rule->target))
+            targets++;
+        rules->count++;
     }
 
-    return targets <= WEBHOOK_TARGETS_MAX ||
-           setting_refuse(error, "InvalidArgument", "A bucket's rules can name at most %d targets",
-                          WEBHOOK_TARGETS_MAX);
+    if (targets > WEBHOOK_TARGETS_MAX)
+        return setting_refuse(error, "InvalidArgument",
+                              "A bucket's rules can name at most %d targets", WEBHOOK_TARGETS_MAX);
+    return true;
 }
 
 static bool parse(const char *bucket UNUSED, const char *text, size_t len, void **parsed,
@@ -167,7 +174,8 @@ static bool parse(const char *bucket UNUSED, const char *text, size_t len, void 
 
     struct notification_rules *rules =
         calloc(1, sizeof *rules + xml_count(root, "QueueConfiguration") * sizeof *rules->list);
-    if (!(*parsed = rules)) {
+    *parsed = rules;
+    if (!rules) {
         xml_free(root);
         return setting_refuse(error, "InternalError", "The master is out of memory");
     }
@@ -199,7 +207,8 @@ void notification_drop_repeats(struct buf *out, const char *text)
     struct setting_error ignored = {0};
     SCOPED_XML *root = NULL;
     size_t count = 0;
-    out->failed |= xml_parse(&root, text, strlen(text)) == ST_NO_MEMORY;
+    if (xml_parse(&root, text, strlen(text)) == ST_NO_MEMORY)
+        out->failed = true;
     if (!root || !xml_has_shape(root, "QueueConfiguration/+")) {
         buf_adds(out, text);
         return;

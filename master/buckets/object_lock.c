@@ -46,21 +46,25 @@ static bool read_configuration(const struct xml *root, struct default_retention 
     if (!rule)
         return true;
 
-    if (!xml_has_shape(rule, "DefaultRetention/") ||
-        !xml_has_shape(retention, days ? "Mode Days" : "Mode Years") ||
-        !(to->mode = retention_mode_of(xml_text(retention, "Mode"))))
+    bool has_shape = xml_has_shape(rule, "DefaultRetention/") &&
+                     xml_has_shape(retention, days ? "Mode Days" : "Mode Years");
+    if (has_shape)
+        to->mode = retention_mode_of(xml_text(retention, "Mode"));
+    if (!has_shape || !to->mode)
         return setting_refuse(error, "MalformedXML",
                               "the Rule needs a DefaultRetention with the Mode GOVERNANCE or "
                               "COMPLIANCE, and with either Days or Years");
 
-    return days ? read_period(days, DAYS_MAX, &to->days, error)
-                : read_period(years, YEARS_MAX, &to->years, error);
+    if (days)
+        return read_period(days, DAYS_MAX, &to->days, error);
+    return read_period(years, YEARS_MAX, &to->years, error);
 }
 
 static bool parse(const char *bucket UNUSED, const char *text, size_t len, void **parsed,
                   struct setting_error *error)
 {
-    if (!(*parsed = calloc(1, sizeof(struct default_retention))))
+    *parsed = calloc(1, sizeof(struct default_retention));
+    if (!*parsed)
         return setting_refuse(error, "InternalError", "the master is out of memory");
 
     SCOPED_XML *root = setting_parse_xml("ObjectLockConfiguration", text, len, error);

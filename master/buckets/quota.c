@@ -17,8 +17,8 @@ static bool read_bytes(const struct xml *root, uint64_t *bytes, struct setting_e
     const char *text = xml_text(root, "Bytes");
     text += strspn(text, SPACE);
     size_t len = strcspn(text, SPACE);
-    if (decimal_parse_bytes(text, len, bytes) && !text[len + strspn(text + len, SPACE)] && *bytes &&
-        *bytes <= INT64_MAX)
+    bool has_second_word = text[len + strspn(text + len, SPACE)] != 0;
+    if (decimal_parse_bytes(text, len, bytes) && !has_second_word && *bytes && *bytes <= INT64_MAX)
         return true;
     return setting_refuse(error, "InvalidArgument",
                           "<Bytes> must be a whole number from 1 to 2^63 - 1, without a unit. To "
@@ -28,7 +28,8 @@ static bool read_bytes(const struct xml *root, uint64_t *bytes, struct setting_e
 static bool parse(const char *bucket UNUSED, const char *text, size_t len, void **parsed,
                   struct setting_error *error)
 {
-    if (!(*parsed = malloc(sizeof(uint64_t))))
+    *parsed = malloc(sizeof(uint64_t));
+    if (!*parsed)
         return setting_refuse(error, "InternalError", "The master is out of memory");
 
     SCOPED_XML *root = setting_parse_xml("BucketQuota", text, len, error);
