@@ -92,6 +92,7 @@ static void publish(struct buckets *buckets, struct bucket_list *list)
     struct retirement *retirement = old == &unreadable ? NULL : malloc(sizeof *retirement);
     if (!retirement)
         return;
+
     *retirement = (struct retirement){{.done = retired, .arg = retirement}, old};
     if (buckets->master->worker_count)
         visit_loops(buckets->master, &retirement->visit);
@@ -121,16 +122,19 @@ static struct bucket_settings *entry_new(const char *name, const char *copy, boo
         bucket_settings_release(settings);
         return NULL;
     }
+
     if (copy && settings->unknown)
         log_event(LOG_ERROR, "buckets",
                   "event=unreadable-settings bucket=\"%s\" error=\"%s\" advice=\"requests for this "
                   "bucket are refused; upgrade this master, or run 'larder rebuild'\"",
                   name, error.why);
+
     /* An entry without a copy counts too. Otherwise a new shard, which has no copies either, would
      * take the equal digests to mean that the bucket has no settings. */
     for (unsigned i = 0; i < 6; i++)
         settings->digest |= (uint64_t)md5[i] << 8 * i;
     settings->digest &= ~(uint64_t)1; /* The list's digest stays odd, and so is never 0. */
+
     settings->outdated = outdated;
     settings->unknown |= outdated;
     return settings;
@@ -144,6 +148,7 @@ static bool load_entry(const struct buckets *buckets, struct ldb *db, const char
     SCOPED_BUF copy = BUF_INIT, record = BUF_INIT;
     struct record_view view;
     uint64_t generation = 0;
+
     enum status copy_st = get(db, INDEX_BUCKET, name, &copy);
     enum status record_st = get(db, KEY_SETTINGS, name, &record);
     bool ok = (!copy_st || copy_st == ST_NOT_FOUND) && (!record_st || record_st == ST_NOT_FOUND);
@@ -184,12 +189,14 @@ static bool find_names(struct ldb *db, const char *prefix, struct names *names)
             break;
         if (len == skip || len - skip > KEY_BUCKET_MAX)
             continue;
+
         void *list = grow_list(names->list, names->count, &names->capacity, sizeof *names->list);
         if (!(ok = list != NULL))
             break;
         names->list = list;
         *(char *)mempcpy(names->list[names->count++], key + skip, len - skip) = '\0';
     }
+
     ok = ok && !ldb_iter_status(iter);
     if (iter)
         ldb_iter_free(iter);
@@ -208,9 +215,12 @@ static struct bucket_list *load_all(const struct buckets *buckets, struct ldb *d
     enum status st = get(db, INDEX_BUCKET, "", &mark);
     bool ok = (!st || st == ST_NOT_FOUND) && find_names(db, INDEX_BUCKET, &names) &&
               find_names(db, KEY_SETTINGS, &names);
+
     struct bucket_list *list = ok ? list_new(names.count) : NULL;
     if (list)
         list->incomplete = !st;
+
+    /* A bucket that has both a copy and a record is named twice. */
     if (names.count)
         qsort(names.list, names.count, sizeof *names.list, compare_names);
     for (size_t i = 0; list && i < names.count; i++) {
@@ -220,6 +230,7 @@ static struct bucket_list *load_all(const struct buckets *buckets, struct ldb *d
         list_free(list);
         list = NULL;
     }
+
     free(names.list);
     return list;
 }
@@ -230,6 +241,8 @@ static struct bucket_list *load_one(const struct buckets *buckets, struct ldb *d
     struct bucket_list *list = list_new(old->count + 1);
     if (!list)
         return NULL;
+
+    /* Share the old entries, except for that of this bucket. */
     size_t at = bucket_list_position(old, name, strlen(name));
     list->incomplete = old->incomplete;
     for (size_t i = 0; i < at; i++)
@@ -253,6 +266,7 @@ bool buckets_load(void *arg, struct ldb *db, const char *name)
         log_event(LOG_ERROR, "buckets",
                   "event=settings-not-loaded advice=\"requests for buckets are refused; check the "
                   "index disk and the free memory\"");
+
     publish(buckets, list ? list : &unreadable);
     return list != NULL;
 }

@@ -36,6 +36,7 @@ void bucket_settings_release(const struct bucket_settings *settings)
     struct bucket_settings *owned = (struct bucket_settings *)settings;
     if (!owned || !owned->references || --owned->references)
         return;
+
     for (enum setting i = 0; i < SETTING_COUNT; i++) {
         if (owned->parsed[i] && setting_kind(i)->free)
             setting_kind(i)->free(owned->parsed[i]);
@@ -94,13 +95,16 @@ static bool decode_setting(struct decoding *decoding, const char *name, const ch
     if (i == SETTING_COUNT || !text || !setting_kind(i))
         return setting_refuse(decoding->error, "NotImplemented",
                               "This master does not implement the setting '%.40s'", name);
+
     if (!(settings->text[i] = strdup(text))) {
         decoding->out_of_memory = true;
         return false;
     }
+
     if (setting_kind(i)->parse(settings->bucket, text, strlen(text), &settings->parsed[i],
                                decoding->error))
         return true;
+
     if (settings->parsed[i] && setting_kind(i)->free)
         setting_kind(i)->free(settings->parsed[i]);
     settings->parsed[i] = NULL;
@@ -120,16 +124,19 @@ struct bucket_settings *settings_decode(const char *bucket, const char *json, si
     struct bucket_settings *settings = calloc(1, sizeof *settings);
     if (!settings)
         return NULL;
+
     struct decoding decoding = {.settings = settings, .error = error};
     SCOPED_JSON *value = json_parse(json, len, NULL);
     settings->references = 1;
     (void)snprintf(settings->bucket, sizeof settings->bucket, "%s", bucket);
+
     settings->number = number_of(value);
     if (settings->number)
         json_each(value, decode_member, &decoding);
     else
         settings->unknown = !setting_refuse(error, "InternalError", "The settings are corrupt");
     settings->versioning = versioning_of(settings->parsed[SETTING_VERSIONING]);
+
     if (!decoding.out_of_memory)
         return settings;
     bucket_settings_release(settings);

@@ -1,4 +1,4 @@
-/* Implements variables.h. */
+/* Replaces the variables in a policy with marks, and the marks with the values of a request. */
 #include "master/buckets/variables.h"
 
 #include <string.h>
@@ -53,6 +53,7 @@ const char *variables_expand(const char *text, const char *name, const char *cla
 {
     if (!strpbrk(text, MARKS))
         return text;
+
     char *end = space, claim[CLAIM_VALUE_SIZE];
     const char *limit = space + EXPANDED_MAX - sizeof "${$}";
     for (; *text && end < limit; text++) {
@@ -61,6 +62,7 @@ const char *variables_expand(const char *text, const char *name, const char *cla
             *end++ = *text;
             continue;
         }
+
         const char *at = mark == NAME_MARK ? name : usable_claim(claims, mark - CLAIM_MARK, claim);
         if (how == EXPAND_WIDEST && mark != NAME_MARK && (!at || strpbrk(at, "*?"))) {
             *end++ = '*';
@@ -68,12 +70,15 @@ const char *variables_expand(const char *text, const char *name, const char *cla
         }
         if (!at)
             return NULL;
+
+        /* Copy the value. In a pattern, its special characters become escapes such as ${*}. */
         for (; *at && end < limit; at++)
             if (how != EXPAND_TEXT && strchr("$*?", *at))
                 end = stpcpy(end, (const char[]){'$', '{', *at, '}', 0});
             else
                 *end++ = *at;
     }
+
     *end = 0;
     return end < limit ? space : NULL;
 }

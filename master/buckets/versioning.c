@@ -24,6 +24,7 @@ static bool read_state(const struct xml *root, void **parsed, struct setting_err
                               "<MfaDelete> with the text Disabled");
     if (mfa && !strcmp(mfa, "Enabled"))
         return setting_refuse(error, "NotImplemented", "larder does not implement MFA delete");
+
     if (!status)
         return setting_refuse(error, "IllegalVersioningConfigurationException",
                               "<Status> is missing; set it to Enabled or Suspended");

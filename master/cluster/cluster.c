@@ -54,6 +54,7 @@ static bool may_try(void *arg, bool again)
     const struct timespec time = {0, RETRY_MS * 1000000L};
     if (again)
         (void)nanosleep(&time, NULL);
+
     return election_lease(claim->cluster) &&
            index_term(claim->cluster->master->index) == claim->term;
 }
@@ -66,8 +67,10 @@ static enum status check_long_skip(struct append_claim *claim)
     for (unsigned ms = 0; !cluster_old_master(claim->cluster, old); ms += RETRY_MS)
         if (ms >= RELEASES_MS || !may_try(claim, true))
             return ST_NOT_LEADER;
+
     if (claim->cluster->abilities & ABILITY_LONG_SKIPS)
         return ST_OK;
+
     static _Atomic uint64_t warned_term;
     if (atomic_exchange(&warned_term, claim->term) != claim->term)
         log_event(
@@ -87,16 +90,22 @@ static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t cou
     struct oplog_claim claim = {.term = (int64_t)term, .may_try = may_try, .arg = &context};
     struct entry entry = {
         .first = first, .count = count, .ops = buf_text(ops), .ops_len = ops->len};
+
     enum status st = entry_long_skip(&entry) ? check_long_skip(&context) : ST_OK;
     claim.lease = election_lease(cluster);
     if (!claim.lease || !may_try(&context, false))
         return ST_NOT_LEADER;
     if (st)
         return st;
+
+    /*
+     * From now on, reads wait for this entry, because a follower may apply it before etcd responds.
+     */
     read_slots_note(&cluster->slots, &entry);
     cluster->proposed = entry_last(&entry);
     uint64_t sent_ms = clock_boot_ms();
     st = oplog_append(&cluster->keys, cluster->etcd, &claim, &entry);
+
     if (!st)
         election_extend_read_lease(cluster, sent_ms);
     if (st && st != ST_OUTCOME_UNKNOWN && st != ST_NOT_LEADER)
@@ -135,6 +144,7 @@ static int wildcard_family(const char *listen)
     struct addrinfo *list;
     if (getaddrinfo(listen, "0", &hints, &list))
         return AF_UNSPEC;
+
     const struct sockaddr_in *v4 = (const void *)list->ai_addr;
     const struct sockaddr_in6 *v6 = (const void *)list->ai_addr;
     int family = list->ai_family;
@@ -151,6 +161,7 @@ static bool leads_here(const char *name, int family)
     struct addrinfo *list;
     if (getaddrinfo(name, "0", &hints, &list))
         return false;
+
     bool found = false;
     for (const struct addrinfo *info = list; info && !found; info = info->ai_next) {
         int fd = socket(info->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -170,6 +181,7 @@ static const char *own_address_choose(const char *listen, char name[ADDRESS_HOST
     int family = wildcard_family(listen);
     if (family == AF_UNSPEC)
         return listen;
+
     /* A socket on "::" also accepts IPv4. */
     if (!gethostname(name, ADDRESS_HOST_SIZE) &&
         leads_here(name, family == AF_INET ? AF_INET : AF_UNSPEC)) {
@@ -179,6 +191,7 @@ static const char *own_address_choose(const char *listen, char name[ADDRESS_HOST
                   name);
         return name;
     }
+
     log_event(LOG_WARN, "cluster",
               "event=advertising-loopback error=\"the host name does not resolve to this machine, "
               "so other machines cannot find this master\" advice=\"set --advertise\"");
@@ -199,12 +212,14 @@ enum status cluster_new(struct cluster **to, const struct config *config, struct
     struct cluster *cluster = calloc(1, sizeof *cluster);
     if (!cluster)
         return ST_NO_MEMORY;
+
     (void)pthread_mutex_init(&cluster->lock, NULL);
     cluster->config = config;
     cluster->master = master;
     if (config->cluster_maintain)
         etcd_note_managed();
     cluster->log = (struct index_log){append, read_index_applied, apply_volume, cluster};
+
     cluster->unanswered_ms = calloc(config->cluster.count, sizeof *cluster->unanswered_ms);
     cluster->etcd = cluster->unanswered_ms ? new_client(cluster) : NULL;
     cluster->handover_fetcher = http_fetcher_new();
@@ -214,6 +229,7 @@ enum status cluster_new(struct cluster **to, const struct config *config, struct
     bool allocated = cluster->etcd && cluster->handover_fetcher && cluster->head_fetcher &&
                      cluster->slots_fetcher;
     enum status st = allocated ? ST_OK : ST_NO_MEMORY;
+
     if (!st && !oplog_keys_init(&cluster->keys, config->cluster_prefix)) {
         log_event(LOG_ERROR, "cluster",
                   "event=bad-prefix advice=\"use a shorter --cluster-prefix\"");
@@ -224,6 +240,7 @@ enum status cluster_new(struct cluster **to, const struct config *config, struct
         log_event(LOG_ERROR, "cluster", "event=bad-certificate error=\"%s\"", why);
         st = ST_BAD_REQUEST;
     }
+
     if (st)
         cluster_free(cluster);
     else
@@ -240,6 +257,7 @@ static enum status start_threads(struct cluster *cluster)
         [HANDOVER] = handover_run,     [MEMBER_KEYS] = member_keys_run,
         [LOG_GC] = log_gc_run,         [SLOT_READS] = slot_reads_run,
         [READ_INDEX] = read_index_run, [FOLLOWER] = follower_run};
+
     for (int i = THREAD_COUNT; i--;) {
         if (i == MAINTENANCE && !cluster->config->cluster_maintain)
             continue;
@@ -266,13 +284,16 @@ enum status cluster_start(struct cluster *cluster, uint16_t port)
         (void)address_format(cluster->former_address, size, config->listen, port);
     if (len <= 0 || (size_t)len >= size)
         return ST_BAD_REQUEST;
+
     if (etcd_health_start(cluster) || lease_keepers_start(cluster))
         return ST_NO_MEMORY;
+
     /* If etcd responds, an index that does not belong to this store makes the start fail. Otherwise
      * the follower thread detects the problem later, and the master serves nothing. */
     enum follower_state state;
     if (!follower_attach(cluster, cluster->etcd, &state) && state == FOLLOWER_REFUSED)
         return ST_FOREIGN;
+
     return start_threads(cluster);
 }
 
@@ -280,10 +301,12 @@ void cluster_stop(struct cluster *cluster)
 {
     if (!cluster)
         return;
+
     for (int i = 0; i < THREAD_COUNT; i++) {
         struct thread *thread = &cluster->threads[i];
         if (!cluster->etcds[i])
             continue;
+
         /*
          * Set `stopping` and interrupt the etcd client under one lock. This guarantees two things:
          *
@@ -297,6 +320,7 @@ void cluster_stop(struct cluster *cluster)
         (void)pthread_mutex_unlock(&thread->lock);
         thread_stop(thread);
     }
+
     lease_keepers_stop(cluster);
     etcd_health_stop(cluster);
     read_index_end(cluster);
@@ -306,6 +330,7 @@ void cluster_free(struct cluster *cluster)
 {
     if (!cluster)
         return;
+
     cluster_stop(cluster);
     for (int i = 0; i < THREAD_COUNT; i++)
         if (cluster->etcds[i]) {
@@ -318,12 +343,14 @@ void cluster_free(struct cluster *cluster)
     http_fetcher_free(cluster->head_fetcher);
     http_fetcher_free(cluster->slots_fetcher);
     free((void *)cluster->unanswered_ms);
+
     buf_free(&cluster->members);
     buf_free(&cluster->masters);
     buf_free(&cluster->known_masters);
     buf_free(&cluster->difference);
     buf_free(&cluster->unreachable);
     buf_free(&cluster->checkers);
+
     (void)pthread_mutex_destroy(&cluster->lock);
     free(cluster);
 }
@@ -450,6 +477,7 @@ enum status cluster_ready(struct cluster *cluster)
     char other[CLUSTER_ADDRESS_MAX];
     if (!cluster)
         return ST_OK;
+
     if (cluster->state != FOLLOWER_ACTIVE || !cluster->caught_up)
         return ST_LAGGING;
     return cluster_may_write(cluster) || cluster_leader(cluster, other) ? ST_OK : ST_NOT_LEADER;
@@ -475,11 +503,13 @@ void cluster_fill_status(struct cluster *cluster, struct store_status *status)
     const char *leader = "";
     if (!cluster)
         return;
+
     uint64_t applied = index_sequence(cluster->master->index), head = known_head(cluster, applied);
     if (cluster_may_write(cluster) || election_is_parked(cluster))
         leader = cluster->address;
     else if (cluster_leader(cluster, other))
         leader = other;
+
     status->has_cluster = true;
     status->cluster = (struct status_cluster){
         .role = follower_role(cluster),
@@ -492,6 +522,7 @@ void cluster_fill_status(struct cluster *cluster, struct store_status *status)
         .lag = head - applied,
         .options_differ =
             cluster_options_differ(cluster, difference) ? wire_copy(memory, difference) : ""};
+
     (void)pthread_mutex_lock(&cluster->lock);
     status->cluster.members_json = wire_copy(memory, buf_text(&cluster->members));
     (void)pthread_mutex_unlock(&cluster->lock);
@@ -502,6 +533,7 @@ void cluster_metrics(struct cluster *cluster, struct buf *out)
 {
     if (!cluster)
         return;
+
     uint64_t applied = index_sequence(cluster->master->index), head = known_head(cluster, applied);
     const struct {
         const char *name, *help;
@@ -514,6 +546,7 @@ void cluster_metrics(struct cluster *cluster, struct buf *out)
          head - applied},
         {"synced", "Sequence number up to which the index is synced to disk.", cluster->synced},
     };
+
     for (size_t i = 0; i < sizeof gauges / sizeof *gauges; i++)
         buf_addf(out,
                  "# HELP larder_cluster_%s %s\n# TYPE larder_cluster_%s gauge\n"

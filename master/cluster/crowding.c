@@ -124,6 +124,7 @@ static bool keep_warning(const char holder[HOLDER_MAX])
     }
     warning.uploads += is_same || begins;
     (void)pthread_mutex_unlock(&warning.lock);
+
     if (begins)
         log_event(LOG_WARN, "put",
                   "volume=%s event=one-machine advice=\"only this volume's machine has stored an "
@@ -155,21 +156,26 @@ enum crowding_verdict crowding_judge(const struct master *master, struct crowded
     if (!find_holder(master->volumes, locations, count, holder) ||
         !machine_layout_get(master->volumes, master->config->replicas).spreads)
         return CROWDING_PUBLISH;
+
     for (size_t i = 0; i < count; i++)
         is_readable |= volume_readable(volumes_state(master->volumes, locations[i]));
+
     /* Fail if a disk has changed since the last call, because the machine may have been wiped and
      * restarted. */
     uint64_t stamp = stamp_of(master->volumes, locations, count);
     if (!is_readable || (upload->keeps_warning && stamp != upload->stamp))
         return CROWDING_FAIL;
+
     /* Publish at once if there is no master to warn. A machine without a running master already
      * blocks the orchestrator, and it searches its index before it passes the probe again. */
     if (!has_reporter(master, holder))
         return CROWDING_PUBLISH;
+
     if (!upload->keeps_warning)
         *upload = (struct crowded_upload){keep_warning(holder), loop_now_ms(), stamp};
     if (!upload->keeps_warning)
         return CROWDING_FAIL;
+
     if (is_noticed(holder))
         return CROWDING_PUBLISH;
     return loop_now_ms() - upload->since_ms < WAIT_MAX_MS ? CROWDING_WAIT : CROWDING_FAIL;

@@ -77,8 +77,9 @@ struct election {
 };
 
 /* Expiry is checked against the clock, because the election thread may be stuck in a request, or
- * the process may just have been frozen. */
-/* A race can pair an old lease with the next lease's expiry time. That is harmless, because etcd
+ * the process may just have been frozen.
+ *
+ * A race can pair an old lease with the next lease's expiry time. That is harmless, because etcd
  * rejects appends under the old lease. */
 int64_t election_lease(struct cluster *cluster)
 {
@@ -131,6 +132,7 @@ static void drop_lease(struct election *election, const char *why)
     struct cluster *cluster = election->cluster;
     int64_t lease = cluster->lease;
     bool ending = thread_is_stopping(&cluster->threads[ELECTION]);
+
     cluster->lease = 0;
     cluster->read_lease_until_ms = 0;
     cluster->parked = false;
@@ -138,6 +140,7 @@ static void drop_lease(struct election *election, const char *why)
     if (election->term)
         cluster->leader[0] = 0;
     (void)pthread_mutex_unlock(&cluster->lock);
+
     if (election->begun) {
         index_end_term(cluster->master->index, (uint64_t)election->begun);
         log_event(ending ? LOG_INFO : LOG_WARN, "lead",
@@ -146,6 +149,7 @@ static void drop_lease(struct election *election, const char *why)
     election->begun = 0;
     election->term = 0;
     election->view.revision = 0;
+
     /* If the revocation fails, the lease simply expires. */
     if (etcd_command(election->etcd, ETCD_REVOKE, lease, ending ? EXIT_REVOKE_MS : REVOKE_MS) ==
         ST_OK)
@@ -161,27 +165,32 @@ static void renew_lease(struct election *election)
     struct cluster *cluster = election->cluster;
     const struct etcd_response *response = etcd_last(election->etcd);
     uint64_t now = loop_now_ms();
+
     if (!cluster->lease) {
         if (!etcd_command(election->etcd, ETCD_GRANT, election->ttl_ms / 1000, election->ttl_ms) &&
             response->lease && response->ttl > 0)
             set_lease(election, response->lease, now, response->ttl);
         return;
     }
+
     bool lapsed = now >= cluster->lease_until_ms;
     if (lapsed && !cluster_etcd_is_full(cluster)) {
         drop_lease(election, "the lease may have expired");
         return;
     }
+
     /* Renew often enough that several keepalives in a row can be lost. */
     if (now - election->renewed_ms < election->ttl_ms / 4)
         return;
     enum status st =
         etcd_command(election->etcd, ETCD_KEEP_ALIVE, cluster->lease,
                      lapsed ? election->ttl_ms : (unsigned)(cluster->lease_until_ms - now));
+
     /* etcd's leader renews leases by itself, so its response does not show that it has a quorum. */
     if (!st && response->revision == election->view.revision &&
         !etcd_health_leads_others(cluster, etcd_selected(election->etcd)))
         election->confirmed_ms = now;
+
     if (!st)
         set_lease(election, cluster->lease, now, response->ttl);
     else if (st == ST_NOT_FOUND)
@@ -193,8 +202,8 @@ static void renew_lease(struct election *election)
 enum {
     /* A leader waits this long, so that it learns if the others have just got the same trouble. */
     WAIT_MS = 3000,
-    /* The wait doubles if the same sickness recurs within this time. That slows down a circle which
-     * the rule cannot prevent, as when the load makes every leader sick. */
+    /* The wait doubles if the same sickness recurs within this time. That slows down a cycle of
+     * failovers which the rule cannot prevent, as when the load makes every leader sick. */
     RECURS_MS = 30 * 60 * 1000,
     REPEATS_MAX = 8,
     /* After this time without a leader, a sick one is better than none. */
@@ -234,13 +243,16 @@ static bool step_down_is_due(struct step_down *step_down, struct cluster *cluste
         step_down->outdone_ms = 0;
         return false;
     }
+
     if (!step_down->outdone_ms)
         step_down->outdone_ms = now;
+
     bool recurs = may_come_from_load(own.kind) && own.kind == step_down->reason.kind &&
                   now - step_down->last_ms < RECURS_MS;
     unsigned repeats = recurs ? step_down->repeats + (step_down->repeats < REPEATS_MAX) : 0;
     if (now - step_down->outdone_ms < (uint64_t)WAIT_MS << repeats)
         return false;
+
     *step_down = (struct step_down){.last_ms = now, .reason = own, .repeats = repeats};
     return true;
 }
@@ -271,6 +283,7 @@ static void campaign(struct election *election)
     enum status st = etcd_txn(election->etcd, &txn, election->ttl_ms);
     if (st == ST_NOT_FOUND)
         drop_lease(election, "the lease expired in etcd");
+
     /* The next poll shows the outcome, so poll at once. If the request certainly failed, wait for
      * the regular poll, so that retries do not overload etcd. */
     if (!st || st == ST_OUTCOME_UNKNOWN)
@@ -312,6 +325,7 @@ static void publish_view(struct cluster *cluster, const struct oplog_view *view)
     (void)pthread_mutex_lock(&cluster->lock);
     memcpy(cluster->leader, view->leader, sizeof cluster->leader);
     (void)pthread_mutex_unlock(&cluster->lock);
+
     cluster->polled_ms = loop_now_ms();
     if (cluster_leader(cluster, other) || cluster_has_epoch(cluster))
         cluster->led_ms = loop_now_ms();
@@ -320,8 +334,9 @@ static void publish_view(struct cluster *cluster, const struct oplog_view *view)
     follower_note_head(cluster, view->head);
 }
 
-/* Returns true if a keepalive has just shown that nothing in etcd has changed. That is the word of
- * one member, which may lag, so it gives no read lease, and does not do for long. */
+/* Returns true if a keepalive has just shown that nothing in etcd has changed. Only one member has
+ * said so, and it may lag. Such a keepalive therefore gives no read lease, and replaces the read
+ * for at most REREAD_MS. */
 static bool may_skip_read(const struct election *election)
 {
     uint64_t now = loop_now_ms();
@@ -337,10 +352,12 @@ static void poll_leader(struct election *election)
     struct cluster *cluster = election->cluster;
     struct index *index = cluster->master->index;
     const struct oplog_view *view = &election->view;
+
     /* Read the index's sequence number before the head. A change is in the log before it is
      * applied, so a head below `applied` can only mean that etcd was rolled back. */
     uint64_t applied = index_sequence(index);
     bool following = cluster->state == FOLLOWER_ACTIVE;
+
     uint64_t sent_ms = clock_boot_ms();
     bool reads = view->head != applied || !may_skip_read(election);
     election->confirmed_ms = 0;
@@ -350,6 +367,7 @@ static void poll_leader(struct election *election)
                             : oplog_update_view(&cluster->keys, election->etcd,
                                                 election->ttl_ms / 2, &election->view);
     cluster->revision = view->revision;
+
     /* ST_CORRUPT means that the log has no head. That is normal until the log is created. But if
      * this master was already following the log, etcd has lost it. */
     etcd_note_emptied(following && st == ST_CORRUPT);
@@ -357,6 +375,7 @@ static void poll_leader(struct election *election)
         election->view.revision = 0;
         return;
     }
+
     if (view->head < applied) {
         follower_note_rollback(cluster, view->head);
         /* End the term. If etcd was restored from a backup, the lease may have been restored too,
@@ -365,7 +384,9 @@ static void poll_leader(struct election *election)
             drop_lease(election, "etcd was rolled back");
         return;
     }
+
     publish_view(cluster, view);
+
     /* Ownership of the key is decided by its lease, not by its value. This detects a successful
      * campaign whose response was lost, and is not misled by another master that uses the same
      * address. */
@@ -373,10 +394,12 @@ static void poll_leader(struct election *election)
     if (term != election->term)
         election->won_ms = loop_now_ms();
     election->term = term;
+
     if (reads && term)
         election_extend_read_lease(cluster, sent_ms);
     if (reads && atomic_exchange(&cluster->read_lease_wanted, false) && term)
         thread_wake(&cluster->threads[HANDOVER]);
+
     bool may_begin = term && loop_now_ms() - election->won_ms >= SUCCESSION_MS;
     /* A master that lacks entries does not campaign. If it won, all writes would wait until it had
      * caught up, whereas a master with the complete log can start at once. */
@@ -384,6 +407,7 @@ static void poll_leader(struct election *election)
     bool may_campaign = !view->leader[0] && up_to_date && cluster->lease &&
                         cluster->state == FOLLOWER_ACTIVE &&
                         !step_down_defers(&election->step_down, cluster);
+
     if (step_down_is_due(&election->step_down, cluster))
         drop_lease(election, election->step_down.reason.cause);
     else if (election->begun && election->begun != election->term)
@@ -404,6 +428,7 @@ static unsigned usual_pause(const struct election *election)
         return RETRY_MS;
     if (!view->leader[0] && election->cluster->lease)
         return VACANT_MS;
+
     uint64_t due_ms = election->renewed_ms + election->ttl_ms / 4, now = loop_now_ms();
     if (now >= due_ms)
         return RETRY_MS;
@@ -418,13 +443,15 @@ void *election_run(void *arg)
     struct election election = {.cluster = cluster,
                                 .etcd = cluster->etcds[ELECTION],
                                 .ttl_ms = (cluster->config->session_ttl_ms + 999) / 1000 * 1000};
+
     unsigned pause_ms = 0;
     while (!thread_pause(&cluster->threads[ELECTION], pause_ms)) {
         renew_lease(&election);
         poll_leader(&election);
         pause_ms = election.term && !election.begun ? SOON_MS : usual_pause(&election);
     }
-    /* revoke the lease, so that other masters need not wait for it to expire */
+
+    /* Revoke the lease, so that other masters need not wait for it to expire. */
     etcd_resume(election.etcd);
     if (cluster->lease)
         drop_lease(&election, "this master is stopping");

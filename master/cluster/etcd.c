@@ -51,6 +51,7 @@ struct etcd *etcd_new(char *const *endpoints, size_t count, const struct http_tl
         free(etcd);
         return NULL;
     }
+
     etcd->endpoints = endpoints;
     etcd->count = count;
     etcd->tls = tls;
@@ -155,6 +156,7 @@ static void note_result(const char *endpoint, enum request kind, enum status st,
         st == ST_UNAVAILABLE || st == ST_OUTCOME_UNKNOWN || response->code == ETCD_INVALID;
     if (kind == READ_LOCAL)
         return;
+
     (void)pthread_mutex_lock(&trouble_lock);
     bool was_full = *full;
     int trouble = !failed ? 0 : http ? 2 : 1;
@@ -165,11 +167,13 @@ static void note_result(const char *endpoint, enum request kind, enum status st,
                        response->message);
     else
         (void)snprintf(outage, sizeof outage, "%s", response->message);
+
     if (st == ST_NO_SPACE)
         (void)snprintf(full, sizeof full, "etcd at %.100s rejects writes: %s", endpoint,
                        response->message);
     else if (!st && kind == GROWTH)
         *full = 0;
+
     if (trouble > logged)
         log_event(LOG_WARN, "etcd",
                   "event=etcd-does-not-answer error=\"%s\" doing=\"serving only stale reads until "
@@ -178,6 +182,7 @@ static void note_result(const char *endpoint, enum request kind, enum status st,
     else if (!trouble && logged)
         log_event(LOG_INFO, "etcd", "event=etcd-answers");
     logged = trouble && trouble < logged ? logged : trouble;
+
     if (*full && !was_full)
         log_event(LOG_WARN, "etcd",
                   "event=refused-by-etcd error=\"%s\" doing=\"reads only\" advice=\"%s\"", full,
@@ -261,6 +266,7 @@ static enum status post(struct etcd *etcd, const char *path, uint64_t timeout_ms
         .connect_timeout_ms = CONNECT_MS,
         .timeout_ms = (unsigned)timeout_ms,
     };
+
     buf_clear(&etcd->body);
     enum status st = ST_UNAVAILABLE; /* without memory, nothing is sent */
     if (buf_ok(&url) && buf_ok(&etcd->request))
@@ -319,6 +325,7 @@ static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t ti
     struct etcd_response *response = &etcd->response;
     enum status st = post(etcd, path, timeout_ms);
     etcd_response_free(response);
+
     /* If no connection was made, the request certainly had no effect. Otherwise the outcome is
      * unknown, because a connection that broke may have delivered the whole request. */
     if (st) {
@@ -332,9 +339,11 @@ static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t ti
             return st;
         return st == ST_UNAVAILABLE || st == ST_NO_MEMORY ? ST_UNAVAILABLE : ST_OUTCOME_UNKNOWN;
     }
+
     st = etcd_response_parse(response, buf_text(&etcd->body), etcd->body.len);
     if (!st)
         return response->code ? error_status(response) : check_cluster(response, endpoint);
+
     int http = http_fetch_status(etcd->fetcher);
     explain(response, endpoint, ST_OK, http);
     return http == 404 ? ST_UNAVAILABLE
@@ -367,6 +376,7 @@ static enum status send(struct etcd *etcd, const char *path, enum request kind, 
     enum status st = ST_UNAVAILABLE;
     const char *endpoint = etcd->endpoints[etcd->current];
     etcd_response_free(&etcd->response);
+
     for (size_t i = 0; i < etcd->count; i++) {
         uint64_t now = loop_now_ms();
         if (now >= deadline_ms)
@@ -375,12 +385,14 @@ static enum status send(struct etcd *etcd, const char *path, enum request kind, 
             etcd->current = (etcd->current + 1) % etcd->count;
             continue;
         }
+
         /* If this attempt uses up the time, the next request begins with the next endpoint. */
         uint64_t share = deadline_ms - now;
         if (i + 1 < etcd->count && share > ATTEMPT_MS)
             share = ATTEMPT_MS;
         endpoint = etcd->endpoints[etcd->current];
         st = try_endpoint(etcd, path, share);
+
         if (st == ST_CLOSED)
             return reads ? ST_UNAVAILABLE : ST_OUTCOME_UNKNOWN;
         if (st == ST_UNAVAILABLE || st == ST_OUTCOME_UNKNOWN)
@@ -388,6 +400,7 @@ static enum status send(struct etcd *etcd, const char *path, enum request kind, 
         if (st != ST_UNAVAILABLE && !(reads && st == ST_OUTCOME_UNKNOWN))
             break;
     }
+
     if (st && !etcd->response.message[0])
         /* The deadline passed before any attempt was made. */
         explain(&etcd->response, endpoint, ST_PEER_TIMEOUT, 0);
@@ -460,6 +473,7 @@ void etcd_return_to_own(struct etcd *etcd)
     if (!pinned_cluster || !etcd->unanswered_ms ||
         !etcd_return_is_due(&etcd->returning, own_member(etcd, now), now))
         return;
+
     size_t other = etcd->current;
     etcd->current = 0;
     begin_range(&etcd->request, "/", NULL);
@@ -511,14 +525,17 @@ enum status etcd_txn(struct etcd *etcd, const struct etcd_txn *txn, unsigned ms)
     struct buf *out = &etcd->request;
     buf_clear(out);
     json_begin(out);
+
     json_open_array(out, "compare");
     for (size_t i = 0; i < ETCD_COMPARES && txn->compares[i].key; i++)
         add_compare(out, &txn->compares[i]);
     json_close_array(out);
+
     json_open_array(out, "success");
     for (size_t i = 0; i < ETCD_PUTS && txn->puts[i].key; i++)
         add_put(out, &txn->puts[i]);
     json_close_array(out);
+
     json_open_array(out, "failure");
     if (txn->otherwise) {
         json_open_object(out, NULL);
@@ -528,6 +545,7 @@ enum status etcd_txn(struct etcd *etcd, const struct etcd_txn *txn, unsigned ms)
         json_close_object(out);
     }
     json_close_array(out);
+
     json_close_object(out);
     return send(etcd, "kv/txn", GROWTH, ms);
 }
@@ -546,10 +564,12 @@ enum status etcd_command(struct etcd *etcd, enum etcd_command command, int64_t n
         [ETCD_REVOKE] = {"lease/revoke", "ID", READ},
         [ETCD_COMPACT] = {"kv/compaction", "revision", READ},
     };
+
     buf_clear(&etcd->request);
     json_begin(&etcd->request);
     add_number(&etcd->request, commands[command].field, number);
     json_close_object(&etcd->request);
+
     enum status st = send(etcd, commands[command].path, commands[command].kind, ms);
     bool gone = command == ETCD_KEEP_ALIVE && !st && etcd->response.ttl <= 0;
     return gone ? ST_NOT_FOUND : st;

@@ -113,6 +113,8 @@ static bool probe_once(struct etcd_probe *probe)
     _Atomic uint64_t *unanswered_ms = &cluster->unanswered_ms[probe - cluster->probes];
     if (!*unanswered_ms)
         *unanswered_ms = loop_now_ms();
+
+    /* A read is enough if it succeeds, and shows that etcd still has the same leader. */
     bool same_term = false;
     if (!needs_status(probe) && !read_key(probe, &same_term)) {
         (void)pthread_mutex_lock(&cluster->lock);
@@ -123,9 +125,11 @@ static bool probe_once(struct etcd_probe *probe)
         *unanswered_ms = 0;
         return true;
     }
+
     SCOPED_JSON *status = etcd_call(probe->etcd, "maintenance/status", "{}", TIMEOUT_MS);
     const char *leader = string_member(status, "leader");
     bool healthy = *leader && strcmp(leader, "0") != 0 && read_key(probe, &same_term);
+
     probe->status_ms = loop_now_ms();
     (void)snprintf(probe->term, sizeof probe->term, "%s", string_member(status, "raftTerm"));
     const char *id = string_member(json_member(status, "header"), "member_id");
@@ -133,6 +137,7 @@ static bool probe_once(struct etcd_probe *probe)
         *unanswered_ms = 0; /* Otherwise the clients avoid this member. */
     if (healthy)
         cluster->space_alarm = has_space_alarm(status);
+
     (void)pthread_mutex_lock(&cluster->lock);
     probe->member.healthy = healthy;
     probe->leads = *id && strcmp(id, leader) == 0;
@@ -164,6 +169,7 @@ enum status etcd_health_start(struct cluster *cluster)
     cluster->probes = calloc(config->cluster.count, sizeof *cluster->probes);
     if (!cluster->probes)
         return ST_NO_MEMORY;
+
     for (size_t i = 0; i < config->cluster.count; i++) {
         struct etcd_probe *probe = &cluster->probes[i];
         probe->cluster = cluster;
@@ -192,6 +198,7 @@ void etcd_health_wake(struct cluster *cluster)
 /* No member passes its probe while etcd's leader is slow, so any that responds can succeed it. */
 bool etcd_health_move_leader(struct cluster *cluster, struct etcd *etcd)
 {
+    /* Find out whether etcd's leader is on this master's slow disk, and choose a successor. */
     char request[48] = "";
     size_t count = probe_count(cluster), leader = count;
     for (size_t i = 0; i < count; i++) {
@@ -206,9 +213,11 @@ bool etcd_health_move_leader(struct cluster *cluster, struct etcd *etcd)
     }
     if (leader == count || !*request)
         return false;
+
     etcd_select(etcd, leader);
     if (!etcd_succeeds(etcd, "maintenance/transfer-leadership", request, MOVE_MS))
         return false;
+
     log_event(LOG_WARN, "etcd", "event=leader-moved from=%s reason=\"its disk is slow\"",
               options_redact(cluster->probes[leader].member.url));
     etcd_health_wake(cluster);

@@ -9,8 +9,10 @@ bool etcd_return_is_due(struct etcd_return *state, enum own_member member, uint6
         state->doublings = 0;
     if (member == OWN_IN_USE || member == OWN_SICK)
         state->paused_ms = now_ms;
+
     if (member != OWN_HEALTHY || now_ms - state->paused_ms < (uint64_t)PAUSE_MS << state->doublings)
         return false;
+
     state->paused_ms = state->tested_ms = now_ms;
     state->doublings += state->doublings < DOUBLINGS_MAX;
     return true;

@@ -110,6 +110,7 @@ static void log_rollback(const struct cluster *cluster, uint64_t head)
     uint64_t ours = index_sequence(index);
     if (ours < index_recorded(index))
         ours = index_recorded(index);
+
     const char *remedy =
         cluster->config->cluster_maintain
             ? "Continue from the master with the highest index= value; " ETCD_MANAGED_ADVICE
@@ -144,12 +145,14 @@ static enum status publish(struct index *index, const struct oplog_keys *keys, s
     SCOPED_BUF store = BUF_INIT;
     char head[24];
     bool blank = index_is_blank(index);
+
     /* Before creating the log, record in the index that it follows a log. In the other order, a
      * crash between the two steps would leave an index that seems to have been used without the
      * cluster, and check_index() would refuse it. */
     enum status st = index_note_log(index);
     if (st)
         return st;
+
     index_id(index, id);
     uint64_t base = index_sequence(index);
     (void)snprintf(head, sizeof head, "%" PRIu64, base);
@@ -160,12 +163,14 @@ static enum status publish(struct index *index, const struct oplog_keys *keys, s
     if (blank)
         json_put_bool(&store, "blank", true);
     json_close_object(&store);
+
     const struct etcd_txn txn = {
         .compares = {{keys->store, ETCD_CREATED, .number = 0},
                      {keys->head, ETCD_CREATED, .number = 0}},
         .puts = {{keys->store, buf_text(&store), 0, 0}, {keys->head, head, 0, 0}},
     };
     st = buf_ok(&store) ? etcd_txn(etcd, &txn, REQUEST_MS) : ST_NO_MEMORY;
+
     /* After ST_CONFLICT, the caller reads PREFIX/store again. If that key has this index's ID, this
      * master did create the log. */
     if (st == ST_OUTCOME_UNKNOWN || (!st && !etcd_last(etcd)->succeeded))
@@ -198,6 +203,7 @@ static enum follower_state check_index(const struct cluster *cluster, const stru
     struct index *index = cluster->master->index;
     const char *id = json_text(json_member(store, "id"));
     bool same = is_same_store(index, store);
+
     /* An empty index can be replaced without loss. If the store also began with an empty index, the
      * log describes its entire history, so this index can adopt the store's ID and follow the log
      * from the start. */
@@ -207,6 +213,7 @@ static enum follower_state check_index(const struct cluster *cluster, const stru
         bool adopted = blank && id && index_adopt(index, id, (uint64_t)born) == ST_OK;
         return adopted ? FOLLOWER_ACTIVE : FOLLOWER_EMPTY;
     }
+
     if (!same)
         return refuse(
             "the index belongs to another store, not the one in etcd",
@@ -218,6 +225,7 @@ static enum follower_state check_index(const struct cluster *cluster, const stru
     if (!index_follows_log(index))
         return refuse("the index was used without --cluster after it last followed the log",
                       "move the directory away; an empty one will be filled from another master");
+
     if (index_recorded(index) <= head)
         return FOLLOWER_ACTIVE;
     log_rollback(cluster, head);
@@ -235,6 +243,7 @@ static enum status check_history(struct cluster *cluster, struct etcd *etcd,
     struct entry logged;
     if (!lineage_last_entry(cluster->master->index, &ours))
         return ST_OK;
+
     enum status st = oplog_find(&cluster->keys, etcd, ours.first, &logged);
     if (st == ST_CONFLICT || (!st && lineage_mark(&logged).hash != ours.hash))
         *state =
@@ -259,13 +268,16 @@ enum status follower_attach(struct cluster *cluster, struct etcd *etcd, enum fol
     const struct oplog_keys *keys = &cluster->keys;
     const struct etcd_range range = {.key = keys->store};
     bool is_managed = cluster->config->cluster_maintain;
+
     enum status st = ST_CONFLICT;
     for (unsigned i = 0; i < TRIES && st == ST_CONFLICT; i++) {
         uint64_t head = index_sequence(index);
         st = etcd_range(etcd, &range, REQUEST_MS);
         const struct etcd_kv *kv = etcd_response_find(etcd_last(etcd), keys->store);
         SCOPED_JSON *store = !st && kv ? json_parse(kv->value, kv->value_len, NULL) : NULL;
+
         if (!st && !kv && cluster->config->cluster_join) {
+            /* There is no log yet, and another master must create it. */
             if (!atomic_exchange(&cluster->awaits_log, true))
                 log_event(LOG_INFO, "cluster",
                           "event=waiting-for-log advice=\"start the master that has the index%s\"",
@@ -273,9 +285,14 @@ enum status follower_attach(struct cluster *cluster, struct etcd *etcd, enum fol
             st = ST_UNAVAILABLE;
         } else if (!st && is_managed && index_follows_log(index) && etcd_selected(etcd) &&
                    !is_same_store(index, store)) {
+            /*
+             * Another machine's member does not have this store's log, so ask this machine's
+             * member.
+             */
             etcd_select(etcd, 0);
             st = ST_UNAVAILABLE;
         } else if (!st && !kv) {
+            /* There is no log yet, so this master creates it. */
             *state = FOLLOWER_ACTIVE;
             st = publish(index, keys, etcd);
             if (!st && is_managed)
@@ -289,6 +306,7 @@ enum status follower_attach(struct cluster *cluster, struct etcd *etcd, enum fol
             if (!st && *state == FOLLOWER_ACTIVE)
                 st = check_history(cluster, etcd, state);
         }
+
         cluster->head = head;
     }
     return st == ST_CONFLICT ? ST_UNAVAILABLE : st;
@@ -303,6 +321,7 @@ static void attach(struct follower *follower)
         back_off(follower);
         return;
     }
+
     (void)change_state(cluster, FOLLOWER_ATTACHING, state);
     cluster->awaits_log = false;
     log_event(LOG_INFO, "follow", "event=%s sequence=%" PRIu64,
@@ -388,6 +407,7 @@ static void load_checkpoint(struct follower *follower, enum follower_state state
         await_source(follower);
         return;
     }
+
     follower->awaits_source = false;
     follower->began_ms = loop_now_ms();
     if (st)
@@ -395,6 +415,7 @@ static void load_checkpoint(struct follower *follower, enum follower_state state
     else
         st =
             checkpoint_load_fetch(sources.urls, index_path(index), throttle, follower, &head, &why);
+
     /* Reject a checkpoint that is older than this index. The master that sent it is still catching
      * up itself. */
     if (!st && head.sequence < index_sequence(index)) {
@@ -403,6 +424,7 @@ static void load_checkpoint(struct follower *follower, enum follower_state state
                  head.sequence, index_sequence(index));
         st = ST_LAGGING;
     }
+
     if (!st)
         st = index_replace(index, swap, &why);
     if (!st) {
@@ -463,6 +485,7 @@ static void fetch(struct follower *follower)
     size_t count;
     int64_t revision;
     uint64_t sequence = index_sequence(index);
+
     /* Unless more entries are known to exist, use a local read, which is cheap but may be stale. */
     bool local = cluster->head <= sequence;
     follower->began_ms = loop_now_ms();
@@ -470,14 +493,16 @@ static void fetch(struct follower *follower)
                                  cluster, &count, &revision);
     if (!st && !count && !local)
         st = check_for_gap(follower, sequence, revision);
+
     if (!st)
         note_caught_up(cluster);
     if (count)
         follower->fetched_ms = loop_now_ms();
+
     bool quiet = !cluster->config->stale_reads && cluster->head <= sequence &&
                  loop_now_ms() - follower->fetched_ms >= BUSY_MS;
-    /* entries are missing; the old index serves stale reads until a checkpoint replaces it */
     if (st == ST_CONFLICT) {
+        /* Entries are missing. The old index serves stale reads until a checkpoint replaces it. */
         (void)change_state(cluster, FOLLOWER_ACTIVE,
                            index_is_blank(index) ? FOLLOWER_EMPTY : FOLLOWER_JOINING);
         log_event(LOG_WARN, "follow",
@@ -498,6 +523,7 @@ void *follower_run(void *arg)
 {
     struct cluster *cluster = arg;
     struct follower follower = {.cluster = cluster, .etcd = cluster->etcds[FOLLOWER]};
+
     while (!is_ending(&follower)) {
         enum follower_state state = cluster->state;
         if (state == FOLLOWER_ATTACHING) {

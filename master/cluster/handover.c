@@ -40,6 +40,7 @@ void handover_await(struct cluster *cluster, struct read_index_wait *wait)
 {
     wait->arrived_ms = clock_boot_ms();
     wait->until_ms = loop_now_ms() - wait->waited_ms + CLUSTER_HOLD_MS;
+
     (void)pthread_mutex_lock(&cluster->lock);
     bool first = !cluster->awaiting_leader;
     wait->next = cluster->awaiting_leader;
@@ -76,16 +77,20 @@ static bool may_continue(struct handover *handover)
     if (election_is_parked(cluster))
         return true;
     if (cluster_has_epoch(cluster))
-        return false;                               /* release() decides for each write */
+        return false; /* release() decides for each write */
+
     http_fetcher_resume(cluster->handover_fetcher); /* a change of leader interrupts it */
     int64_t lease = cluster->leader_lease;
     uint64_t led_ms = cluster->led_ms, now = loop_now_ms();
     if (!cluster_leader(cluster, leader))
         return now - led_ms >= CLUSTER_HOLD_MS;
+
     if (handover_ask(cluster->handover_fetcher, leader, ROUTE_HEALTH, RESPONSE_MS)) {
         handover->silent_lease = 0;
         return true;
     }
+
+    /* Measure for how long this leader has been unresponsive. */
     if (handover->silent_lease != lease) {
         handover->silent_lease = lease;
         handover->silent_ms = now;
@@ -106,11 +111,13 @@ static bool release(struct cluster *cluster, struct read_index_wait *list, bool 
             read_index_finish(wait, passes || !cluster_has_epoch(cluster) ? ST_OK : ST_NOT_LEADER);
             continue;
         }
+
         (void)pthread_mutex_lock(&cluster->lock);
         wait->next = cluster->awaiting_leader;
         cluster->awaiting_leader = wait;
         (void)pthread_mutex_unlock(&cluster->lock);
     }
+
     (void)pthread_mutex_lock(&cluster->lock);
     bool waiting = cluster->awaiting_leader != NULL;
     (void)pthread_mutex_unlock(&cluster->lock);
@@ -138,6 +145,7 @@ void *handover_run(void *arg)
         if (!passed && waiting && !cluster_has_epoch(cluster))
             thread_wake(&cluster->threads[ELECTION]); /* to notice the next leader sooner */
     }
+
     (void)release(cluster, take_all(cluster), true);
     return NULL;
 }

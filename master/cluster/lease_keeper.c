@@ -43,6 +43,7 @@ static void renew(struct lease_keeper *keeper)
     char request[48];
     (void)snprintf(request, sizeof request, "{\"ID\":\"%" PRId64 "\"}", lease);
     SCOPED_JSON *response = etcd_call(keeper->etcd, "lease/keepalive", request, REQUEST_MS);
+
     if (decimal_parse(string_member(json_member(response, "result"), "TTL"), &ttl_s) && lease &&
         election_lease(cluster) == lease) {
         uint64_t until_ms = sent_ms + ttl_s * 900, known_ms = cluster->lease_until_ms;
@@ -60,6 +61,7 @@ static void *keeper_run(void *arg)
         uint64_t now = loop_now_ms();
         if (!cluster_may_write(cluster) || now > cluster->polled_ms + STUCK_MS)
             continue;
+
         if (cluster_is_congested(cluster)) {
             renew(keeper);
         } else if (now >= open_until_ms) {
@@ -76,6 +78,7 @@ enum status lease_keepers_start(struct cluster *cluster)
     cluster->keepers = calloc(config->cluster.count, sizeof *cluster->keepers);
     if (!cluster->keepers)
         return ST_NO_MEMORY;
+
     for (size_t i = 0; i < config->cluster.count; i++) {
         struct lease_keeper *keeper = &cluster->keepers[i];
         keeper->cluster = cluster;
@@ -100,6 +103,7 @@ void lease_keepers_stop(struct cluster *cluster)
         thread_release(&keeper->thread);
         etcd_free(keeper->etcd);
     }
+
     free(cluster->keepers);
     cluster->keepers = NULL;
 }

@@ -83,6 +83,7 @@ static void compact(struct log_gc *gc, int64_t revision)
 {
     if (revision - gc->compacted < (cluster_etcd_is_full(gc->cluster) ? 1 : COMPACT_REVISIONS))
         return;
+
     /* etcd returns an error if another master has already compacted this revision, which is
      * fine. */
     enum status st = etcd_command(gc->etcd, ETCD_COMPACT, revision, REQUEST_MS);
@@ -135,6 +136,7 @@ static void collect(struct log_gc *gc)
                                      .end = cluster->keys.positions_end};
     if (etcd_range(gc->etcd, &range, REQUEST_MS))
         return;
+
     (void)pthread_mutex_lock(&cluster->lock);
     /* 0 until this master has applied about --log-retain bytes since it started */
     uint64_t retain_from = cluster->marks[cluster->oldest_mark];
@@ -142,6 +144,8 @@ static void collect(struct log_gc *gc)
     uint64_t synced = cluster->synced;
     if (cluster->must_trim)
         retain_from = synced;
+
+    /* Find the master with the lowest position. */
     const struct etcd_response *positions = etcd_last(gc->etcd);
     const struct etcd_kv *last = NULL;
     uint64_t lowest = synced;
@@ -154,6 +158,7 @@ static void collect(struct log_gc *gc)
             last = &positions->kvs[i];
         }
     }
+
     if (last && lowest < retain_from) {
         log_event(LOG_WARN, "trim",
                   "member=%s position=%" PRIu64
@@ -165,6 +170,7 @@ static void collect(struct log_gc *gc)
         /* never delete entries that this master has not synced */
         lowest = retain_from < synced ? retain_from : synced;
     }
+
     if (lowest)
         delete_entries(gc, lowest);
 }
@@ -175,12 +181,14 @@ void *log_gc_run(void *arg)
     struct log_gc gc = {.cluster = cluster, .etcd = cluster->etcds[LOG_GC]};
     sync_index(cluster);
     cluster->has_synced = true;
+
     for (unsigned tick = 1; !thread_pause(&cluster->threads[LOG_GC], TICK_MS); tick++) {
         if (tick % SYNC_TICKS == 0 || cluster->unsynced_bytes > SYNC_BYTES)
             sync_index(cluster);
         if ((tick % SYNC_TICKS == 0 || cluster_etcd_is_full(cluster)) && may_collect(cluster))
             collect(&gc);
     }
+
     sync_index(cluster); /* leave nothing for the next run to apply again */
     return NULL;
 }

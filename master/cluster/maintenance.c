@@ -40,6 +40,7 @@ static void compact(struct cluster *cluster, struct etcd *etcd)
     SCOPED_BUF request = BUF_INIT;
     if (etcd_range(etcd, &(struct etcd_range){.key = cluster->keys.head}, REQUEST_MS))
         return;
+
     (void)snprintf(digits, sizeof digits, "%" PRId64, etcd_last(etcd)->revision);
     json_begin(&request);
     json_put_text(&request, "revision", digits);
@@ -75,10 +76,12 @@ static bool clear_alarms(struct etcd *etcd)
     const struct json *alarms = json_member(response, "alarms");
     SCOPED_BUF request = BUF_INIT;
     bool cleared = response != NULL;
+
     for (size_t i = 0; cleared && i < json_count(alarms); i++) {
         const struct json *alarm = json_item(alarms, i);
         if (strcmp(string_member(alarm, "alarm"), "NOSPACE") != 0)
             continue;
+
         buf_clear(&request);
         json_begin(&request);
         json_put_text(&request, "action", "DEACTIVATE");
@@ -106,21 +109,25 @@ void *maintenance_run(void *arg)
     struct thread *thread = &cluster->threads[MAINTENANCE];
     struct etcd *etcd = cluster->etcds[MAINTENANCE];
     uint64_t since_ms = loop_now_ms(), round_ms = 0, moved_ms = 0;
+
     for (unsigned pause_ms = TICK_MS; !thread_pause(thread, pause_ms);) {
         uint64_t now = loop_now_ms();
         pause_ms = TICK_MS;
         if ((!moved_ms || now - moved_ms >= MOVED_MS) && etcd_health_move_leader(cluster, etcd))
             moved_ms = now;
+
         if (!cluster_etcd_is_full(cluster) || !cluster_reaches_etcd(cluster)) {
             since_ms = now;
             continue;
         }
         if (now - since_ms < delay_ms(cluster))
             continue;
+
         cluster->must_trim = round_ms && now - round_ms < RECURS_MS;
         if (thread_pause(thread, TRIM_MS))
             break;
         cluster->must_trim = false;
+
         compact(cluster, etcd);
         if (defragment(cluster, etcd) && clear_alarms(etcd))
             log_event(LOG_INFO, "etcd", "event=defragmented");

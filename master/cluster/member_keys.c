@@ -39,9 +39,11 @@ static bool publish_position(struct publisher *publisher)
     int64_t lease = election_lease(cluster);
     if (!lease)
         return false;
+
     (void)snprintf(member, sizeof member, "%.220s%.280s", cluster->keys.members, cluster->address);
     (void)snprintf(position, sizeof position, "%.220s%.280s", cluster->keys.positions,
                    cluster->address);
+
     uint64_t synced = cluster->synced;
     roll_call_describe(cluster, synced, &status);
     if (lease == publisher->published_lease && buf_equal(&status, &publisher->published) &&
@@ -100,6 +102,7 @@ static int64_t read_releases(struct publisher *publisher)
         .key = cluster->keys.positions, .end = cluster->keys.positions_end, .local = true};
     if (etcd_range(publisher->etcd, &range, REQUEST_MS))
         return 0;
+
     const struct etcd_response *response = etcd_last(publisher->etcd);
     const char *old = "";
     unsigned shared = ABILITIES_ALL;
@@ -174,11 +177,13 @@ void *member_keys_run(void *arg)
             published = true;
         if (published && cluster->former_address[0])
             drop_former_position(&publisher);
+
         if (!publisher.read_revision || publisher.read_revision != cluster->revision) {
             int64_t revision = read_members(&publisher);
             publisher.read_revision = read_releases(&publisher) >= revision ? revision : 0;
         }
     }
+
     buf_free(&publisher.published);
     return NULL;
 }

@@ -62,6 +62,7 @@ enum status oplog_head(const struct oplog_keys *keys, struct etcd *etcd, int64_t
     enum status st = etcd_range(etcd, &range, ms);
     if (st)
         return st;
+
     const struct etcd_kv *kv = etcd_response_find(etcd_last(etcd), keys->head);
     if (kv && decimal_parse_bytes(kv->value, kv->value_len, head))
         return ST_OK;
@@ -81,15 +82,18 @@ enum status oplog_update_view(const struct oplog_keys *keys, struct etcd *etcd, 
     int64_t revision = etcd_last(etcd)->revision;
     if (!st && revision && revision == view->revision)
         return ST_OK;
+
     memset(view, 0, sizeof *view);
     if (st)
         return st;
+
     const struct etcd_kv *kv = etcd_response_find(etcd_last(etcd), keys->leader);
     if (kv) {
         (void)snprintf(view->leader, sizeof view->leader, "%s", kv->value);
         view->term = kv->create_revision;
         view->lease = kv->lease;
     }
+
     st = oplog_head(keys, etcd, revision, ms, &view->head);
     if (!st)
         view->revision = revision;
@@ -114,6 +118,7 @@ static enum status prepare(struct append *append, struct entry *entry)
 {
     if (getrandom(entry->token, ENTRY_TOKEN, 0) != ENTRY_TOKEN)
         return ST_INTERNAL;
+
     entry->term = (uint64_t)append->claim->term;
     append->entry = entry;
     oplog_entry_key(append->keys, entry->first, append->key);
@@ -146,15 +151,18 @@ static enum status try_append(const struct append *append, struct etcd *etcd)
                  {keys->head, append->after, 0, 0}},
         .otherwise = append->key, /* read in the same transaction, so no append can intervene */
     };
+
     const struct etcd_response *response = etcd_last(etcd);
     enum status st = etcd_txn(etcd, &txn, TRY_MS);
     if (!st)
         return response->succeeded || is_ours(append, response) ? ST_OK : ST_NOT_LEADER;
+
     log_event(LOG_WARN, "oplog", "first=%" PRIu64 " count=%u event=append-%s error=\"%s\"",
               append->entry->first, append->entry->count,
               st == ST_OUTCOME_UNKNOWN ? "unanswered" : "refused", response->message);
     if (st != ST_NO_SPACE)
         return st;
+
     /* At its quota, etcd may report "no space" for a transaction that it has executed, because it
      * checks the quota both before and after applying a change. The outcome is final once etcd has
      * responded, so reading the key reveals it. */
@@ -171,6 +179,7 @@ enum status oplog_append(const struct oplog_keys *keys, struct etcd *etcd,
     uint64_t unknown_since_ms = 0; /* when an attempt first had an unknown outcome, or 0 */
     enum status st = prepare(&append, entry);
     etcd_return_to_own(etcd);
+
     for (bool again = false; !st; again = true) {
         /* Check before the first attempt too, because the commit may have been queued for a long
          * time. */
@@ -178,10 +187,12 @@ enum status oplog_append(const struct oplog_keys *keys, struct etcd *etcd,
             st = unknown_since_ms ? ST_OUTCOME_UNKNOWN : ST_NOT_LEADER;
             break;
         }
+
         st = try_append(&append, etcd);
         /* Only these two results also settle an earlier attempt whose outcome is unknown. */
         if (st == ST_OK || st == ST_NOT_LEADER)
             break;
+
         if (st == ST_OUTCOME_UNKNOWN && !unknown_since_ms)
             unknown_since_ms = loop_now_ms();
         if (st != ST_UNAVAILABLE && !unknown_since_ms)
@@ -191,6 +202,7 @@ enum status oplog_append(const struct oplog_keys *keys, struct etcd *etcd,
         bool expired = unknown_since_ms && loop_now_ms() - unknown_since_ms >= UNKNOWN_RETRY_MS;
         st = expired ? ST_OUTCOME_UNKNOWN : ST_OK;
     }
+
     buf_free(&append.bytes);
     return st;
 }
@@ -208,9 +220,11 @@ enum status oplog_fetch(const struct oplog_keys *keys, struct etcd *etcd, uint64
     const struct etcd_range range = {
         .key = key, .end = keys->log_end, .limit = OPLOG_FETCH, .local = local};
     enum status st = etcd_range(etcd, &range, FETCH_MS);
+
     const struct etcd_response *response = etcd_last(etcd);
     *count = response->count;
     *revision = response->revision;
+
     for (size_t i = 0; i < response->count && !st; i++) {
         const struct etcd_kv *kv = &response->kvs[i];
         struct entry entry;
@@ -236,10 +250,12 @@ enum status oplog_find(const struct oplog_keys *keys, struct etcd *etcd, uint64_
     if (st)
         return st;
     bool has_earlier = etcd_last(etcd)->count > 0;
-    /* The same revision keeps a deletion between the two reads from misleading. */
+
+    /* Read at the same revision, so that a deletion between the two reads has no effect. */
     const struct etcd_range wanted = {.key = key, .revision = etcd_last(etcd)->revision};
     if (etcd_range(etcd, &wanted, FETCH_MS))
         return ST_UNAVAILABLE;
+
     const struct etcd_kv *kv = etcd_response_find(etcd_last(etcd), key);
     if (!kv)
         return has_earlier ? ST_CONFLICT : ST_NOT_FOUND;

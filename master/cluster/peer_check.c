@@ -104,6 +104,7 @@ void peer_check_note(struct cluster *cluster, const char *checker)
     struct cluster_master master;
     if (is_listed(cluster, &cluster->checkers, checker))
         return;
+
     for (size_t i = 0; cluster_running_master(cluster, i, &master); i++) {
         if (strcmp(master.address, checker) != 0)
             continue;
@@ -139,6 +140,7 @@ static void record(struct peer *peer, enum status st, const char *why)
     peer->is_unreachable =
         peer->failures >= FAILURES &&
         loop_now_ms() - peer->failing_ms >= sickness_onset_ms(peer->check->cluster->config);
+
     if (peer->is_unreachable == was_unreachable)
         return;
     if (st)
@@ -216,9 +218,12 @@ static struct addrinfo *find_target(const char *text)
     int error;
     if (address_parse(&address, text, strlen(text), 0) || !address.port)
         return NULL;
+
     (void)snprintf(port, sizeof port, "%u", (unsigned)address.port);
     if (!getaddrinfo(address.host, port, &hints, &target))
         return target;
+
+    /* The host is a name, so use its first address in the DNS cache. */
     if (http_names_find(address.host, numeric, &error) != HTTP_NAME_KNOWN)
         return NULL;
     numeric[strcspn(numeric, ",")] = 0;
@@ -246,6 +251,7 @@ static struct knock *knock_start(struct loop *loop, const char *address, unsigne
     struct knock *knock = malloc(sizeof *knock);
     if (!knock)
         return NULL;
+
     *knock = (struct knock){.loop = loop, .fd = -1, .done = done, .arg = arg};
     knock->timeout = loop_timer_new(loop, timed_out, knock);
     if (knock->timeout && begin_connecting(knock, address))
@@ -254,6 +260,7 @@ static struct knock *knock_start(struct loop *loop, const char *address, unsigne
         knock_cancel(knock);
         return NULL;
     }
+
     loop_timer_set(knock->timeout, timeout_ms);
     return knock;
 }
@@ -270,11 +277,13 @@ static void check_done(void *arg, struct http_call *call, enum status st)
     const char *text = st ? NULL : http_call_header(call, HEADER_CERTIFICATE);
     uint64_t before = peer->generation;
     peer->call = NULL;
+
     if (!text || !decimal_parse(text, &peer->generation))
         peer->generation = 0;
     if (!st && http_call_header(call, HEADER_CROWDING))
         crowding_note_warning();
     record(peer, st, http_call_why(call));
+
     if (st || peer->generation == before)
         return;
     peer->full_wall_ms = 0;
@@ -296,6 +305,7 @@ static void send_request(struct peer *peer, bool is_full)
         headers[count++] = failing;
     if (is_full)
         headers[count] = "Connection: close";
+
     SCOPED_BUF url = BUF_INIT;
     url_begin(&url, peer->address, ROUTE_HEALTH);
     const struct http_call_spec spec = {.method = "GET",
@@ -307,6 +317,7 @@ static void send_request(struct peer *peer, bool is_full)
                                         .name_timeout_ms = TIMEOUT_MS,
                                         .connect_timeout_ms = TIMEOUT_MS,
                                         .timeout_ms = TIMEOUT_MS};
+
     peer->is_full = is_full;
     if (is_full) {
         peer->full_wall_ms = loop_wall_ms();
@@ -350,6 +361,7 @@ static struct peer *find_or_add(struct peer_check *check, const char address[CLU
     for (peer = check->peers; peer; peer = peer->next)
         if (strcmp(peer->address, address) == 0)
             return peer;
+
     if (!(peer = calloc(1, sizeof *peer)))
         return NULL;
     peer->check = check;
@@ -399,10 +411,12 @@ static void tick(void *arg)
         struct peer *peer = is_self ? NULL : find_or_add(check, master.address);
         if (!peer)
             continue;
+
         peer->listed_ms = now;
         if (!peer->call && !peer->knock && is_due(peer, master.role, now))
             send_check(peer);
     }
+
     forget_stopped(check, now);
     loop_timer_set(check->timed.timer, beat_delay_ms(TICK_MS));
 }
@@ -413,6 +427,7 @@ struct peer_check *peer_check_new(struct worker *worker)
     struct peer_check *check = timed_job_new(sizeof *check, worker, tick, TICK_MS);
     if (!check)
         return NULL;
+
     check->cluster = worker->master->cluster;
     memset(check->padding, 'x', PADDING);
     memcpy(check->padding, name, sizeof name - 1);

@@ -87,6 +87,7 @@ static void finish_ready(struct cluster *cluster, uint64_t sequence)
             at = &wait->next;
             continue;
         }
+
         *at = wait->next;
         if (wait->leased && wait->sequence > sequence) /* the append has stalled or failed */
             await_head(cluster, wait, now + ELECTION_MS);
@@ -128,6 +129,7 @@ static void await_index(struct cluster *cluster, struct read_index_wait *list, u
         wait->next = cluster->awaiting_index;
         cluster->awaiting_index = wait;
     }
+
     finish_ready(cluster, index_sequence(cluster->master->index));
     bool wakes = cluster->read_index_sleeps && has_waiting_reads(cluster);
     (void)pthread_mutex_unlock(&cluster->lock);
@@ -186,6 +188,7 @@ void read_index_pass(struct cluster *cluster, struct read_index_wait *wait, uint
         await_index(cluster, wait, needed_by(cluster, wait->slot));
         return;
     }
+
     bool by_slot = wait->slot != READ_SLOT_STORE && !cluster_may_write(cluster) &&
                    sequence <= index_sequence(cluster->master->index);
     wait->until_ms = loop_now_ms() + ELECTION_MS;
@@ -229,10 +232,12 @@ bool read_index_describe_slots(struct cluster *cluster, const char *list, struct
     size_t count = read_slots_parse_request(list, numbers);
     if (!count || !election_has_read_lease(cluster))
         return false;
+
     for (size_t i = 0; i < count; i++) {
         uint64_t needed = needed_by(cluster, (unsigned)numbers[i]);
         numbers[i] = needed <= index_sequence(cluster->master->index) ? needed : READ_SLOT_BUSY;
     }
+
     buf_addf(out, "%" PRId64 " ", (int64_t)cluster->lease);
     read_slots_write(out, numbers, count);
     return buf_ok(out);
@@ -247,12 +252,14 @@ static bool ask_leader(struct cluster *cluster, struct http_fetcher *fetcher, co
     int64_t lease = cluster->leader_lease;
     if (!lease || loop_now_ms() < cluster->avoids_leader_ms || !cluster_leader(cluster, leader))
         return false;
+
     size_t len = (size_t)snprintf(expected, sizeof expected, "%" PRId64 " ", lease);
     int status = handover_ask(fetcher, leader, path, LEADER_MS);
     const char *text = status == 200 ? http_fetch_header(fetcher, HEADER_LOG_HEAD) : NULL;
     if (text && !strncmp(text, expected, len) &&
         read_slots_parse_response(text + len, count, needed))
         return true;
+
     cluster->avoids_leader_ms = loop_now_ms() + AVOID_MS;
     return false;
 }
@@ -267,6 +274,7 @@ static size_t ask_for_slots(struct cluster *cluster, const struct read_index_wai
     size_t count = 0;
     for (; list && count < READ_SLOTS_ASKED; list = list->next)
         slots[count++] = list->slot;
+
     buf_adds(&path, ROUTE_HEALTH "?" HEAD_PARAMETER "=");
     read_slots_write(&path, slots, count);
     return buf_ok(&path) && ask_leader(cluster, cluster->slots_fetcher, path.data, count, needed)
@@ -280,6 +288,7 @@ static void pass_by_slots(struct cluster *cluster, struct read_index_wait *list)
     uint64_t needed[READ_SLOTS_ASKED], highest = 0;
     struct read_index_wait *known = NULL;
     size_t count = ask_for_slots(cluster, list, needed);
+
     for (size_t i = 0; list; i++) {
         struct read_index_wait *wait = list;
         list = wait->next;
@@ -287,6 +296,7 @@ static void pass_by_slots(struct cluster *cluster, struct read_index_wait *list)
             enqueue(cluster, wait, READ_INDEX);
             continue;
         }
+
         if (wait->sequence < needed[i])
             wait->sequence = needed[i];
         if (highest < needed[i])
@@ -294,6 +304,7 @@ static void pass_by_slots(struct cluster *cluster, struct read_index_wait *list)
         wait->next = known;
         known = wait;
     }
+
     follower_note_head(cluster, highest);
     await_index(cluster, known, 0);
 }
@@ -365,16 +376,19 @@ void *read_index_run(void *arg)
     while (!thread_pause(&cluster->threads[READ_INDEX], plan_pause(cluster))) {
         cluster->read_index_sleeps = false;
         struct read_index_wait *list = take_all(cluster, &cluster->awaiting_head);
+
         uint64_t head = 0;
         enum status st = ST_OK;
         if (list && !ask_for_head(cluster, &head))
             st = ask_etcd(cluster, &probed_ms, &head);
+
         if (st == ST_UNAVAILABLE)
             retry(cluster, list);
         else if (st)
             fail_all(list);
         else
             follower_note_head(cluster, head);
+
         /* This also expires the reads that have timed out. */
         await_index(cluster, st ? NULL : list, head);
     }

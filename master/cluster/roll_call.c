@@ -33,9 +33,11 @@ static void describe_health(struct cluster *cluster, struct buf *out)
         json_put_text(out, "sick", sickness_name(sickness.kind));
         json_put_text(out, "cause", sickness.cause);
     }
+
     uint64_t expires = tls_expiry_announced();
     if (expires)
         json_put_uint(out, "tls_expires", expires);
+
     json_open_array(out, "unreachable");
     (void)pthread_mutex_lock(&cluster->lock);
     for (size_t at = 0; at < cluster->unreachable.len; at += CLUSTER_ADDRESS_MAX)
@@ -49,6 +51,8 @@ void roll_call_describe(struct cluster *cluster, uint64_t synced, struct buf *ou
     const struct config *config = cluster->config;
     char settings[SETTINGS_MAX];
     SCOPED_BUF options = BUF_INIT;
+
+    /* List the options that must be the same on all masters. */
     config_settings(config, settings, sizeof settings);
     buf_adds(&options, settings);
     for (size_t i = 0; i < config->cors.count; i++)
@@ -59,6 +63,7 @@ void roll_call_describe(struct cluster *cluster, uint64_t synced, struct buf *ou
         buf_adds(&options, " --webhooks=");
         webhooks_list_names(cluster->master->webhooks, ",", &options);
     }
+
     json_begin(out);
     json_put_uint(out, "applied", index_sequence(cluster->master->index));
     json_put_uint(out, "synced", synced);
@@ -204,11 +209,13 @@ void roll_call_update(struct cluster *cluster, const struct etcd_response *membe
     struct listed *list = calloc(count + 1, sizeof *list);
     if (!list)
         return;
+
     for (size_t i = 0; i < count; i++)
         read_listed(&list[i], members->kvs[i].key + strlen(cluster->keys.members),
                     &members->kvs[i]);
     find_cut_off(list, count);
     find_broken_links(list, count);
+
     (void)pthread_mutex_lock(&cluster->lock);
     cluster->member_count = count;
     buf_clear(&cluster->members);
@@ -217,10 +224,12 @@ void roll_call_update(struct cluster *cluster, const struct etcd_response *membe
         buf_add(&cluster->masters, &list[i].master, sizeof list[i].master);
         add_json(&cluster->members, list[i].master.address, &members->kvs[i]);
     }
+
     if (!cluster->difference.len)
         cluster->difference_ms = loop_now_ms();
     compare_all(&cluster->difference, list, count);
     (void)pthread_mutex_unlock(&cluster->lock);
+
     for (size_t i = 0; i < count; i++)
         json_free(list[i].json);
     free(list);

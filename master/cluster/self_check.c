@@ -69,6 +69,7 @@ static int open_probe(const char *directory)
     int fd = open(directory, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
     if (fd >= 0 || (errno != EOPNOTSUPP && errno != EISDIR))
         return fd;
+
     (void)snprintf(path, sizeof path, "%s/" PROBE_FILE, directory);
     fd = open(path, O_CREAT | O_WRONLY | O_CLOEXEC, 0600);
     (void)unlink(path);
@@ -94,11 +95,13 @@ static void probe_disk(struct self_check *check)
     check->probing_ms = began_ms;
     check->error = write_probe(check->master);
     check->probing_ms = 0;
+
     uint64_t now = loop_now_ms();
     bool was_slow = now - began_ms >= SLOW_MS;
     check->failed = check->error ? check->failed + 1 : 0;
     check->slow = was_slow ? check->slow + 1 : 0;
     check->fast = was_slow ? 0 : check->fast + 1;
+
     if (check->slow == 1)
         check->slow_since_ms = began_ms;
     if (check->slow > 1 && now - check->slow_since_ms >= sickness_onset_ms(check->master->config))
@@ -117,6 +120,7 @@ static bool index_stands_still(struct self_check *check)
     uint64_t changes, writes, before = check->progress;
     index_counters(master->index, &changes, &writes);
     check->progress = writes + index_sequence(master->index);
+
     if (check->progress != before || (master->cluster && !cluster_reaches_etcd(master->cluster)))
         return false;
     return index_queued(master->index) || (master->cluster && cluster_is_behind(master->cluster));
@@ -163,6 +167,7 @@ static struct sickness examine(struct self_check *check)
     bool is_blocked = has_lasted(check, &check->blocked, ping_loops(check));
     bool is_deserted = has_lasted(check, &check->deserted, lacks_volumes(master));
     bool lacks_space = check->error == ENOSPC || check->error == EDQUOT;
+
     if (check->failed >= STREAK && !lacks_space)
         return sickness_of(SICK_DISK_FAILS, check->error);
     if (is_blocked)
@@ -208,6 +213,7 @@ struct self_check *self_check_start(struct master *master)
         calloc(1, sizeof *check + master->worker_count * sizeof *check->pings);
     if (!check)
         return NULL;
+
     check->master = master;
     if (thread_spawn(&check->thread, run, check))
         return check;
