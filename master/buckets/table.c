@@ -89,7 +89,10 @@ static void publish(struct buckets *buckets, struct bucket_list *list)
 {
     struct bucket_list *old = atomic_exchange(&buckets->list, list);
     buckets->changes++;
-    struct retirement *retirement = old == &unreadable ? NULL : malloc(sizeof *retirement);
+
+    if (old == &unreadable)
+        return;
+    struct retirement *retirement = malloc(sizeof *retirement);
     if (!retirement)
         return;
 
@@ -117,8 +120,12 @@ static struct bucket_settings *entry_new(const char *name, const char *copy, boo
     uint64_t generation;
     const char *json = copy ? settings_in_copy(copy, &generation) : "";
     struct bucket_settings *settings = settings_decode(name, json, strlen(json), &error);
-    if (!settings || md5_pair(name, strlen(name), json, strlen(json), md5) ||
-        (copy && !(settings->copy = strdup(copy)))) {
+    bool ok = settings && !md5_pair(name, strlen(name), json, strlen(json), md5);
+    if (ok && copy) {
+        settings->copy = strdup(copy);
+        ok = settings->copy != NULL;
+    }
+    if (!ok) {
         bucket_settings_release(settings);
         return NULL;
     }
@@ -151,22 +158,30 @@ static bool load_entry(const struct buckets *buckets, struct ldb *db, const char
 
     enum status copy_st = get(db, INDEX_BUCKET, name, &copy);
     enum status record_st = get(db, KEY_SETTINGS, name, &record);
-    bool ok = (!copy_st || copy_st == ST_NOT_FOUND) && (!record_st || record_st == ST_NOT_FOUND);
-    if (ok && (!copy_st || !record_st)) {
-        (void)settings_in_copy(buf_text(&copy), &generation);
-        bool outdated = copy_st || (!record_st && record.len &&
-                                    !record_view_decode(&view, record.data, record.len) &&
-                                    view.generation != generation);
-        const struct bucket_settings *entry = buckets_find(buckets, name, strlen(name));
-        bool same =
-            entry && !entry->unknown && !outdated && strcmp(entry->copy, buf_text(&copy)) == 0;
-        entry = same ? bucket_settings_hold(entry)
-                     : entry_new(name, copy_st ? NULL : buf_text(&copy), outdated);
-        if (entry)
-            list_add(list, entry);
-        ok = entry != NULL;
-    }
-    return ok;
+    if ((copy_st && copy_st != ST_NOT_FOUND) || (record_st && record_st != ST_NOT_FOUND))
+        return false;
+    if (copy_st && record_st)
+        return true;
+
+    /* The entry is outdated if the copy is missing, or was made from another generation. */
+    (void)settings_in_copy(buf_text(&copy), &generation);
+    bool outdated = copy_st != ST_OK;
+    if (!outdated && !record_st && record.len)
+        outdated =
+            !record_view_decode(&view, record.data, record.len) && view.generation != generation;
+
+    /* Reuse the parsed settings if the copy has not changed. */
+    const struct bucket_settings *entry = buckets_find(buckets, name, strlen(name));
+    bool same = entry && !entry->unknown && !outdated && strcmp(entry->copy, buf_text(&copy)) == 0;
+    if (same)
+        entry = bucket_settings_hold(entry);
+    else
+        entry = entry_new(name, copy_st ? NULL : buf_text(&copy), outdated);
+    if (!entry)
+        return false;
+
+    list_add(list, entry);
+    return true;
 }
 
 struct names {
@@ -179,10 +194,12 @@ static bool find_names(struct ldb *db, const char *prefix, struct names *names)
 {
     size_t skip = strlen(prefix);
     struct ldb_iter *iter = ldb_iter_new(db);
-    bool ok = iter != NULL;
-    if (ok)
-        ldb_iter_seek(iter, prefix, skip);
-    for (; ok && ldb_iter_valid(iter); ldb_iter_next(iter)) {
+    if (!iter)
+        return false;
+
+    bool ok = true;
+    ldb_iter_seek(iter, prefix, skip);
+    for (; ldb_iter_valid(iter); ldb_iter_next(iter)) {
         size_t len;
         const char *key = ldb_iter_key(iter, &len);
         if (len < skip || memcmp(key, prefix, skip) != 0)
@@ -191,15 +208,18 @@ static bool find_names(struct ldb *db, const char *prefix, struct names *names)
             continue;
 
         void *list = grow_list(names->list, names->count, &names->capacity, sizeof *names->list);
-        if (!(ok = list != NULL))
+        if (!list) {
+            ok = false;
             break;
+        }
         names->list = list;
-        *(char *)mempcpy(names->list[names->count++], key + skip, len - skip) = '\0';
+        char *name = names->list[names->count++];
+        memcpy(name, key + skip, len - skip);
+        name[len - skip] = '\0';
     }
 
     ok = ok && !ldb_iter_status(iter);
-    if (iter)
-        ldb_iter_free(iter);
+    ldb_iter_free(iter);
     return ok;
 }
 
@@ -213,8 +233,9 @@ static struct bucket_list *load_all(const struct buckets *buckets, struct ldb *d
     struct names names = {0};
     SCOPED_BUF mark = BUF_INIT;
     enum status st = get(db, INDEX_BUCKET, "", &mark);
-    bool ok = (!st || st == ST_NOT_FOUND) && find_names(db, INDEX_BUCKET, &names) &&
-              find_names(db, KEY_SETTINGS, &names);
+    bool ok = !st || st == ST_NOT_FOUND;
+    if (ok)
+        ok = find_names(db, INDEX_BUCKET, &names) && find_names(db, KEY_SETTINGS, &names);
 
     struct bucket_list *list = ok ? list_new(names.count) : NULL;
     if (list)
@@ -224,11 +245,13 @@ static struct bucket_list *load_all(const struct buckets *buckets, struct ldb *d
     if (names.count)
         qsort(names.list, names.count, sizeof *names.list, compare_names);
     for (size_t i = 0; list && i < names.count; i++) {
-        if ((i && !strcmp(names.list[i], names.list[i - 1])) ||
-            load_entry(buckets, db, names.list[i], list))
+        bool is_repeated = i && !strcmp(names.list[i], names.list[i - 1]);
+        if (is_repeated)
             continue;
-        list_free(list);
-        list = NULL;
+        if (!load_entry(buckets, db, names.list[i], list)) {
+            list_free(list);
+            list = NULL;
+        }
     }
 
     free(names.list);
@@ -261,7 +284,11 @@ bool buckets_load(void *arg, struct ldb *db, const char *name)
 {
     struct buckets *buckets = arg;
     bool one = name && *name && strlen(name) <= KEY_BUCKET_MAX && buckets->list != &unreadable;
-    struct bucket_list *list = one ? load_one(buckets, db, name) : load_all(buckets, db);
+    struct bucket_list *list;
+    if (one)
+        list = load_one(buckets, db, name);
+    else
+        list = load_all(buckets, db);
     if (!list)
         log_event(LOG_ERROR, "buckets",
                   "event=settings-not-loaded advice=\"requests for buckets are refused; check the "

@@ -34,7 +34,9 @@ bool bucket_settings_keep_bucket(const struct bucket_settings *settings)
 void bucket_settings_release(const struct bucket_settings *settings)
 {
     struct bucket_settings *owned = (struct bucket_settings *)settings;
-    if (!owned || !owned->references || --owned->references)
+    if (!owned || !owned->references)
+        return;
+    if (--owned->references)
         return;
 
     for (enum setting i = 0; i < SETTING_COUNT; i++) {
@@ -96,7 +98,8 @@ static bool decode_setting(struct decoding *decoding, const char *name, const ch
         return setting_refuse(decoding->error, "NotImplemented",
                               "This master does not implement the setting '%.40s'", name);
 
-    if (!(settings->text[i] = strdup(text))) {
+    settings->text[i] = strdup(text);
+    if (!settings->text[i]) {
         decoding->out_of_memory = true;
         return false;
     }
@@ -114,7 +117,9 @@ static bool decode_setting(struct decoding *decoding, const char *name, const ch
 static void decode_member(void *arg, const char *name, const struct json *value)
 {
     struct decoding *decoding = arg;
-    if (strcmp(name, "number") != 0 && !decode_setting(decoding, name, json_text(value)))
+    if (strcmp(name, "number") == 0)
+        return;
+    if (!decode_setting(decoding, name, json_text(value)))
         decoding->settings->unknown = true;
 }
 
@@ -131,10 +136,12 @@ struct bucket_settings *settings_decode(const char *bucket, const char *json, si
     (void)snprintf(settings->bucket, sizeof settings->bucket, "%s", bucket);
 
     settings->number = number_of(value);
-    if (settings->number)
+    if (settings->number) {
         json_each(value, decode_member, &decoding);
-    else
-        settings->unknown = !setting_refuse(error, "InternalError", "The settings are corrupt");
+    } else {
+        (void)setting_refuse(error, "InternalError", "The settings are corrupt");
+        settings->unknown = true;
+    }
     settings->versioning = versioning_of(settings->parsed[SETTING_VERSIONING]);
 
     if (!decoding.out_of_memory)

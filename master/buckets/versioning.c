@@ -28,11 +28,16 @@ static bool read_state(const struct xml *root, void **parsed, struct setting_err
     if (!status)
         return setting_refuse(error, "IllegalVersioningConfigurationException",
                               "<Status> is missing; set it to Enabled or Suspended");
-    *parsed = !strcmp(status, "Enabled")     ? &enabled
-              : !strcmp(status, "Suspended") ? &suspended
-                                             : NULL;
-    return *parsed ||
-           setting_refuse(error, "MalformedXML", "<Status> must be Enabled or Suspended");
+
+    if (!strcmp(status, "Enabled"))
+        *parsed = &enabled;
+    else if (!strcmp(status, "Suspended"))
+        *parsed = &suspended;
+    else
+        *parsed = NULL;
+    if (!*parsed)
+        return setting_refuse(error, "MalformedXML", "<Status> must be Enabled or Suspended");
+    return true;
 }
 
 static bool parse(const char *bucket UNUSED, const char *text, size_t len, void **parsed,
@@ -45,9 +50,10 @@ static bool parse(const char *bucket UNUSED, const char *text, size_t len, void 
 static bool check(const struct bucket_settings *before, const struct bucket_settings *after,
                   struct setting_error *error)
 {
-    return before->versioning == VERSIONING_NEVER || after->versioning != VERSIONING_NEVER ||
-           setting_refuse(error, "InvalidBucketState",
-                          "Versioning can be suspended, but not turned off");
+    if (before->versioning != VERSIONING_NEVER && after->versioning == VERSIONING_NEVER)
+        return setting_refuse(error, "InvalidBucketState",
+                              "Versioning can be suspended, but not turned off");
+    return true;
 }
 
 const struct setting_kind versioning_kind = {.parse = parse, .check = check};

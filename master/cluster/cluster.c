@@ -64,9 +64,12 @@ static bool may_try(void *arg, bool again)
 static enum status check_long_skip(struct append_claim *claim)
 {
     char old[CLUSTER_ADDRESS_MAX];
-    for (unsigned ms = 0; !cluster_old_master(claim->cluster, old); ms += RETRY_MS)
-        if (ms >= RELEASES_MS || !may_try(claim, true))
+    for (unsigned ms = 0; !cluster_old_master(claim->cluster, old); ms += RETRY_MS) {
+        if (ms >= RELEASES_MS)
             return ST_NOT_LEADER;
+        if (!may_try(claim, true)) /* This pauses for RETRY_MS. */
+            return ST_NOT_LEADER;
+    }
 
     if (claim->cluster->abilities & ABILITY_LONG_SKIPS)
         return ST_OK;
@@ -91,7 +94,9 @@ static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t cou
     struct entry entry = {
         .first = first, .count = count, .ops = buf_text(ops), .ops_len = ops->len};
 
-    enum status st = entry_long_skip(&entry) ? check_long_skip(&context) : ST_OK;
+    enum status st = ST_OK;
+    if (entry_long_skip(&entry))
+        st = check_long_skip(&context);
     claim.lease = election_lease(cluster);
     if (!claim.lease || !may_try(&context, false))
         return ST_NOT_LEADER;
@@ -106,14 +111,14 @@ static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t cou
     uint64_t sent_ms = clock_boot_ms();
     st = oplog_append(&cluster->keys, cluster->etcd, &claim, &entry);
 
-    if (!st)
+    if (!st) {
         election_extend_read_lease(cluster, sent_ms);
-    if (st && st != ST_OUTCOME_UNKNOWN && st != ST_NOT_LEADER)
-        cluster->proposed = first - 1;
-    if (!st)
         log_gc_count(cluster, entry_last(&entry), ENTRY_HEADER + ops->len);
-    if (st == ST_OUTCOME_UNKNOWN || st == ST_NOT_LEADER)
+    } else if (st == ST_OUTCOME_UNKNOWN || st == ST_NOT_LEADER) {
         thread_wake(&cluster->threads[ELECTION]); /* the index ends the term after these errors */
+    } else {
+        cluster->proposed = first - 1; /* the entry will never be in the log */
+    }
     return st;
 }
 
@@ -165,9 +170,10 @@ static bool leads_here(const char *name, int family)
     bool found = false;
     for (const struct addrinfo *info = list; info && !found; info = info->ai_next) {
         int fd = socket(info->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        found = fd >= 0 && bind(fd, info->ai_addr, info->ai_addrlen) == 0;
-        if (fd >= 0)
-            (void)close(fd);
+        if (fd < 0)
+            continue;
+        found = bind(fd, info->ai_addr, info->ai_addrlen) == 0;
+        (void)close(fd);
     }
     freeaddrinfo(list);
     return found;
@@ -221,7 +227,8 @@ enum status cluster_new(struct cluster **to, const struct config *config, struct
     cluster->log = (struct index_log){append, read_index_applied, apply_volume, cluster};
 
     cluster->unanswered_ms = calloc(config->cluster.count, sizeof *cluster->unanswered_ms);
-    cluster->etcd = cluster->unanswered_ms ? new_client(cluster) : NULL;
+    if (cluster->unanswered_ms)
+        cluster->etcd = new_client(cluster);
     cluster->handover_fetcher = http_fetcher_new();
     cluster->head_fetcher = http_fetcher_new();
     cluster->slots_fetcher = http_fetcher_new();
@@ -261,13 +268,15 @@ static enum status start_threads(struct cluster *cluster)
     for (int i = THREAD_COUNT; i--;) {
         if (i == MAINTENANCE && !cluster->config->cluster_maintain)
             continue;
-        struct etcd *etcd = new_client(cluster);
-        cluster->etcds[i] = etcd;
-        if (etcd && thread_spawn(&cluster->threads[i], runs[i], cluster))
-            continue;
-        cluster->etcds[i] = NULL;
-        etcd_free(etcd);
-        return ST_NO_MEMORY;
+
+        cluster->etcds[i] = new_client(cluster);
+        if (!cluster->etcds[i])
+            return ST_NO_MEMORY;
+        if (!thread_spawn(&cluster->threads[i], runs[i], cluster)) {
+            etcd_free(cluster->etcds[i]);
+            cluster->etcds[i] = NULL;
+            return ST_NO_MEMORY;
+        }
     }
     return ST_OK;
 }
@@ -277,11 +286,15 @@ enum status cluster_start(struct cluster *cluster, uint16_t port)
     const struct config *config = cluster->config;
     char name[ADDRESS_HOST_SIZE];
     size_t size = sizeof cluster->address;
-    const char *host = config->advertise ? NULL : own_address_choose(config->listen, name);
-    int len = host ? address_format(cluster->address, size, host, port)
-                   : snprintf(cluster->address, size, "%s", config->advertise);
-    if (host && host != config->listen)
-        (void)address_format(cluster->former_address, size, config->listen, port);
+    int len;
+    if (config->advertise) {
+        len = snprintf(cluster->address, size, "%s", config->advertise);
+    } else {
+        const char *host = own_address_choose(config->listen, name);
+        len = address_format(cluster->address, size, host, port);
+        if (host != config->listen)
+            (void)address_format(cluster->former_address, size, config->listen, port);
+    }
     if (len <= 0 || (size_t)len >= size)
         return ST_BAD_REQUEST;
 
@@ -291,7 +304,8 @@ enum status cluster_start(struct cluster *cluster, uint16_t port)
     /* If etcd responds, an index that does not belong to this store makes the start fail. Otherwise
      * the follower thread detects the problem later, and the master serves nothing. */
     enum follower_state state;
-    if (!follower_attach(cluster, cluster->etcd, &state) && state == FOLLOWER_REFUSED)
+    enum status st = follower_attach(cluster, cluster->etcd, &state);
+    if (!st && state == FOLLOWER_REFUSED)
         return ST_FOREIGN;
 
     return start_threads(cluster);
@@ -398,10 +412,14 @@ bool cluster_has_epoch(struct cluster *cluster)
 bool cluster_reaches_etcd(struct cluster *cluster)
 {
     /* This is read before the clock, because another thread may set it to a later time. */
-    uint64_t polled_ms = cluster->polled_ms, age_ms = loop_now_ms() - polled_ms;
-    return polled_ms &&
-           (age_ms < POLL_STALE_MS ||
-            (age_ms < POLL_STALE_MS + HTTP_CONGESTION_GRACE_MS && cluster_is_congested(cluster)));
+    uint64_t polled_ms = cluster->polled_ms;
+    uint64_t age_ms = loop_now_ms() - polled_ms;
+    if (!polled_ms)
+        return false;
+    if (age_ms < POLL_STALE_MS)
+        return true;
+
+    return age_ms < POLL_STALE_MS + HTTP_CONGESTION_GRACE_MS && cluster_is_congested(cluster);
 }
 
 bool cluster_is_congested(const struct cluster *cluster)

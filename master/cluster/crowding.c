@@ -171,8 +171,11 @@ enum crowding_verdict crowding_judge(const struct master *master, struct crowded
     if (!has_reporter(master, holder))
         return CROWDING_PUBLISH;
 
-    if (!upload->keeps_warning)
-        *upload = (struct crowded_upload){keep_warning(holder), loop_now_ms(), stamp};
+    if (!upload->keeps_warning) {
+        upload->keeps_warning = keep_warning(holder);
+        upload->since_ms = loop_now_ms();
+        upload->stamp = stamp;
+    }
     if (!upload->keeps_warning)
         return CROWDING_FAIL;
 

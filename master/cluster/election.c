@@ -96,8 +96,12 @@ bool election_is_parked(struct cluster *cluster)
 bool election_leads_at(struct cluster *cluster, uint64_t ms)
 {
     uint64_t until_ms = cluster->read_lease_until_ms;
-    if (ms + READ_LEASE_MS / 2 >= until_ms && !atomic_exchange(&cluster->read_lease_wanted, true))
-        thread_wake(&cluster->threads[ELECTION]);
+    bool ends_soon = ms + READ_LEASE_MS / 2 >= until_ms;
+    if (ends_soon) {
+        bool was_wanted = atomic_exchange(&cluster->read_lease_wanted, true);
+        if (!was_wanted)
+            thread_wake(&cluster->threads[ELECTION]);
+    }
     return ms < until_ms;
 }
 
@@ -151,8 +155,8 @@ static void drop_lease(struct election *election, const char *why)
     election->view.revision = 0;
 
     /* If the revocation fails, the lease simply expires. */
-    if (etcd_command(election->etcd, ETCD_REVOKE, lease, ending ? EXIT_REVOKE_MS : REVOKE_MS) ==
-        ST_OK)
+    unsigned timeout_ms = ending ? EXIT_REVOKE_MS : REVOKE_MS;
+    if (etcd_command(election->etcd, ETCD_REVOKE, lease, timeout_ms) == ST_OK)
         log_event(LOG_DEBUG, "lead", "event=lease-revoked");
 }
 
@@ -167,8 +171,9 @@ static void renew_lease(struct election *election)
     uint64_t now = loop_now_ms();
 
     if (!cluster->lease) {
-        if (!etcd_command(election->etcd, ETCD_GRANT, election->ttl_ms / 1000, election->ttl_ms) &&
-            response->lease && response->ttl > 0)
+        enum status st =
+            etcd_command(election->etcd, ETCD_GRANT, election->ttl_ms / 1000, election->ttl_ms);
+        if (!st && response->lease && response->ttl > 0)
             set_lease(election, response->lease, now, response->ttl);
         return;
     }
@@ -182,9 +187,8 @@ static void renew_lease(struct election *election)
     /* Renew often enough that several keepalives in a row can be lost. */
     if (now - election->renewed_ms < election->ttl_ms / 4)
         return;
-    enum status st =
-        etcd_command(election->etcd, ETCD_KEEP_ALIVE, cluster->lease,
-                     lapsed ? election->ttl_ms : (unsigned)(cluster->lease_until_ms - now));
+    unsigned timeout_ms = lapsed ? election->ttl_ms : (unsigned)(cluster->lease_until_ms - now);
+    enum status st = etcd_command(election->etcd, ETCD_KEEP_ALIVE, cluster->lease, timeout_ms);
 
     /* etcd's leader renews leases by itself, so its response does not show that it has a quorum. */
     if (!st && response->revision == election->view.revision &&
@@ -249,7 +253,9 @@ static bool step_down_is_due(struct step_down *step_down, struct cluster *cluste
 
     bool recurs = may_come_from_load(own.kind) && own.kind == step_down->reason.kind &&
                   now - step_down->last_ms < RECURS_MS;
-    unsigned repeats = recurs ? step_down->repeats + (step_down->repeats < REPEATS_MAX) : 0;
+    unsigned repeats = recurs ? step_down->repeats : 0;
+    if (recurs && repeats < REPEATS_MAX)
+        repeats++;
     if (now - step_down->outdone_ms < (uint64_t)WAIT_MS << repeats)
         return false;
 
@@ -361,11 +367,12 @@ static void poll_leader(struct election *election)
     uint64_t sent_ms = clock_boot_ms();
     bool reads = view->head != applied || !may_skip_read(election);
     election->confirmed_ms = 0;
-    if (reads)
+    enum status st = ST_OK;
+    if (reads) {
         election->read_ms = loop_now_ms();
-    enum status st = !reads ? ST_OK
-                            : oplog_update_view(&cluster->keys, election->etcd,
-                                                election->ttl_ms / 2, &election->view);
+        st = oplog_update_view(&cluster->keys, election->etcd, election->ttl_ms / 2,
+                               &election->view);
+    }
     cluster->revision = view->revision;
 
     /* ST_CORRUPT means that the log has no head. That is normal until the log is created. But if
@@ -395,10 +402,13 @@ static void poll_leader(struct election *election)
         election->won_ms = loop_now_ms();
     election->term = term;
 
-    if (reads && term)
-        election_extend_read_lease(cluster, sent_ms);
-    if (reads && atomic_exchange(&cluster->read_lease_wanted, false) && term)
-        thread_wake(&cluster->threads[HANDOVER]);
+    if (reads) {
+        if (term)
+            election_extend_read_lease(cluster, sent_ms);
+        bool was_wanted = atomic_exchange(&cluster->read_lease_wanted, false);
+        if (was_wanted && term)
+            thread_wake(&cluster->threads[HANDOVER]);
+    }
 
     bool may_begin = term && loop_now_ms() - election->won_ms >= SUCCESSION_MS;
     /* A master that lacks entries does not campaign. If it won, all writes would wait until it had

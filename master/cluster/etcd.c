@@ -47,7 +47,10 @@ struct etcd *etcd_new(char *const *endpoints, size_t count, const struct http_tl
                       const _Atomic uint64_t *unanswered_ms)
 {
     struct etcd *etcd = calloc(1, sizeof *etcd);
-    if (!etcd || !(etcd->fetcher = http_fetcher_new())) {
+    if (!etcd)
+        return NULL;
+    etcd->fetcher = http_fetcher_new();
+    if (!etcd->fetcher) {
         free(etcd);
         return NULL;
     }
@@ -131,7 +134,12 @@ bool etcd_is_full(void)
 bool etcd_problem(char text[ETCD_PROBLEM_MAX])
 {
     (void)pthread_mutex_lock(&trouble_lock);
-    (void)snprintf(text, ETCD_PROBLEM_MAX, "%s", *outage ? outage : emptied ? ETCD_EMPTIED : full);
+    const char *problem = full;
+    if (*outage)
+        problem = outage;
+    else if (emptied)
+        problem = ETCD_EMPTIED;
+    (void)snprintf(text, ETCD_PROBLEM_MAX, "%s", problem);
     (void)pthread_mutex_unlock(&trouble_lock);
     return *text != 0;
 }
@@ -151,7 +159,8 @@ enum request {
 static void note_result(const char *endpoint, enum request kind, enum status st, int http,
                         const struct etcd_response *response)
 {
-    static int logged; /* 0 for nothing, 1 for a missing response, 2 for an invalid one */
+    enum trouble { NO_TROUBLE, MISSING_RESPONSE, INVALID_RESPONSE };
+    static enum trouble logged;
     bool failed =
         st == ST_UNAVAILABLE || st == ST_OUTCOME_UNKNOWN || response->code == ETCD_INVALID;
     if (kind == READ_LOCAL)
@@ -159,7 +168,10 @@ static void note_result(const char *endpoint, enum request kind, enum status st,
 
     (void)pthread_mutex_lock(&trouble_lock);
     bool was_full = *full;
-    int trouble = !failed ? 0 : http ? 2 : 1;
+    enum trouble trouble = NO_TROUBLE;
+    if (failed)
+        trouble = http ? INVALID_RESPONSE : MISSING_RESPONSE;
+
     if (!failed)
         *outage = 0;
     else if (response->code)
@@ -181,7 +193,8 @@ static void note_result(const char *endpoint, enum request kind, enum status st,
                   outage);
     else if (!trouble && logged)
         log_event(LOG_INFO, "etcd", "event=etcd-answers");
-    logged = trouble && trouble < logged ? logged : trouble;
+    if (!trouble || trouble > logged)
+        logged = trouble;
 
     if (*full && !was_full)
         log_event(LOG_WARN, "etcd",
@@ -346,10 +359,10 @@ static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t ti
 
     int http = http_fetch_status(etcd->fetcher);
     explain(response, endpoint, ST_OK, http);
-    return http == 404 ? ST_UNAVAILABLE
-                       /* Only a 404 proves that the request was not executed, because it means that
-                        * there is no gateway. */
-                       : ST_OUTCOME_UNKNOWN;
+
+    /* Only a 404 proves that the request was not executed, because it means that there is no
+     * gateway. */
+    return http == 404 ? ST_UNAVAILABLE : ST_OUTCOME_UNKNOWN;
 }
 
 static bool is_silent(const struct etcd *etcd, size_t i, uint64_t now)
@@ -395,9 +408,12 @@ static enum status send(struct etcd *etcd, const char *path, enum request kind, 
 
         if (st == ST_CLOSED)
             return reads ? ST_UNAVAILABLE : ST_OUTCOME_UNKNOWN;
-        if (st == ST_UNAVAILABLE || st == ST_OUTCOME_UNKNOWN)
+
+        bool failed = st == ST_UNAVAILABLE || st == ST_OUTCOME_UNKNOWN;
+        if (failed)
             etcd->current = (etcd->current + 1) % etcd->count;
-        if (st != ST_UNAVAILABLE && !(reads && st == ST_OUTCOME_UNKNOWN))
+        bool may_repeat = st == ST_UNAVAILABLE || (reads && st == ST_OUTCOME_UNKNOWN);
+        if (!may_repeat)
             break;
     }
 
@@ -470,8 +486,9 @@ static enum own_member own_member(const struct etcd *etcd, uint64_t now)
 void etcd_return_to_own(struct etcd *etcd)
 {
     uint64_t now = loop_now_ms();
-    if (!pinned_cluster || !etcd->unanswered_ms ||
-        !etcd_return_is_due(&etcd->returning, own_member(etcd, now), now))
+    if (!pinned_cluster || !etcd->unanswered_ms)
+        return;
+    if (!etcd_return_is_due(&etcd->returning, own_member(etcd, now), now))
         return;
 
     size_t other = etcd->current;

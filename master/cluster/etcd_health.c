@@ -116,10 +116,13 @@ static bool probe_once(struct etcd_probe *probe)
 
     /* A read is enough if it succeeds, and shows that etcd still has the same leader. */
     bool same_term = false;
-    if (!needs_status(probe) && !read_key(probe, &same_term)) {
-        (void)pthread_mutex_lock(&cluster->lock);
-        probe->member.healthy = false;
-        (void)pthread_mutex_unlock(&cluster->lock);
+    if (!needs_status(probe)) {
+        bool succeeded = read_key(probe, &same_term);
+        if (!succeeded) {
+            (void)pthread_mutex_lock(&cluster->lock);
+            probe->member.healthy = false;
+            (void)pthread_mutex_unlock(&cluster->lock);
+        }
     }
     if (same_term) {
         *unanswered_ms = 0;
@@ -128,7 +131,10 @@ static bool probe_once(struct etcd_probe *probe)
 
     SCOPED_JSON *status = etcd_call(probe->etcd, "maintenance/status", "{}", TIMEOUT_MS);
     const char *leader = string_member(status, "leader");
-    bool healthy = *leader && strcmp(leader, "0") != 0 && read_key(probe, &same_term);
+    bool has_leader = *leader && strcmp(leader, "0") != 0;
+    bool healthy = false;
+    if (has_leader)
+        healthy = read_key(probe, &same_term);
 
     probe->status_ms = loop_now_ms();
     (void)snprintf(probe->term, sizeof probe->term, "%s", string_member(status, "raftTerm"));
@@ -158,9 +164,11 @@ static unsigned healthy_pause_ms(void)
 static void *probe_run(void *arg)
 {
     struct etcd_probe *probe = arg;
-    while (!thread_pause(&probe->thread, probe_once(probe) ? healthy_pause_ms() : UNHEALTHY_MS))
-        continue;
-    return NULL;
+    for (;;) {
+        bool healthy = probe_once(probe);
+        if (thread_pause(&probe->thread, healthy ? healthy_pause_ms() : UNHEALTHY_MS))
+            return NULL;
+    }
 }
 
 enum status etcd_health_start(struct cluster *cluster)

@@ -14,6 +14,7 @@ bool etcd_return_is_due(struct etcd_return *state, enum own_member member, uint6
         return false;
 
     state->paused_ms = state->tested_ms = now_ms;
-    state->doublings += state->doublings < DOUBLINGS_MAX;
+    if (state->doublings < DOUBLINGS_MAX)
+        state->doublings++;
     return true;
 }

@@ -56,8 +56,12 @@ static void pause_for(const struct follower *follower, unsigned ms)
 static void back_off(const struct follower *follower)
 {
     uint64_t until_ms = loop_now_ms() + FAILED_MS;
-    for (uint64_t now; !is_ending(follower) && (now = loop_now_ms()) < until_ms;)
+    while (!is_ending(follower)) {
+        uint64_t now = loop_now_ms();
+        if (now >= until_ms)
+            break;
         pause_for(follower, (unsigned)(until_ms - now));
+    }
 }
 
 /* Pauses for as long as the last piece of work took, up to PAUSE_MAX_MS. This keeps a follower that
@@ -169,7 +173,9 @@ static enum status publish(struct index *index, const struct oplog_keys *keys, s
                      {keys->head, ETCD_CREATED, .number = 0}},
         .puts = {{keys->store, buf_text(&store), 0, 0}, {keys->head, head, 0, 0}},
     };
-    st = buf_ok(&store) ? etcd_txn(etcd, &txn, REQUEST_MS) : ST_NO_MEMORY;
+    st = ST_NO_MEMORY;
+    if (buf_ok(&store))
+        st = etcd_txn(etcd, &txn, REQUEST_MS);
 
     /* After ST_CONFLICT, the caller reads PREFIX/store again. If that key has this index's ID, this
      * master did create the log. */
@@ -210,8 +216,9 @@ static enum follower_state check_index(const struct cluster *cluster, const stru
     if (!same && index_is_blank(index)) {
         int64_t born = json_int(json_member(store, "born"), 0);
         bool blank = json_bool(json_member(store, "blank"), false);
-        bool adopted = blank && id && index_adopt(index, id, (uint64_t)born) == ST_OK;
-        return adopted ? FOLLOWER_ACTIVE : FOLLOWER_EMPTY;
+        if (!blank || !id)
+            return FOLLOWER_EMPTY;
+        return index_adopt(index, id, (uint64_t)born) == ST_OK ? FOLLOWER_ACTIVE : FOLLOWER_EMPTY;
     }
 
     if (!same)
@@ -471,8 +478,11 @@ static enum status check_for_gap(struct follower *follower, uint64_t sequence, i
     struct cluster *cluster = follower->cluster;
     uint64_t head;
     enum status st = oplog_head(&cluster->keys, follower->etcd, revision, REQUEST_MS, &head);
-    if (st || head > sequence)
-        return st ? st : ST_CONFLICT;
+    if (st)
+        return st;
+    if (head > sequence)
+        return ST_CONFLICT;
+
     cluster->head = head;
     return ST_OK;
 }
@@ -511,7 +521,8 @@ static void fetch(struct follower *follower)
     } else if (st) {
         back_off(follower);
     } else if (!count || (count < OPLOG_FETCH && cluster->head <= index_sequence(index))) {
-        pause_for(follower, quiet ? QUIET_MS : cluster->config->stale_reads ? IDLE_MS : BATCH_MS);
+        unsigned busy_pause_ms = cluster->config->stale_reads ? IDLE_MS : BATCH_MS;
+        pause_for(follower, quiet ? QUIET_MS : busy_pause_ms);
     } else if (count == OPLOG_FETCH) {
         (void)throttle(follower);
     }

@@ -64,7 +64,11 @@ int handover_ask(struct http_fetcher *fetcher, const char *address, const char *
                                         .write = discard,
                                         .connect_timeout_ms = ms,
                                         .timeout_ms = ms};
-    return buf_ok(&url) && !http_fetch(fetcher, &spec) ? http_fetch_status(fetcher) : 0;
+    if (!buf_ok(&url))
+        return 0;
+
+    enum status st = http_fetch(fetcher, &spec);
+    return st ? 0 : http_fetch_status(fetcher);
 }
 
 /* Returns true if nothing is gained by waiting any longer. In a long outage, clients get their
@@ -140,7 +144,9 @@ void *handover_run(void *arg)
     bool waiting = false;
     while (!thread_pause(&cluster->threads[HANDOVER], waiting ? RETRY_MS : IDLE_MS)) {
         struct read_index_wait *list = take_all(cluster);
-        bool passed = !list || may_continue(&handover);
+        bool passed = true;
+        if (list)
+            passed = may_continue(&handover);
         waiting = release(cluster, list, passed);
         if (!passed && waiting && !cluster_has_epoch(cluster))
             thread_wake(&cluster->threads[ELECTION]); /* to notice the next leader sooner */

@@ -44,12 +44,13 @@ static void renew(struct lease_keeper *keeper)
     (void)snprintf(request, sizeof request, "{\"ID\":\"%" PRId64 "\"}", lease);
     SCOPED_JSON *response = etcd_call(keeper->etcd, "lease/keepalive", request, REQUEST_MS);
 
-    if (decimal_parse(string_member(json_member(response, "result"), "TTL"), &ttl_s) && lease &&
-        election_lease(cluster) == lease) {
-        uint64_t until_ms = sent_ms + ttl_s * 900, known_ms = cluster->lease_until_ms;
-        if (known_ms < until_ms)
-            (void)atomic_compare_exchange_strong(&cluster->lease_until_ms, &known_ms, until_ms);
-    }
+    const char *ttl = string_member(json_member(response, "result"), "TTL");
+    if (!decimal_parse(ttl, &ttl_s) || !lease || election_lease(cluster) != lease)
+        return;
+
+    uint64_t until_ms = sent_ms + ttl_s * 900, known_ms = cluster->lease_until_ms;
+    if (known_ms < until_ms)
+        (void)atomic_compare_exchange_strong(&cluster->lease_until_ms, &known_ms, until_ms);
 }
 
 static void *keeper_run(void *arg)

@@ -115,10 +115,14 @@ static void delete_entries(struct log_gc *gc, uint64_t last)
     const struct oplog_keys *keys = &gc->cluster->keys;
     char end[OPLOG_KEY_MAX];
     oplog_entry_key(keys, last + 1, end);
-    if (last == gc->deleted || !etcd_delete(gc->etcd, keys->log, end, REQUEST_MS)) {
-        gc->deleted = last;
-        compact(gc, etcd_last(gc->etcd)->revision);
+    if (last != gc->deleted) {
+        enum status st = etcd_delete(gc->etcd, keys->log, end, REQUEST_MS);
+        if (st)
+            return;
     }
+
+    gc->deleted = last;
+    compact(gc, etcd_last(gc->etcd)->revision);
 }
 
 /*

@@ -113,8 +113,12 @@ void *maintenance_run(void *arg)
     for (unsigned pause_ms = TICK_MS; !thread_pause(thread, pause_ms);) {
         uint64_t now = loop_now_ms();
         pause_ms = TICK_MS;
-        if ((!moved_ms || now - moved_ms >= MOVED_MS) && etcd_health_move_leader(cluster, etcd))
-            moved_ms = now;
+
+        bool may_move = !moved_ms || now - moved_ms >= MOVED_MS;
+        if (may_move) {
+            if (etcd_health_move_leader(cluster, etcd))
+                moved_ms = now;
+        }
 
         if (!cluster_etcd_is_full(cluster) || !cluster_reaches_etcd(cluster)) {
             since_ms = now;

@@ -173,14 +173,15 @@ void *member_keys_run(void *arg)
     struct publisher publisher = {.cluster = cluster, .etcd = cluster->etcds[MEMBER_KEYS]};
     bool published = false;
     while (!thread_pause(&cluster->threads[MEMBER_KEYS], published ? TICK_MS : FIRST_MS)) {
-        if (cluster->has_synced && publish_position(&publisher))
-            published = true;
+        if (cluster->has_synced)
+            published |= publish_position(&publisher);
         if (published && cluster->former_address[0])
             drop_former_position(&publisher);
 
         if (!publisher.read_revision || publisher.read_revision != cluster->revision) {
             int64_t revision = read_members(&publisher);
-            publisher.read_revision = read_releases(&publisher) >= revision ? revision : 0;
+            int64_t releases_revision = read_releases(&publisher);
+            publisher.read_revision = releases_revision >= revision ? revision : 0;
         }
     }
 

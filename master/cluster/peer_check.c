@@ -236,8 +236,9 @@ static bool begin_connecting(struct knock *knock, const char *address)
     if (!target)
         return false;
     knock->fd = socket(target->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    bool ok = knock->fd >= 0 &&
-              (!connect(knock->fd, target->ai_addr, target->ai_addrlen) || errno == EINPROGRESS);
+    bool ok = knock->fd >= 0;
+    if (ok)
+        ok = !connect(knock->fd, target->ai_addr, target->ai_addrlen) || errno == EINPROGRESS;
     freeaddrinfo(target);
     return ok;
 }
@@ -323,7 +324,9 @@ static void send_request(struct peer *peer, bool is_full)
         peer->full_wall_ms = loop_wall_ms();
         peer->own_generation = http_tls_generation();
     }
-    peer->call = buf_ok(&url) ? http_call_start(peer->check->timed.worker->client, &spec) : NULL;
+    peer->call = NULL;
+    if (buf_ok(&url))
+        peer->call = http_call_start(peer->check->timed.worker->client, &spec);
 }
 
 static void knocked(void *arg, bool accepted)
@@ -362,7 +365,8 @@ static struct peer *find_or_add(struct peer_check *check, const char address[CLU
         if (strcmp(peer->address, address) == 0)
             return peer;
 
-    if (!(peer = calloc(1, sizeof *peer)))
+    peer = calloc(1, sizeof *peer);
+    if (!peer)
         return NULL;
     peer->check = check;
     memcpy(peer->address, address, sizeof peer->address);
@@ -407,8 +411,9 @@ static void tick(void *arg)
     struct cluster_master master;
     uint64_t now = loop_now_ms();
     for (size_t i = 0; cluster_running_master(check->cluster, i, &master); i++) {
-        bool is_self = strcmp(master.address, cluster_address(check->cluster)) == 0;
-        struct peer *peer = is_self ? NULL : find_or_add(check, master.address);
+        if (strcmp(master.address, cluster_address(check->cluster)) == 0)
+            continue;
+        struct peer *peer = find_or_add(check, master.address);
         if (!peer)
             continue;
 

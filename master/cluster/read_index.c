@@ -277,9 +277,11 @@ static size_t ask_for_slots(struct cluster *cluster, const struct read_index_wai
 
     buf_adds(&path, ROUTE_HEALTH "?" HEAD_PARAMETER "=");
     read_slots_write(&path, slots, count);
-    return buf_ok(&path) && ask_leader(cluster, cluster->slots_fetcher, path.data, count, needed)
-               ? count
-               : 0;
+    if (!buf_ok(&path))
+        return 0;
+
+    bool responded = ask_leader(cluster, cluster->slots_fetcher, path.data, count, needed);
+    return responded ? count : 0;
 }
 
 /* Lets each read in `list` wait for its slot's last change, or else for the head. */
@@ -323,9 +325,11 @@ void *slot_reads_run(void *arg)
 static bool ask_for_head(struct cluster *cluster, uint64_t *head)
 {
     uint64_t needed[READ_SLOTS_ASKED];
-    if (!ask_leader(cluster, cluster->head_fetcher, ROUTE_HEALTH "?" HEAD_PARAMETER, 1, needed) ||
-        needed[0] == READ_SLOT_BUSY)
+    if (!ask_leader(cluster, cluster->head_fetcher, ROUTE_HEALTH "?" HEAD_PARAMETER, 1, needed))
         return false;
+    if (needed[0] == READ_SLOT_BUSY)
+        return false;
+
     *head = needed[0];
     return true;
 }
@@ -379,8 +383,10 @@ void *read_index_run(void *arg)
 
         uint64_t head = 0;
         enum status st = ST_OK;
-        if (list && !ask_for_head(cluster, &head))
-            st = ask_etcd(cluster, &probed_ms, &head);
+        if (list) {
+            if (!ask_for_head(cluster, &head))
+                st = ask_etcd(cluster, &probed_ms, &head);
+        }
 
         if (st == ST_UNAVAILABLE)
             retry(cluster, list);

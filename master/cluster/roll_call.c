@@ -99,7 +99,8 @@ static void compare(struct buf *out, const char *us, const char *ours, const cha
     for (const char *word = ours; *word; word = next_word(word)) {
         const char *other = find_option(theirs, word);
         int len = (int)strcspn(word, " "), other_len = (int)strcspn(other, " ");
-        if (*other && (only_missing || (len == other_len && !memcmp(word, other, (size_t)len))))
+        bool is_same = len == other_len && !memcmp(word, other, (size_t)len);
+        if (*other && (only_missing || is_same))
             continue;
         buf_addf(out, "%s%s runs with %.*s, but %s %s%.*s", out->len ? "; " : "", us, len, word,
                  them, *other ? "with " : "without it", other_len, other);

@@ -83,8 +83,13 @@ static int write_probe(const struct master *master)
     int fd = open_probe(index_path(master->index));
     if (fd < 0)
         return errno;
+
     bool syncs = master->config->sync == 0;
-    int error = write(fd, "", 1) < 0 || (syncs && fdatasync(fd)) ? errno : 0;
+    bool failed = write(fd, "", 1) < 0;
+    if (!failed && syncs)
+        failed = fdatasync(fd) != 0;
+    int error = failed ? errno : 0;
+
     (void)close(fd);
     return error;
 }
