@@ -46,6 +46,7 @@ static void on_response(void *arg, struct http_call *call, enum status st)
     unsigned name = responses->map->shards[slot - broadcast->slots].name;
     uint64_t number = st ? 0 : shards_response_version(call, name);
     size_t len = 0;
+
     const char *body = number ? http_call_body(call, &len) : "";
     if (number && http_call_status(call) / 100 == 2) {
         response->number = number;
@@ -54,6 +55,7 @@ static void on_response(void *arg, struct http_call *call, enum status st)
         (void)snprintf(responses->why, SHARDS_WHY, "shard %u (%s): %.*s", name, response->address,
                        (int)strcspn(body, "\r\n"), body);
     }
+
     broadcast->pending--;
     advance(broadcast);
 }
@@ -70,6 +72,7 @@ static void send_request(struct broadcast *broadcast, size_t i)
     if (map->shards[i].name == map->self && master->cluster &&
         cluster_leader(master->cluster, leader))
         (void)snprintf(address, SHARD_ADDRESS, "%.*s", SHARD_ADDRESS - 1, leader);
+
     url_begin(&url, address, broadcast->path);
     broadcast->slots[i] = broadcast;
     broadcast->spec.url = buf_text(&url);
@@ -97,12 +100,14 @@ static void advance(void *arg)
         finish(broadcast, NULL);
         return;
     }
+
     for (; !broadcast->pending && broadcast->rounds < 2; broadcast->rounds++)
         for (size_t i = 0; i < map->count; i++)
             if (shard_map_receives(map, map->shards[i].name) == (broadcast->rounds == 1))
                 send_request(broadcast, i);
     if (broadcast->pending)
         return;
+
     responses->agree = true;
     for (size_t i = 0; i < map->count; i++) {
         uint64_t number = responses->list[i].number;
@@ -122,6 +127,7 @@ void shards_broadcast(struct worker *worker, const char *method, const char *pat
         done(arg, NULL);
         return;
     }
+
     const struct shard_map *map = shards_hold(worker->master->shards);
     *broadcast = (struct broadcast){
         .worker = worker,
@@ -135,6 +141,7 @@ void shards_broadcast(struct worker *worker, const char *method, const char *pat
         .responses = {.map = shard_map_copy(map, map->count),
                       .list = calloc(map->count, sizeof(struct shard_response))}};
     shards_release(worker->master->shards);
+
     memcpy(broadcast->path, path, strlen(path) + 1);
     loop_post(worker->loop, &broadcast->start);
 }
@@ -162,11 +169,13 @@ static void poll_reply(void *arg)
         loop_timer_set(reply->timer, SPREAD_POLL_MS);
         return;
     }
+
     unsigned outdated = shards_with_old_volumes(reply->shards, true);
     if (outdated)
         buf_addf(&reply->text,
                  "\nShard %u does not have this change yet; it will get it when it responds",
                  outdated);
+
     http_reply_status(reply->req, ST_OK, buf_text(&reply->text));
     loop_timer_free(reply->timer);
     buf_free(&reply->text);
@@ -181,6 +190,7 @@ void shards_reply_when_known(struct worker *worker, struct http_request *req, co
         http_reply_status(req, ST_OK, text);
         return;
     }
+
     *reply = (struct reply){.shards = shards,
                             .req = req,
                             .timer = loop_timer_new(worker->loop, poll_reply, reply),

@@ -36,11 +36,13 @@ static void refresh(const struct shards *shards, struct shard_map *map, bool res
     struct shard *self = shard_map_find(map, map->self);
     if (!self)
         return;
+
     index_id(shards->master->index, id);
     if (restored && (map->state == SHARD_NORMAL || strcmp(id, self->id) != 0))
         map->state = SHARD_STALE;
     if (!restored && map->state == SHARD_PLACED)
         map->state = SHARD_NORMAL;
+
     memcpy(self->id, id, sizeof id);
     shard_add_master(self, shards->address, shards->master->cluster != NULL);
     if (shard_map_first(map) == map->self)
@@ -56,16 +58,19 @@ static enum status decide(struct shards *shards, struct map_change *change)
     SCOPED_BUF before = BUF_INIT, after = BUF_INIT;
     enum status st = master_may_write(shards->master) ? index_health(index) : ST_NOT_LEADER;
     change->change.term = index_reading_term(index);
+
     const struct shard_map *now = shards_hold(shards);
     struct shard_map *map = st || shards->map_unreadable ? NULL : shard_map_copy(now, SHARDS_MAX);
     bool restored = shards->restored;
     shards_release(shards);
     if (!map)
         return st ? st : ST_NO_MEMORY;
+
     shard_map_write(map, &before);
     refresh(shards, map, restored);
     st = change->decide(change->arg, map, &change->change);
     shard_map_write(map, &after);
+
     if (!st && (!buf_ok(&before) || !buf_ok(&after) || !buf_ok(&change->change.ops)))
         st = ST_NO_MEMORY;
     if (!st && map->number && strcmp(before.data, after.data) != 0)
@@ -84,6 +89,7 @@ static bool start_change(struct shards *shards, struct map_change *change)
         index_commit(shards->master->index, &change->change);
         return true;
     }
+
     change->message = (struct loop_message){.fn = finish, .arg = change};
     loop_post(change->loop, &change->message);
     return false;
@@ -104,12 +110,15 @@ static void run_queue(struct shards *shards)
 void map_change(struct shards *shards, struct map_change *change)
 {
     change->shards = shards;
+
+    /* An urgent change goes behind the other urgent ones, and any other change to the end. */
     (void)pthread_mutex_lock(&shards->queue_lock);
     struct map_change **at = &shards->queue;
     while (*at && (!change->urgent || (*at)->urgent))
         at = &(*at)->next;
     change->next = *at;
     *at = change;
+
     bool waits = shards->changing;
     shards->changing = true;
     (void)pthread_mutex_unlock(&shards->queue_lock);

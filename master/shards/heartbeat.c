@@ -81,6 +81,7 @@ static void on_response(void *arg, struct http_call *call, enum status st);
 static void finish(struct exchange *exchange, bool down)
 {
     struct heartbeat *heartbeat = exchange->heartbeat;
+
     (void)pthread_rwlock_wrlock(&heartbeat->shards->lock);
     struct peer *peer = shards_peer(heartbeat->shards, exchange->shard);
     down = down && (!peer || exchange->shard != heartbeat->shards->map->self);
@@ -92,16 +93,20 @@ static void finish(struct exchange *exchange, bool down)
         peer->in_progress = false;
     }
     shards_release(heartbeat->shards);
+
+    /* Log a failure at the --join address only if it differs from the last one. */
     if (!exchange->shard && down &&
         strncmp(heartbeat->refusal, exchange->why, SHARDS_WHY - 1) != 0) {
         log_event(LOG_WARN, "shards", "event=not-joined-yet store=%s error=\"%s\"", exchange->first,
                   exchange->why);
         memcpy(heartbeat->refusal, exchange->why, SHARDS_WHY - 1);
     }
+
     struct exchange **at = &heartbeat->exchanges;
     while (*at != exchange)
         at = &(*at)->next;
     *at = exchange->next;
+
     buf_free(&exchange->body);
     json_free(exchange->response);
     free(exchange->incoming.report.map);
@@ -116,6 +121,7 @@ static void send_to(struct exchange *exchange, const char *address)
                  master_may_write(heartbeat->timed.worker->master);
     (void)snprintf(url, sizeof url, "%s%.*s" ROUTE_SHARDS "%s", url_scheme(),
                    (int)strcspn(address, "/"), address, joins ? "?join" : "");
+
     const struct http_call_spec spec = {.method = "PUT",
                                         .url = url,
                                         .repeatable = true,
@@ -125,6 +131,7 @@ static void send_to(struct exchange *exchange, const char *address)
                                         .done = on_response,
                                         .arg = exchange,
                                         .timeout_ms = RESPONSE_MS};
+
     if (heartbeat->timed.stopped || !buf_ok(&exchange->body) ||
         !(exchange->call = http_call_start(heartbeat->timed.worker->client, &spec)))
         finish(exchange, false);
@@ -152,6 +159,7 @@ static void try_next_address(struct exchange *exchange, const char *why)
     if (!exchange->why[0])
         (void)snprintf(exchange->why, sizeof exchange->why, "%.*s", (int)strcspn(why, "\"\r\n"),
                        why);
+
     while (next_address(exchange, address))
         if (address[0] && strcmp(address, exchange->first) != 0) {
             send_to(exchange, address);
@@ -181,12 +189,14 @@ static bool send_settings(struct exchange *exchange)
     const struct shard_report *report = &exchange->incoming.report;
     bool differs = report->buckets_digest &&
                    report->buckets_digest != heartbeat->timed.worker->master->buckets->list->digest;
+
     (void)pthread_rwlock_wrlock(&heartbeat->shards->lock);
     struct peer *peer = shards_peer(heartbeat->shards, exchange->shard);
     bool due = peer && (peer->settings_differ || report->stale || !report->ready);
     if (peer)
         peer->settings_differ = differs;
     shards_release(heartbeat->shards);
+
     return differs && due && !heartbeat->timed.stopped && shards_self(heartbeat->shards) &&
            !settings_send_all(heartbeat->timed.worker, exchange->shard, settings_sent, exchange);
 }
@@ -224,13 +234,16 @@ static void on_response(void *arg, struct http_call *call, enum status st)
                          *http_call_why(call) ? http_call_why(call) : "it does not respond");
         return;
     }
+
     int status = http_call_status(call);
     const char *body = http_call_body(call, &len);
     const char *location = status == 307 ? http_call_header(call, "Location") : NULL;
     const char *host = location ? strstr(location, "://") : NULL;
+
     json_free(exchange->response);
     free(exchange->incoming.report.map);
     exchange->response = status == 200 ? json_parse(body, len, NULL) : NULL;
+
     if (shard_report_read(&exchange->incoming.report, exchange->response))
         report_receive(exchange->heartbeat->timed.worker, &exchange->incoming);
     else if (host && exchange->redirects++ < REDIRECTS)
@@ -250,11 +263,13 @@ static void start_exchange(struct heartbeat *heartbeat, struct exchange *exchang
         (struct incoming_report){.is_response = true, .done = on_report, .arg = exchange};
     exchange->next = heartbeat->exchanges;
     heartbeat->exchanges = exchange;
+
     report_write(shards, NULL, &exchange->body);
     if (exchange->shard)
         (void)!shards_address(shards, exchange->shard, exchange->first);
     else
         memcpy(exchange->first, shards->contact, SHARD_ADDRESS);
+
     /* A master gets the store's volume list only after it has joined, so its own list must be empty
      * until then. start.c has checked that its own index had none. If it has some now, they came
      * from a log in etcd that belongs to an existing store. */
@@ -280,6 +295,7 @@ static struct exchange *next_due(struct heartbeat *heartbeat, uint64_t now)
         heartbeat->contact_ms = now + PERIOD_MS / 2;
         exchange = calloc(1, sizeof *exchange);
     }
+
     for (size_t i = 0; map->number && i < map->count && !exchange; i++) {
         struct peer *peer = &shards->peers[i];
         if ((map->shards[i].name == map->self &&
@@ -304,6 +320,7 @@ static void announce_changes(struct heartbeat *heartbeat)
                           .has_sent = map->sent[0] != 0,
                           .sent_all = shard_map_sent_all(map)};
     shards_release(shards);
+
     if (is_first)
         shards->volumes_digest = volume_list_digest(shards->master->volumes);
     /* If this master's shard is not the first, the digest describes the volume list that it last
@@ -312,8 +329,11 @@ static void announce_changes(struct heartbeat *heartbeat)
         shards->volumes_digest = 0;
     now.volumes_digest = shards->volumes_digest;
     now.ready = report_is_ready(shards);
+
     if (!memcmp(&now, &heartbeat->announced, sizeof now))
         return;
+
+    /* The state has changed, so make all heartbeats due at once. */
     heartbeat->announced = now;
     heartbeat->next_check_ms = 0;
     (void)pthread_rwlock_wrlock(&shards->lock);
@@ -367,9 +387,11 @@ static void tick(void *arg)
     loop_timer_set(heartbeat->timed.timer, active ? TICK_MS : beat_delay_ms(PERIOD_MS / 2));
     if (!active)
         return;
+
     announce_changes(heartbeat);
     for (struct exchange *exchange; (exchange = next_due(heartbeat, now));)
         start_exchange(heartbeat, exchange);
+
     if (now < heartbeat->next_check_ms && is_stable(heartbeat->shards))
         return;
     key_sender_wake(heartbeat->shards->sender);

@@ -123,6 +123,7 @@ static void shard_failed(struct scan *scan, unsigned shard)
 static void begin_round(struct scan *scan)
 {
     end_round(scan);
+
     const struct shard_map *map = shards_hold(scan->shards);
     scan->number = map->number;
     scan->merge->last = map->last;
@@ -139,6 +140,7 @@ static void begin_round(struct scan *scan)
                               .second = is_destination != scan->merge->destinations_first};
     }
     shards_release(scan->shards);
+
     if (scan->count)
         send_requests(scan, false);
     else if (scan->number >= scan->needed_map)
@@ -199,6 +201,7 @@ static void merge_rows(void *arg)
             buf_add(&scan->start, row.key, row.key_len);
         if (!row.value || !scan->merge->add_row(scan->merge->arg, &row))
             break;
+
         for (size_t i = 0; i < scan->count; i++)
             if (!compare(&scan->responses[i].row, &row))
                 next_row(&scan->responses[i]);
@@ -242,12 +245,14 @@ static void request_done(void *arg, struct http_call *call, enum status st)
     struct scan *scan = response->scan;
     const char *body = buf_text(&response->body);
     uint64_t number = st ? 0 : shards_response_version(call, response->shard);
+
     response->call = NULL;
     if (!number) {
         shard_failed(scan, response->shard);
     } else if (number > scan->number) {
         await_map(scan, number);
     } else if (http_call_status(call) != 200) {
+        /* Pass on the shard's error, and name the shard unless the message does so. */
         int len = 0;
         if (strncmp(body, "shard ", strlen("shard ")) != 0)
             len = snprintf(scan->why, SHARDS_WHY, "shard %u (%s): ", response->shard,
@@ -276,6 +281,7 @@ static void send_requests(struct scan *scan, bool second)
 {
     SCOPED_BUF url = BUF_INIT;
     unsigned shard = 0;
+
     buf_adds(&url, buf_text(&scan->merge->path));
     url_put_flag(&url, "own");
     url_put_flag(&url, "rows");
@@ -283,6 +289,7 @@ static void send_requests(struct scan *scan, bool second)
         url_put_bytes(&url, "start", buf_text(&scan->start), scan->start.len);
     url_put_uint(&url, "limit", rows_per_shard(scan));
     enum status st = buf_ok(&url) ? ST_OK : ST_NO_MEMORY;
+
     scan->second = second;
     for (struct response *response = scan->responses;
          response < scan->responses + scan->count && !st; response++) {
@@ -299,6 +306,7 @@ static void send_requests(struct scan *scan, bool second)
         response->call = shards_call(scan->merge->worker, shard, &spec, &st);
         scan->pending++;
     }
+
     loop_timer_set(scan->timer, POLL_MS);
     if (st == ST_SHARD_UNAVAILABLE)
         shard_failed(scan, shard);
@@ -322,6 +330,7 @@ static void poll_shards(void *arg)
             return;
         }
     }
+
     if (scan->count)
         loop_timer_set(scan->timer, POLL_MS);
     else
@@ -338,6 +347,7 @@ static void begin_scan(void *arg)
         merge->done(merge->arg, ST_NO_MEMORY, NULL);
         return;
     }
+
     *scan =
         (struct scan){.merge = merge,
                       .shards = worker->master->shards,
@@ -347,6 +357,7 @@ static void begin_scan(void *arg)
                       .deadline_ms = loop_now_ms() + SHARDS_WAIT_MS};
     if (merge->start)
         buf_add(&scan->start, buf_text(merge->start), significant_length(merge->start));
+
     if (scan->timer && buf_ok(&merge->path) && buf_ok(&scan->start))
         begin_round(scan);
     else

@@ -138,6 +138,7 @@ static void sent(void *arg, bool alive)
         loop_later(watch->worker->loop, &watch->later);
         return;
     }
+
     http_reply_end(watch->req, alive);
     watch_free(watch);
 }
@@ -237,6 +238,7 @@ static bool can_resume(const struct merged_watch *watch)
         if (!oldest || !newest || position->seen < oldest->seen || position->seen > newest->seen)
             return false;
     }
+
     /* The ID must mention every shard. The exception is a shard that is leaving, which is dropped
      * from the ID once all its events have been delivered. */
     unsigned leaves = watch->merge.leaving;
@@ -258,14 +260,17 @@ static void ranges_received(void *arg, enum status st, const char *why)
 {
     struct merged_watch *watch = arg;
     struct http_request *req = watch->req;
+
     watch->oldest.last = watch->newest.last = watch->merge.last;
     if (!watch->id.last)
         watch->id = watch->newest;
     add_shards(&watch->id, watch->merge.last);
+
     if (st) {
         fail_request(req, watch->begun, st, why);
         watch_free(watch);
     } else if (watch->begun) {
+        /* The watch has lost events while it ran, so end it with the range that is available. */
         buf_adds(&watch->text, "event: behind\ndata: ");
         add_range(watch);
         buf_addc(&watch->text, '\n');
@@ -309,11 +314,13 @@ static bool feed_received(void *arg, const char *data, size_t len)
     struct merged_watch *watch = feed->watch;
     int status =
         shards_response_version(feed->call, feed->shard) ? http_call_status(feed->call) : 0;
+
     loop_later(watch->worker->loop, &watch->later);
     if (status == 410)
         watch->st = ST_GONE;
     if (status != 200)
         return false;
+
     feed->offline_ms = 0;
     buf_add(&feed->rows, data, len);
     return buf_ok(&feed->rows) && feed->rows.len <= FEED_MAX;
@@ -339,12 +346,14 @@ static enum status feed_open(struct feed *feed, uint64_t since)
     struct worker *worker = feed->watch->worker;
     SCOPED_BUF url = BUF_INIT;
     enum status st = ST_NO_MEMORY;
+
     bool known = shard_map_find(shards_hold(worker->master->shards), feed->shard) != NULL;
     shards_release(worker->master->shards);
     if (!feed->offline_ms)
         feed->offline_ms = loop_now_ms();
     if (!known || loop_now_ms() - feed->offline_ms > OFFLINE_MS)
         return known ? ST_SHARD_UNAVAILABLE : ST_GONE;
+
     buf_clear(&feed->rows);
     feed->used = 0;
     buf_adds(&url, buf_text(&feed->watch->path));
@@ -356,6 +365,7 @@ static enum status feed_open(struct feed *feed, uint64_t since)
                                         .done = feed_ended,
                                         .arg = feed,
                                         .stall_ms = STALL_MS};
+
     if (buf_ok(&url) && buf_ok(&feed->watch->path))
         feed->call = shards_call(worker, feed->shard, &spec, &st);
     return st == ST_SHARD_UNAVAILABLE ? ST_OK : st;
@@ -368,6 +378,7 @@ static void open_feeds(void *arg)
     struct entry_op row;
     add_shards(&watch->id, shards_hold(shards)->last);
     shards_release(shards);
+
     for (size_t i = 0; i < watch->id.count && !watch->st && !watch->last; i++) {
         struct feed *feed = watch->feeds[i];
         if (!feed && (feed = watch->feeds[i] = malloc(sizeof *feed)))
@@ -377,6 +388,7 @@ static void open_feeds(void *arg)
         else if (!feed->call && !feed_peek(feed, &row))
             watch->st = feed_open(feed, watch->id.positions[i].seen);
     }
+
     loop_timer_set(watch->timer, TICK_MS);
     pump(watch);
 }
@@ -427,12 +439,14 @@ static bool use_row(struct merged_watch *watch, size_t i)
         drop_shard(watch, i);
         return true;
     }
+
     (void)snprintf(text, sizeof text, "%.*s", (int)row.key_len, row.key);
     struct watch_position place = {feed->shard, strtoull(text, &rest, 10)};
     unsigned source = (unsigned)strtoul(rest, &rest, 10);
     if (source &&
         must_wait(watch, place, (struct watch_position){source, strtoull(rest, NULL, 10)}))
         return false;
+
     watch->id.positions[i] = place;
     feed->used += len;
     if (row.value_len) {
@@ -467,10 +481,12 @@ static void pump(void *arg)
         request_ranges(watch);
         return;
     }
+
     for (size_t idle = 0; idle < watch->id.count && watch->text.len < WATCH_PIECE;)
         idle = use_row(watch, watch->next_feed++ % watch->id.count) ? 0 : idle + 1;
     for (size_t i = 0; i < watch->id.count; i++)
         feed_resume(watch->feeds[i]);
+
     watch->last = watch->st || changes_stopped(watch->worker->master->changes);
     if (watch->last || loop_now_ms() >= watch->heartbeat_ms)
         add_comment(watch, watch->st ? status_text(watch->st) : "heartbeat");
@@ -488,15 +504,18 @@ void merged_watch_start(struct worker *worker, struct http_request *req, const s
         free(watch);
         return;
     }
+
     watch->worker = worker;
     watch->req = req;
     watch->begun = begun;
     watch->is_revoked = is_revoked;
     watch->later = (struct loop_later){.fn = pump, .arg = watch};
+
     buf_adds(&watch->path, ROUTE_EVENTS "?rows");
     merge_add_key(&watch->path, "prefix", prefix);
     if (since)
         watch->id = *since;
+
     if (begun)
         open_feeds(watch);
     else

@@ -16,11 +16,13 @@ static enum status check_volumes(struct volumes *volumes, char why[OLD_SERVERS_W
         const char *name = volumes_name(volumes, i);
         if (volumes_is_removed(volumes, name) || volumes_support(volumes, name, FEATURE_VERSIONS))
             continue;
+
         if (volumes_has_responded(volumes, name)) {
             volume_explain_lack(name, volumes_kind(volumes, name), "object versions", why,
                                 OLD_SERVERS_WHY);
             return ST_CONFLICT;
         }
+
         (void)snprintf(
             why, OLD_SERVERS_WHY,
             "the volume %s has not responded since this master started, so it may be too "
@@ -47,6 +49,7 @@ static enum status check_cluster(struct cluster *cluster, char why[OLD_SERVERS_W
     char address[CLUSTER_ADDRESS_MAX];
     if (cluster_old_master(cluster, address))
         return address[0] ? refuse_member(address, why) : ST_OK;
+
     (void)snprintf(why, OLD_SERVERS_WHY,
                    "the releases of the cluster's masters are not known yet. Try again");
     return ST_UNAVAILABLE;
@@ -59,6 +62,7 @@ static enum status check_peer(const struct shard *shard, const struct peer *peer
     bool reported = peer->address[0] && peer->status.number;
     if (peer->status.abilities & ABILITY_VERSIONS)
         return peer->status.old_master[0] ? refuse_member(peer->status.old_master, why) : ST_OK;
+
     if (reported || !shard_master(shard, 0, address))
         memcpy(address, peer->address, sizeof address);
     (void)snprintf(why, OLD_SERVERS_WHY, "the master %s of shard %u %s", address, shard->name,
@@ -73,6 +77,7 @@ static enum status check_shards(struct shards *shards, char why[OLD_SERVERS_WHY]
     enum status st = ST_OK;
     if (!shards_active(shards))
         return ST_OK;
+
     const struct shard_map *map = shards_hold(shards);
     for (size_t i = 0; i < map->count && !st; i++)
         if (map->shards[i].name != map->self)

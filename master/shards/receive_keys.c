@@ -47,6 +47,7 @@ static enum status parse(struct batch *batch, const struct buf *body)
     struct entry_op op;
     const char *raw = http_request_query(batch->req, &len);
     const char *range = http_request_header(batch->req, HEADER_BATCH);
+
     (void)snprintf(query, sizeof query, "%.*s", (int)len, raw);
     if (sscanf(query,
                "list=%19" SCNu64 "&from=%9u.%19" SCNu64 "&to=%9u.%19" SCNu64 "&after=%19" SCNu64,
@@ -60,6 +61,7 @@ static enum status parse(struct batch *batch, const struct buf *body)
     for (const char *at = entry.ops; entry_next_op(&at, entry.ops + entry.ops_len, &op);)
         if (!op.value || !is_in_range(batch, &op))
             return ST_BAD_REQUEST;
+
     buf_add(&batch->ops, entry.ops, entry.ops_len);
     return buf_ok(&batch->ops) ? ST_OK : ST_NO_MEMORY;
 }
@@ -73,6 +75,7 @@ static enum status decide(void *arg, struct shard_map *map, struct index_change 
     struct epoch epoch;
     struct shard *source = shard_map_find(map, batch->source);
     const struct shard *self = shard_map_find(map, map->self);
+
     if (!source || !self || batch->self != map->self || batch->number != map->number ||
         !shard_map_sends(map, batch->source, map->self))
         batch->why = "the batch does not belong to this shard's current move";
@@ -88,13 +91,16 @@ static enum status decide(void *arg, struct shard_map *map, struct index_change 
         batch->why = "the shard's leader has only just taken over";
     if (batch->why)
         return ST_SHARD_UNAVAILABLE;
+
     /* Even an empty batch needs this, because its range may cover keys that were deleted. */
     index_skip_to(batch->master->index, batch->after);
     buf_add(&change->ops, buf_text(&batch->ops), batch->ops.len);
+
     struct key mark;
     mark.len = (size_t)snprintf(mark.bytes, sizeof mark.bytes, " %u %" PRIu64, batch->source,
                                 batch->after);
     index_change_event(change, CHANGES_MARK, &mark, 0, "");
+
     memcpy(source->taken, batch->end, SHARD_POSITION);
     batch->was_last = shard_map_received_all(map);
     return ST_OK;
@@ -108,6 +114,7 @@ static void respond(void *arg, enum status st)
      * reached the key yet, and this shard's scan had already passed it. */
     if (!st && batch->was_last)
         janitor_request_sweep(batch->master->janitor);
+
     if (st)
         http_reply_status(batch->req, st, batch->why);
     else
@@ -124,10 +131,12 @@ void shards_receive_batch(struct worker *worker, struct http_request *req, enum 
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
+
     *batch = (struct batch){
         .master = worker->master,
         .req = req,
         .change = {.decide = decide, .done = respond, .arg = batch, .loop = worker->loop}};
+
     if (st || (st = parse(batch, body)))
         respond(batch, st);
     else

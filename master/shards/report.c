@@ -45,10 +45,12 @@ bool report_is_ready(struct shards *shards)
     bool cramped = shards_lack_space(shards);
     bool joins = map->joins == map->self;
     shards_release(shards);
+
     volumes_count_states(master->volumes, &writable, &checked, &full);
     if (joins && writable + full < master->config->min_replicas &&
         writable + full < volumes_members(master->volumes))
         return false;
+
     return informed && !bucket_settings_incomplete(master) && !cramped &&
            master_may_write(master) && !index_health(master->index) &&
            !volumes_settling(master->volumes, master->config->replicas);
@@ -79,6 +81,7 @@ void report_write(struct shards *shards, const struct shard_report *requester, s
     index_id(master->index, report.id);
     memcpy(report.address, shards->address, SHARD_ADDRESS);
     memcpy(report.settings, shards->settings, SHARD_SETTINGS);
+
     const struct shard_map *map = shards_hold(shards);
     const struct shard *self = shard_map_find(map, map->self);
     unsigned first = shard_map_first(map);
@@ -89,9 +92,11 @@ void report_write(struct shards *shards, const struct shard_report *requester, s
     report.map = shards->map;
     /* This is read after the map, so that it covers the last change of the last key. */
     report.has_events = map->self && map->leaves == map->self && webhooks_may_have_events(master);
+
     json_begin(out);
     shard_report_write(&report, out);
     shards_release(shards);
+
     /* Normally the first shard sends the volume list. If its index was lost, any other shard sends
      * the list to it. */
     if (requester && !report.stale &&
@@ -150,11 +155,13 @@ static void merge_sender(struct shards *shards, struct shard_map *map,
     const struct shard *claimed = shard_map_find(report->map, report->map->self);
     if (!known || !claimed || claimed->incarnation < known->incarnation)
         return;
+
     bool same_cluster = report->clustered && !strcmp(known->id, report->id);
     if (known->name == map->self && same_cluster && shards->master->cluster)
         shard_add_master(known, report->address, true);
     if (known->name == map->self || !report->is_leader)
         return;
+
     (void)shards_hold(shards);
     const struct peer *peer = shards_peer(shards, known->name);
     bool vacant = peer && (peer->down || (peer->status.stale && !report->stale));
@@ -163,6 +170,7 @@ static void merge_sender(struct shards *shards, struct shard_map *map,
         (vacant || same_cluster || claimed->incarnation > known->incarnation ||
          shard_has_master(known, report->address)))
         memcpy(known->masters, claimed->masters, SHARD_MASTERS);
+
     if (claimed->incarnation > known->incarnation) {
         known->incarnation = claimed->incarnation;
         memcpy(known->id, report->id, sizeof known->id);
@@ -181,19 +189,23 @@ static const char *stale_reason(const struct shard_map *map, const struct shard_
     const struct shard *sender = shard_map_find(map, theirs->self);
     if (!self || (map->leaves == map->self && shard_map_sent_all(map)))
         return NULL;
+
     if (map->joins && !shard_map_find(theirs, map->joins) && !map->sent[0] &&
         (map->joins == map->self || theirs->number == map->number + 1))
         return NULL; /* the join was cancelled */
+
     if (us && us->incarnation > self->incarnation)
         return "another index has replaced this one";
     if (theirs->number > map->number + 1)
         return "shards have joined or left since this index was current";
+
     if (!sender || !is_trusted(map, report) || theirs->number < map->number)
         return NULL;
     if (theirs->number > map->number && !shard_map_is_moving(map))
         return shard_map_first(map) == map->self
                    ? "this shard has added or removed a shard since this index was current"
                    : NULL;
+
     bool behind = !shard_map_sent_all(map) || !shard_map_received_all(map);
     if (theirs->number == map->number)
         behind =
@@ -212,6 +224,7 @@ static void complete_join(struct shards *shards, struct shard_map *map,
     index_id(shards->master->index, id);
     if (!joiner || strcmp(joiner->id, id) != 0)
         return;
+
     map->count = 0;
     map->self = joiner->name;
     shard_map_adopt(map, report->map);
@@ -245,9 +258,11 @@ static enum status merge_report(void *arg, struct shard_map *map, struct index_c
         complete_join(shards, map, report, change);
         return ST_OK;
     }
+
     if (!is_same_store(shards, report) || predates_rebuild(shards, map, report->map))
         return ST_FOREIGN;
     merge_sender(shards, map, report);
+
     bool stale = map->state == SHARD_STALE || map->state == SHARD_SEEKING;
     const char *why = stale || !report->is_leader ? NULL : stale_reason(map, report);
     if (why) {
@@ -259,6 +274,7 @@ static enum status merge_report(void *arg, struct shard_map *map, struct index_c
         map->state = SHARD_STALE;
         index_change_restored(change, true);
     }
+
     struct shard *self = shard_map_find(map, map->self);
     const struct shard *us = shard_map_find(report->map, map->self);
     /*
@@ -272,6 +288,7 @@ static enum status merge_report(void *arg, struct shard_map *map, struct index_c
      */
     if (stale && self && us && us->incarnation > self->incarnation)
         self->incarnation = us->incarnation + (map->state == SHARD_SEEKING);
+
     bool trusted = is_trusted(map, report);
     if (report->map->number > map->number && report->is_leader &&
         (trusted || stale || why || !self))
@@ -288,6 +305,7 @@ static void note_peer(struct shards *shards, struct peer *peer, const struct sha
 {
     const struct shard_map *map = shards->map;
     const struct shard *us = shard_map_find(report->map, map->self);
+
     /* A shard that is down is marked as up again when it responds, or when it sends a heartbeat of
      * its own. But a shard may be able to send heartbeats and still be unreachable at its address.
      * Its own heartbeat therefore marks it as up only once. After that, the shard must respond or
@@ -299,12 +317,15 @@ static void note_peer(struct shards *shards, struct peer *peer, const struct sha
         log_event(LOG_INFO, "shards", "event=up shard=%u address=%s", report->map->self,
                   report->address);
     peer->down &= !revives;
+
     peer->knows_us = us && shard_has_master(us, shards->address);
     memcpy(peer->address, report->address, SHARD_ADDRESS);
     if (report->volumes_digest != peer->status.volumes_digest &&
         report->map->self == shard_map_first(map))
         peer->due_ms = 0; /* send a heartbeat now; the response will have the volume list */
     peer_status_from_report(&peer->status, report, map->self);
+
+    /* The sender may know another address of a shard that is down. */
     for (size_t i = 0; i < map->count; i++) {
         const struct shard *third =
             shards->peers[i].down ? shard_map_find(report->map, map->shards[i].name) : NULL;
@@ -321,17 +342,20 @@ static void report_merged(void *arg, enum status st UNUSED)
     const struct shard_report *report = &incoming->report;
     struct shards *shards = incoming->change.shards;
     bool trusted = report->is_leader && is_same_store(shards, report);
+
     /* No keys move while a shard is not ready, so one that is too old receives no versions,
      * fragments or encrypted objects. */
     if ((!(report->abilities & ABILITY_VERSIONS) && any_bucket_is_versioned(shards->master)) ||
         (!(report->abilities & ABILITY_FRAGMENTS) && index_has_fragments(shards->master->index)) ||
         (!(report->abilities & ABILITY_CLIENT_KEYS) && index_has_encrypted(shards->master->index)))
         incoming->report.ready = false;
+
     (void)pthread_rwlock_wrlock(&shards->lock);
     trusted = trusted && is_trusted(shards->map, report);
     if (trusted)
         note_peer(shards, shards_peer(shards, report->map->self), report, incoming->is_response);
     shards_release(shards);
+
     /* A shard that has left the store is no longer sent the changes of bucket settings. */
     struct buckets *buckets = shards->master->buckets;
     if (trusted && report->buckets_digest)

@@ -44,6 +44,7 @@ bool shards_is_placed(struct shards *shards, const struct key *key)
     char id[IDENTITY_SIZE + 1];
     if (!shards_active(shards))
         return true;
+
     index_id(shards->master->index, id);
     const struct shard_map *map = shards_hold(shards);
     bool placed = !shards->map_unreadable && placed_incarnation(map) &&
@@ -65,6 +66,7 @@ static void collect(void *arg)
     struct index_cursor cursor;
     const struct buf start = {.data = purge->progress.entry, .len = purge->progress.len};
     index_cursor_begin(&cursor, purge->shards->master->index, "", 0, &start);
+
     for (size_t n = 0; !purge->more && index_cursor_next(&cursor); n++) {
         purge->more = (n >= SCAN_MAX || purge->ops.len >= BATCH_BYTES) &&
                       cursor.key_len <= sizeof purge->progress.entry;
@@ -102,6 +104,7 @@ static void purged(void *arg, enum status st)
         shards_release(purge->shards);
         st = ST_BUSY;
     }
+
     purge->done(purge->arg, st);
     buf_free(&purge->ops);
     free(purge->map);
@@ -116,6 +119,7 @@ void shards_purge(struct worker *worker, void (*done)(void *arg, enum status st)
         done(arg, ST_NO_MEMORY);
         return;
     }
+
     const struct shard_map *map = shards_hold(shards);
     *purge = (struct purge){
         .shards = shards,
@@ -128,6 +132,7 @@ void shards_purge(struct worker *worker, void (*done)(void *arg, enum status st)
     if (shards->purged.incarnation == purge->progress.incarnation)
         purge->progress = shards->purged;
     shards_release(shards);
+
     if (purge->map)
         pool_continue(worker->master->pool, &purge->job);
     else

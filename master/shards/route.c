@@ -32,6 +32,7 @@ void route_url(struct worker *worker, struct http_request *req, const char *addr
     const char *query = http_request_query(req, &query_len);
     buf_addf(url, "%s%s%.*s%s%.*s", url_scheme(), address, (int)path_len, path,
              query_len ? "?" : "", (int)query_len, query);
+
     /* Clients drop their credentials on a redirect to another host. Add a ticket, a short-lived
      * signature in the URL, which authorizes the request instead. */
     if (worker->master->credentials) {
@@ -68,6 +69,7 @@ bool route_to_first(struct worker *worker, struct http_request *req)
     struct shards *shards = worker->master->shards;
     if (!shards_active(shards))
         return false;
+
     const struct shard_map *map = shards_hold(shards);
     unsigned first = shard_map_first(map), self = map->self;
     shards_release(shards);

@@ -21,10 +21,10 @@
  * index is then reopened, the failed commit may take effect after all, which puts the locked key in
  * flight.
  *
- * Until the destination's position has passed KEY%02, it grants no lock on such an object's key, so
- * writes to the key wait. A version can be read there only if the position has passed both its
- * record and the key of its sidecar, which may hold newer tags, a lock or an ACL. Other reads get
- * 503.
+ * If a batch ends in the middle of a history, the destination grants no lock on that object's key
+ * until its position has passed KEY%02, so writes to the key wait. A version can be read there only
+ * if the position has passed both its record and the key of its sidecar, which may hold newer tags,
+ * a lock or an ACL. Other reads get 503.
  *
  * An upload to a key of the batch holds up the move until it ends. An S3 upload that sends nothing
  * for 5 seconds lets the move go ahead, and gets 503 if it then continues.
@@ -163,9 +163,11 @@ static void end_batch(void *arg, enum status st)
     uint64_t sources = sender->map->joins ? sender->map->count - 1 : 1;
     uint64_t pause =
         sender->busy ? (loop_now_ms() - sender->began_ms) * (BUSY_SHARE * sources - 1) : 0;
+
     if (st)
         warn(sender, sender->map->self, status_text(st));
     deny_locks_before(sender->shards, "");
+
     for (size_t i = 0; sender->deliveries && i < sender->map->count; i++) {
         buf_free(&sender->deliveries[i].ops);
         buf_free(&sender->deliveries[i].body);
@@ -173,6 +175,7 @@ static void end_batch(void *arg, enum status st)
     free(sender->deliveries);
     free(sender->map);
     sender->map = NULL;
+
     sender->pausing = true;
     loop_timer_set(sender->pause, st ? RETRY_MS : pause < PAUSE_MAX_MS ? pause : PAUSE_MAX_MS);
 }
@@ -197,6 +200,8 @@ static void reader_next(struct key_sender *sender, struct reader *reader)
         reader->position = shard_position_of(cursor->key + skip, &reader->len);
         if (reader->range == HISTORIES || reader->position == cursor->key + skip)
             return;
+
+        /* The range OBJECTS has reached the history keys, so skip all of them. */
         SCOPED_BUF after = BUF_INIT;
         buf_addf(&after, "%s" KEY_HISTORY SHARD_END, reader->kind);
         if (!buf_ok(&after))
@@ -215,6 +220,7 @@ static void reader_begin(struct key_sender *sender, struct reader *reader, const
     buf_addf(&start, "%.*s%s", len - 1, prefix, sender->map->given);
     if (!buf_ok(&start))
         sender->st = ST_NO_MEMORY;
+
     *reader = (struct reader){.kind = kind, .range = range};
     index_cursor_begin(&reader->cursor, sender->worker->master->index, prefix, (size_t)len, &start);
     reader_next(sender, reader);
@@ -236,6 +242,7 @@ static void choose_end(void *arg)
     size_t keys =
         (sender->busy ? BATCH_BUSY : BATCH_KEYS) * (sender->map->joins ? sender->map->count : 1);
     set_position(sender->end, SHARD_END, strlen(SHARD_END));
+
     reader_begin(sender, &at, "", OBJECTS);
     for (size_t n = 0; at.position; n++, reader_next(sender, &at))
         if ((n >= keys || n >= SCAN_MAX) && is_position(at.position, at.len)) {
@@ -287,6 +294,7 @@ static void await_locks(void *arg)
     if (strcmp(sender->locked, sender->end) != 0 && !is_in_flight(sender->map) &&
         loop_now_ms() - sender->closed_ms >= LONG_LOCK_MS)
         cut_at_lock(sender);
+
     if (sender->stopped)
         end_batch(sender, ST_CLOSED);
     else if (strcmp(sender->locked, sender->end) != 0)
@@ -359,11 +367,13 @@ static void collect_key(struct key_sender *sender, struct collection *found, enu
         if (!at->position ||
             key_order(at->position, at->len, found->position.data, found->position.len))
             continue;
+
         if (!routed) {
             dest = shard_map_destination(map, entry->key + skip, entry->key_len - skip);
             found->history_keys += range == HISTORIES;
         }
         routed = true;
+
         sender->passed += i == 0;
         sender->moved += i == 0 && dest;
         if (dest) {
@@ -384,6 +394,7 @@ static void collect_entries(struct key_sender *sender)
     for (enum range range = OBJECTS; range < RANGES; range++)
         for (size_t i = 0; i < MOVED_KINDS; i++)
             reader_begin(sender, &found.readers[range][i], moved_kinds[i], range);
+
     for (const struct reader *next;
          !sender->st && (next = least_reader(&found)) &&
          key_order(next->position, next->len, sender->end, strlen(sender->end)) < 0;) {
@@ -392,6 +403,7 @@ static void collect_entries(struct key_sender *sender)
             set_position(sender->end, next->position, len);
             break;
         }
+
         buf_clear(&found.position);
         buf_add(&found.position, next->position, next->len);
         if (!buf_ok(&found.position))
@@ -399,6 +411,7 @@ static void collect_entries(struct key_sender *sender)
         for (enum range range = OBJECTS; range < RANGES && !sender->st; range++)
             collect_key(sender, &found, range);
     }
+
     for (enum range range = OBJECTS; range < RANGES; range++)
         for (size_t i = 0; i < MOVED_KINDS; i++)
             reader_end(sender, &found.readers[range][i]);
@@ -441,14 +454,17 @@ static enum status decide_given(void *arg, struct shard_map *map, struct index_c
     struct entry_op op;
     if (!is_current(sender, map, change))
         return ST_NOT_LEADER;
+
     for (const struct delivery *delivery = sender->deliveries;
          delivery < sender->deliveries + map->count; delivery++)
         for (const char *at = buf_text(&delivery->ops), *end = at + delivery->ops.len;
              entry_next_op(&at, end, &op);)
             entry_add_op(&change->ops, "", op.key, op.key_len, NULL, 0);
+
     /* Add a marker to this shard's feed of events (merged_watch.h). A watch that is waiting at the
      * destination's marker for this batch then sees how far this shard's feed has got. */
     index_change_event(change, CHANGES_MARK, NULL, 0, "");
+
     memcpy(map->given, sender->end, SHARD_POSITION);
     map->passed += sender->passed;
     map->moved += sender->moved;
@@ -494,11 +510,13 @@ static enum status deliver(struct key_sender *sender, struct delivery *delivery,
     const struct shard_map *map = sender->map;
     SCOPED_BUF url = BUF_INIT, range = BUF_INIT;
     enum status st = ST_NO_MEMORY;
+
     buf_addf(&url, ROUTE_TAKE "?list=%" PRIu64 "&from=%u.%" PRIu64 "&to=%u.%" PRIu64, map->number,
              map->self, shard_map_find(map, map->self)->incarnation, dest->name, dest->incarnation);
     uint64_t oldest, newest;
     changes_range(sender->worker->master->changes, &oldest, &newest);
     buf_addf(&url, "&after=%" PRIu64, newest);
+
     buf_adds(&range, HEADER_BATCH ": begin=");
     /* If the entries are omitted, send an empty range, which cannot advance the destination's
      * position. The destination's index may have been rolled back since it reported that it has the
@@ -507,6 +525,7 @@ static enum status deliver(struct key_sender *sender, struct delivery *delivery,
     key_encode(&range, begin, strlen(begin));
     buf_adds(&range, "&end=");
     key_encode(&range, sender->end, strlen(sender->end));
+
     const char *const headers[] = {range.data, NULL};
     const struct http_call_spec spec = {.method = "PUT",
                                         .url = url.data,
@@ -517,6 +536,7 @@ static enum status deliver(struct key_sender *sender, struct delivery *delivery,
                                         .done = on_response,
                                         .arg = delivery,
                                         .timeout_ms = RESPONSE_MS};
+
     delivery->sender = sender;
     delivery->dest = dest->name;
     if (buf_ok(&url) && buf_ok(&range))
@@ -555,9 +575,11 @@ static enum status decide_sent(void *arg, struct shard_map *map, struct index_ch
      * so the destination must not get the older entry. Fail, so that the batch starts over. */
     if (index_reopenings(sender->worker->master->index) != sender->reopenings)
         return ST_IO;
+
     for (size_t i = 0; i < map->count; i++)
         if (map->shards[i].incarnation != sender->map->shards[i].incarnation)
             return ST_SHARD_UNAVAILABLE;
+
     memcpy(map->sent, sender->end, SHARD_POSITION);
     return ST_OK;
 }
@@ -599,6 +621,7 @@ static void begin_batch(void *arg)
     if (sender->stopped || !master_may_write(master) || index_health(master->index))
         return;
     measure_load(sender);
+
     bool ready = report_is_ready(sender->shards);
     const struct shard_map *map = shards_hold(sender->shards);
     if (shards_serves(sender->shards) && !shard_map_sent_all(map) &&
@@ -613,11 +636,13 @@ static void begin_batch(void *arg)
                                                !planted("take-twice");
     }
     shards_release(sender->shards);
+
     if (!sender->map)
         return;
     sender->st = ST_OK;
     sender->passed = sender->moved = 0;
     memcpy(sender->end, sender->map->sent, SHARD_POSITION);
+
     if (!sender->deliveries)
         end_batch(sender, ST_NO_MEMORY);
     else if (is_in_flight(sender->map))

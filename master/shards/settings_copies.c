@@ -30,6 +30,7 @@ bool settings_can_spread(struct shards *shards, char why[SHARDS_WHY])
     unsigned down = 0, old = 0;
     if (!shards_active(shards))
         return true;
+
     const struct shard_map *map = shards_hold(shards);
     for (size_t i = 0; i < map->count; i++) {
         const struct peer *peer = &shards->peers[i];
@@ -41,6 +42,7 @@ bool settings_can_spread(struct shards *shards, char why[SHARDS_WHY])
             old = map->shards[i].name;
     }
     shards_release(shards);
+
     if (down)
         (void)shards_why(shards, down, why);
     else if (old)
@@ -142,12 +144,14 @@ static void send_to_others(struct transfer *transfer)
     struct shards *shards = transfer->worker->master->shards;
     unsigned others[SHARDS_MAX];
     size_t count = 0;
+
     const struct shard_map *map = shards_hold(shards);
     transfer->map_number = map->number;
     for (size_t i = 0; i < map->count; i++)
         if (map->shards[i].name != map->self)
             others[count++] = map->shards[i].name;
     shards_release(shards);
+
     for (size_t i = 0; i < count; i++) {
         enum status st = send_lines(transfer, others[i], change_sent);
         if (st)
@@ -165,10 +169,12 @@ enum status settings_spread(struct worker *worker, const char *bucket, settings_
     struct transfer *transfer = transfer_new(worker, done, arg);
     if (!transfer)
         return ST_NO_MEMORY;
+
     if (settings && settings->copy && shards_active(master->shards)) {
         settings_add_line(&transfer->lines, bucket, settings->copy);
         send_to_others(transfer);
     }
+
     transfer->pending++;
     flush_loops_start(&transfer->flush, master, worker->loop, step_ended, transfer);
     return ST_OK;
@@ -191,6 +197,7 @@ static enum status send_page(struct transfer *transfer)
         }
         memcpy(transfer->last, next->bucket, sizeof transfer->last);
     }
+
     return transfer->lines.len ? send_lines(transfer, transfer->shard, page_sent) : ST_NOT_FOUND;
 }
 
@@ -227,10 +234,12 @@ static bool adopt_line(struct transfer *transfer, const char *line)
     if (len <= 0)
         return false;
     bucket[len] = '\0';
+
     const char *json = settings_in_copy(space + 1, &generation);
     uint64_t number = settings_number(json, strlen(json));
     if (!number || strcspn(bucket, "/") != (size_t)len)
         return false;
+
     const struct bucket_settings *known =
         buckets_find(transfer->worker->master->buckets, bucket, (size_t)len);
     if (!known || number > known->number || (number == known->number && known->outdated))
@@ -261,14 +270,17 @@ static void adopt(void *arg)
             transfer_end(transfer, ST_BUSY);
         return;
     }
+
     index_change_begin(&transfer->change, transfer->worker->loop, adopted, transfer);
     transfer->change.uses_reserve = true;
     transfer->change.term = index_reading_term(master->index);
+
     enum status st = master->buckets->list->unreadable ? ST_IO : ST_OK;
     char *rest = transfer->lines.data;
     for (const char *line; !st && (line = strsep(&rest, "\n"));)
         if (*line && !adopt_line(transfer, line))
             st = ST_BAD_REQUEST;
+
     if (st || (!transfer->change.ops.len && buf_ok(&transfer->change.ops)))
         adopted(transfer, st);
     else
@@ -281,12 +293,14 @@ enum status settings_adopt(struct worker *worker, const char *lines, settings_co
     struct transfer *transfer = transfer_new(worker, done, arg);
     if (!transfer)
         return ST_NO_MEMORY;
+
     buf_adds(&transfer->lines, lines);
     transfer->timer = loop_timer_new(worker->loop, adopt, transfer);
     if (!transfer->timer || !buf_ok(&transfer->lines)) {
         transfer_free(transfer);
         return ST_NO_MEMORY;
     }
+
     transfer->until_ms = loop_now_ms() + RESPONSE_MS;
     loop_timer_set(transfer->timer, 0);
     return ST_OK;

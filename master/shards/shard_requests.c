@@ -94,6 +94,7 @@ static void next_list(struct shards *shards, struct shard_map *map, unsigned joi
         if (shards->peers[i].status.owning_ms > since_ms)
             since_ms = shards->peers[i].status.owning_ms;
     shards_release(shards);
+
     map->since_ms = since_ms > map->since_ms ? since_ms : map->since_ms;
     shard_map_begin(map, map->number + 1, joins, leaves);
 }
@@ -117,10 +118,12 @@ static enum status begin_move(struct shards_request *request, struct shard_map *
     if (shard_map_is_moving(map) || shard_map_first(map) != map->self)
         return refuse(request, ST_SHARD_UNAVAILABLE,
                       "keys are moving, and only one shard can join or leave at a time");
+
     unsigned awaited = shards_awaited(shards);
     if (awaited || (awaited = shards_with_old_volumes(shards, true)))
         return refuse(request, ST_SHARD_UNAVAILABLE, "all shards must be up, but %s",
                       shards_why(shards, awaited, why));
+
     next_list(shards, map, joins, leaves);
     return ST_OK;
 }
@@ -129,6 +132,7 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
 {
     struct shards_request *request = arg;
     const struct shard_report *report = &request->incoming.report;
+
     for (const struct shard *shard = map->shards; shard < map->shards + map->count; shard++) {
         bool same = !strcmp(shard->id, report->id);
         if (same && shard->name == map->joins)
@@ -140,10 +144,12 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
                 "If the index is lost, run 'larder rebuild --join URL --shard %u'",
                 report->address, shard->name, shard->name);
     }
+
     if (strcmp(report->settings, request->shards->settings) != 0)
         return refuse(request, ST_CONFLICT,
                       "the store runs with '%s', but this master with '%s': they must be the same",
                       request->shards->settings, report->settings);
+
     /* Such a master would also ignore bucket settings, including a policy that denies access. */
     const struct master *master = request->worker->master;
     if (!(report->abilities & ABILITY_VERSIONS) &&
@@ -169,6 +175,7 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
                       "a bucket of this store has a policy that release %s cannot read: run a "
                       "later release on %s, and on all other masters of its shard",
                       abilities_last_release_without(lacking), report->address);
+
     char volume[VOLUME_NAME_MAX + 1];
     if (volumes_lack_shards(request->worker->master->volumes, volume))
         return refuse(request, ST_CONFLICT,
@@ -178,6 +185,7 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
                       volume);
     if (map->count == SHARDS_MAX)
         return refuse(request, ST_CONFLICT, "a store can have at most %d shards", SHARDS_MAX);
+
     /* A shard name must never be reused. After a rebuild of the whole store, the map no longer
      * knows the old names, so also consider the highest name that the volume servers have
      * reported. */
@@ -186,11 +194,13 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
     enum status st = begin_move(request, map, map->last + 1, 0);
     if (st)
         return st;
+
     /* At the first join, shard 1 takes the current time as its incarnation. The store may have had
      * shards before it was rebuilt as a whole, and shard 1 needs a higher incarnation than any that
      * it had then. */
     if (map->number == 1)
         map->shards[0].incarnation = loop_wall_ms();
+
     struct shard *shard = &map->shards[map->count++];
     *shard = (struct shard){.name = ++map->last, .incarnation = loop_wall_ms()};
     memcpy(shard->id, report->id, sizeof shard->id);
@@ -205,11 +215,13 @@ static void on_probe(void *arg, struct http_call *call, enum status st)
     size_t len;
     const char *body = st ? http_call_why(call) : http_call_body(call, &len);
     SCOPED_JSON *json = st ? NULL : json_parse(body, len, NULL);
+
     if (!st && http_call_status(call) == 200 && !strcmp(string_member(json, "id"), report->id)) {
         request->change.decide = decide_join;
         map_change(request->shards, &request->change);
         return;
     }
+
     if (!st && http_call_status(call) == 200)
         body = "a different server responds there";
     respond(request, refuse(request, ST_SHARD_UNAVAILABLE,
@@ -255,6 +267,7 @@ static enum status decide_removal(void *arg, struct shard_map *map,
         (void)snprintf(name, sizeof name, "%u", shard->name);
         if (strcmp(name, request->leaving) != 0 && !shard_has_master(shard, request->leaving))
             continue;
+
         if (map->count == 1)
             return refuse(request, ST_CONFLICT,
                           "cannot remove the only shard: its keys have nowhere to go");
@@ -264,6 +277,7 @@ static enum status decide_removal(void *arg, struct shard_map *map,
         }
         return shard->name == map->leaves ? ST_OK : begin_move(request, map, 0, shard->name);
     }
+
     return refuse(request, ST_NOT_FOUND,
                   "the store has no such shard; 'larder status' lists the shards");
 }
@@ -275,6 +289,7 @@ static void begin_removal(struct shards_request *request, const struct buf *body
     const char *name = text_trim(text);
     if (placement_volume_name(name, strlen(name), request->leaving))
         memcpy(request->leaving, name, strlen(name) + 1);
+
     request->change.decide = decide_removal;
     map_change(request->shards, &request->change);
 }
@@ -286,6 +301,7 @@ static enum status read_report(struct shards_request *request, const struct buf 
         return refuse(
             request, ST_BAD_REQUEST,
             "the body is not a master's report; to add a shard, run 'larder-master --join URL'");
+
     if (http_request_has(request->req, "join"))
         return probe_joiner(request);
     report_receive(request->worker, &request->incoming);
@@ -303,12 +319,14 @@ void shards_posted(struct worker *worker, struct http_request *req, enum status 
         http_reply_status(req, st ? st : ST_NO_MEMORY, NULL);
         return;
     }
+
     *request =
         (struct shards_request){.worker = worker,
                                 .shards = worker->master->shards,
                                 .req = req,
                                 .incoming = {.done = on_report, .arg = request},
                                 .change = {.done = respond, .arg = request, .loop = worker->loop}};
+
     if (removes)
         begin_removal(request, body);
     else if ((st = read_report(request, body)))
@@ -337,6 +355,7 @@ enum status members_advance(struct shards *shards, struct shard_map *map)
         map->state == SHARD_NORMAL && shard_map_is_moving(map) && shard_map_first(map) == map->self;
     if (!ends && map->state != SHARD_SEEKING)
         return ST_OK;
+
     struct peer_status *news = calloc(map->count, sizeof *news);
     if (!news)
         return ST_NO_MEMORY;
@@ -347,6 +366,7 @@ enum status members_advance(struct shards *shards, struct shard_map *map)
             news[i] = peer->status;
     }
     shards_release(shards);
+
     if (ends && is_move_complete(map, news))
         end_move(shards, map, map->leaves);
     else if (!ends && !shard_map_recover_positions(map, news))
@@ -391,6 +411,7 @@ void shards_seek(struct worker *worker, void (*done)(void *arg, enum status st),
         done(arg, ST_NO_MEMORY);
         return;
     }
+
     *seeking = (struct seeking){
         {.decide = decide_seeking, .done = seek_committed, .arg = seeking, .loop = worker->loop},
         done,

@@ -34,6 +34,7 @@ struct shards *shards_new(struct master *master)
     if (!shards)
         return NULL;
     shards->master = master;
+
     (void)pthread_rwlockattr_init(&attr);
     /* Prefer writers, so that a stream of readers cannot block the index's commit thread. */
     (void)pthread_rwlockattr_setkind_np(&attr, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
@@ -59,6 +60,7 @@ static bool fetch_report(struct http_fetcher *fetcher, const char *address,
     if (http_fetch(fetcher, &(struct http_call_spec){
                                 .method = "GET", .url = url, .timeout_ms = RESPONSE_MS}))
         return false;
+
     const char *body = http_fetch_body(fetcher, &len);
     SCOPED_JSON *json = json_parse(body, len, NULL);
     return shard_report_read(report, json);
@@ -82,6 +84,7 @@ static enum status contact_store(const struct shards *shards, struct shard_repor
     struct http_fetcher *fetcher = http_fetcher_new();
     if (!fetcher)
         return ST_NO_MEMORY;
+
     log_event(LOG_INFO, "shards", "event=asking store=%s", shards->contact);
     while (!st && !fetch_report(fetcher, shards->contact, report)) {
         int status = http_fetch_status(fetcher);
@@ -98,6 +101,7 @@ static enum status contact_store(const struct shards *shards, struct shard_repor
         else
             (void)usleep(RETRY_US);
     }
+
     http_fetcher_free(fetcher);
     return st;
 }
@@ -115,10 +119,12 @@ static bool adopt_settings(const struct shards *shards, struct config *config)
         fetched = fetch_report(fetcher, address, &report);
     free(report.map);
     http_fetcher_free(fetcher);
+
     return config_adopt(config, fetched && !strcmp(report.id, first->id) ? report.settings
                                                                          : shards->map->settings);
 }
 
+/* Returns true also if the index cannot be read. */
 static bool has_entries(struct index *index, const char *prefix)
 {
     struct index_cursor cursor;
@@ -138,6 +144,7 @@ static enum status prepare_join(struct shards *shards, struct config *config)
     enum status st = contact_store(shards, &report);
     if (st)
         return st;
+
     index_store(index, store);
     shards->wants_to_join = !report.map->number || strcmp(store, report.store) != 0;
     free(report.map);
@@ -146,6 +153,7 @@ static enum status prepare_join(struct shards *shards, struct config *config)
          has_entries(index, INDEX_VOLUME) || trust_needs_reconciling(shards->master)))
         return refuse(shards, "the index in --db belongs to a different store",
                       "start a new shard with an empty directory");
+
     if (!config_adopt(config, report.settings))
         return ST_BAD_REQUEST;
     shards->master->buckets->expects_copies =
@@ -164,11 +172,13 @@ enum status shards_open(struct shards *shards, struct config *config)
                   "corrupt; upgrade, or run 'larder rebuild'\"");
         return ST_CORRUPT;
     }
+
     memcpy(shards->contact, config->join_address, sizeof config->join_address);
     if (config->join && !shards->map->number)
         st = prepare_join(shards, config);
     else if ((shards->map->self != 1 || config->join) && !adopt_settings(shards, config))
         st = ST_BAD_REQUEST;
+
     if (shards->map->number && !shards_self(shards))
         log_event(LOG_WARN, "shards",
                   "event=removed advice=\"this shard was removed from the store, and has no "
@@ -204,6 +214,7 @@ void shards_free(struct shards *shards)
 {
     if (!shards)
         return;
+
     /* loop_free() delivers queued messages later, and they must not find a pointer to freed
      * memory. */
     shards->master->shards = NULL;

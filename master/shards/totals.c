@@ -27,11 +27,12 @@ static void add_figures(uint64_t sum[TOTAL_FIGURES], const uint64_t figures[TOTA
         sum[i] += figures[i];
 }
 
-/* A shard's page, and the row at which the merge stands. */
+/* A shard's page, and the next of its rows that must be merged. */
 struct shard_rows {
     const struct totals_report *page;
     size_t at;
-    char prefix[TOTALS_PREFIX_MAX + 1]; /* That of the row, or the page's `next` after the last. */
+    /* The prefix of that row. After the last row, it is the page's `next`. */
+    char prefix[TOTALS_PREFIX_MAX + 1];
 };
 
 /* Decodes the shard's current prefix. The result is "" if it is invalid. */
@@ -48,10 +49,13 @@ static void load_prefix(struct shard_rows *shard)
 static void merge_rows(struct shard_rows *shards, size_t count, struct totals_page *page)
 {
     for (;;) {
+        /* The next row has the lowest prefix of any shard. */
         struct totals_row row = {0};
         for (size_t i = 0; i < count; i++)
             if (*shards[i].prefix && (!*row.prefix || strcmp(shards[i].prefix, row.prefix) < 0))
                 memcpy(row.prefix, shards[i].prefix, sizeof row.prefix);
+
+        /* Add up the figures of all shards for that prefix. */
         bool ends = !*row.prefix || page->count == page->limit;
         for (size_t i = 0; i < count && !ends; i++) {
             if (strcmp(shards[i].prefix, row.prefix) != 0)
@@ -61,6 +65,7 @@ static void merge_rows(struct shard_rows *shards, size_t count, struct totals_pa
                 add_figures(row.figures, shards[i].page->folders[shards[i].at++].figures);
             load_prefix(&shards[i]);
         }
+
         if (ends) {
             memcpy(page->next, row.prefix, sizeof page->next);
             return;
@@ -75,6 +80,7 @@ bool totals_page_merge(const struct shard_responses *all, const struct totals_re
     struct shard_rows *shards = calloc(all->map->count + 1, sizeof *shards);
     if (!shards)
         return false;
+
     page->complete = all->agree && !shard_map_is_moving(all->map);
     page->current = page->listed = true;
     for (size_t i = 0; i < all->map->count; i++) {
@@ -87,6 +93,7 @@ bool totals_page_merge(const struct shard_responses *all, const struct totals_re
         shards[i].page = &parts[i];
         load_prefix(&shards[i]);
     }
+
     /* A row would be too low if one of the shards had left it out. */
     if (page->complete && page->listed)
         merge_rows(shards, all->map->count, page);
@@ -101,6 +108,7 @@ bool totals_page_read(struct master *master, const struct shard_responses *all,
         read_own(master, page);
         return true;
     }
+
     struct wire_memory memory = {0};
     struct totals_report *parts = wire_allocate(&memory, all->map->count, sizeof *parts);
     for (size_t i = 0; parts && i < all->map->count; i++) {
@@ -121,6 +129,7 @@ void totals_page_ask_shards(struct worker *worker, const struct totals_page *pag
     buf_adds(&path, "&start=");
     key_encode(&path, page->start, strlen(page->start));
     url_put_uint(&path, "figures", page->shown);
+
     if (buf_ok(&path))
         shards_broadcast(worker, "GET", path.data, SHARD_MS, done, arg);
     else

@@ -1,4 +1,5 @@
-/* Implements the job that fills the ledger. See usage_job.h. */
+/* Keeps the ledger up to date for the buckets that have quotas. It counts this shard's bytes on the
+ * thread pool, and asks the other shards for theirs. */
 #include "master/shards/usage_job.h"
 
 #include <stdlib.h>
@@ -42,6 +43,7 @@ static void choose_buckets(struct usage_job *job)
     uint64_t changes = master->buckets->changes;
     if (changes == job->changes)
         return;
+
     const struct bucket_list *list = master->buckets->list;
     const char **names = (const char **)calloc(list->count + 1, sizeof *names);
     size_t count = 0;
@@ -142,6 +144,7 @@ static void tick(void *arg)
     const struct master *master = job->timed.worker->master;
     loop_timer_set(job->timed.timer, beat_delay_ms(idle_now() ? IDLE_TICK_MS : TICK_MS));
     choose_buckets(job);
+
     if (!job->counting && loop_now_ms() >= job->count_ms && ledger_take_uncounted(master->ledger)) {
         job->counting = true;
         job->count = (struct pool_job){.run = count_buckets,
@@ -150,6 +153,7 @@ static void tick(void *arg)
                                        .loop = job->timed.worker->loop};
         pool_continue(master->pool, &job->count);
     }
+
     if (!job->asking && !ledger_is_empty(master->ledger))
         ask_shards(job);
 }

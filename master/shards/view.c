@@ -11,6 +11,7 @@ bool shards_view(struct shards *shards, struct shard_view *view)
     *view = (struct shard_view){0};
     if (!shards_active(shards))
         return false;
+
     bool is_leader = master_may_write(shards->master);
     const struct shard_map *map = shards_hold(shards);
     bool member = shard_map_find(map, map->self) != NULL;
@@ -26,14 +27,17 @@ bool shards_view(struct shards *shards, struct shard_view *view)
         .passed = map->passed,
         .moved = map->moved,
         .settings = shards->settings};
+
     if (view->sending)
         view->stalled_ms = loop_now_ms() - shards->advanced_ms;
     if (member && shard_map_first(map) != map->self && strcmp(map->settings, shards->settings) != 0)
         memcpy(view->wanted, map->settings, SHARD_SETTINGS);
+
     for (size_t i = 0; i < map->count; i++)
         if ((shards->peers[i].down || shards->peers[i].status.stale) && view->unavailable++ == 0)
             view->first_unavailable = map->shards[i].name;
     shards_release(shards);
+
     view->awaited = moves ? shards_awaited(shards) : 0;
     return true;
 }

@@ -18,6 +18,7 @@ void volume_list_write(struct volumes *volumes, struct buf *out)
 {
     SCOPED_BUF text = BUF_INIT;
     struct volume_facts facts;
+
     json_break(out);
     json_open_array(out, "volumes");
     for (size_t i = 0; i < volumes_count(volumes); i++) {
@@ -39,10 +40,12 @@ void volume_list_write(struct volumes *volumes, struct buf *out)
 static void add_digest(uint64_t *digest, const char *name, const char *facts)
 {
     unsigned char md5[MD5_SIZE];
+
     /* Abort if hashing fails. With a wrong digest, shards could appear to agree on their volumes
      * when they do not. md5_pair() has logged the reason for the failure. */
     if (md5_pair(name, strlen(name), facts, strlen(facts), md5))
         abort();
+
     for (unsigned i = 0; i < 6; i++)
         *digest ^= (uint64_t)md5[i] << 8 * i;
 }
@@ -93,6 +96,7 @@ static enum status decide(void *arg, bool known, struct volume_facts *facts)
     SCOPED_BUF text = BUF_INIT;
     volumes_describe_shared(&text, adoption->change.name, facts);
     bool same = known && !strcmp(buf_text(&text), adoption->facts);
+
     struct local_facts local = facts->local;
     volumes_read(facts, adoption->facts);
     facts->local = local;
@@ -105,6 +109,7 @@ static void adopt_next(void *arg, enum status st)
     struct adoption *adoption = arg;
     if (st == ST_EXISTS)
         st = ST_OK;
+
     if (!st && adoption->next < json_count(adoption->list)) {
         const struct json *pair = json_item(adoption->list, adoption->next++);
         const char *name = json_text(json_item(pair, 0));
@@ -117,6 +122,7 @@ static void adopt_next(void *arg, enum status st)
         }
         st = ST_PEER;
     }
+
     adoption->master->shards->volumes_digest = st ? 0 : adoption->digest;
     janitor_wake(adoption->master->janitor);
     adoption->done(adoption->arg);
@@ -135,6 +141,7 @@ bool volume_list_adopt(struct worker *worker, const struct json *list, void (*do
     struct adoption *adoption = malloc(sizeof *adoption);
     if (!adoption)
         return false;
+
     *adoption = (struct adoption){
         .master = worker->master,
         .list = list,

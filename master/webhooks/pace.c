@@ -1,4 +1,4 @@
-/* See pace.h. */
+/* Raises and lowers the number of POSTs that a webhook target gets at once. */
 #include "master/webhooks/pace.h"
 
 enum {
@@ -28,6 +28,7 @@ void pace_accepted(struct pace *pace, struct pace_post post, uint64_t now)
         pace->fastest_ms = took_ms;
     if (took_ms <= QUICK_MS)
         pace->quick_began_ms = post.began_ms;
+
     bool is_safe = took_ms * (pace->limit + 1) <= SLOW_MS * post.sending;
     bool had_worker = post.sending >= pace->limit && took_ms <= pace->fastest_ms * 5 / 4;
     if (pace->limit < PACE_MAX && (is_safe || (had_worker && now >= pace->probe_ms)))
@@ -40,6 +41,7 @@ bool pace_failed(struct pace *pace, struct pace_post post, bool is_busy, uint64_
 {
     if ((!is_busy && now - post.began_ms < SLOW_MS) || pace->quick_began_ms > post.began_ms)
         return false;
+
     pace->limit = (pace->limit + 1) / 2;
     pace->fastest_ms = PACE_TIMEOUT_MS;
     if (!is_busy)

@@ -1,4 +1,4 @@
-/* See post.h. */
+/* Sends one event to a webhook target as an HTTP POST, and explains why a POST has failed. */
 #include "master/webhooks/post.h"
 
 #include <stdio.h>
@@ -10,7 +10,8 @@
 
 enum { CONNECT_MS = 5000 };
 
-/* The timeout ends a response that never does. Only its status matters. */
+/* Ignores the response's body, because only the status matters. The timeout ends an endless body.
+ */
 static bool discard(void *arg UNUSED, const char *data UNUSED, size_t len UNUSED)
 {
     return true;
@@ -25,9 +26,12 @@ struct http_call *post_start(struct http_client *client, const struct webhook_ta
     char authorization[sizeof "Authorization: Bearer " + WEBHOOK_TOKEN_MAX];
     (void)snprintf(authorization, sizeof authorization, "Authorization: %s%s",
                    strchr(target->token, ' ') ? "" : "Bearer ", target->token);
+
+    /* "Connection: close" comes first, so that it can be skipped. */
     const char *const headers[] = {"Connection: close", "Content-Type: application/json",
                                    "User-Agent: larder", *target->token ? authorization : NULL,
                                    NULL};
+
     const struct http_call_spec spec = {.method = "POST",
                                         .url = target->url,
                                         .headers = closes ? headers : headers + 1,
@@ -72,6 +76,7 @@ bool post_succeeded(const struct http_call *call, enum status st, char error[POS
     int status = http_call_status(call);
     if (status / 100 == 2)
         return true;
+
     if (status >= 300)
         (void)snprintf(error, POST_ERROR, "it responded with HTTP %d%s", status,
                        status < 400 ? ", and larder follows no redirect" : "");

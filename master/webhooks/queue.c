@@ -1,5 +1,5 @@
 /*
- * An event takes these steps:
+ * Delivers the events of one webhook target. An event takes these steps:
  *
  * 1. begin_scan() has the thread pool load it into the window (window.h).
  * 2. send_due() posts it, until the target accepts it or a limit drops it.
@@ -134,6 +134,7 @@ static void apply_limits(struct queue *queue)
     struct window *window = &queue->window;
     uint64_t now = clock_earliest_ms(master);
     queue->drops_all |= webhooks_has_given_up(master->webhooks) && is_stuck(queue);
+
     for (struct window_event *event = TAILQ_FIRST(&window->events), *next; event; event = next) {
         uint64_t waiting = queue->position.unloaded + window->count - window->sending;
         next = TAILQ_NEXT(event, entry);
@@ -169,6 +170,7 @@ static void posted(void *arg, struct http_call *call, enum status st)
     struct window_event *event = arg;
     struct queue *queue = event->owner;
     event->call = NULL;
+
     if (post_succeeded(call, st, queue->error)) {
         mark_finished(queue, event);
         queue->accepted_ms = loop_now_ms();
@@ -180,6 +182,7 @@ static void posted(void *arg, struct http_call *call, enum status st)
         if (!window_failed(&queue->window, event, post_found_busy(call), loop_now_ms()))
             drop(queue, event, DROP_REFUSED);
     }
+
     advance(queue, BATCH);
 }
 
@@ -194,6 +197,7 @@ static void send_due(struct queue *queue)
                                      now < queue->closes_until_ms, posted, event);
         if (event->call)
             continue;
+
         (void)snprintf(queue->error, sizeof queue->error, "%s", status_text(ST_NO_MEMORY));
         (void)!window_failed(&queue->window, event, false, now);
     }
@@ -249,10 +253,12 @@ static void begin_scan(struct queue *queue, size_t batch)
     assert(queue->window.count + queue->finished_count <= WINDOW_EVENTS_MAX);
     size_t room = window_room(&queue->window);
     room -= room < queue->finished_count ? room : queue->finished_count;
+
     bool loads = queue->position.unloaded && room >= batch;
     bool counts = batch == 1 && queue->position.stamp != index_notifications_stamp(master->index);
     if (scan->running || !(loads || counts))
         return;
+
     scan->position = queue->position;
     scan->room = room;
     scan->job = (struct pool_job){
@@ -274,6 +280,7 @@ static void removed(void *arg, enum status st)
         memmove(queue->finished, queue->finished + queue->removing,
                 queue->finished_count * sizeof *queue->finished);
     }
+
     queue->removing = 0;
     if (!queue->stopped)
         advance(queue, BATCH);
@@ -285,11 +292,13 @@ static void begin_removal(struct queue *queue, size_t batch)
 {
     if (queue->removing || queue->finished_count < batch)
         return;
+
     index_change_begin(&queue->change, queue->worker->loop, removed, queue);
     for (; queue->removing < queue->finished_count && queue->removing < WINDOW_EVENTS;
          queue->removing++)
         index_change_remove_notification(&queue->change, queue->name,
                                          queue->finished[queue->removing]);
+
     queue->change.lazy = queue->change.uses_reserve = true;
     queue->change.term = queue->term;
     index_commit(queue->worker->master->index, &queue->change);
@@ -312,10 +321,12 @@ static bool activate(struct queue *queue)
     uint64_t reopenings = index_reopenings(master->index);
     bool may_send = !queue->stopped && term != INDEX_NO_TERM && master_may_write(master) &&
                     trust_may_maintain(master);
+
     if (!may_send || term != queue->term || reopenings != queue->reopenings)
         deactivate(queue);
     if (queue->is_active || !may_send || !queue_idle(queue))
         return queue->is_active;
+
     assert(queue->window.count == 0); /* Otherwise its events would be loaded twice. */
     queue->term = term;
     queue->reopenings = reopenings;
@@ -332,6 +343,7 @@ static void advance(struct queue *queue, size_t batch)
 {
     if (!activate(queue))
         return;
+
     apply_limits(queue);
     send_due(queue);
     if (loop_now_ms() < queue->index_retry_ms)
@@ -405,6 +417,7 @@ void queue_report(const struct queue *queue, struct webhook_report *report)
     memcpy(report->name, queue->name, sizeof report->name);
     if (!queue->is_active)
         return;
+
     report->backlog = queue->position.unloaded + queue->window.count;
     if (oldest && now > oldest->what.time_ms)
         report->oldest_age_ms = now - oldest->what.time_ms;

@@ -1,4 +1,5 @@
-/* See scan.h. */
+/* Counts and loads the events in a webhook target's queue in the index, and finds the oldest event
+ * of every queue. */
 #include "master/webhooks/scan.h"
 
 #include <stdlib.h>
@@ -38,10 +39,12 @@ static enum status count(struct index *index, const char *target, struct scan_po
     size_t counted = 0;
     if (stamp == position->stamp)
         return ST_OK;
+
     begin_at(&cursor, index, target, position->count_from);
     for (; counted < COUNT_MAX && next_entry(&cursor, &number); counted++)
         position->count_from = number + 1;
     position->unloaded += counted;
+
     enum status st = index_cursor_end(&cursor);
     if (!st && counted < COUNT_MAX)
         position->stamp = stamp;
@@ -55,6 +58,7 @@ static struct window_event *decode_event(const char *text, uint64_t number)
     struct window_event *event = calloc(1, sizeof *event + size);
     if (!event)
         return NULL;
+
     event->number = number;
     event->bytes = sizeof *event + size;
     memcpy(event->stored, text, size);
@@ -73,6 +77,7 @@ static enum status load(struct index *index, const char *target, struct scan_pos
     bool has_memory = true;
     if (!wanted)
         return ST_OK;
+
     begin_at(&cursor, index, target, position->load_from);
     index_cursor_expect(&cursor, wanted);
     while (wanted && has_memory && next_entry(&cursor, &number)) {
@@ -85,6 +90,7 @@ static enum status load(struct index *index, const char *target, struct scan_pos
             wanted--;
         }
     }
+
     enum status st = index_cursor_end(&cursor);
     /* A counted event is missing only if the term has ended, and another leader has removed it. */
     if (!st && wanted)
@@ -105,6 +111,7 @@ enum status scan_heads(struct index *index, struct buf *heads)
     struct index_cursor cursor;
     SCOPED_BUF end = BUF_INIT;
     index_cursor_begin(&cursor, index, INDEX_NOTIFICATION, strlen(INDEX_NOTIFICATION), NULL);
+
     for (bool found = index_cursor_next(&cursor); found && buf_ok(&end);) {
         struct scan_head head = {0};
         struct notification_entry entry;
@@ -113,13 +120,17 @@ enum status scan_heads(struct index *index, struct buf *heads)
             found = index_cursor_next(&cursor);
             continue;
         }
+
         if (notification_entry_decode(&entry, cursor.value))
             head.time_ms = entry.time_ms;
         buf_add(heads, &head, sizeof head);
+
+        /* Skip the remaining events of this target. */
         buf_clear(&end);
         index_notification_name(&end, head.target, UINT64_MAX);
         found = index_cursor_next(&cursor) && index_cursor_seek(&cursor, &end);
     }
+
     bool has_memory = buf_ok(&end) && buf_ok(heads);
     enum status st = index_cursor_end(&cursor);
     return st || has_memory ? st : ST_NO_MEMORY;

@@ -56,6 +56,7 @@ static struct named_queue *find_or_add(struct sender *sender, const char *name)
         link = &(*link)->next;
     if (*link && !strcmp((*link)->name, name))
         return *link;
+
     struct worker *worker = sender->timed.worker;
     if (!sender->client && !(sender->client = http_client_new(worker->loop, IDLE_CONNECTIONS)))
         return NULL;
@@ -64,6 +65,7 @@ static struct named_queue *find_or_add(struct sender *sender, const char *name)
         free(named);
         return NULL;
     }
+
     (void)snprintf(named->name, sizeof named->name, "%s", name);
     named->next = *link;
     *link = named;
@@ -78,6 +80,7 @@ static void update_targets(struct sender *sender)
     struct webhook_targets *targets = version == sender->version ? NULL : malloc(sizeof *targets);
     if (!targets)
         return;
+
     webhooks_copy_targets(webhooks, targets);
     for (size_t i = 0; i < targets->count; i++)
         if (!find_or_add(sender, targets->list[i].name))
@@ -105,6 +108,7 @@ static void surveyed(void *arg)
     const struct buf *heads = &sender->survey.heads;
     struct scan_head head;
     sender->timed.running = false;
+
     struct webhooks *webhooks = sender->timed.worker->master->webhooks;
     bool abandons = sender->survey.st == ST_CORRUPT && webhooks_has_given_up(webhooks);
     if (abandons)
@@ -113,6 +117,7 @@ static void surveyed(void *arg)
                   "corrupt to count the events\"");
     if (abandons || (!sender->survey.st && !heads->len))
         webhooks_note_empty(webhooks, sender->survey.stamp);
+
     for (struct named_queue *named = sender->queues; named; named = named->next)
         named->oldest_ms = 0;
     for (size_t at = 0; at < heads->len && !sender->timed.stopped; at += sizeof head) {
@@ -129,6 +134,7 @@ static void begin_survey(struct sender *sender)
     if (sender->timed.running || loop_now_ms() < sender->survey_due_ms ||
         !webhooks_may_have_events(worker->master))
         return;
+
     sender->survey_due_ms = loop_now_ms() + SURVEY_MS;
     sender->survey.job =
         (struct pool_job){.run = run_survey, .done = surveyed, .arg = sender, .loop = worker->loop};

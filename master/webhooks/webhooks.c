@@ -1,4 +1,5 @@
-/* See webhooks.h. */
+/* Holds the webhook targets and the reports about their queues, which all threads of a master
+ * share. */
 #include "master/webhooks/webhooks.h"
 
 #include <pthread.h>
@@ -52,6 +53,7 @@ bool webhooks_load(struct webhooks *webhooks, const char *path, struct buf *why)
         buf_adds(why, "out of memory");
         loaded = false;
     }
+
     if (loaded) {
         (void)pthread_mutex_lock(&webhooks->lock);
         webhooks->targets = *targets;

@@ -1,10 +1,11 @@
-/* See window.h. */
+/* Keeps the oldest events of a webhook target in memory, and decides which of them is sent next. */
 #include "master/webhooks/window.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
-/* A window that has grown rests after each failed retry, so that its retries are no flood. */
+/* A window that has grown pauses after each failed retry, so that retries do not flood the target.
+ */
 enum { REST_MS = 100 };
 
 static void assert_counts(const struct window *window)
@@ -59,6 +60,8 @@ void window_add(struct window *window, struct window_event *event)
     while (earlier && earlier->key_hash != event->key_hash)
         earlier = LIST_NEXT(earlier, slot);
     assert(!earlier || !earlier->later);
+
+    /* Only the first event of a key may be sent. A later one waits behind its predecessor. */
     event->earlier = earlier;
     if (earlier) {
         earlier->later = event;
@@ -67,6 +70,7 @@ void window_add(struct window *window, struct window_event *event)
         begin_waiting(window, event);
     }
     LIST_INSERT_HEAD(&window->slots[slot], event, slot);
+
     TAILQ_INSERT_TAIL(&window->events, event, entry);
     window->count++;
     window->bytes += event->bytes;
@@ -80,12 +84,15 @@ void window_remove(struct window *window, struct window_event *event)
 {
     assert(!event->earlier || event->earlier->later == event);
     assert(!event->later || event->later->earlier == event);
+
     if (event->earlier)
         event->earlier->later = event->later;
     else if (event->is_sending)
         end_sending(window, event);
     else
         end_waiting(window, event);
+
+    /* Hand over to the key's next event, or else make the previous event the last of its key. */
     if (event->later) {
         event->later->earlier = event->earlier;
         event->later->refused_ms = event->refused_ms;
@@ -96,6 +103,7 @@ void window_remove(struct window *window, struct window_event *event)
             LIST_INSERT_AFTER(event, event->earlier, slot);
         LIST_REMOVE(event, slot);
     }
+
     window->count--;
     window->bytes -= event->bytes;
     window->failing -= event->failures != 0;
@@ -117,6 +125,7 @@ static struct window_event *due_retry(const struct window *window, uint64_t now)
     if (now < window->rest_ms ||
         (window->retrying && window->retrying >= window->pace.limit * 3 / 4))
         return NULL;
+
     for (size_t failures = 1; failures <= WINDOW_PAUSES; failures++) {
         struct window_event *event = TAILQ_FIRST(&window->waiting[failures]);
         if (event && now - event->failed_ms >= pause_ms(event))
@@ -133,6 +142,7 @@ struct window_event *window_take(struct window *window, uint64_t now)
         event = retry;
     if (!event || window->sending >= window->pace.limit)
         return NULL;
+
     end_waiting(window, event);
     window->took_retry = event == retry;
     window->retrying += window->took_retry;
@@ -163,10 +173,12 @@ bool window_failed(struct window *window, struct window_event *event, bool is_bu
     bool is_refused = event->failures && window->accepted != event->accepted_then;
     if (is_refused)
         event->refused_ms += pause_ms(event);
+
     if (event->failures && window->failing > WINDOW_EVENTS)
         window->rest_ms = now + REST_MS;
     if (!event->lowered_pace)
         event->lowered_pace = pace_failed(&window->pace, event->post, is_busy, now);
+
     end_sending(window, event);
     window->failing += !event->failures;
     event->failures += event->failures < WINDOW_PAUSES;

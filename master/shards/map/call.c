@@ -17,6 +17,7 @@ struct http_call *shards_call(struct worker *worker, unsigned shard,
     *st = ST_SHARD_UNAVAILABLE;
     if (!shards_address(worker->master->shards, shard, address))
         return NULL;
+
     buf_addf(&url, "%s%s%s", url_scheme(), address, spec->url);
     absolute.url = buf_text(&url);
     struct http_call *call = buf_ok(&url) ? http_call_start(worker->client, &absolute) : NULL;

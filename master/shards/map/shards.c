@@ -84,6 +84,8 @@ static struct shard_map *read_map(const struct shards *shards, const char *text)
         SCOPED_JSON *json = json_parse(text, strlen(text), NULL);
         return shard_map_read(json);
     }
+
+    /* The index has no map, so this store has a single shard, or this master has yet to join. */
     struct shard_map *map = shard_map_new(1);
     if (map) {
         map->count = map->last = 1;
@@ -105,6 +107,7 @@ static void replace(struct shards *shards, struct shard_map *map, struct peer *p
         if (previous && previous->incarnation != map->shards[i].incarnation)
             peers[i].status = (struct peer_status){.number = 0};
     }
+
     if (map->number != (old ? old->number : 0))
         log_event(LOG_INFO, "shards",
                   "event=%s number=%" PRIu64 " shard=%u shards=%zu joins=%u leaves=%u",
@@ -112,6 +115,7 @@ static void replace(struct shards *shards, struct shard_map *map, struct peer *p
                   map->count, map->joins, map->leaves);
     if (!old || map->number != old->number || strcmp(map->given, old->given) != 0)
         shards->advanced_ms = loop_now_ms();
+
     free(old);
     free(shards->peers);
     shards->map = map;
@@ -125,6 +129,7 @@ bool shards_load_map(void *arg, const char *text, bool restored)
     struct shards *shards = arg;
     struct shard_map *map = text ? read_map(shards, text) : NULL;
     struct peer *peers = map ? calloc(map->count, sizeof *peers) : NULL;
+
     (void)pthread_rwlock_wrlock(&shards->lock);
     if (peers)
         replace(shards, map, peers);
@@ -168,6 +173,7 @@ bool shards_may_change(struct shards *shards, const struct key *key)
 {
     if (!shards_active(shards))
         return !shards_are_unknown(shards);
+
     const struct shard_map *map = shards_hold(shards);
     bool has = shards_serves(shards) && shard_map_owner(map, key->bytes, key->len) == map->self;
     if (has && shard_is_before(key->bytes, key->len, shards->closed))
@@ -206,6 +212,7 @@ bool shards_find(struct shards *shards, const struct key *key, unsigned *other)
         return false;
     if (!shards_active(shards))
         return !shards_are_unknown(shards);
+
     const struct shard_map *map = shards_hold(shards);
     unsigned owner = shards_serves(shards) ? shard_map_owner(map, key->bytes, key->len) : 0;
     if (owner != map->self)
@@ -266,6 +273,7 @@ const char *shards_why(struct shards *shards, unsigned shard, char text[SHARDS_W
     bool unknown = shards_are_unknown(shards);
     if (!shard && !trust_may_read(shards->master) && trust_why(shards->master, text))
         return text;
+
     if (shards_address(shards, shard, address))
         why = "is not serving requests now; try again, or see 'larder status'";
     const struct shard_map *map = shards_hold(shards);
@@ -276,6 +284,7 @@ const char *shards_why(struct shards *shards, unsigned shard, char text[SHARDS_W
                   ? "has an index that is out of date: run 'larder verify --repair'"
                   : "is moving these keys to another shard; try again, or see 'larder status'";
     }
+
     if (unknown)
         (void)snprintf(text, SHARDS_WHY, SHARDS_UNKNOWN ". " SHARDS_UNKNOWN_ADVICE);
     else if (!shard && shards_refuse_clients(shards))

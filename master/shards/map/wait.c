@@ -44,6 +44,7 @@ static bool wait_check(const struct wait *wait)
 {
     const struct master *master = wait->worker->master;
     bool late = loop_now_ms() >= wait->until_ms;
+
     /* In a cluster, keep waiting even if the volume servers have refused the index. A master in a
      * cluster starts with an empty index and fills it from the cluster's log. The volume servers
      * may therefore accept the index at the next health check. */
@@ -69,6 +70,7 @@ static void wait_start(struct wait *first)
     first->until_ms = loop_now_ms() + SHARDS_WAIT_MS;
     if (wait_check(first))
         return;
+
     struct wait *wait = malloc(sizeof *wait);
     first->timer = wait ? loop_timer_new(first->worker->loop, wait_due, wait) : NULL;
     if (!first->timer) {
@@ -76,6 +78,7 @@ static void wait_start(struct wait *first)
         (void)first->check(first, ST_NO_MEMORY);
         return;
     }
+
     *wait = *first;
     loop_timer_set(wait->timer, POLL_MS);
 }
@@ -150,6 +153,7 @@ static void refuse(struct worker *worker, shards_refused *refused, void *arg, en
         refused(arg, st, why);
         return;
     }
+
     *refusal = (struct refusal){{.fn = deliver_refusal, .arg = refusal}, refused, arg, st};
     (void)snprintf(refusal->why, SHARDS_WHY, "%s", why ? why : "");
     loop_post(worker->loop, &refusal->message);
@@ -178,6 +182,7 @@ static bool check_batch(const struct wait *wait, enum status failure)
                  (map->number != wait->number || strcmp(map->given, wait->sent) >= 0);
     shards_release(shards);
     ready = (ready || is_unsharded(shards)) && trust_may_read(wait->worker->master);
+
     if (ready && wait->complete && !trust_may_list(wait->worker->master))
         refuse(wait->worker, wait->refused, wait->job->arg, ST_LAGGING,
                trust_why(wait->worker->master, why));
@@ -196,6 +201,7 @@ static void submit_when_ready(struct worker *worker, struct pool_job *job, shard
         submit(worker, job, refused);
         return;
     }
+
     const struct shard_map *map = shards_hold(shards);
     struct wait wait = {.worker = worker,
                         .check = check_batch,
