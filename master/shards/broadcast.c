@@ -77,8 +77,10 @@ static void send_request(struct broadcast *broadcast, size_t i)
     broadcast->slots[i] = broadcast;
     broadcast->spec.url = buf_text(&url);
     broadcast->spec.arg = &broadcast->slots[i];
-    broadcast->pending +=
-        buf_ok(&url) && http_call_start(broadcast->worker->client, &broadcast->spec);
+    if (!buf_ok(&url))
+        return;
+    if (http_call_start(broadcast->worker->client, &broadcast->spec))
+        broadcast->pending++;
 }
 
 static void finish(struct broadcast *broadcast, const struct shard_responses *responses)
@@ -185,7 +187,9 @@ static void poll_reply(void *arg)
 void shards_reply_when_known(struct worker *worker, struct http_request *req, const char *text)
 {
     struct shards *shards = worker->master->shards;
-    struct reply *reply = shards_active(shards) ? malloc(sizeof *reply) : NULL;
+    struct reply *reply = NULL;
+    if (shards_active(shards))
+        reply = malloc(sizeof *reply);
     if (!reply) {
         http_reply_status(req, ST_OK, text);
         return;

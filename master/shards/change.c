@@ -60,7 +60,9 @@ static enum status decide(struct shards *shards, struct map_change *change)
     change->change.term = index_reading_term(index);
 
     const struct shard_map *now = shards_hold(shards);
-    struct shard_map *map = st || shards->map_unreadable ? NULL : shard_map_copy(now, SHARDS_MAX);
+    struct shard_map *map = NULL;
+    if (!st && !shards->map_unreadable)
+        map = shard_map_copy(now, SHARDS_MAX);
     bool restored = shards->restored;
     shards_release(shards);
     if (!map)
@@ -97,14 +99,18 @@ static bool start_change(struct shards *shards, struct map_change *change)
 
 static void run_queue(struct shards *shards)
 {
-    struct map_change *change;
-    do {
+    for (;;) {
         (void)pthread_mutex_lock(&shards->queue_lock);
-        change = shards->queue;
+        struct map_change *change = shards->queue;
         shards->queue = change ? change->next : NULL;
         shards->changing = change != NULL;
         (void)pthread_mutex_unlock(&shards->queue_lock);
-    } while (change && !start_change(shards, change));
+        if (!change)
+            return;
+
+        if (start_change(shards, change))
+            return; /* committed() continues with the next change. */
+    }
 }
 
 void map_change(struct shards *shards, struct map_change *change)

@@ -132,8 +132,13 @@ static void send_to(struct exchange *exchange, const char *address)
                                         .arg = exchange,
                                         .timeout_ms = RESPONSE_MS};
 
-    if (heartbeat->timed.stopped || !buf_ok(&exchange->body) ||
-        !(exchange->call = http_call_start(heartbeat->timed.worker->client, &spec)))
+    if (heartbeat->timed.stopped || !buf_ok(&exchange->body)) {
+        finish(exchange, false);
+        return;
+    }
+
+    exchange->call = http_call_start(heartbeat->timed.worker->client, &spec);
+    if (!exchange->call)
         finish(exchange, false);
 }
 
@@ -197,8 +202,12 @@ static bool send_settings(struct exchange *exchange)
         peer->settings_differ = differs;
     shards_release(heartbeat->shards);
 
-    return differs && due && !heartbeat->timed.stopped && shards_self(heartbeat->shards) &&
-           !settings_send_all(heartbeat->timed.worker, exchange->shard, settings_sent, exchange);
+    if (!differs || !due || heartbeat->timed.stopped || !shards_self(heartbeat->shards))
+        return false;
+
+    enum status st =
+        settings_send_all(heartbeat->timed.worker, exchange->shard, settings_sent, exchange);
+    return !st;
 }
 
 static void on_report(void *arg, bool trusted)
@@ -206,11 +215,19 @@ static void on_report(void *arg, bool trusted)
     struct exchange *exchange = arg;
     struct worker *worker = exchange->heartbeat->timed.worker;
     const struct json *volumes = json_member(exchange->response, "volumes");
-    if (exchange->shard && (!trusted || exchange->incoming.report.map->self != exchange->shard))
+    if (exchange->shard && (!trusted || exchange->incoming.report.map->self != exchange->shard)) {
         try_next_address(exchange, "the master at that address does not have this shard's index");
-    else if (!exchange->shard || !master_may_write(worker->master) ||
-             !(volumes ? volume_list_adopt(worker, volumes, volume_list_adopted, exchange)
-                       : send_settings(exchange)))
+        return;
+    }
+
+    bool continues = false;
+    if (exchange->shard && master_may_write(worker->master)) {
+        if (volumes)
+            continues = volume_list_adopt(worker, volumes, volume_list_adopted, exchange);
+        else
+            continues = send_settings(exchange);
+    }
+    if (!continues)
         finish(exchange, false);
 }
 
@@ -244,15 +261,17 @@ static void on_response(void *arg, struct http_call *call, enum status st)
     free(exchange->incoming.report.map);
     exchange->response = status == 200 ? json_parse(body, len, NULL) : NULL;
 
-    if (shard_report_read(&exchange->incoming.report, exchange->response))
+    if (shard_report_read(&exchange->incoming.report, exchange->response)) {
         report_receive(exchange->heartbeat->timed.worker, &exchange->incoming);
-    else if (host && exchange->redirects++ < REDIRECTS)
+    } else if (host && exchange->redirects < REDIRECTS) {
+        exchange->redirects++;
         send_to(exchange, host + strlen("://"));
-    else if (status == 409 && !exchange->shard && !shards_self(exchange->heartbeat->shards))
+    } else if (status == 409 && !exchange->shard && !shards_self(exchange->heartbeat->shards)) {
         give_up(exchange, body);
-    else
+    } else {
         try_next_address(
             exchange, status == 200 || !len ? "the server at that address is not a shard" : body);
+    }
 }
 
 static void start_exchange(struct heartbeat *heartbeat, struct exchange *exchange)
@@ -298,9 +317,13 @@ static struct exchange *next_due(struct heartbeat *heartbeat, uint64_t now)
 
     for (size_t i = 0; map->number && i < map->count && !exchange; i++) {
         struct peer *peer = &shards->peers[i];
-        if ((map->shards[i].name == map->self &&
-             shard_has_master(&map->shards[i], shards->address)) ||
-            peer->in_progress || now < peer->due_ms || !(exchange = calloc(1, sizeof *exchange)))
+        bool needs_none =
+            map->shards[i].name == map->self && shard_has_master(&map->shards[i], shards->address);
+        if (needs_none || peer->in_progress || now < peer->due_ms)
+            continue;
+
+        exchange = calloc(1, sizeof *exchange);
+        if (!exchange)
             continue;
         exchange->shard = map->shards[i].name;
         peer->in_progress = true;

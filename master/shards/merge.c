@@ -128,8 +128,10 @@ static void begin_round(struct scan *scan)
     scan->number = map->number;
     scan->merge->last = map->last;
     scan->merge->leaving = map->leaves;
-    scan->responses =
-        map->number >= scan->needed_map ? calloc(map->count, sizeof *scan->responses) : NULL;
+
+    /* Without responses, the round does not begin. */
+    if (map->number >= scan->needed_map)
+        scan->responses = calloc(map->count, sizeof *scan->responses);
     scan->count = scan->responses ? map->count : 0;
     for (size_t i = 0; i < scan->count; i++) {
         unsigned name = map->shards[i].name;
@@ -183,7 +185,8 @@ static struct entry_op least_row(const struct scan *scan)
     for (const struct response *response = scan->responses + 1;
          response < scan->responses + scan->count; response++) {
         int order = compare(&response->row, &least);
-        if (order < 0 || (!order && least.value && (!response->row.value || response->second)))
+        bool wins_tie = least.value && (!response->row.value || response->second);
+        if (order < 0 || (!order && wins_tie))
             least = response->row;
     }
     return least;
@@ -199,7 +202,9 @@ static void merge_rows(void *arg)
         struct entry_op row = least_row(scan);
         if (!row.value && row.key_len)
             buf_add(&scan->start, row.key, row.key_len);
-        if (!row.value || !scan->merge->add_row(scan->merge->arg, &row))
+        if (!row.value)
+            break;
+        if (!scan->merge->add_row(scan->merge->arg, &row))
             break;
 
         for (size_t i = 0; i < scan->count; i++)

@@ -223,8 +223,10 @@ static bool add_range_row(void *arg, const struct entry_op *row)
  * first change. */
 static void add_shards(struct watch_id *id, unsigned last)
 {
-    while (id->last < last && id->count < SHARDS_MAX)
-        id->positions[id->count++] = (struct watch_position){++id->last, 0};
+    while (id->last < last && id->count < SHARDS_MAX) {
+        id->last++;
+        id->positions[id->count++] = (struct watch_position){id->last, 0};
+    }
 }
 
 /* Returns whether the rings still hold every event after the client's position. */
@@ -381,8 +383,13 @@ static void open_feeds(void *arg)
 
     for (size_t i = 0; i < watch->id.count && !watch->st && !watch->last; i++) {
         struct feed *feed = watch->feeds[i];
-        if (!feed && (feed = watch->feeds[i] = malloc(sizeof *feed)))
-            *feed = (struct feed){.watch = watch, .shard = watch->id.positions[i].shard};
+        if (!feed) {
+            feed = malloc(sizeof *feed);
+            watch->feeds[i] = feed;
+            if (feed)
+                *feed = (struct feed){.watch = watch, .shard = watch->id.positions[i].shard};
+        }
+
         if (!feed)
             watch->st = ST_NO_MEMORY;
         else if (!feed->call && !feed_peek(feed, &row))
@@ -415,13 +422,15 @@ static bool must_wait(const struct merged_watch *watch, struct watch_position ma
     const struct watch_position *source = watch_id_find(&watch->id, needed.shard),
                                 *source_newest = watch_id_find(&watch->newest, needed.shard),
                                 *dest_newest = watch_id_find(&watch->newest, mark.shard);
+
+    /* If the marker already existed when the destination reported its range, the source had reached
+     * `needed` by then. The source reported its own range afterwards. If that range ends before
+     * `needed`, the source must therefore have lost its index, and the events that the marker waits
+     * for will never arrive. */
     if (source_newest && dest_newest && mark.seen <= dest_newest->seen &&
         needed.seen > source_newest->seen)
-        /* The marker already existed when the destination reported its range, so the source had
-         * reached `needed` by then. The source reported its own range afterwards, yet that range
-         * ends before `needed`. The source must therefore have lost its index, and the events that
-         * the marker waits for will never arrive. */
         return false;
+
     return source ? source->seen < needed.seen : needed.shard > watch->id.last;
 }
 
@@ -443,9 +452,11 @@ static bool use_row(struct merged_watch *watch, size_t i)
     (void)snprintf(text, sizeof text, "%.*s", (int)row.key_len, row.key);
     struct watch_position place = {feed->shard, strtoull(text, &rest, 10)};
     unsigned source = (unsigned)strtoul(rest, &rest, 10);
-    if (source &&
-        must_wait(watch, place, (struct watch_position){source, strtoull(rest, NULL, 10)}))
-        return false;
+    if (source) {
+        struct watch_position needed = {source, strtoull(rest, NULL, 10)};
+        if (must_wait(watch, place, needed))
+            return false;
+    }
 
     watch->id.positions[i] = place;
     feed->used += len;
@@ -482,8 +493,12 @@ static void pump(void *arg)
         return;
     }
 
-    for (size_t idle = 0; idle < watch->id.count && watch->text.len < WATCH_PIECE;)
-        idle = use_row(watch, watch->next_feed++ % watch->id.count) ? 0 : idle + 1;
+    /* Take rows from the feeds in turn, until none has a usable row or the piece is full. */
+    for (size_t idle = 0; idle < watch->id.count && watch->text.len < WATCH_PIECE;) {
+        size_t i = watch->next_feed++ % watch->id.count;
+        bool used = use_row(watch, i);
+        idle = used ? 0 : idle + 1;
+    }
     for (size_t i = 0; i < watch->id.count; i++)
         feed_resume(watch->feeds[i]);
 
@@ -498,7 +513,9 @@ void merged_watch_start(struct worker *worker, struct http_request *req, const s
                         const struct watch_id *since, bool begun, watch_check *is_revoked)
 {
     struct merged_watch *watch = calloc(1, sizeof *watch);
-    if (!watch || !(watch->timer = loop_timer_new(worker->loop, open_feeds, watch))) {
+    if (watch)
+        watch->timer = loop_timer_new(worker->loop, open_feeds, watch);
+    if (!watch || !watch->timer) {
         fail_request(req, begun, ST_NO_MEMORY, NULL);
         changes_leave(worker->master->changes);
         free(watch);

@@ -91,7 +91,9 @@ enum status old_servers_check(struct master *master, char why[OLD_SERVERS_WHY])
     enum status st = check_volumes(master->volumes, why);
     if (!st)
         st = check_cluster(master->cluster, why);
-    return st ? st : check_shards(master->shards, why);
+    if (!st)
+        st = check_shards(master->shards, why);
+    return st;
 }
 
 unsigned old_servers_shard_without(const struct master *master, unsigned needed)
@@ -160,13 +162,16 @@ static bool volumes_keep_labels(struct volumes *volumes, char why[OLD_SERVERS_WH
 bool old_servers_allow_client_keys(const struct master *master, char why[OLD_SERVERS_WHY])
 {
     const unsigned needed = ABILITY_CLIENT_KEYS | ABILITY_POLICIES_1_5;
-    if (master->config->client_keys)
-        return index_has_encrypted(master->index) ||
-               (volumes_keep_labels(master->volumes, why) &&
-                old_servers_allow(master, needed, "encrypted objects", why));
-    (void)snprintf(why, OLD_SERVERS_WHY,
-                   "encryption with a client's key (SSE-C) is off in this store: start 'larder "
-                   "server', or every larder-master, with --client-keys. In a container, set "
-                   "LARDER_CLIENT_KEYS=on");
-    return false;
+    if (!master->config->client_keys) {
+        (void)snprintf(why, OLD_SERVERS_WHY,
+                       "encryption with a client's key (SSE-C) is off in this store: start 'larder "
+                       "server', or every larder-master, with --client-keys. In a container, set "
+                       "LARDER_CLIENT_KEYS=on");
+        return false;
+    }
+    if (index_has_encrypted(master->index))
+        return true;
+
+    return volumes_keep_labels(master->volumes, why) &&
+           old_servers_allow(master, needed, "encrypted objects", why);
 }

@@ -49,14 +49,20 @@ static enum status parse(struct batch *batch, const struct buf *body)
     const char *range = http_request_header(batch->req, HEADER_BATCH);
 
     (void)snprintf(query, sizeof query, "%.*s", (int)len, raw);
-    if (sscanf(query,
-               "list=%19" SCNu64 "&from=%9u.%19" SCNu64 "&to=%9u.%19" SCNu64 "&after=%19" SCNu64,
-               &batch->number, &batch->source, &batch->source_incarnation, &batch->self,
-               &batch->dest_incarnation, &batch->after) < 5 ||
-        !range || key_query(range, strlen(range), "begin", batch->begin, SHARD_POSITION) < 0 ||
-        key_query(range, strlen(range), "end", batch->end, SHARD_POSITION) < 0 ||
-        strcmp(batch->begin, batch->end) > 0 || strcmp(batch->end, SHARD_END) > 0 ||
-        entry_decode(&entry, buf_text(body), body->len))
+    int fields = sscanf(
+        query, "list=%19" SCNu64 "&from=%9u.%19" SCNu64 "&to=%9u.%19" SCNu64 "&after=%19" SCNu64,
+        &batch->number, &batch->source, &batch->source_incarnation, &batch->self,
+        &batch->dest_incarnation, &batch->after);
+    if (fields < 5) /* The last parameter is optional. */
+        return ST_BAD_REQUEST;
+
+    if (!range || key_query(range, strlen(range), "begin", batch->begin, SHARD_POSITION) < 0 ||
+        key_query(range, strlen(range), "end", batch->end, SHARD_POSITION) < 0)
+        return ST_BAD_REQUEST;
+    if (strcmp(batch->begin, batch->end) > 0 || strcmp(batch->end, SHARD_END) > 0)
+        return ST_BAD_REQUEST;
+
+    if (entry_decode(&entry, buf_text(body), body->len))
         return ST_BAD_REQUEST;
     for (const char *at = entry.ops; entry_next_op(&at, entry.ops + entry.ops_len, &op);)
         if (!op.value || !is_in_range(batch, &op))
@@ -137,7 +143,9 @@ void shards_receive_batch(struct worker *worker, struct http_request *req, enum 
         .req = req,
         .change = {.decide = decide, .done = respond, .arg = batch, .loop = worker->loop}};
 
-    if (st || (st = parse(batch, body)))
+    if (!st)
+        st = parse(batch, body);
+    if (st)
         respond(batch, st);
     else
         map_change(worker->master->shards, &batch->change);

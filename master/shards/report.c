@@ -99,11 +99,17 @@ void report_write(struct shards *shards, const struct shard_report *requester, s
 
     /* Normally the first shard sends the volume list. If its index was lost, any other shard sends
      * the list to it. */
-    if (requester && !report.stale &&
-        (is_first ? requester->volumes_digest != report.volumes_digest &&
-                        (placed || may_send_volumes(master, requester->map))
-                  : normal && requester->stale && requester->map->self == first))
+    bool sends_volumes = false;
+    if (requester && !report.stale) {
+        if (is_first)
+            sends_volumes = requester->volumes_digest != report.volumes_digest &&
+                            (placed || may_send_volumes(master, requester->map));
+        else
+            sends_volumes = normal && requester->stale && requester->map->self == first;
+    }
+    if (sends_volumes)
         volume_list_write(master->volumes, out);
+
     json_close_object(out);
     json_break(out);
 }
@@ -207,11 +213,15 @@ static const char *stale_reason(const struct shard_map *map, const struct shard_
                    : NULL;
 
     bool behind = !shard_map_sent_all(map) || !shard_map_received_all(map);
-    if (theirs->number == map->number)
-        behind =
-            us && us->incarnation == self->incarnation && !report->stale &&
-            (strcmp(us->taken, map->sent) > 0 || (shard_map_sends(map, sender->name, map->self) &&
-                                                  strcmp(theirs->given, sender->taken) > 0));
+    if (theirs->number == map->number) {
+        behind = false;
+        if (us && us->incarnation == self->incarnation && !report->stale) {
+            bool has_sent_more = strcmp(us->taken, map->sent) > 0;
+            bool has_received_more = shard_map_sends(map, sender->name, map->self) &&
+                                     strcmp(theirs->given, sender->taken) > 0;
+            behind = has_sent_more || has_received_more;
+        }
+    }
     return behind ? "objects have moved since this index was current" : NULL;
 }
 
@@ -268,8 +278,8 @@ static enum status merge_report(void *arg, struct shard_map *map, struct index_c
     if (why) {
         log_event(LOG_ERROR, "shards",
                   "event=older-index shard=%u told-by=%s error=\"%s\" advice=\"stop this master "
-                  "and use the "
-                  "shard's newest index; if that is lost, run 'larder verify --repair'\"",
+                  "and use the shard's newest index; if that is lost, run 'larder verify "
+                  "--repair'\"",
                   map->self, report->address, why);
         map->state = SHARD_STALE;
         index_change_restored(change, true);

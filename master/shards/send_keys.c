@@ -120,7 +120,8 @@ struct key_sender {
 
 static void set_position(char to[SHARD_POSITION], const char *key, size_t len)
 {
-    *(char *)mempcpy(to, key, len) = 0;
+    memcpy(to, key, len);
+    to[len] = 0;
 }
 
 /* Returns true if the key can be used as a position. An index from minikeyvalue may contain invalid
@@ -177,7 +178,9 @@ static void end_batch(void *arg, enum status st)
     sender->map = NULL;
 
     sender->pausing = true;
-    loop_timer_set(sender->pause, st ? RETRY_MS : pause < PAUSE_MAX_MS ? pause : PAUSE_MAX_MS);
+    if (pause > PAUSE_MAX_MS)
+        pause = PAUSE_MAX_MS;
+    loop_timer_set(sender->pause, st ? RETRY_MS : pause);
 }
 
 /* --- choosing the keys --- */
@@ -204,9 +207,11 @@ static void reader_next(struct key_sender *sender, struct reader *reader)
         /* The range OBJECTS has reached the history keys, so skip all of them. */
         SCOPED_BUF after = BUF_INIT;
         buf_addf(&after, "%s" KEY_HISTORY SHARD_END, reader->kind);
-        if (!buf_ok(&after))
+        if (!buf_ok(&after)) {
             sender->st = ST_NO_MEMORY;
-        found = buf_ok(&after) && index_cursor_seek(cursor, &after);
+            break;
+        }
+        found = index_cursor_seek(cursor, &after);
     }
     reader->position = NULL;
 }
@@ -229,7 +234,8 @@ static void reader_begin(struct key_sender *sender, struct reader *reader, const
 static void reader_end(struct key_sender *sender, struct reader *reader)
 {
     enum status st = index_cursor_end(&reader->cursor);
-    sender->st = sender->st ? sender->st : st;
+    if (!sender->st)
+        sender->st = st;
 }
 
 /* Picks the end of the batch by counting keys, without computing the destination of each. If a
@@ -344,14 +350,15 @@ static size_t full_at(const struct collection *found, const struct reader *next)
     size_t skip = strlen(next->kind);
     struct version_parts object;
     (void)version_key_split(next->cursor.key + skip, next->cursor.key_len - skip, &object);
-    if (found->history_keys &&
-        (found->bytes >= HISTORY_BYTES || found->history_keys >= HISTORY_KEYS) &&
-        object.key == next->position &&
+
+    bool is_long = found->history_keys &&
+                   (found->bytes >= HISTORY_BYTES || found->history_keys >= HISTORY_KEYS);
+    if (is_long && object.key == next->position &&
         key_order(object.key, object.len, found->position.data, found->position.len) > 0)
         return object.len;
-    return found->bytes >= BATCH_BYTES || found->history_keys >= (size_t)2 * HISTORY_KEYS
-               ? next->len
-               : 0;
+
+    bool is_full = found->bytes >= BATCH_BYTES || found->history_keys >= (size_t)2 * HISTORY_KEYS;
+    return is_full ? next->len : 0;
 }
 
 /* Adds the entries that one range has at the current position to their delivery. */
@@ -395,9 +402,11 @@ static void collect_entries(struct key_sender *sender)
         for (size_t i = 0; i < MOVED_KINDS; i++)
             reader_begin(sender, &found.readers[range][i], moved_kinds[i], range);
 
-    for (const struct reader *next;
-         !sender->st && (next = least_reader(&found)) &&
-         key_order(next->position, next->len, sender->end, strlen(sender->end)) < 0;) {
+    while (!sender->st) {
+        const struct reader *next = least_reader(&found);
+        if (!next || key_order(next->position, next->len, sender->end, strlen(sender->end)) >= 0)
+            break;
+
         size_t len = is_in_flight(sender->map) ? 0 : full_at(&found, next);
         if (len && is_position(next->position, len)) {
             set_position(sender->end, next->position, len);
@@ -430,7 +439,10 @@ static void collect(void *arg)
                                     .count = 1,
                                     .ops = buf_text(&delivery->ops),
                                     .ops_len = delivery->already_stored ? 0 : delivery->ops.len};
-        sender->st = buf_ok(&delivery->ops) ? entry_encode(&delivery->body, &entry) : ST_NO_MEMORY;
+        if (buf_ok(&delivery->ops))
+            sender->st = entry_encode(&delivery->body, &entry);
+        else
+            sender->st = ST_NO_MEMORY;
     }
 }
 
@@ -486,7 +498,8 @@ static void commit_step(struct key_sender *sender,
 
 static void count_response(struct key_sender *sender, enum status st)
 {
-    sender->st = sender->st ? sender->st : st;
+    if (!sender->st)
+        sender->st = st;
     if (--sender->pending == 0)
         commit_step(sender, decide_given, end_batch);
 }
@@ -541,7 +554,8 @@ static enum status deliver(struct key_sender *sender, struct delivery *delivery,
     delivery->dest = dest->name;
     if (buf_ok(&url) && buf_ok(&range))
         delivery->call = shards_call(sender->worker, dest->name, &spec, &st);
-    sender->pending += !st;
+    if (!st)
+        sender->pending++;
     return st;
 }
 
@@ -549,11 +563,17 @@ static void deliver_all(void *arg, enum status st)
 {
     struct key_sender *sender = arg;
     const struct shard_map *map = sender->map;
+
+    /* The extra count keeps the step from ending before the call of count_response() below. */
     sender->pending = 1;
-    for (size_t i = 0; i < map->count && !st; i++)
-        if (shard_map_sends(map, map->self, map->shards[i].name))
-            st = sender->stopped ? ST_CLOSED
-                                 : deliver(sender, &sender->deliveries[i], &map->shards[i]);
+    for (size_t i = 0; i < map->count && !st; i++) {
+        if (!shard_map_sends(map, map->self, map->shards[i].name))
+            continue;
+        if (sender->stopped)
+            st = ST_CLOSED;
+        else
+            st = deliver(sender, &sender->deliveries[i], &map->shards[i]);
+    }
     count_response(sender, st);
 }
 
@@ -624,11 +644,14 @@ static void begin_batch(void *arg)
 
     bool ready = report_is_ready(sender->shards);
     const struct shard_map *map = shards_hold(sender->shards);
-    if (shards_serves(sender->shards) && !shard_map_sent_all(map) &&
-        (is_in_flight(map) ||
-         (ready && !shards_laggard(sender->shards) && is_final(sender->shards))))
+    bool has_keys = shards_serves(sender->shards) && !shard_map_sent_all(map);
+    if (has_keys && (is_in_flight(map) ||
+                     (ready && !shards_laggard(sender->shards) && is_final(sender->shards))))
         sender->map = shard_map_copy(map, map->count);
-    sender->deliveries = sender->map ? calloc(map->count, sizeof *sender->deliveries) : NULL;
+
+    sender->deliveries = NULL;
+    if (sender->map)
+        sender->deliveries = calloc(map->count, sizeof *sender->deliveries);
     for (size_t i = 0; sender->deliveries && is_in_flight(map) && i < map->count; i++) {
         const struct peer_status *news = &sender->shards->peers[i].status;
         sender->deliveries[i].already_stored = news->number == map->number && !news->stale &&

@@ -115,8 +115,11 @@ static enum status send_lines(struct transfer *transfer, unsigned shard,
                                         .done = done,
                                         .arg = transfer,
                                         .timeout_ms = RESPONSE_MS};
-    return buf_ok(&transfer->lines) && shards_call(transfer->worker, shard, &spec, &st) ? ST_OK
-                                                                                        : st;
+    if (!buf_ok(&transfer->lines))
+        return st;
+
+    struct http_call *call = shards_call(transfer->worker, shard, &spec, &st);
+    return call ? ST_OK : st;
 }
 
 static void step_ended(void *arg, enum status st)
@@ -198,12 +201,17 @@ static enum status send_page(struct transfer *transfer)
         memcpy(transfer->last, next->bucket, sizeof transfer->last);
     }
 
-    return transfer->lines.len ? send_lines(transfer, transfer->shard, page_sent) : ST_NOT_FOUND;
+    if (!transfer->lines.len)
+        return ST_NOT_FOUND;
+    return send_lines(transfer, transfer->shard, page_sent);
 }
 
 static void page_sent(void *arg, struct http_call *call, enum status st)
 {
-    st = st || http_call_status(call) != 204 ? ST_SHARD_UNAVAILABLE : send_page(arg);
+    if (st || http_call_status(call) != 204)
+        st = ST_SHARD_UNAVAILABLE;
+    else
+        st = send_page(arg);
     if (st)
         transfer_end(arg, st == ST_NOT_FOUND ? ST_OK : st);
 }
@@ -277,9 +285,12 @@ static void adopt(void *arg)
 
     enum status st = master->buckets->list->unreadable ? ST_IO : ST_OK;
     char *rest = transfer->lines.data;
-    for (const char *line; !st && (line = strsep(&rest, "\n"));)
-        if (*line && !adopt_line(transfer, line))
+    for (const char *line; !st && (line = strsep(&rest, "\n"));) {
+        if (!*line)
+            continue;
+        if (!adopt_line(transfer, line))
             st = ST_BAD_REQUEST;
+    }
 
     if (st || (!transfer->change.ops.len && buf_ok(&transfer->change.ops)))
         adopted(transfer, st);

@@ -90,7 +90,8 @@ unsigned shards_awaited(struct shards *shards)
 static void next_list(struct shards *shards, struct shard_map *map, unsigned joins, unsigned leaves)
 {
     uint64_t since_ms = index_owning_ms(shards->master->index);
-    for (size_t i = 0, count = shards_hold(shards)->count; i < count; i++)
+    size_t count = shards_hold(shards)->count;
+    for (size_t i = 0; i < count; i++)
         if (shards->peers[i].status.owning_ms > since_ms)
             since_ms = shards->peers[i].status.owning_ms;
     shards_release(shards);
@@ -120,7 +121,9 @@ static enum status begin_move(struct shards_request *request, struct shard_map *
                       "keys are moving, and only one shard can join or leave at a time");
 
     unsigned awaited = shards_awaited(shards);
-    if (awaited || (awaited = shards_with_old_volumes(shards, true)))
+    if (!awaited)
+        awaited = shards_with_old_volumes(shards, true);
+    if (awaited)
         return refuse(request, ST_SHARD_UNAVAILABLE, "all shards must be up, but %s",
                       shards_why(shards, awaited, why));
 
@@ -275,7 +278,9 @@ static enum status decide_removal(void *arg, struct shard_map *map,
             end_move(request->shards, map, map->joins);
             return ST_OK;
         }
-        return shard->name == map->leaves ? ST_OK : begin_move(request, map, 0, shard->name);
+        if (shard->name == map->leaves)
+            return ST_OK; /* The shard is already leaving. */
+        return begin_move(request, map, 0, shard->name);
     }
 
     return refuse(request, ST_NOT_FOUND,
@@ -312,11 +317,18 @@ void shards_posted(struct worker *worker, struct http_request *req, enum status 
                    const struct buf *body, int what UNUSED)
 {
     bool removes = http_request_has(req, "remove");
-    if (!st && (removes || http_request_has(req, "join")) && route_to_first(worker, req))
+    if (st) {
+        http_reply_status(req, st, NULL);
         return;
-    struct shards_request *request = st ? NULL : malloc(sizeof *request);
+    }
+    if (removes || http_request_has(req, "join")) {
+        if (route_to_first(worker, req))
+            return;
+    }
+
+    struct shards_request *request = malloc(sizeof *request);
     if (!request) {
-        http_reply_status(req, st ? st : ST_NO_MEMORY, NULL);
+        http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
 
@@ -327,9 +339,13 @@ void shards_posted(struct worker *worker, struct http_request *req, enum status 
                                 .incoming = {.done = on_report, .arg = request},
                                 .change = {.done = respond, .arg = request, .loop = worker->loop}};
 
-    if (removes)
+    if (removes) {
         begin_removal(request, body);
-    else if ((st = read_report(request, body)))
+        return;
+    }
+
+    st = read_report(request, body);
+    if (st)
         respond(request, st);
 }
 
@@ -367,10 +383,12 @@ enum status members_advance(struct shards *shards, struct shard_map *map)
     }
     shards_release(shards);
 
-    if (ends && is_move_complete(map, news))
-        end_move(shards, map, map->leaves);
-    else if (!ends && !shard_map_recover_positions(map, news))
+    if (ends) {
+        if (is_move_complete(map, news))
+            end_move(shards, map, map->leaves);
+    } else if (!shard_map_recover_positions(map, news)) {
         map->state = SHARD_PLACED;
+    }
     free(news);
     return ST_OK;
 }

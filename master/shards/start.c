@@ -57,8 +57,8 @@ static bool fetch_report(struct http_fetcher *fetcher, const char *address,
     char url[SHARD_ADDRESS + 32];
     size_t len;
     (void)snprintf(url, sizeof url, "%s%s" ROUTE_SHARDS, url_scheme(), address);
-    if (http_fetch(fetcher, &(struct http_call_spec){
-                                .method = "GET", .url = url, .timeout_ms = RESPONSE_MS}))
+    const struct http_call_spec spec = {.method = "GET", .url = url, .timeout_ms = RESPONSE_MS};
+    if (http_fetch(fetcher, &spec))
         return false;
 
     const char *body = http_fetch_body(fetcher, &len);
@@ -111,7 +111,10 @@ static enum status contact_store(const struct shards *shards, struct shard_repor
 static bool adopt_settings(const struct shards *shards, struct config *config)
 {
     const struct shard *first = shard_map_find(shards->map, shard_map_first(shards->map));
-    struct http_fetcher *fetcher = first->name == shards->map->self ? NULL : http_fetcher_new();
+    struct http_fetcher *fetcher = NULL;
+    if (first->name != shards->map->self)
+        fetcher = http_fetcher_new();
+
     struct shard_report report = {.map = NULL};
     char address[SHARD_ADDRESS];
     bool fetched = false;
@@ -120,8 +123,8 @@ static bool adopt_settings(const struct shards *shards, struct config *config)
     free(report.map);
     http_fetcher_free(fetcher);
 
-    return config_adopt(config, fetched && !strcmp(report.id, first->id) ? report.settings
-                                                                         : shards->map->settings);
+    bool is_first_shard = fetched && !strcmp(report.id, first->id);
+    return config_adopt(config, is_first_shard ? report.settings : shards->map->settings);
 }
 
 /* Returns true also if the index cannot be read. */
@@ -130,7 +133,8 @@ static bool has_entries(struct index *index, const char *prefix)
     struct index_cursor cursor;
     index_cursor_begin(&cursor, index, prefix, strlen(prefix), NULL);
     bool found = index_cursor_next(&cursor);
-    return index_cursor_end(&cursor) || found;
+    enum status st = index_cursor_end(&cursor);
+    return st || found;
 }
 
 /* Checks that this index, which has no shard map, may join the store, and adopts the store's
@@ -174,10 +178,12 @@ enum status shards_open(struct shards *shards, struct config *config)
     }
 
     memcpy(shards->contact, config->join_address, sizeof config->join_address);
-    if (config->join && !shards->map->number)
+    if (config->join && !shards->map->number) {
         st = prepare_join(shards, config);
-    else if ((shards->map->self != 1 || config->join) && !adopt_settings(shards, config))
-        st = ST_BAD_REQUEST;
+    } else if (shards->map->self != 1 || config->join) {
+        if (!adopt_settings(shards, config))
+            st = ST_BAD_REQUEST;
+    }
 
     if (shards->map->number && !shards_self(shards))
         log_event(LOG_WARN, "shards",

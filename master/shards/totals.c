@@ -61,8 +61,10 @@ static void merge_rows(struct shard_rows *shards, size_t count, struct totals_pa
             if (strcmp(shards[i].prefix, row.prefix) != 0)
                 continue;
             ends = shards[i].at == shards[i].page->folder_count;
-            if (!ends)
-                add_figures(row.figures, shards[i].page->folders[shards[i].at++].figures);
+            if (!ends) {
+                add_figures(row.figures, shards[i].page->folders[shards[i].at].figures);
+                shards[i].at++;
+            }
             load_prefix(&shards[i]);
         }
 
@@ -115,7 +117,10 @@ bool totals_page_read(struct master *master, const struct shard_responses *all,
         struct wire wire = wire_reader(all->list[i].json, &memory);
         wire_totals_report(&wire, &parts[i]);
     }
-    bool ok = parts && !memory.failed && totals_page_merge(all, parts, page);
+
+    bool ok = false;
+    if (parts && !memory.failed)
+        ok = totals_page_merge(all, parts, page);
     wire_memory_free(&memory);
     return ok;
 }

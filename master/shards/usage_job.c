@@ -46,11 +46,15 @@ static void choose_buckets(struct usage_job *job)
 
     const struct bucket_list *list = master->buckets->list;
     const char **names = (const char **)calloc(list->count + 1, sizeof *names);
+    if (!names)
+        return;
+
     size_t count = 0;
-    for (size_t i = 0; names && i < list->count; i++)
+    for (size_t i = 0; i < list->count; i++)
         if (quota_bytes(list->entries[i]))
             names[count++] = list->entries[i]->bucket;
-    if (names && ledger_set_buckets(master->ledger, names, count))
+
+    if (ledger_set_buckets(master->ledger, names, count))
         job->changes = changes;
     free((void *)names);
 }
@@ -145,7 +149,8 @@ static void tick(void *arg)
     loop_timer_set(job->timed.timer, beat_delay_ms(idle_now() ? IDLE_TICK_MS : TICK_MS));
     choose_buckets(job);
 
-    if (!job->counting && loop_now_ms() >= job->count_ms && ledger_take_uncounted(master->ledger)) {
+    bool may_count = !job->counting && loop_now_ms() >= job->count_ms;
+    if (may_count && ledger_take_uncounted(master->ledger)) {
         job->counting = true;
         job->count = (struct pool_job){.run = count_buckets,
                                        .done = buckets_counted,

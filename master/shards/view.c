@@ -33,9 +33,13 @@ bool shards_view(struct shards *shards, struct shard_view *view)
     if (member && shard_map_first(map) != map->self && strcmp(map->settings, shards->settings) != 0)
         memcpy(view->wanted, map->settings, SHARD_SETTINGS);
 
-    for (size_t i = 0; i < map->count; i++)
-        if ((shards->peers[i].down || shards->peers[i].status.stale) && view->unavailable++ == 0)
+    for (size_t i = 0; i < map->count; i++) {
+        if (!shards->peers[i].down && !shards->peers[i].status.stale)
+            continue;
+        if (!view->unavailable)
             view->first_unavailable = map->shards[i].name;
+        view->unavailable++;
+    }
     shards_release(shards);
 
     view->awaited = moves ? shards_awaited(shards) : 0;

@@ -189,8 +189,11 @@ static void posted(void *arg, struct http_call *call, enum status st)
 static void send_due(struct queue *queue)
 {
     uint64_t now = loop_now_ms();
-    struct window_event *event;
-    while (*queue->target.url && (event = window_take(&queue->window, now))) {
+    while (*queue->target.url) {
+        struct window_event *event = window_take(&queue->window, now);
+        if (!event)
+            break;
+
         notification_entry_json(&event->body, &event->what, event->number);
         if (buf_ok(&event->body))
             event->call = post_start(queue->client, &queue->target, &event->body,

@@ -133,5 +133,7 @@ enum status scan_heads(struct index *index, struct buf *heads)
 
     bool has_memory = buf_ok(&end) && buf_ok(heads);
     enum status st = index_cursor_end(&cursor);
-    return st || has_memory ? st : ST_NO_MEMORY;
+    if (st)
+        return st;
+    return has_memory ? ST_OK : ST_NO_MEMORY;
 }

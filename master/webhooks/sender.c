@@ -58,10 +58,16 @@ static struct named_queue *find_or_add(struct sender *sender, const char *name)
         return *link;
 
     struct worker *worker = sender->timed.worker;
-    if (!sender->client && !(sender->client = http_client_new(worker->loop, IDLE_CONNECTIONS)))
+    if (!sender->client)
+        sender->client = http_client_new(worker->loop, IDLE_CONNECTIONS);
+    if (!sender->client)
         return NULL;
+
     struct named_queue *named = calloc(1, sizeof *named);
-    if (!named || !(named->queue = queue_new(worker, sender->client, name))) {
+    if (!named)
+        return NULL;
+    named->queue = queue_new(worker, sender->client, name);
+    if (!named->queue) {
         free(named);
         return NULL;
     }
@@ -77,7 +83,9 @@ static void update_targets(struct sender *sender)
 {
     struct webhooks *webhooks = sender->timed.worker->master->webhooks;
     uint64_t version = webhooks_version(webhooks);
-    struct webhook_targets *targets = version == sender->version ? NULL : malloc(sizeof *targets);
+    if (version == sender->version)
+        return;
+    struct webhook_targets *targets = malloc(sizeof *targets);
     if (!targets)
         return;
 

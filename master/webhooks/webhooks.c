@@ -48,8 +48,13 @@ static bool uses_tls(const struct webhook_targets *targets)
 bool webhooks_load(struct webhooks *webhooks, const char *path, struct buf *why)
 {
     struct webhook_targets *targets = calloc(1, sizeof *targets);
-    bool loaded = targets && webhook_targets_read(targets, path, why);
-    if (!targets || (loaded && uses_tls(targets) && !http_tls_load_system_cas())) {
+    bool has_memory = targets != NULL;
+    bool loaded = false;
+    if (targets)
+        loaded = webhook_targets_read(targets, path, why);
+    if (loaded && uses_tls(targets))
+        has_memory = http_tls_load_system_cas();
+    if (!has_memory) {
         buf_adds(why, "out of memory");
         loaded = false;
     }

@@ -181,7 +181,8 @@ bool window_failed(struct window *window, struct window_event *event, bool is_bu
 
     end_sending(window, event);
     window->failing += !event->failures;
-    event->failures += event->failures < WINDOW_PAUSES;
+    if (event->failures < WINDOW_PAUSES)
+        event->failures++;
     event->failed_ms = now;
     event->accepted_then = window->accepted;
     begin_waiting(window, event);
@@ -191,9 +192,9 @@ bool window_failed(struct window *window, struct window_event *event, bool is_bu
 
 void window_retry_now(struct window *window)
 {
-    struct window_event *event;
-    TAILQ_FOREACH(event, &window->events, entry)
-    event->failures = 0;
+    for (struct window_event *event = TAILQ_FIRST(&window->events); event;
+         event = TAILQ_NEXT(event, entry))
+        event->failures = 0;
     for (size_t failures = WINDOW_PAUSES; failures > 0; failures--)
         TAILQ_CONCAT(&window->waiting[0], &window->waiting[failures], waiting);
     window->failing = window->retrying = 0;

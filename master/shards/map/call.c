@@ -20,7 +20,9 @@ struct http_call *shards_call(struct worker *worker, unsigned shard,
 
     buf_addf(&url, "%s%s%s", url_scheme(), address, spec->url);
     absolute.url = buf_text(&url);
-    struct http_call *call = buf_ok(&url) ? http_call_start(worker->client, &absolute) : NULL;
+    struct http_call *call = NULL;
+    if (buf_ok(&url))
+        call = http_call_start(worker->client, &absolute);
     *st = call ? ST_OK : ST_NO_MEMORY;
     return call;
 }
@@ -29,6 +31,9 @@ uint64_t shards_response_version(const struct http_call *call, unsigned shard)
 {
     uint64_t name = 0, number = 0;
     const char *header = http_call_header(call, HEADER_SHARD);
-    bool matches = header && decimal_next(&header, &name) && name == shard && *header++ == ' ';
-    return matches && decimal_next(&header, &number) ? number : 0;
+    if (!header || !decimal_next(&header, &name) || name != shard || *header != ' ')
+        return 0;
+
+    header++;
+    return decimal_next(&header, &number) ? number : 0;
 }

@@ -246,9 +246,14 @@ bool shards_address(struct shards *shards, unsigned name, char address[SHARD_ADD
     const struct shard *shard = shard_map_find(map, name);
     const struct peer *peer = shards_peer(shards, name);
     address[0] = 0;
-    if (peer)
+    bool up = false;
+    if (peer) {
         memcpy(address, name == map->self ? shards->address : peer->address, SHARD_ADDRESS);
-    bool up = peer && (address[0] || shard_master(shard, 0, address)) && !peer->down;
+        bool has_address = address[0] != 0;
+        if (!has_address)
+            has_address = shard_master(shard, 0, address);
+        up = has_address && !peer->down;
+    }
     shards_release(shards);
     return up;
 }
@@ -279,10 +284,12 @@ const char *shards_why(struct shards *shards, unsigned shard, char text[SHARDS_W
     const struct shard_map *map = shards_hold(shards);
     if (!shard) {
         memcpy(address, shards->address, SHARD_ADDRESS);
-        why = shards->map_unreadable ? "cannot read its index: see its log"
-              : !shards_serves(shards)
-                  ? "has an index that is out of date: run 'larder verify --repair'"
-                  : "is moving these keys to another shard; try again, or see 'larder status'";
+        if (shards->map_unreadable)
+            why = "cannot read its index: see its log";
+        else if (!shards_serves(shards))
+            why = "has an index that is out of date: run 'larder verify --repair'";
+        else
+            why = "is moving these keys to another shard; try again, or see 'larder status'";
     }
 
     if (unknown)

@@ -72,7 +72,9 @@ static void wait_start(struct wait *first)
         return;
 
     struct wait *wait = malloc(sizeof *wait);
-    first->timer = wait ? loop_timer_new(first->worker->loop, wait_due, wait) : NULL;
+    first->timer = NULL;
+    if (wait)
+        first->timer = loop_timer_new(first->worker->loop, wait_due, wait);
     if (!first->timer) {
         free(wait);
         (void)first->check(first, ST_NO_MEMORY);
