@@ -129,7 +129,7 @@ static void begin_round(struct scan *scan)
     scan->merge->last = map->last;
     scan->merge->leaving = map->leaves;
 
-    /* Without responses, the round does not begin. */
+    /* `responses` stays NULL while the shard map on this master is too old. */
     if (map->number >= scan->needed_map)
         scan->responses = calloc(map->count, sizeof *scan->responses);
     scan->count = scan->responses ? map->count : 0;
