@@ -34,6 +34,7 @@ bool account_options_expiry(const char *label, const char *text, uint64_t *ms, s
     unsigned long long duration;
     uint64_t now_ms = loop_wall_ms();
     const char *fault = NULL;
+
     if (strcasecmp(text, "never") == 0)
         *ms = EXPIRES_NEVER;
     else if (credentials_parse_time(text, ms))
@@ -45,6 +46,7 @@ bool account_options_expiry(const char *label, const char *text, uint64_t *ms, s
     else
         fault = "is not a date (2030-01-31), a time (2030-01-31T12:00:00Z), a duration (90d) or "
                 "'never'";
+
     if (fault)
         buf_addf(why, "%s: '%.100s' %s", label, options_redact(text), fault);
     return !fault;
@@ -82,6 +84,7 @@ static bool parse_names(const struct option_list *names, enum account_detail det
             buf_addf(&list, "%s%s", list.len ? "," : "", name);
         account_text_set(account, detail, buf_text(&list));
     }
+
     account->failed |= !buf_ok(&list);
     return !fault;
 }
@@ -104,6 +107,7 @@ static const char *add_prefix(const char *text, bool is_bucket, struct buf *out)
     bool is_url = strncasecmp(text, S3_SCHEME, strlen(S3_SCHEME)) == 0;
     const char *path = is_url ? text + strlen(S3_SCHEME) : text + (*text == '/');
     const char *slash = strchr(path, '/');
+
     if (!*text || *path == '/' || strstr(path, "://") || ((is_url || is_bucket) && !*path))
         return "write it like photos/2024/ or s3://photos/";
     if (strchr(path, '*'))
@@ -113,10 +117,12 @@ static const char *add_prefix(const char *text, bool is_bucket, struct buf *out)
         return "separate buckets with commas, and use --prefix for a part of a bucket";
     if (is_bucket && strpbrk(path, " ;"))
         return "separate buckets with commas";
+
     char bytes[KEY_MAX];
     long len = key_decode(bytes, KEY_MAX - 2, path, strlen(path));
     if (len < 0 || memchr(bytes, 0, (size_t)len))
         return "it is too long, or has an invalid escape (write '%' as %25)";
+
     buf_adds(out, " /");
     key_encode(out, bytes, (size_t)len);
     if ((is_url || is_bucket) && !slash)
@@ -146,11 +152,13 @@ static const char *read_secret(const char *path, struct buf *content)
         enum status st = durable_read(AT_FDCWD, path, content);
         return st && st != ST_CORRUPT ? file_advice_unreadable(path, errno) : NULL;
     }
+
     if (isatty(STDIN_FILENO)) {
         const char *typed = getpass("Secret key: ");
         buf_adds(content, typed ? typed : "");
         return NULL;
     }
+
     char bytes[SECRET_FILE_MAX];
     buf_add(content, bytes, fread(bytes, 1, sizeof bytes, stdin));
     return ferror(stdin) ? strerror(errno) : NULL;
@@ -164,8 +172,10 @@ bool account_options_secret(const char *path, struct buf *out, struct buf *why)
         fault = status_text(ST_NO_MEMORY);
     if (!fault && strlen(buf_text(&text)) != text.len)
         fault = "it is not text";
+
     const char *secret = text.len ? text_trim(text.data) : "";
     fault = fault ? fault : account_text_check_secret(secret);
+
     if (fault)
         buf_addf(why, "cannot use the file of --import-secret: %s", fault);
     else

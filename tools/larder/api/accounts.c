@@ -1,4 +1,4 @@
-/* Implements api/accounts.h on top of the client for masters. */
+/* Sends requests about access keys, policies and sessions to a master; see accounts.h. */
 #include "tools/larder/api/accounts.h"
 
 #include <string.h>
@@ -27,8 +27,10 @@ static enum status send_call(struct client *client, const struct accounts_call *
         url_put_flag(&path, call->query);
     if (secret_is_set())
         url_put_flag(&path, "sealed");
+
     bool ok = buf_ok(&path) && (!body || buf_ok(call->body)) &&
               (body != &encrypted || secret_encrypt(&encrypted, ACCOUNTS_REQUEST, call->body));
+
     const struct http_call_spec spec = {.method = body ? "POST" : "GET",
                                         .repeatable = call->is_repeatable,
                                         .has_body = body != NULL,
@@ -36,6 +38,7 @@ static enum status send_call(struct client *client, const struct accounts_call *
                                         .body_length = body ? (int64_t)body->len : 0,
                                         .timeout_ms = RESPONSE_MS};
     enum status st = ok ? client_send(client, &spec, path.data) : ST_NO_MEMORY;
+
     /* Retry temporary failures, unless no master responds at all. Waiting rarely helps then. */
     for (unsigned tries = 0;
          call->retries && st != ST_UNAVAILABLE && client_should_retry(client, st, &tries);)
@@ -47,6 +50,7 @@ static struct json *parse_response(const struct client *client)
 {
     if (!secret_is_set())
         return client_json(client);
+
     size_t len;
     SCOPED_BUF text = BUF_INIT;
     const char *body = client_body(client, &len);
@@ -61,6 +65,7 @@ struct json *accounts_call(struct client *client, struct accounts_call *call, st
     int http = st ? 0 : client_status(client);
     struct json *json = http == 200 ? parse_response(client) : NULL;
     call->was_unavailable = st ? st != ST_CLOSED : http >= 500;
+
     if (http == 200 && !json) {
         buf_addf(why, "%s sent an invalid response", client_responder(client));
     } else if (!json) {
@@ -70,6 +75,7 @@ struct json *accounts_call(struct client *client, struct accounts_call *call, st
             buf_adds(why, "the request for the store's access keys failed");
             client_why(client, st, why);
         }
+
         if (http == 404)
             buf_adds(why, ". That master's release cannot store access keys; upgrade it");
         if (http == 400 && client_refused(client, REFUSAL_UNKNOWN_MEMBER))
@@ -87,9 +93,11 @@ bool accounts_end_sessions(struct client *client, struct buf *why)
     enum status st = client_send(client, &spec, ROUTE_END_SESSIONS);
     for (unsigned tries = 0; st != ST_UNAVAILABLE && client_should_retry(client, st, &tries);)
         st = client_send(client, &spec, ROUTE_END_SESSIONS);
+
     int http = st ? 0 : client_status(client);
     if (http == 200 || http == 204)
         return true;
+
     buf_adds(why, "could not end the sessions");
     client_why(client, st, why);
     if (http == 404)
@@ -118,8 +126,10 @@ bool accounts_add_missing_buckets(struct client *client, const struct account_te
         struct key prefix;
         bool exists = true;
         size_t len = strcspn(at, " ");
+
         if (!key_from_path(&prefix, at, len) && settings_bucket_of(prefix.bytes, bucket))
             ok = buckets_exists(client, bucket, &exists, &why);
+
         if (ok && !exists) {
             buf_adds(names, names->len ? ", " : "");
             key_encode(names, bucket, strlen(bucket));
@@ -138,14 +148,17 @@ bool accounts_apply(struct client *client, const struct account_change *change,
     struct account_request request = {.action = change->action,
                                       .wanted = *change->wanted,
                                       .force = adds ? is_unique : change->force};
+
     SCOPED_BUF body = BUF_INIT;
     buf_adds(&request.name, change->name);
     account_request_format(&request, &body);
     body.failed |= !account_text_ok(change->wanted);
+
     call->body = &body;
     call->is_repeatable = change->action == ACCOUNT_UPDATE || is_unique;
     SCOPED_JSON *json = accounts_call(client, call, why);
     call->body = NULL;
+
     if (!json && client_status(client) == 400 && change->wanted->permissions & RIGHT_METRICS)
         buf_adds(why, ". An earlier release does not know the metrics permission; upgrade all "
                       "masters first");
@@ -153,10 +166,12 @@ bool accounts_apply(struct client *client, const struct account_change *change,
              change->wanted->permissions & RIGHT_CIPHERTEXT)
         buf_adds(why, ". Releases up to 1.4.0 have no encrypted objects, so leave out the "
                       "ciphertext permission there");
+
     const char *fault = account_text_parse_json(stored, json);
     bool ok = json && !fault;
     if (fault)
         buf_addf(why, "the master's response is invalid: %s", fault);
+
     buf_free(&request.name);
     return ok;
 }
@@ -169,14 +184,17 @@ struct json *accounts_change_policy(struct client *client, enum account_action a
     SCOPED_BUF body = BUF_INIT;
     buf_addf(&request.name, POLICY_ENTRY "%s", name);
     account_text_set(&request.wanted, DETAIL_DOCUMENT, document);
+
     const struct json *old = accounts_find_policy(list, name);
     if (!json_bool(json_member(old, "builtin"), true))
         account_text_set(&request.wanted, DETAIL_DIALECT, json_text(json_member(old, "dialect")));
     account_request_format(&request, &body);
+
     call->body = &body;
     call->is_repeatable = action == ACCOUNT_UPDATE;
     struct json *json = accounts_call(client, call, why);
     call->body = NULL;
+
     account_request_free(&request);
     return json;
 }

@@ -56,6 +56,7 @@ bool batch_add(struct batch *batch, const struct listed_object *object, const ch
         progress_add(batch->progress, 1);
         return should_continue(batch);
     }
+
     size_t size = strlen(path) + 1;
     struct item *item = malloc(sizeof *item + size);
     if (item) {
@@ -97,6 +98,7 @@ static bool list_items(struct batch *batch)
         plan->list(plan->arg, batch);
         return !batch->listing_failed;
     }
+
     struct object_list list = {.client = batch->client, .prefix = plan->prefix, .retry = true};
     struct listed_object object;
     enum status st = object_list_next(&list, &object);
@@ -104,6 +106,7 @@ static bool list_items(struct batch *batch)
     while (!st && batch_add(batch, &object, ""))
         st = object_list_next(&list, &object);
     object_list_free(&list);
+
     if (empty) {
         SCOPED_BUF name = BUF_INIT;
         key_encode(&name, plan->prefix->data, plan->prefix->len);
@@ -146,6 +149,7 @@ static bool job_connect(struct batch_job *job)
     }
     if (job->client && job->fetcher)
         return true;
+
     if (!atomic_exchange(&job->batch->aborted, true))
         output_error("could not open another connection; try fewer --jobs");
     return false;
@@ -161,15 +165,18 @@ static void job_run(void *state, void *queued)
         job->object = &item->object;
         job->path = item->path;
         job->share = (struct progress_share){.progress = batch->progress};
+
         enum batch_result result = plan->work(plan->arg, job);
         if (result == BATCH_DONE && !plan->tallies)
             batch_tally(job, item->object.size);
         else if (result != BATCH_DONE && (result < BATCH_FAILED || !interrupt_seen()))
             batch->results[result]++;
+
         if (result != BATCH_STORE_ERROR)
             batch->errors_in_a_row = 0;
         else if (++batch->errors_in_a_row >= ERRORS_IN_A_ROW_MAX)
             batch->aborted = true;
+
         progress_share_update(&job->share, plan->moves_bytes ? item->object.size : 1);
     }
     free(item);
@@ -223,6 +230,7 @@ enum batch_result batch_check_readable(const struct batch_job *job, const struct
         readable = !info.under_replicated || info.available > 0;
         info_free(&info);
     } while (client_should_retry(job->client, st, &tries));
+
     if (!found)
         return batch_explain(job, st, "read the record of", key);
     return readable ? BATCH_SAME : BATCH_DONE;
@@ -234,6 +242,7 @@ enum batch_result batch_not_stored(const struct batch_job *job, enum status st,
     struct listed_object existing;
     if (st || client_status(job->client) != 403 || !client_refused(job->client, REFUSAL_KEY_EXISTS))
         return batch_explain(job, st, "store", key);
+
     bool known =
         *md5 && object_list_find(job->client, key, &existing, &st) == OBJECT_FOUND && *existing.md5;
     if (known && strcmp(existing.md5, md5) == 0) {
@@ -245,6 +254,7 @@ enum batch_result batch_not_stored(const struct batch_job *job, enum status st,
                     "--overwrite. If 'larder stat' shows that its replicas are lost, delete it "
                     "with 'larder rm', and run the command again");
     }
+
     if (interrupt_seen())
         return BATCH_FAILED;
     job->batch->met_existing_key = true;
@@ -283,21 +293,25 @@ static bool process_items(struct batch *batch)
         client_explain(batch->client, st, "start", NULL);
         return false;
     }
+
     if (output_is_terminal() && (batch->progress = progress_new("counting", plan->unit, 0))) {
         if (!list_items(batch))
             return false;
+
         progress_free(batch->progress);
         batch->progress = plan->moves_bytes && batch->total_bytes
                               ? progress_new_bytes(plan->doing, batch->total_bytes)
                               : progress_new(plan->doing, plan->unit, batch->total_items);
         output_transient(plan->doing);
     }
+
     const struct workers_callbacks work = {job_new, job_run, job_free, batch};
     batch->workers = workers_new(plan->options->jobs ? plan->options->jobs : BATCH_JOBS, &work);
     if (!batch->workers) {
         output_error("could not start threads; try fewer --jobs");
         return false;
     }
+
     bool listed = should_continue(batch) && list_items(batch);
     workers_finish(batch->workers);
     return listed;
@@ -320,11 +334,13 @@ static void print_summary(const struct batch *batch, uint64_t failed, uint64_t m
         progress_bytes(&line, batch->bytes);
         buf_addc(&line, ')');
     }
+
     add_count(&line, ", # already present", batch->results[BATCH_SAME]);
     add_count(&line, ", # skipped", batch->results[BATCH_SKIPPED]);
     add_count(&line, ", # failed", failed);
     buf_adds(&line, ", in ");
     progress_duration(&line, ms);
+
     output_note(buf_text(&line));
     if (batch->kept_versions)
         output_note(VERSIONS_KEPT);
@@ -336,15 +352,18 @@ int batch_run(const struct batch_plan *plan)
     struct batch batch = {.plan = plan, .client = client_new(plan->options->master)};
     if (!batch.client)
         return EXIT_TROUBLE;
+
     client_raise_fd_limit();
     interrupt_watch();
     bool listed = process_items(&batch);
     progress_free(batch.progress);
     client_free(batch.client);
+
     uint64_t failed = batch.results[BATCH_FAILED] + batch.results[BATCH_STORE_ERROR];
     bool ok = output_flush() && listed && !failed && should_continue(&batch);
     if (ok ? output_is_terminal() : failed || batch.results[BATCH_DONE])
         print_summary(&batch, failed, loop_now_ms() - began);
+
     if (batch.met_existing_key)
         output_error("this master does not overwrite objects. Restart it with --overwrite, or "
                      "delete those keys with 'larder rm', and then run the command again");

@@ -21,6 +21,7 @@ static enum fetch_result fetch(struct client *client, const char *bucket, const 
     struct xml *root;
     enum status st = bucket_route_get(client, bucket, name, &root);
     int http = st ? 0 : client_status(client);
+
     enum fetch_result result = FETCH_FAILED;
     *document = (struct bucket_document){0};
     if (http == 200) {
@@ -34,6 +35,7 @@ static enum fetch_result fetch(struct client *client, const char *bucket, const 
     } else if (bucket_route_is_too_old(http, root)) {
         result = FETCH_TOO_OLD;
     }
+
     if (result != FETCHED)
         bucket_route_why(client, st, root, why);
     xml_free(root);
@@ -64,6 +66,7 @@ bool bucket_changes_read(struct client *client, const char *bucket, struct bucke
         if (result == FETCH_FAILED || (result == FETCH_TOO_OLD && !is_recent))
             return false;
     }
+
     buf_clear(why);
     return true;
 }
@@ -92,11 +95,11 @@ bool bucket_changes_check(const struct bucket_values *wanted, struct buf *why)
 struct change {
     struct client *client;
     const char *bucket;
-    struct bucket_values
-        wanted; /* `versioning` is the resulting state, even if it is not wanted. */
+    /* Its `versioning` is the resulting state, even if the user did not ask to change it. */
+    struct bucket_values wanted;
     struct buf *report, *why;
-    struct buf
-        *unmet; /* Why fields are still on after they were turned off, in the form of `why`. */
+    /* Why fields are still on after they were turned off, in the form of `why`. */
+    struct buf *unmet;
 };
 
 /* Checks that object lock does not prevent turning versioning off, and that the public access block
@@ -107,11 +110,13 @@ static bool check_obstacles(const struct change *change)
 {
     struct bucket_document lock = {0}, block = {0};
     const struct bucket_values *wanted = &change->wanted;
+
     bool ok = true;
     if (turns_versioning_off(wanted))
         ok = !fetch(change->client, change->bucket, "object-lock", &lock, change->why);
     if (ok && wanted->has[BUCKET_PUBLIC] && wanted->public_downloads)
         ok = !fetch(change->client, change->bucket, "publicAccessBlock", &block, change->why);
+
     if (lock.xml)
         ok = refuse(change->why, "versioning cannot be turned off, because the bucket has object "
                                  "lock, which is permanent");
@@ -119,6 +124,7 @@ static bool check_obstacles(const struct change *change)
              bucket_document_blocks(block.xml, "RestrictPublicBuckets"))
         ok = refuse(change->why, "the bucket's public access block forbids public downloads. "
                                  "Remove it with an S3 client (DeletePublicAccessBlock)");
+
     bucket_document_free(&lock);
     bucket_document_free(&block);
     return ok;
@@ -141,6 +147,7 @@ static bool check_rules(const struct change *change, enum bucket_field field,
 {
     SCOPED_BUF rules = BUF_INIT;
     add_rules(&rules, change, field, document, RULES_IN_THE_WAY);
+
     bool is_clear = buf_ok(&rules) && !rules.len;
     if (!is_clear) {
         buf_addf(why, "%s setting '%s: ", why->len ? ". The" : ": the", bucket_field_title(field));
@@ -171,14 +178,18 @@ static bool prepare(struct change *change)
     buf_clear(change->why);
     if (!bucket_changes_check(wanted, change->why))
         return false;
+
     for (enum bucket_field field = 0; field < BUCKET_FIELDS; field++)
         if ((wanted->has[field] || field == BUCKET_VERSIONING) &&
             !check_field(change, field, &present))
             return false;
+
+    /* A default retention needs versioning. */
     if (wanted->has[BUCKET_RETENTION] && wanted->retention && !present.versioning)
         wanted->has[BUCKET_VERSIONING] = wanted->versioning = true;
     if (!wanted->has[BUCKET_VERSIONING])
         wanted->versioning = present.versioning;
+
     return check_obstacles(change);
 }
 
@@ -195,6 +206,7 @@ static bool store(const struct change *change, enum bucket_field field,
     bucket_document_read(document, field, &present);
     bucket_document_write(&before, document, change->bucket, field, &present);
     bucket_document_write(&after, document, change->bucket, field, &change->wanted);
+
     bool deletes = buf_ok(&after) && !after.len;
     bool unchanged = buf_ok(&before) && buf_ok(&after) && buf_equal(&before, &after) &&
                      !bucket_document_needs_rewrite(document, field, &change->wanted);
@@ -218,8 +230,10 @@ static void report_field(const struct change *change, enum bucket_field field,
     struct buf *report = change->report;
     SCOPED_BUF effect = BUF_INIT;
     bucket_values_explain(&effect, &change->wanted, field);
+
     buf_addf(report, "%s: ", bucket_field_title(field));
     bucket_values_format(report, &change->wanted, field);
+
     buf_addf(report, "%s%s%s\n",
              effect.len   ? ". "
              : notes->len ? "."
@@ -267,6 +281,7 @@ static bool close_acls(const struct change *change, struct buf *notes, bool *obj
                                     : fetch(client, change->bucket, "acl", &acl, change->why);
     bool ok = has_acl != FETCH_FAILED && fetch(client, change->bucket, "ownershipControls",
                                                &ownership, change->why) != FETCH_FAILED;
+
     bool apply = ok && bucket_document_heeds_acls(ownership.xml, block.xml);
     if (apply && has_block == FETCHED && has_acl == FETCHED &&
         !grants_group_more_than_read(acl.xml) &&
@@ -278,6 +293,7 @@ static bool close_acls(const struct change *change, struct buf *notes, bool *obj
     } else if (apply) {
         *objects_remain = true;
     }
+
     bucket_document_free(&acl);
     bucket_document_free(&ownership);
     bucket_document_free(&block);
@@ -289,6 +305,7 @@ static void explain_public(const struct change *change, const struct bucket_docu
 {
     struct buf *why = change->unmet;
     buf_addf(why, "%s bucket is still public", why->len ? ". The" : ": the");
+
     if (reasons & PUBLIC_BY_POLICY) {
         buf_adds(why, ". Its policy has another statement for everyone.");
         add_rules(why, change, BUCKET_PUBLIC, policy, RULES_IN_THE_WAY);
@@ -311,6 +328,7 @@ static bool confirm_private(const struct change *change, const struct bucket_doc
     struct bucket_list list;
     bool listed = buckets_summarize(change->client, change->bucket, &list, change->why);
     bool known = listed && list.count && list.items->is_public_known;
+
     if (known && list.items->public_by)
         explain_public(change, policy, list.items->public_by);
     else if (listed && !known)
@@ -318,6 +336,7 @@ static bool confirm_private(const struct change *change, const struct bucket_doc
                  change->unmet->len ? ". The" : ": the",
                  list.is_too_old ? "the master is too old to tell. Upgrade it"
                                  : "this access key may not find out");
+
     buckets_free(&list);
     return listed;
 }
@@ -351,22 +370,27 @@ static bool apply_field(const struct change *change, enum bucket_field field)
 {
     struct bucket_document document;
     SCOPED_BUF notes = BUF_INIT;
+
     size_t unmet = change->unmet->len;
     bool closes = field == BUCKET_PUBLIC && !change->wanted.public_downloads;
     bool stored = !fetch(change->client, change->bucket, bucket_document_name(field), &document,
                          change->why) &&
                   store(change, field, &document, &notes) &&
                   (!closes || close_bucket(change, &document, &notes));
+
     if (stored && !closes && check_rules(change, field, &document, change->unmet) &&
         bucket_document_others(&document, field))
         buf_addf(&notes, " %s", bucket_document_others(&document, field));
+
     if (stored && change->unmet->len == unmet) {
         add_rules(&notes, change, field, &document, RULES_BESIDE);
         report_field(change, field, &notes);
     } else if (stored) {
+        /* Append the notes without their final period, because a reason has none. */
         buf_addf(change->unmet, ".%s", buf_text(&notes));
         buf_truncate(change->unmet, change->unmet->len - strlen("."));
     }
+
     bucket_document_free(&document);
     return stored;
 }
@@ -391,9 +415,11 @@ bool bucket_changes_apply(struct client *client, const char *bucket,
         buf_adds(why, ". No setting was changed");
         return false;
     }
+
     enum bucket_field field = 0;
     while (field < BUCKET_FIELDS && (!change.wanted.has[field] || apply_field(&change, field)))
         field++;
+
     if (field < BUCKET_FIELDS) {
         buf_addf(why, ". Failed: %s", bucket_field_title(field));
         name_fields(&change, ". Not attempted: ", field + 1);

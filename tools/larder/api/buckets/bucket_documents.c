@@ -42,6 +42,7 @@ bool bucket_document_parse(struct bucket_document *document, enum bucket_field f
     *document = (struct bucket_document){0};
     if (!buf_ok(text) || !text->len)
         return buf_ok(text);
+
     if (field != BUCKET_PUBLIC)
         return !xml_parse(&document->xml, text->data, text->len);
     document->policy = json_parse(text->data, text->len, NULL);
@@ -156,6 +157,7 @@ static void add_own_rule(struct buf *out, const char *origins)
         xml_add_text(out, origins, len);
         buf_adds(out, "</AllowedOrigin>");
     }
+
     for (size_t i = 0; i < sizeof methods / sizeof *methods; i++)
         buf_addf(out, "<AllowedMethod>%s</AllowedMethod>", methods[i]);
     buf_adds(out, "<AllowedHeader>*</AllowedHeader><ExposeHeader>ETag</ExposeHeader></CORSRule>");
@@ -181,6 +183,7 @@ static void origin_rules_write(struct buf *out, const struct xml *cors, const ch
         else if (!is_own(rule) && count_listed(rule, origins))
             add_narrowed(out, rule, origins);
     }
+
     if (*origins)
         add_own_rule(out, origins);
 }
@@ -197,6 +200,7 @@ static void origin_rules_describe(struct buf *out, const struct xml *cors,
     size_t position = 0;
     for (const struct xml *rule = xml_child(cors, "CORSRule"); rule; rule = xml_next(rule)) {
         position++;
+
         if (selection != RULES_REPLACED && !is_plain(rule) &&
             (selection == RULES_BESIDE || !*origins)) {
             rule_text_name(out, "The CORS rule ", xml_text(rule, "ID"), position);
@@ -301,10 +305,12 @@ static void describe_notifications(struct buf *out, const struct bucket_document
     size_t position = 0;
     if (selection == RULES_REPLACED || (selection == RULES_IN_THE_WAY && *targets))
         return;
+
     for (const struct xml *rule = first_rule(document); rule; rule = rule->next) {
         position++;
         if (is_own_notification(rule))
             continue;
+
         rule_text_name(out, "The notification rule ", xml_text(rule, "Id"), position);
         const char *before = " reports ";
         for (const struct xml *event = xml_child(rule, "Event"); event; event = xml_next(event)) {
@@ -323,8 +329,10 @@ const char *bucket_document_others(const struct bucket_document *document, enum 
         return public_policy_has_deny(document->policy)
                    ? "The Deny statements in the bucket's policy still apply."
                    : NULL;
+
     if (field == BUCKET_NOTIFY && has_notification(document, false))
         return "The bucket's other notification rules still apply; remove them with an S3 client.";
+
     bucket_document_describe(&rules, document, field, RULES_BESIDE, &(struct bucket_values){0});
     if (!rules.len)
         return NULL;
@@ -345,6 +353,8 @@ void bucket_document_describe(struct buf *out, const struct bucket_document *doc
         describe_notifications(out, document, selection, wanted->targets);
     else if (field == BUCKET_PUBLIC)
         public_policy_describe(out, document->policy, selection, wanted->public_downloads);
+
+    /* Keep the first DESCRIBED_MAX lines, and only count the others. */
     for (size_t i = start; buf_ok(out) && i < out->len; i++)
         if (out->data[i] == '\n' && ++count == DESCRIBED_MAX)
             end = i + 1;
@@ -376,6 +386,7 @@ static void add_notifications(struct buf *out, const struct bucket_document *doc
     for (const struct xml *rule = first_rule(document); rule; rule = rule->next)
         if (!is_own_notification(rule))
             xml_add_element(out, rule);
+
     for (int len; *targets; targets += len + (targets[len] != 0)) {
         len = (int)strcspn(targets, ",");
         buf_addf(out,
@@ -412,9 +423,11 @@ void bucket_document_write(struct buf *out, const struct bucket_document *docume
         public_policy_write(out, document->policy, bucket, values->public_downloads);
         return;
     }
+
     buf_addf(out, "<%s>", places[field].root);
     size_t opened = out->len;
     add_content(out, document, field, values);
+
     /* S3 cannot delete the notification rules, but accepts an empty list of them. */
     if (out->len == opened && field != BUCKET_NOTIFY)
         buf_truncate(out, start);

@@ -24,6 +24,7 @@ static enum status send_request(struct client *client, const struct http_call_sp
     key_encode(&path, name, strlen(name));
     if (query)
         url_put_flag(&path, query);
+
     enum status st = buf_ok(&path) ? client_send(client, spec, path.data) : ST_NO_MEMORY;
     const char *body = st ? "" : client_body(client, &len);
     return xml_parse(root, body, len) == ST_NO_MEMORY ? ST_NO_MEMORY : st;
@@ -36,7 +37,8 @@ enum status bucket_route_get(struct client *client, const char *name, const char
     return send_request(client, &spec, name, query, root);
 }
 
-/* The cluster secret signs Content-MD5, and with it the document. */
+/* Sends the document with a Content-MD5 header. The cluster secret signs that header, and so
+ * protects the document too. */
 bool bucket_route_change(struct client *client, const char *method, const char *name,
                          const char *query, const struct buf *document, struct buf *why)
 {
@@ -49,6 +51,7 @@ bool bucket_route_change(struct client *client, const char *method, const char *
     buf_adds(&header, "Content-MD5: ");
     if (!st)
         base64_add(&header, digest, sizeof digest);
+
     const char *const headers[] = {header.data, NULL};
     const struct http_call_spec spec = {.method = method,
                                         .headers = document ? headers : NULL,
@@ -56,10 +59,12 @@ bool bucket_route_change(struct client *client, const char *method, const char *
                                         .body = body,
                                         .body_length = (int64_t)len,
                                         .timeout_ms = CHANGE_MS};
+
     if (!buf_ok(&header) || (document && !buf_ok(document)))
         st = ST_NO_MEMORY;
     if (!st)
         st = send_request(client, &spec, name, query, &error);
+
     /* A slow request gets its 200 early, and reports a failure in the body. */
     bool done = !st && client_status(client) / 100 == 2 && !xml_child(error, "Code");
     if (!st && client_status(client) == 501 && xml_text(error, "Message")) {

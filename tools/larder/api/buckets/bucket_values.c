@@ -49,12 +49,14 @@ static const char *parse_period(const char *text, unsigned *days, unsigned *year
     uint64_t number;
     if (!decimal_next(&text, &number))
         number = UINT64_MAX;
+
     while (text_space(text))
         text += text_space(text);
     bool in_years = text_is_one_of("y|year|years", text),
          in_weeks = text_is_one_of("w|week|weeks", text);
     if (*text && !in_years && !in_weeks && !text_is_one_of("d|day|days", text))
         return "is not a whole number of days, weeks or years, such as 30, 30d, 2w or 1y";
+
     if (!number)
         return "is less than one day; to turn the setting off, use 'off'";
     if (number > (in_years ? YEARS_MAX : YEARS_MAX * YEAR_DAYS / (in_weeks ? 7 : 1)))
@@ -77,10 +79,12 @@ static const char *parse_retention(const char *text, struct bucket_values *value
     while (isalpha((unsigned char)text[len]))
         len++;
     int mode = len ? text_choice("governance|compliance", text, len) : 0;
+
     for (text += len; len && *text && (strchr(":,=", *text) || text_space(text));)
         text += text_space(text) ? text_space(text) : 1;
     if (mode < 0 || !*text)
         return "is not a retention such as 30d, governance:30d or compliance:1y";
+
     values->retention = mode ? RETENTION_COMPLIANCE : RETENTION_GOVERNANCE;
     return parse_period(text, &values->retention_days, &values->retention_years);
 }
@@ -95,13 +99,16 @@ static const char *add_origin(struct buf *out, char *origin)
 {
     for (char *at = origin; *at; at++)
         *at = (char)tolower((unsigned char)*at);
+
     size_t scheme = strspn(origin, "abcdefghijklmnopqrstuvwxyz0123456789+.-");
     if (!strcmp(origin, "*")) {
         buf_addc(out, '*');
         return NULL;
     }
+
     if (!scheme || strncmp(origin + scheme, "://", strlen("://")) != 0)
         return "lacks a scheme; write an origin like https://app.example, or * for all";
+
     const char *host = origin + scheme + strlen("://"), *star = strchr(host, '*');
     size_t len = strcspn(host, "/?#");
     if (host[len] && strcmp(host + len, "/") != 0)
@@ -110,11 +117,13 @@ static const char *add_origin(struct buf *out, char *origin)
         return "has no valid host name; write an international name in its xn-- form";
     if (star && strchr(star + 1, '*'))
         return "has more than one * in an origin";
+
     const char *port = !strncmp(origin, "https:", strlen("https:")) ? ":443"
                        : !strncmp(origin, "http:", strlen("http:")) ? ":80"
                                                                     : NULL;
     while (port && has_suffix(host, len, port))
         len -= strlen(port);
+
     buf_add(out, origin, (size_t)(host - origin) + len);
     return NULL;
 }
@@ -130,6 +139,7 @@ static const char *parse_origins(char *text, char origins[BUCKET_ORIGINS_SIZE])
         if (*origin)
             problem = add_origin(&list, origin);
     }
+
     if (!problem && (!buf_ok(&list) || list.len >= BUCKET_ORIGINS_SIZE))
         problem = "is too long; the origins can have at most 1,023 characters together";
     else if (!problem && !list.len)
@@ -150,11 +160,13 @@ static const char *parse_targets(char *text, char targets[BUCKET_TARGETS_SIZE])
         if (!webhook_name_parse(name, word, strlen(word)) || text_is_one_of(OFF, name))
             return "is neither 'off' nor a list of webhook targets. Give their names, as 'larder "
                    "status' shows them, and no URL or ARN";
+
         size_t at = 0;
         while (at < count && strcmp(names[at], name) != 0)
             at++;
         if (at < count)
             continue;
+
         if (count == WEBHOOK_TARGETS_MAX)
             return "names more than 16 targets";
         memcpy(names[count++], name, sizeof name);
@@ -201,6 +213,7 @@ bool bucket_values_parse(struct bucket_values *values, enum bucket_field field, 
     buf_addf(&copy, "%s ", text); /* The space gives even an empty text some memory. */
     const char *problem = buf_ok(&copy) ? parse_field(&parsed, field, text_trim(copy.data))
                                         : "does not fit in memory";
+
     parsed.has[field] = true;
     if (problem)
         buf_addf(why, "'%.*s' %s", QUOTED_MAX, text, problem);

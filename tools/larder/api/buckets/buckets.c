@@ -51,6 +51,7 @@ static void read_public(struct bucket_summary *bucket, const struct json *reason
             if (!strcmp(name, bucket_public_reasons[j].name))
                 bucket->public_by |= bucket_public_reasons[j].bit;
     }
+
     /* A reason that only a newer master knows must not make the bucket look private. */
     bucket->is_public_known &= bucket->public_by || !json_count(reasons);
 }
@@ -67,10 +68,12 @@ static void add_bucket(struct listing *listing, const char *name, const struct j
                                     .versioning = BUCKET_UNKNOWN,
                                     .public_writes =
                                         json_bool(json_member(json, "public_writes"), false)};
+
     for (enum bucket_versioning state = BUCKET_UNVERSIONED; state <= BUCKET_SUSPENDED; state++)
         if (!strcmp(string_member(json, "versioning"), buckets_versioning_name(state)))
             bucket.versioning = state;
     read_public(&bucket, json_member(json, "public"));
+
     (void)snprintf(bucket.name, sizeof bucket.name, "%s", name);
     memcpy(listing->last, bucket.name, sizeof listing->last);
     if (!listing->only || !strcmp(name, listing->only))
@@ -85,6 +88,7 @@ static bool request(struct listing *listing, const char *start, const char *name
     *root = NULL;
     buf_adds(&query, start);
     key_encode(&query, name, strlen(name));
+
     enum status st =
         buf_ok(&query) ? bucket_route_get(listing->client, "", query.data, root) : ST_NO_MEMORY;
     if (!st && client_status(listing->client) == 200)
@@ -101,6 +105,7 @@ static bool list_names(struct listing *listing)
     const struct xml *all = xml_child(root, "Buckets");
     if (listed && !all)
         buf_adds(listing->why, ": the master's list of buckets is too long, or is invalid");
+
     for (const struct xml *item = xml_child(all, "Bucket"); item; item = xml_next(item))
         if (xml_text(item, "Name"))
             add_bucket(listing, xml_text(item, "Name"), NULL);
@@ -114,13 +119,16 @@ static bool read_page(struct listing *listing, struct bucket_list *list, bool *m
     bool fetched = listing->only ? request(listing, "summary&name=", listing->only, &error)
                                  : request(listing, "summary&after=", listing->last, &error);
     list->is_too_old = error && client_status(listing->client) == 501;
+
     SCOPED_JSON *json = fetched ? client_json(listing->client) : NULL;
     const struct json *buckets = json_member(json, "buckets");
     bool valid = json_is_list(buckets);
     if (fetched && !valid)
         buf_addf(listing->why, ": %s sent an invalid response", client_responder(listing->client));
+
     for (size_t i = 0; i < json_count(buckets); i++)
         add_bucket(listing, string_member(json_item(buckets, i), "name"), json_item(buckets, i));
+
     list->is_counted &= json_bool(json_member(json, "whole"), false);
     list->is_current &= json_bool(json_member(json, "current"), false);
     if (list->age_seconds < json_unsigned(json, "age_seconds"))
@@ -144,13 +152,16 @@ bool buckets_summarize(struct client *client, const char *name, struct bucket_li
     bool listed = true;
     *list = (struct bucket_list){.is_counted = true, .is_current = true};
     buf_clear(why);
+
     for (bool more = true; listed && more;)
         listed = read_page(&listing, list, &more);
+
     if (list->is_too_old) {
         buf_clear(why);
         buf_clear(&listing.items);
         listed = list_names(&listing);
     }
+
     list->items = (void *)listing.items.data;
     list->count = listing.items.len / sizeof *list->items;
     return listed && check_memory(&listing);
@@ -171,6 +182,7 @@ void buckets_add_public(struct buf *out, const struct bucket_summary *bucket)
                   : !bucket->public_by     ? "no"
                   : bucket->public_writes  ? "yes, writable"
                                            : "yes");
+
     for (size_t i = 0; i < BUCKET_PUBLIC_REASONS; i++) {
         if (bucket->public_by & bucket_public_reasons[i].bit) {
             buf_addf(out, "%s%s", before, bucket_public_reasons[i].title);
@@ -189,6 +201,7 @@ void buckets_add_caveat(struct buf *out, const struct bucket_list *list)
         missing |= list->items[i].bytes == BUCKET_NO_FIGURE;
         unsized |= list->items[i].has_unsized;
     }
+
     if (list->is_too_old) {
         buf_adds(out, "The master is too old to report sizes and settings. Upgrade it.");
         return;
@@ -198,6 +211,7 @@ void buckets_add_caveat(struct buf *out, const struct bucket_list *list)
                       "a shard does not respond.");
         return;
     }
+
     if (list->count && !list->is_current)
         buf_addf(out, "The sizes were counted %" PRIu64 " s ago, and the store has changed since. ",
                  list->age_seconds);
@@ -206,6 +220,8 @@ void buckets_add_caveat(struct buf *out, const struct bucket_list *list)
                  list->is_current ? "" : "it had no objects then, or if ");
     if (unsized)
         buf_adds(out, "Objects whose size is not in the index are left out of the sizes. ");
+
+    /* Remove the space after the last sentence. */
     if (out->len > start)
         buf_truncate(out, out->len - 1);
 }
@@ -217,6 +233,7 @@ bool buckets_exists(struct client *client, const char *name, bool *exists, struc
     struct listing listing = {.client = client, .only = name, .why = why};
     buf_clear(why);
     bool listed = (list_names(&listing) || client_status(client) == 404) && check_memory(&listing);
+
     *exists = listing.items.len > 0;
     buf_free(&listing.items);
     return listed;

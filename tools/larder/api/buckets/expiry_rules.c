@@ -78,6 +78,7 @@ static bool is_replaced(const struct xml *rule, const struct xml *element, enum 
             text_after_prefix(xml_text(rule, "ID"), OWN_OLD_ID));
 }
 
+/* Returns whether any part of the rule remains after the field has been rewritten. */
 static bool stays(const struct xml *rule, enum bucket_field field)
 {
     static const char *const actions[] = {"Expiration", "NoncurrentVersionExpiration",
@@ -109,6 +110,7 @@ static void add_own_rule(struct buf *out, const struct xml *lifecycle, enum buck
     (void)snprintf(id, sizeof id, "%s", name);
     for (unsigned number = 2; is_taken(lifecycle, field, id); number++)
         (void)snprintf(id, sizeof id, "%s-%u", name, number);
+
     buf_addf(out, "<Rule><ID>%s</ID><Filter><Prefix></Prefix></Filter><Status>Enabled</Status>",
              id);
     if (field == BUCKET_EXPIRE)
@@ -128,12 +130,14 @@ void expiry_rules_write(struct buf *out, const struct xml *lifecycle, enum bucke
     for (const struct xml *rule = xml_child(lifecycle, "Rule"); rule; rule = xml_next(rule)) {
         if (!stays(rule, field))
             continue;
+
         buf_adds(out, "<Rule>");
         for (const struct xml *element = rule->first; element; element = element->next)
             if (!is_plain(rule, field) || !is_replaced(rule, element, field))
                 xml_add_element(out, element);
         buf_adds(out, "</Rule>");
     }
+
     if (days)
         add_own_rule(out, lifecycle, field, days);
 }
@@ -159,10 +163,12 @@ static void describe_rule(struct buf *out, const struct xml *rule, enum bucket_f
 {
     const char *date = xml_text(xml_child(rule, "Expiration"), "Date");
     unsigned days = days_of(rule, field);
+
     rule_text_name(out, "The rule ", xml_text(rule, "ID"), position);
     buf_addf(out, " deletes %s%s", selects_all(rule) ? "all " : "",
              field == BUCKET_EXPIRE ? "objects" : "old versions");
     add_terms(out, terms_of(rule));
+
     if (field == BUCKET_EXPIRE && date)
         buf_addf(out, " from %.10s on", date);
     else if (days)
@@ -172,6 +178,7 @@ static void describe_rule(struct buf *out, const struct xml *rule, enum bucket_f
     buf_adds(out, ".\n");
 }
 
+/* Returns whether an enabled rule that is not plain also removes what the field is about. */
 static bool is_beside(const struct xml *rule, enum bucket_field field)
 {
     const struct xml *expiration = xml_child(rule, "Expiration");
@@ -198,9 +205,11 @@ void expiry_rules_describe(struct buf *out, const struct xml *lifecycle, enum bu
             position++;
             if (selects_all(rule) != (pass == 0))
                 continue;
+
             if ((selection == RULES_BESIDE && is_beside(rule, field)) ||
                 (selection == RULES_IN_THE_WAY && is_in_the_way(rule, field, days)))
                 describe_rule(out, rule, field, position);
+
             if (selection == RULES_REPLACED && is_plain(rule, field) &&
                 !text_after_prefix(xml_text(rule, "ID"), OWN_ID)) {
                 rule_text_name(out, "This replaces the period of the rule ", xml_text(rule, "ID"),

@@ -78,6 +78,7 @@ static void count_key(void *arg, const char *key, const struct json *values)
     if (!strcmp(conditions->comparison, "StringEquals") && !strcasecmp(key, "aws:PrincipalType") &&
         value && !strcmp(value, "Anonymous"))
         return;
+
     conditions->count++;
     conditions->on_prefix += !strcasecmp(key, "s3:prefix");
 }
@@ -233,6 +234,7 @@ static void add_without(struct buf *out, const struct json *statement, action_te
     const char *action;
     json_open_object(out, NULL);
     json_each(statement, copy_member, out);
+
     json_open_array(out, "Action");
     for (size_t i = 0; (action = json_text(item_at(statement, "Action", i))); i++)
         if (!is_closed(action))
@@ -250,6 +252,7 @@ static void add_own_statement(struct buf *out, const struct json *policy, const 
 {
     char resource[128];
     (void)snprintf(resource, sizeof resource, RESOURCE_ARN "%s/*", bucket);
+
     json_break(out);
     json_open_object(out, NULL);
     if (!has_statement(policy, has_own_id))
@@ -266,16 +269,19 @@ void public_policy_write(struct buf *out, const struct json *policy, const char 
     action_test *is_closed = closed_actions(policy);
     const struct json *statement;
     size_t start = out->len;
+
     json_begin(out);
     if (!policy)
         json_put_text(out, "Version", "2012-10-17");
     json_each(policy, copy_member, out);
+
     json_open_array(out, "Statement");
     size_t opened = out->len;
     for (size_t i = 0; (statement = statement_at(policy, i)); i++) {
         size_t closed = on ? 0 : count_closed(statement, is_closed);
         if (closed && closed == count_matches(statement, "Action", is_any))
             continue;
+
         json_break(out);
         if (closed)
             add_without(out, statement, is_closed);
@@ -284,6 +290,7 @@ void public_policy_write(struct buf *out, const struct json *policy, const char 
     }
     if (on && !has_statement(policy, opens))
         add_own_statement(out, policy, bucket);
+
     bool is_empty = out->len == opened;
     json_close_array(out);
     json_close_object(out);
@@ -332,6 +339,7 @@ void public_policy_describe(struct buf *out, const struct json *policy,
                                       : selection == RULES_IN_THE_WAY &&
                                             (on ? shuts(statement) : allows_everyone(statement)))
             describe(out, statement, i + 1);
+
         if (selection == RULES_REPLACED && !on && count_closed(statement, is_closed) &&
             !has_own_id(statement)) {
             rule_text_name(out, "This removes public reads from the policy statement ",

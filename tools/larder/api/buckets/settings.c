@@ -44,6 +44,7 @@ enum bucket_versioning settings_versioning(struct client *client, const char *pa
     SCOPED_XML *root = NULL;
     if (!settings_bucket_of(path, bucket))
         return BUCKET_ABSENT;
+
     int http = bucket_route_get(client, bucket, "versioning", &root) ? 0 : client_status(client);
     if (http == 400 || http == 404 || bucket_route_is_too_old(http, root))
         return BUCKET_ABSENT;
@@ -60,11 +61,13 @@ void settings_add_outline(struct buf *out, const struct xml *root)
     int depth = 0;
     for (const struct xml *at = root->first; at;) {
         buf_addf(out, "%*s%s%s%s\n", 2 * depth, "", at->name, *at->text ? ": " : "", at->text);
+
         if (at->first && depth < XML_DEPTH_MAX) {
             parents[depth++] = at;
             at = at->first;
             continue;
         }
+
         while (!at->next && depth)
             at = parents[--depth];
         at = at->next;
@@ -102,6 +105,7 @@ static bool fetch_one(struct client *client, const char *bucket, struct shown_se
     bool too_new = bucket_route_is_too_old(http, root) &&
                    (!strcmp(setting->name, "quota") || !strcmp(setting->name, "notification"));
     setting->denied = bucket_route_is_denied(http, root) || too_new;
+
     if (unset) {
         buf_adds(&setting->text, "not configured\n");
     } else if (http == 200) {
@@ -119,6 +123,7 @@ static bool fetch_one(struct client *client, const char *bucket, struct shown_se
         buf_adds(&setting->text, "this access key may not read it\n");
         bucket_route_why(client, st, root, why);
     }
+
     return (http == 200 || unset || setting->denied) && buf_ok(&setting->text) &&
            buf_ok(&setting->document);
 }
