@@ -27,8 +27,16 @@
 
 enum { SECRET_FILE_MAX = 4096 };
 
-/* A number without a unit is refused, because 2030 is more likely a year than a number of seconds.
- */
+/* Parses a duration of up to a century. A number without a unit is refused, because 2030 is more
+ * likely a year than a number of seconds. */
+static bool parse_duration(const char *text, unsigned long long *ms)
+{
+    bool has_unit = text[strspn(text, "0123456789")] != 0;
+    if (!has_unit || quantity_parse(QUANTITY_DURATION, text, strlen(text), ms))
+        return false;
+    return *ms > 0 && *ms <= CENTURY_MS;
+}
+
 bool account_options_expiry(const char *label, const char *text, uint64_t *ms, struct buf *why)
 {
     unsigned long long duration;
@@ -39,10 +47,8 @@ bool account_options_expiry(const char *label, const char *text, uint64_t *ms, s
         *ms = EXPIRES_NEVER;
     else if (credentials_parse_time(text, ms))
         fault = *ms <= now_ms ? "is in the past" : NULL;
-    else if (text[strspn(text, "0123456789")] &&
-             !quantity_parse(QUANTITY_DURATION, text, strlen(text), &duration) && duration &&
-             duration <= CENTURY_MS)
-        *ms = (now_ms + duration + 999) / 1000 * 1000;
+    else if (parse_duration(text, &duration))
+        *ms = (now_ms + duration + 999) / 1000 * 1000; /* Round up to a second. */
     else
         fault = "is not a date (2030-01-31), a time (2030-01-31T12:00:00Z), a duration (90d) or "
                 "'never'";
@@ -77,7 +83,8 @@ static bool parse_names(const struct option_list *names, enum account_detail det
     const char *fault = NULL;
     for (size_t i = 0; !fault && i < names->count; i++) {
         const char *name = text_trim(names->items[i]);
-        if ((fault = account_text_check_name(name)))
+        fault = account_text_check_name(name);
+        if (fault)
             buf_addf(why, "'%.100s' is not the name of a %s: %s", options_redact(name),
                      detail == DETAIL_GROUPS ? "group" : "policy", fault);
         else if (names->count > 1 || strcmp(name, NO_POLICIES) != 0)
@@ -174,7 +181,8 @@ bool account_options_secret(const char *path, struct buf *out, struct buf *why)
         fault = "it is not text";
 
     const char *secret = text.len ? text_trim(text.data) : "";
-    fault = fault ? fault : account_text_check_secret(secret);
+    if (!fault)
+        fault = account_text_check_secret(secret);
 
     if (fault)
         buf_addf(why, "cannot use the file of --import-secret: %s", fault);

@@ -28,8 +28,9 @@ static enum status send_call(struct client *client, const struct accounts_call *
     if (secret_is_set())
         url_put_flag(&path, "sealed");
 
-    bool ok = buf_ok(&path) && (!body || buf_ok(call->body)) &&
-              (body != &encrypted || secret_encrypt(&encrypted, ACCOUNTS_REQUEST, call->body));
+    bool ok = buf_ok(&path) && (!body || buf_ok(call->body));
+    if (ok && body == &encrypted)
+        ok = secret_encrypt(&encrypted, ACCOUNTS_REQUEST, call->body);
 
     const struct http_call_spec spec = {.method = body ? "POST" : "GET",
                                         .repeatable = call->is_repeatable,
@@ -40,8 +41,8 @@ static enum status send_call(struct client *client, const struct accounts_call *
     enum status st = ok ? client_send(client, &spec, path.data) : ST_NO_MEMORY;
 
     /* Retry temporary failures, unless no master responds at all. Waiting rarely helps then. */
-    for (unsigned tries = 0;
-         call->retries && st != ST_UNAVAILABLE && client_should_retry(client, st, &tries);)
+    unsigned tries = 0;
+    while (call->retries && st != ST_UNAVAILABLE && client_should_retry(client, st, &tries))
         st = client_send(client, &spec, path.data);
     return st;
 }
@@ -54,9 +55,9 @@ static struct json *parse_response(const struct client *client)
     size_t len;
     SCOPED_BUF text = BUF_INIT;
     const char *body = client_body(client, &len);
-    return secret_decrypt(&text, ACCOUNTS_RESPONSE, body, len)
-               ? json_parse(buf_text(&text), text.len, NULL)
-               : NULL;
+    if (!secret_decrypt(&text, ACCOUNTS_RESPONSE, body, len))
+        return NULL;
+    return json_parse(buf_text(&text), text.len, NULL);
 }
 
 struct json *accounts_call(struct client *client, struct accounts_call *call, struct buf *why)
@@ -71,7 +72,10 @@ struct json *accounts_call(struct client *client, struct accounts_call *call, st
     } else if (!json) {
         /* After 400 or 412, show only the master's reason, because it says what is wrong with the
          * user's change. */
-        if (!((http == 400 || http == 412) && call->body && client_reason(client, why))) {
+        bool is_explained = false;
+        if ((http == 400 || http == 412) && call->body)
+            is_explained = client_reason(client, why);
+        if (!is_explained) {
             buf_adds(why, "the request for the store's access keys failed");
             client_why(client, st, why);
         }
@@ -91,7 +95,8 @@ bool accounts_end_sessions(struct client *client, struct buf *why)
     const struct http_call_spec spec = {
         .method = "POST", .repeatable = true, .timeout_ms = RESPONSE_MS};
     enum status st = client_send(client, &spec, ROUTE_END_SESSIONS);
-    for (unsigned tries = 0; st != ST_UNAVAILABLE && client_should_retry(client, st, &tries);)
+    unsigned tries = 0;
+    while (st != ST_UNAVAILABLE && client_should_retry(client, st, &tries))
         st = client_send(client, &spec, ROUTE_END_SESSIONS);
 
     int http = st ? 0 : client_status(client);
@@ -159,11 +164,11 @@ bool accounts_apply(struct client *client, const struct account_change *change,
     SCOPED_JSON *json = accounts_call(client, call, why);
     call->body = NULL;
 
-    if (!json && client_status(client) == 400 && change->wanted->permissions & RIGHT_METRICS)
+    bool is_refused = !json && client_status(client) == 400;
+    if (is_refused && change->wanted->permissions & RIGHT_METRICS)
         buf_adds(why, ". An earlier release does not know the metrics permission; upgrade all "
                       "masters first");
-    else if (!json && client_status(client) == 400 &&
-             change->wanted->permissions & RIGHT_CIPHERTEXT)
+    else if (is_refused && change->wanted->permissions & RIGHT_CIPHERTEXT)
         buf_adds(why, ". Releases up to 1.4.0 have no encrypted objects, so leave out the "
                       "ciphertext permission there");
 

@@ -155,6 +155,12 @@ static bool job_connect(struct batch_job *job)
     return false;
 }
 
+/* Returns whether the item failed after a signal, in which case the failure is not counted. */
+static bool is_interrupted(enum batch_result result)
+{
+    return result >= BATCH_FAILED && interrupt_seen();
+}
+
 static void job_run(void *state, void *queued)
 {
     struct batch_job *job = state;
@@ -169,7 +175,7 @@ static void job_run(void *state, void *queued)
         enum batch_result result = plan->work(plan->arg, job);
         if (result == BATCH_DONE && !plan->tallies)
             batch_tally(job, item->object.size);
-        else if (result != BATCH_DONE && (result < BATCH_FAILED || !interrupt_seen()))
+        else if (result != BATCH_DONE && !is_interrupted(result))
             batch->results[result]++;
 
         if (result != BATCH_STORE_ERROR)
@@ -243,8 +249,9 @@ enum batch_result batch_not_stored(const struct batch_job *job, enum status st,
     if (st || client_status(job->client) != 403 || !client_refused(job->client, REFUSAL_KEY_EXISTS))
         return batch_explain(job, st, "store", key);
 
-    bool known =
-        *md5 && object_list_find(job->client, key, &existing, &st) == OBJECT_FOUND && *existing.md5;
+    bool known = false;
+    if (*md5 && object_list_find(job->client, key, &existing, &st) == OBJECT_FOUND)
+        known = *existing.md5 != 0;
     if (known && strcmp(existing.md5, md5) == 0) {
         enum batch_result result = batch_check_readable(job, key);
         if (result != BATCH_DONE)
@@ -294,14 +301,17 @@ static bool process_items(struct batch *batch)
         return false;
     }
 
-    if (output_is_terminal() && (batch->progress = progress_new("counting", plan->unit, 0))) {
+    if (output_is_terminal())
+        batch->progress = progress_new("counting", plan->unit, 0);
+    if (batch->progress) {
         if (!list_items(batch))
             return false;
 
         progress_free(batch->progress);
-        batch->progress = plan->moves_bytes && batch->total_bytes
-                              ? progress_new_bytes(plan->doing, batch->total_bytes)
-                              : progress_new(plan->doing, plan->unit, batch->total_items);
+        if (plan->moves_bytes && batch->total_bytes)
+            batch->progress = progress_new_bytes(plan->doing, batch->total_bytes);
+        else
+            batch->progress = progress_new(plan->doing, plan->unit, batch->total_items);
         output_transient(plan->doing);
     }
 
@@ -312,7 +322,9 @@ static bool process_items(struct batch *batch)
         return false;
     }
 
-    bool listed = should_continue(batch) && list_items(batch);
+    bool listed = false;
+    if (should_continue(batch))
+        listed = list_items(batch);
     workers_finish(batch->workers);
     return listed;
 }
@@ -360,8 +372,10 @@ int batch_run(const struct batch_plan *plan)
     client_free(batch.client);
 
     uint64_t failed = batch.results[BATCH_FAILED] + batch.results[BATCH_STORE_ERROR];
-    bool ok = output_flush() && listed && !failed && should_continue(&batch);
-    if (ok ? output_is_terminal() : failed || batch.results[BATCH_DONE])
+    bool flushed = output_flush();
+    bool ok = flushed && listed && !failed && should_continue(&batch);
+    bool has_results = failed || batch.results[BATCH_DONE];
+    if (ok ? output_is_terminal() : has_results)
         print_summary(&batch, failed, loop_now_ms() - began);
 
     if (batch.met_existing_key)

@@ -113,9 +113,10 @@ static bool check_obstacles(const struct change *change)
 
     bool ok = true;
     if (turns_versioning_off(wanted))
-        ok = !fetch(change->client, change->bucket, "object-lock", &lock, change->why);
+        ok = fetch(change->client, change->bucket, "object-lock", &lock, change->why) == FETCHED;
     if (ok && wanted->has[BUCKET_PUBLIC] && wanted->public_downloads)
-        ok = !fetch(change->client, change->bucket, "publicAccessBlock", &block, change->why);
+        ok = fetch(change->client, change->bucket, "publicAccessBlock", &block, change->why) ==
+             FETCHED;
 
     if (lock.xml)
         ok = refuse(change->why, "versioning cannot be turned off, because the bucket has object "
@@ -162,8 +163,8 @@ static bool check_field(const struct change *change, enum bucket_field field,
                         struct bucket_values *present)
 {
     struct bucket_document document;
-    bool ok =
-        !fetch(change->client, change->bucket, bucket_document_name(field), &document, change->why);
+    const char *name = bucket_document_name(field);
+    bool ok = fetch(change->client, change->bucket, name, &document, change->why) == FETCHED;
     bucket_document_read(&document, field, present);
     if (ok && bucket_values_is_on(&change->wanted, field))
         ok = check_rules(change, field, &document, change->why);
@@ -179,10 +180,12 @@ static bool prepare(struct change *change)
     if (!bucket_changes_check(wanted, change->why))
         return false;
 
-    for (enum bucket_field field = 0; field < BUCKET_FIELDS; field++)
-        if ((wanted->has[field] || field == BUCKET_VERSIONING) &&
-            !check_field(change, field, &present))
+    for (enum bucket_field field = 0; field < BUCKET_FIELDS; field++) {
+        if (!wanted->has[field] && field != BUCKET_VERSIONING)
+            continue;
+        if (!check_field(change, field, &present))
             return false;
+    }
 
     /* A default retention needs versioning. */
     if (wanted->has[BUCKET_RETENTION] && wanted->retention && !present.versioning)
@@ -207,19 +210,21 @@ static bool store(const struct change *change, enum bucket_field field,
     bucket_document_write(&before, document, change->bucket, field, &present);
     bucket_document_write(&after, document, change->bucket, field, &change->wanted);
 
-    bool deletes = buf_ok(&after) && !after.len;
     bool unchanged = buf_ok(&before) && buf_ok(&after) && buf_equal(&before, &after) &&
                      !bucket_document_needs_rewrite(document, field, &change->wanted);
-    bool stored = unchanged || bucket_route_change(change->client, deletes ? "DELETE" : "PUT",
-                                                   change->bucket, bucket_document_name(field),
-                                                   deletes ? NULL : &after, change->why);
-    if (stored && !unchanged) {
-        add_rules(notes, change, field, document, RULES_REPLACED);
-        bucket_document_free(document);
-        stored = bucket_document_parse(document, field, &after) ||
-                 refuse(change->why, status_text(ST_NO_MEMORY));
-    }
-    return stored;
+    if (unchanged)
+        return true;
+
+    bool deletes = buf_ok(&after) && !after.len;
+    if (!bucket_route_change(change->client, deletes ? "DELETE" : "PUT", change->bucket,
+                             bucket_document_name(field), deletes ? NULL : &after, change->why))
+        return false;
+
+    add_rules(notes, change, field, document, RULES_REPLACED);
+    bucket_document_free(document);
+    if (!bucket_document_parse(document, field, &after))
+        return refuse(change->why, status_text(ST_NO_MEMORY));
+    return true;
 }
 
 /* Adds a line with the field's new value and its effect to the report. Each sentence in `notes`
@@ -234,11 +239,11 @@ static void report_field(const struct change *change, enum bucket_field field,
     buf_addf(report, "%s: ", bucket_field_title(field));
     bucket_values_format(report, &change->wanted, field);
 
-    buf_addf(report, "%s%s%s\n",
-             effect.len   ? ". "
-             : notes->len ? "."
-                          : "",
-             buf_text(&effect), buf_text(notes));
+    if (effect.len)
+        buf_addf(report, ". %s", buf_text(&effect));
+    else if (notes->len)
+        buf_addc(report, '.');
+    buf_addf(report, "%s\n", buf_text(notes));
     report->failed |= !buf_ok(&effect) || !buf_ok(notes);
 }
 
@@ -276,21 +281,24 @@ static bool close_acls(const struct change *change, struct buf *notes, bool *obj
     struct bucket_document acl = {0}, ownership = {0}, block = {0};
     enum fetch_result has_block =
         fetch(client, change->bucket, "publicAccessBlock", &block, change->why);
-    enum fetch_result has_acl = has_block == FETCH_FAILED
-                                    ? FETCH_FAILED
-                                    : fetch(client, change->bucket, "acl", &acl, change->why);
-    bool ok = has_acl != FETCH_FAILED && fetch(client, change->bucket, "ownershipControls",
-                                               &ownership, change->why) != FETCH_FAILED;
+    enum fetch_result has_acl = FETCH_FAILED;
+    if (has_block != FETCH_FAILED)
+        has_acl = fetch(client, change->bucket, "acl", &acl, change->why);
+    bool ok = has_acl != FETCH_FAILED;
+    if (ok)
+        ok = fetch(client, change->bucket, "ownershipControls", &ownership, change->why) !=
+             FETCH_FAILED;
 
-    bool apply = ok && bucket_document_heeds_acls(ownership.xml, block.xml);
-    if (apply && has_block == FETCHED && has_acl == FETCHED &&
-        !grants_group_more_than_read(acl.xml) &&
-        bucket_document_uses_acls(ownership.xml, acl.xml)) {
+    bool acls_apply = ok && bucket_document_heeds_acls(ownership.xml, block.xml);
+    bool sets_block = acls_apply && has_block == FETCHED && has_acl == FETCHED &&
+                      !grants_group_more_than_read(acl.xml) &&
+                      bucket_document_uses_acls(ownership.xml, acl.xml);
+    if (sets_block) {
         ok = ignore_public_acls(change, block.xml);
         buf_adds(
             notes,
             " The public access block now ignores the public ACLs of the bucket and its objects.");
-    } else if (apply) {
+    } else if (acls_apply) {
         *objects_remain = true;
     }
 
@@ -371,18 +379,22 @@ static bool apply_field(const struct change *change, enum bucket_field field)
     struct bucket_document document;
     SCOPED_BUF notes = BUF_INIT;
 
-    size_t unmet = change->unmet->len;
+    size_t unmet_before = change->unmet->len;
     bool closes = field == BUCKET_PUBLIC && !change->wanted.public_downloads;
-    bool stored = !fetch(change->client, change->bucket, bucket_document_name(field), &document,
-                         change->why) &&
-                  store(change, field, &document, &notes) &&
-                  (!closes || close_bucket(change, &document, &notes));
+    const char *name = bucket_document_name(field);
+    bool stored = fetch(change->client, change->bucket, name, &document, change->why) == FETCHED;
+    if (stored)
+        stored = store(change, field, &document, &notes);
+    if (stored && closes)
+        stored = close_bucket(change, &document, &notes);
 
-    if (stored && !closes && check_rules(change, field, &document, change->unmet) &&
-        bucket_document_others(&document, field))
-        buf_addf(&notes, " %s", bucket_document_others(&document, field));
+    if (stored && !closes) {
+        bool takes_effect = check_rules(change, field, &document, change->unmet);
+        if (takes_effect && bucket_document_others(&document, field))
+            buf_addf(&notes, " %s", bucket_document_others(&document, field));
+    }
 
-    if (stored && change->unmet->len == unmet) {
+    if (stored && change->unmet->len == unmet_before) {
         add_rules(&notes, change, field, &document, RULES_BESIDE);
         report_field(change, field, &notes);
     } else if (stored) {
@@ -417,8 +429,12 @@ bool bucket_changes_apply(struct client *client, const char *bucket,
     }
 
     enum bucket_field field = 0;
-    while (field < BUCKET_FIELDS && (!change.wanted.has[field] || apply_field(&change, field)))
-        field++;
+    for (; field < BUCKET_FIELDS; field++) {
+        if (!change.wanted.has[field])
+            continue;
+        if (!apply_field(&change, field))
+            break;
+    }
 
     if (field < BUCKET_FIELDS) {
         buf_addf(why, ". Failed: %s", bucket_field_title(field));

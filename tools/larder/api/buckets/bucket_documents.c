@@ -137,9 +137,12 @@ static bool origin_rules_read(const struct xml *cors, char origins[BUCKET_ORIGIN
     for (const struct xml *rule = xml_child(cors, "CORSRule"); rule; rule = xml_next(rule)) {
         const struct xml *item = is_plain(rule) ? xml_child(rule, "AllowedOrigin") : NULL;
         for (; item; item = xml_next(item)) {
+            if (is_listed(origins, item->text))
+                continue;
+
             size_t len = strlen(origins), space = BUCKET_ORIGINS_SIZE - len;
-            if (!is_listed(origins, item->text) &&
-                (size_t)snprintf(origins + len, space, "%s%s", len ? "," : "", item->text) >= space)
+            int added = snprintf(origins + len, space, "%s%s", len ? "," : "", item->text);
+            if ((size_t)added >= space)
                 return false;
         }
     }
@@ -201,14 +204,16 @@ static void origin_rules_describe(struct buf *out, const struct xml *cors,
     for (const struct xml *rule = xml_child(cors, "CORSRule"); rule; rule = xml_next(rule)) {
         position++;
 
-        if (selection != RULES_REPLACED && !is_plain(rule) &&
-            (selection == RULES_BESIDE || !*origins)) {
+        bool is_described = selection != RULES_REPLACED && !is_plain(rule) &&
+                            (selection == RULES_BESIDE || !*origins);
+        bool loses_origins = selection == RULES_REPLACED && is_plain(rule) && !is_own(rule) &&
+                             count_listed(rule, origins) < xml_count(rule, "AllowedOrigin");
+        if (is_described) {
             rule_text_name(out, "The CORS rule ", xml_text(rule, "ID"), position);
             add_items(out, " allows ", xml_child(rule, "AllowedMethod"));
             add_items(out, " from ", xml_child(rule, "AllowedOrigin"));
             buf_adds(out, ".\n");
-        } else if (selection == RULES_REPLACED && is_plain(rule) && !is_own(rule) &&
-                   count_listed(rule, origins) < xml_count(rule, "AllowedOrigin")) {
+        } else if (loses_origins) {
             rule_text_name(out, "This replaces the origins of the CORS rule ", xml_text(rule, "ID"),
                            position);
             buf_adds(out, ".\n");

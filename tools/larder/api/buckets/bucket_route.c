@@ -27,7 +27,8 @@ static enum status send_request(struct client *client, const struct http_call_sp
 
     enum status st = buf_ok(&path) ? client_send(client, spec, path.data) : ST_NO_MEMORY;
     const char *body = st ? "" : client_body(client, &len);
-    return xml_parse(root, body, len) == ST_NO_MEMORY ? ST_NO_MEMORY : st;
+    enum status parsed = xml_parse(root, body, len);
+    return parsed == ST_NO_MEMORY ? ST_NO_MEMORY : st;
 }
 
 enum status bucket_route_get(struct client *client, const char *name, const char *query,
@@ -85,8 +86,9 @@ bool bucket_route_is_too_old(int http, const struct xml *root)
 
 bool bucket_route_is_unset(int http, const struct xml *root)
 {
-    return http == 404 ? root && !xml_has_text(root, "Code", "NoSuchBucket")
-                       : http == 200 && root && !root->first;
+    if (http == 404)
+        return root && !xml_has_text(root, "Code", "NoSuchBucket");
+    return http == 200 && root && !root->first;
 }
 
 bool bucket_route_is_denied(int http, const struct xml *root)

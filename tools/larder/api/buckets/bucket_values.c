@@ -29,8 +29,9 @@ const char *bucket_field_title(enum bucket_field field)
 static const char *parse_switch(const char *text, bool *on)
 {
     *on = text_is_one_of("on|yes|true|enable|enabled|1", text);
-    return *on || text_is_one_of(OFF "|suspend|suspended|0", text) ? NULL
-                                                                   : "is neither 'on' nor 'off'";
+    if (*on || text_is_one_of(OFF "|suspend|suspended|0", text))
+        return NULL;
+    return "is neither 'on' nor 'off'";
 }
 
 static const char *parse_quota(const char *text, uint64_t *quota)
@@ -38,8 +39,10 @@ static const char *parse_quota(const char *text, uint64_t *quota)
     unsigned long long bytes = 0;
     const char *problem = quantity_parse(QUANTITY_SIZE, text, strlen(text), &bytes);
     *quota = bytes;
-    if (problem || bytes > INT64_MAX)
-        return problem ? problem : "is too large";
+    if (problem)
+        return problem;
+    if (bytes > INT64_MAX)
+        return "is too large";
     return bytes ? NULL : "would allow nothing; to remove the quota, use 'off'";
 }
 
@@ -59,9 +62,14 @@ static const char *parse_period(const char *text, unsigned *days, unsigned *year
 
     if (!number)
         return "is less than one day; to turn the setting off, use 'off'";
-    if (number > (in_years ? YEARS_MAX : YEARS_MAX * YEAR_DAYS / (in_weeks ? 7 : 1)))
+    unsigned unit_days = in_weeks ? 7 : 1;
+    if (number > (in_years ? YEARS_MAX : YEARS_MAX * YEAR_DAYS / unit_days))
         return "is not a period of 1 day to 100 years, such as 30d";
-    *(in_years ? years : days) = (unsigned)number * (in_weeks ? 7 : 1);
+
+    if (in_years)
+        *years = (unsigned)number;
+    else
+        *days = (unsigned)number * unit_days;
     return NULL;
 }
 
@@ -80,7 +88,9 @@ static const char *parse_retention(const char *text, struct bucket_values *value
         len++;
     int mode = len ? text_choice("governance|compliance", text, len) : 0;
 
-    for (text += len; len && *text && (strchr(":,=", *text) || text_space(text));)
+    /* Skip the mode, if there is one, and the separators after it. */
+    text += len;
+    while (len && *text && (strchr(":,=", *text) || text_space(text)))
         text += text_space(text) ? text_space(text) : 1;
     if (mode < 0 || !*text)
         return "is not a retention such as 30d, governance:30d or compliance:1y";
@@ -118,11 +128,13 @@ static const char *add_origin(struct buf *out, char *origin)
     if (star && strchr(star + 1, '*'))
         return "has more than one * in an origin";
 
-    const char *port = !strncmp(origin, "https:", strlen("https:")) ? ":443"
-                       : !strncmp(origin, "http:", strlen("http:")) ? ":80"
-                                                                    : NULL;
-    while (port && has_suffix(host, len, port))
-        len -= strlen(port);
+    const char *default_port = NULL;
+    if (!strncmp(origin, "https:", strlen("https:")))
+        default_port = ":443";
+    else if (!strncmp(origin, "http:", strlen("http:")))
+        default_port = ":80";
+    while (default_port && has_suffix(host, len, default_port))
+        len -= strlen(default_port);
 
     buf_add(out, origin, (size_t)(host - origin) + len);
     return NULL;
@@ -211,8 +223,9 @@ bool bucket_values_parse(struct bucket_values *values, enum bucket_field field, 
     SCOPED_BUF copy = BUF_INIT;
     struct bucket_values parsed = *values;
     buf_addf(&copy, "%s ", text); /* The space gives even an empty text some memory. */
-    const char *problem = buf_ok(&copy) ? parse_field(&parsed, field, text_trim(copy.data))
-                                        : "does not fit in memory";
+    const char *problem = "does not fit in memory";
+    if (buf_ok(&copy))
+        problem = parse_field(&parsed, field, text_trim(copy.data));
 
     parsed.has[field] = true;
     if (problem)

@@ -20,10 +20,11 @@ const struct bucket_public_reason bucket_public_reasons[BUCKET_PUBLIC_REASONS] =
 
 const char *buckets_versioning_name(enum bucket_versioning state)
 {
-    return state == BUCKET_VERSIONED     ? "on"
-           : state == BUCKET_SUSPENDED   ? "suspended"
-           : state == BUCKET_UNVERSIONED ? "off"
-                                         : NULL;
+    if (state == BUCKET_VERSIONED)
+        return "on";
+    if (state == BUCKET_SUSPENDED)
+        return "suspended";
+    return state == BUCKET_UNVERSIONED ? "off" : NULL;
 }
 
 /* --- Listing --- */
@@ -116,8 +117,11 @@ static bool list_names(struct listing *listing)
 static bool read_page(struct listing *listing, struct bucket_list *list, bool *more)
 {
     SCOPED_XML *error = NULL;
-    bool fetched = listing->only ? request(listing, "summary&name=", listing->only, &error)
-                                 : request(listing, "summary&after=", listing->last, &error);
+    bool fetched;
+    if (listing->only)
+        fetched = request(listing, "summary&name=", listing->only, &error);
+    else
+        fetched = request(listing, "summary&after=", listing->last, &error);
     list->is_too_old = error && client_status(listing->client) == 501;
 
     SCOPED_JSON *json = fetched ? client_json(listing->client) : NULL;
@@ -164,7 +168,9 @@ bool buckets_summarize(struct client *client, const char *name, struct bucket_li
 
     list->items = (void *)listing.items.data;
     list->count = listing.items.len / sizeof *list->items;
-    return listed && check_memory(&listing);
+    if (!listed)
+        return false;
+    return check_memory(&listing);
 }
 
 void buckets_free(struct bucket_list *list)
@@ -177,12 +183,14 @@ void buckets_free(struct bucket_list *list)
 
 void buckets_add_public(struct buf *out, const struct bucket_summary *bucket)
 {
-    const char *before = " (";
-    buf_adds(out, !bucket->is_public_known ? "?"
-                  : !bucket->public_by     ? "no"
-                  : bucket->public_writes  ? "yes, writable"
-                                           : "yes");
+    if (!bucket->is_public_known)
+        buf_adds(out, "?");
+    else if (!bucket->public_by)
+        buf_adds(out, "no");
+    else
+        buf_adds(out, bucket->public_writes ? "yes, writable" : "yes");
 
+    const char *before = " (";
     for (size_t i = 0; i < BUCKET_PUBLIC_REASONS; i++) {
         if (bucket->public_by & bucket_public_reasons[i].bit) {
             buf_addf(out, "%s%s", before, bucket_public_reasons[i].title);
@@ -232,7 +240,9 @@ bool buckets_exists(struct client *client, const char *name, bool *exists, struc
 {
     struct listing listing = {.client = client, .only = name, .why = why};
     buf_clear(why);
-    bool listed = (list_names(&listing) || client_status(client) == 404) && check_memory(&listing);
+    bool listed = list_names(&listing);
+    if (listed || client_status(client) == 404)
+        listed = check_memory(&listing);
 
     *exists = listing.items.len > 0;
     buf_free(&listing.items);

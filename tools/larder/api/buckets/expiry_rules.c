@@ -182,9 +182,11 @@ static void describe_rule(struct buf *out, const struct xml *rule, enum bucket_f
 static bool is_beside(const struct xml *rule, enum bucket_field field)
 {
     const struct xml *expiration = xml_child(rule, "Expiration");
-    return xml_has_text(rule, "Status", "Enabled") && !is_plain(rule, field) &&
-           (field == BUCKET_EXPIRE ? xml_child(expiration, "Days") || xml_child(expiration, "Date")
-                                   : xml_child(rule, "NoncurrentVersionExpiration") != NULL);
+    if (!xml_has_text(rule, "Status", "Enabled") || is_plain(rule, field))
+        return false;
+    if (field == BUCKET_EXPIRE)
+        return xml_child(expiration, "Days") || xml_child(expiration, "Date");
+    return xml_child(rule, "NoncurrentVersionExpiration") != NULL;
 }
 
 /* Returns whether a rule would delete objects sooner than after `days`. A rule with a filter does

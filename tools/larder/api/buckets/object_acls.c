@@ -57,7 +57,9 @@ static enum outcome close_version(struct client *client, const struct listed_obj
     SCOPED_BUF document = BUF_INIT;
     if (!write_private_acl(&document, acl))
         return WAS_PRIVATE;
-    return bucket_route_change(client, "PUT", name, query, &document, cause) ? CLOSED : FAILED;
+    if (!bucket_route_change(client, "PUT", name, query, &document, cause))
+        return FAILED;
+    return CLOSED;
 }
 
 /* Counts the outcomes, and returns the status of the listing. */

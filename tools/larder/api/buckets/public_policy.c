@@ -19,7 +19,9 @@
 static const struct json *item_at(const struct json *object, const char *name, size_t i)
 {
     const struct json *items = json_member(object, name);
-    return json_is_list(items) ? json_item(items, i) : i ? NULL : items;
+    if (json_is_list(items))
+        return json_item(items, i);
+    return i == 0 ? items : NULL;
 }
 
 static const struct json *statement_at(const struct json *policy, size_t i)
@@ -75,8 +77,10 @@ static void count_key(void *arg, const char *key, const struct json *values)
 {
     struct conditions *conditions = arg;
     const char *value = json_text(json_is_list(values) ? json_item(values, 0) : values);
-    if (!strcmp(conditions->comparison, "StringEquals") && !strcasecmp(key, "aws:PrincipalType") &&
-        value && !strcmp(value, "Anonymous"))
+    bool tests_anonymous = !strcmp(conditions->comparison, "StringEquals") &&
+                           !strcasecmp(key, "aws:PrincipalType") && value &&
+                           !strcmp(value, "Anonymous");
+    if (tests_anonymous)
         return;
 
     conditions->count++;
@@ -306,10 +310,11 @@ static void add_items(struct buf *out, const struct json *statement, const char 
     bool is_negated = json_member(statement, not_name) != NULL;
     const char *name = is_negated ? not_name : not_name + strlen("Not"), *text;
     buf_adds(out, is_negated ? "everything except " : "");
-    for (size_t i = 0; (text = json_text(item_at(statement, name, i))); i++)
-        rule_text_add(
-            out, i ? ", " : "",
-            strncmp(text, RESOURCE_ARN, strlen(RESOURCE_ARN)) ? text : text + strlen(RESOURCE_ARN));
+    for (size_t i = 0; (text = json_text(item_at(statement, name, i))); i++) {
+        if (!strncmp(text, RESOURCE_ARN, strlen(RESOURCE_ARN)))
+            text += strlen(RESOURCE_ARN);
+        rule_text_add(out, i ? ", " : "", text);
+    }
 }
 
 static void describe(struct buf *out, const struct json *statement, size_t position)
@@ -329,15 +334,19 @@ static bool is_beside(const struct json *statement)
     return shuts(statement) || (allows_everyone(statement) && !only_opens);
 }
 
+static bool is_in_the_way(const struct json *statement, bool on)
+{
+    return on ? shuts(statement) : allows_everyone(statement);
+}
+
 void public_policy_describe(struct buf *out, const struct json *policy,
                             enum rule_selection selection, bool on)
 {
     action_test *is_closed = closed_actions(policy);
     const struct json *statement;
     for (size_t i = 0; (statement = statement_at(policy, i)); i++) {
-        if (selection == RULES_BESIDE ? is_beside(statement)
-                                      : selection == RULES_IN_THE_WAY &&
-                                            (on ? shuts(statement) : allows_everyone(statement)))
+        if ((selection == RULES_BESIDE && is_beside(statement)) ||
+            (selection == RULES_IN_THE_WAY && is_in_the_way(statement, on)))
             describe(out, statement, i + 1);
 
         if (selection == RULES_REPLACED && !on && count_closed(statement, is_closed) &&

@@ -45,14 +45,16 @@ enum bucket_versioning settings_versioning(struct client *client, const char *pa
     if (!settings_bucket_of(path, bucket))
         return BUCKET_ABSENT;
 
-    int http = bucket_route_get(client, bucket, "versioning", &root) ? 0 : client_status(client);
+    enum status st = bucket_route_get(client, bucket, "versioning", &root);
+    int http = st ? 0 : client_status(client);
     if (http == 400 || http == 404 || bucket_route_is_too_old(http, root))
         return BUCKET_ABSENT;
     if (http != 200 || !root)
         return BUCKET_UNKNOWN;
-    return xml_has_text(root, "Status", "Enabled")     ? BUCKET_VERSIONED
-           : xml_has_text(root, "Status", "Suspended") ? BUCKET_SUSPENDED
-                                                       : BUCKET_UNVERSIONED;
+
+    if (xml_has_text(root, "Status", "Enabled"))
+        return BUCKET_VERSIONED;
+    return xml_has_text(root, "Status", "Suspended") ? BUCKET_SUSPENDED : BUCKET_UNVERSIONED;
 }
 
 void settings_add_outline(struct buf *out, const struct xml *root)
