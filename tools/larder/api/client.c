@@ -116,6 +116,7 @@ static bool add_master(struct client *client, const char *text, size_t len)
                      (int)(shown == text ? len : strlen(shown)), shown, why, url_scheme());
         return false;
     }
+
     if (asprintf(&client->masters[client->count], "%s%.*s", url_scheme(), address.len,
                  address.text) < 0)
         return false;
@@ -134,6 +135,7 @@ static bool add_masters(struct client *client, const char *list)
             good = add_master(client, list, len);
         list += len + (list[len] == ',');
     }
+
     if (good && !client->count)
         output_error("the list of masters is empty. Use -m %sHOST:PORT", url_scheme());
     return good && client->count;
@@ -143,6 +145,7 @@ void client_free(struct client *client)
 {
     if (!client)
         return;
+
     for (size_t i = 0; i < client->count; i++)
         free(client->masters[i]);
     http_fetcher_free(client->fetcher);
@@ -191,6 +194,7 @@ static enum status send_to(struct client *client, const char *master, struct htt
     spec.url = buf_text(&url);
     if (!spec.connect_timeout_ms)
         spec.connect_timeout_ms = CONNECT_MS;
+
     enum status st = buf_ok(&url) ? http_fetch(client->fetcher, &spec) : ST_NO_MEMORY;
     client->outcome_unknown =
         !http_is_harmless_to_repeat(&spec) &&
@@ -247,6 +251,7 @@ static enum found identify_server(struct client *client, char why[WHY_SIZE])
 static bool health_failed(const struct client *client, enum status st, struct failure *failure)
 {
     const char *why = http_fetch_why(client->fetcher);
+
     failure->fault = HTTP_FAULT_PROXY;
     if (proxy_is_used() && (st == ST_PEER || st == ST_PEER_TIMEOUT)) {
         (void)snprintf(failure->why, WHY_SIZE, "%s (" HTTP_PROXY_FAULT "it sent no valid response)",
@@ -274,8 +279,10 @@ static enum found probe_master(struct client *client, size_t i)
                                         .timeout_ms = alone ? PROBE_ALONE_MS : PROBE_MS};
     enum status st = send_to(client, client->masters[i], spec, ROUTE_HEALTH);
     client->alive_until = 0;
+
     if (health_failed(client, st, &client->failures[i]))
         return FOUND_NOTHING;
+
     enum found found = identify_server(client, client->failures[i].why);
     if (found == FOUND_MASTER) {
         client->current = i;
@@ -296,6 +303,7 @@ static enum found find_master(struct client *client)
         return FOUND_MASTER;
     if (loop_now_ms() < client->down_until)
         return FOUND_NOTHING;
+
     for (size_t i = 0; i < client->count; i++) {
         enum found found = probe_master(client, (first + i) % client->count);
         if (found == FOUND_MASTER)
@@ -303,6 +311,7 @@ static enum found find_master(struct client *client)
         if (found == FOUND_NOTHING)
             result = found;
     }
+
     if (!client->down_since)
         client->down_since = loop_now_ms();
     client->down_until = loop_now_ms() + DOWN_MS;
@@ -314,11 +323,13 @@ struct client *client_new(const char *masters)
     struct client *client = calloc(1, sizeof *client);
     if (!client)
         return NULL;
+
     client->fetcher = http_fetcher_new();
     if (!client->fetcher || !add_masters(client, arguments_master(masters))) {
         client_free(client);
         return NULL;
     }
+
     if (find_master(client) == FOUND_OTHER_SERVER) {
         for (size_t i = 0; i < client->count; i++)
             output_error("%s: %s. Specify the master with -m URL or LARDER_MASTER",
@@ -344,13 +355,16 @@ static bool switch_to(struct client *client, const char *url)
     size_t scheme = url_scheme_length(url);
     if (!scheme)
         return false;
+
     size_t len = scheme + strcspn(url + scheme, "/?");
     size_t i = 0;
     while (i < client->count &&
            (strlen(client->masters[i]) != len || strncmp(url, client->masters[i], len) != 0))
         i++;
+
     if (i == client->count && !add_master(client, url, len))
         return false;
+
     if (i == client->current && loop_now_ms() < client->alive_until)
         return true;
     return probe_master(client, i) == FOUND_MASTER;
@@ -363,6 +377,7 @@ static enum status send_to_current(struct client *client, const struct http_call
     enum status st = send_to(client, client_responder(client), *spec, path);
     if (!st)
         client->sharded = client_header(client, HEADER_SHARD) != NULL;
+
     client->alive_until = st ? 0 : loop_now_ms() + ALIVE_MS;
     struct failure *failure = &client->failures[client->current];
     failure->fault = http_fetch_fault(client->fetcher);
@@ -383,8 +398,10 @@ static enum status follow_redirect(struct client *client, bool redirected, uint6
     char *url = location ? strdup(location) : NULL; /* The next request frees the header. */
     if (!url)
         return ST_PEER;
+
     bool settled = switch_to(client, url) && !redirected;
     free(url);
+
     if (!settled && loop_now_ms() > until)
         return ST_NOT_LEADER;
     if (!settled)
@@ -411,18 +428,23 @@ static bool switch_shard(struct client *client, unsigned long home)
     const char *url = client_header(client, "Location");
     size_t scheme = url ? url_scheme_length(url) : 0;
     char entry[WHY_SIZE + 1];
+
     client->other_failure.fault = HTTP_FAULT_NONE;
     if (!scheme)
         return false;
+
     (void)snprintf(client->other, WHY_SIZE, "%s%.*s", url_scheme(),
                    (int)strcspn(url + scheme, "/?"), url + scheme);
     (void)snprintf(entry, sizeof entry, "%s/", client->other);
+
+    /* Skip the probe if this master has passed one recently. */
     if (loop_now_ms() >= client->alive_others_until) {
         buf_clear(&client->alive_others);
         client->alive_others_until = loop_now_ms() + ALIVE_MS;
     }
     if (strstr(buf_text(&client->alive_others), entry))
         return true;
+
     enum status st = send_to(client, client->other, health, ROUTE_HEALTH);
     if (health_failed(client, st, &client->other_failure))
         return false;
@@ -460,10 +482,12 @@ static enum status send_following(struct client *client, const struct http_call_
     size_t failovers = 0;
     bool redirected = false;
     enum status st = ST_OK;
+
     while (!st) {
         if (find_master(client) != FOUND_MASTER)
             return interrupt_seen() ? ST_CLOSED : ST_UNAVAILABLE;
         st = send_to_current(client, spec, path);
+
         /* No connection was made, so none of the body has been consumed. */
         if (st == ST_UNAVAILABLE && failovers++ < client->count) {
             st = ST_OK;
@@ -497,9 +521,11 @@ enum status client_send(struct client *client, const struct http_call_spec *spec
     client->outcome_unknown = false;
     if (!client->sharded || can_follow(spec))
         return send_following(client, spec, path);
+
     enum status st = send_following(client, &harmless_post, path);
     if (st || client_status(client) != 405)
         return st;
+
     st = send_to(client, client_responder(client), *spec, path);
     return st == ST_UNAVAILABLE ? ST_SHARD_UNAVAILABLE : st;
 }
@@ -517,8 +543,10 @@ bool client_should_retry(const struct client *client, enum status st, unsigned *
     bool misconfigured = st == ST_UNAVAILABLE;
     for (size_t i = 0; i < client->count; i++)
         misconfigured = misconfigured && http_fault_is_misconfiguration(client->failures[i].fault);
+
     if (!transient || client->outcome_unknown || expired || misconfigured || *tries == RETRIES)
         return false;
+
     interrupt_sleep((unsigned)RETRY_PAUSE_MS << (*tries)++);
     return !interrupt_seen();
 }
@@ -549,11 +577,13 @@ static enum status fetch_leader_url(struct client *client, struct buf *url)
 {
     enum status st =
         client_request(client, "GET", client->sharded ? ROUTE_STATUS "?own" : ROUTE_STATUS);
+
     /* If the access key may not read the status, find the leader with a POST instead. A follower
      * redirects any POST to the leader, and following that redirect makes the leader the current
      * master. `url` then stays empty. This POST has no effect on the leader. */
     if (!st && (client_status(client) == 401 || client_status(client) == 403))
         st = client_send(client, &harmless_post, ROUTE_HEALTH);
+
     SCOPED_STATUS status = {0};
     buf_clear(url);
     if (store_status_take(&status, st ? NULL : client_json(client)) && *status.cluster.leader)
@@ -571,6 +601,7 @@ void client_find_leader(struct client *client)
     while (!fetch_leader_url(client, &url) && (url.len || lost) && buf_ok(&url)) {
         if (url.len && switch_to(client, buf_text(&url)))
             break;
+
         lost = true;
         if (loop_now_ms() > until || interrupt_seen())
             break;
@@ -690,6 +721,7 @@ bool client_reason(const struct client *client, struct buf *out)
     size_t n = 0;
     while (n < len && n < REASON_MAX && !iscntrl((unsigned char)body[n]))
         n++;
+
     if (n == 0 || body[0] == '<' || body[0] == '{')
         return false;
     buf_add(out, body, n);
@@ -719,22 +751,26 @@ static void explain_no_master(const struct client *client, struct buf *out)
     const char *advice = "";
     enum http_fault first = client->failures[0].fault;
     bool proxy_failed = false, running = false;
+
     for (size_t i = 0; i < client->count; i++) {
         proxy_failed |= client->failures[i].fault == HTTP_FAULT_PROXY;
         running |= http_fault_is_rejection(client->failures[i].fault);
         advice = *advice ? advice : proxy_advice(client->failures[i].fault);
     }
+
     buf_adds(out, proxy_failed ? ": the request failed at the proxy for"
                   : running    ? ": cannot use the master at"
                                : ": no master responds at");
     for (size_t i = 0; i < client->count; i++)
         buf_addf(out, "%s %s: %s", i ? "," : "", client->masters[i], client->failures[i].why);
+
     if (!proxy_failed && !running)
         buf_adds(out, advice_for(first));
     buf_adds(out, advice);
     if (first == HTTP_FAULT_OTHER_STORE &&
         (getenv("LARDER_TLS_CA") || !local_config_lists(client->masters[0])))
         buf_adds(out, ". If the store was restored, set LARDER_TLS_CA or --tls-ca to its new CA");
+
     size_t unadvised = out->len;
     if (running)
         local_config_advise(out);
@@ -748,6 +784,7 @@ void client_why(const struct client *client, enum status st, struct buf *out)
     SCOPED_BUF reason = BUF_INIT;
     const char *master = client_responder(client);
     const struct failure *other = &client->other_failure;
+
     if (st == ST_UNAVAILABLE) {
         explain_no_master(client, out);
     } else if (st == ST_PEER_TIMEOUT) {
@@ -773,6 +810,7 @@ void client_why(const struct client *client, enum status st, struct buf *out)
             buf_addf(out, ": %s", buf_text(&reason));
         else if (http == 400 && client_header(client, HEADER_ENCRYPTED_SIZE))
             buf_addf(out, ": %s", status_text(ST_NEEDS_KEY));
+
         if (client_header(client, HEADER_CONSOLE))
             buf_adds(out, "; that is the console's port. This command needs the master's native "
                           "port (3000 by default)");
@@ -784,6 +822,7 @@ void client_why(const struct client *client, enum status st, struct buf *out)
                  !strstr(buf_text(&reason), "'larder status'"))
             buf_adds(out, "; 'larder status' shows the cause");
     }
+
     const char *unknown = status_text(ST_OUTCOME_UNKNOWN);
     if (client->outcome_unknown && !strstr(buf_text(&reason), unknown))
         buf_addf(out, "; %s", unknown);
@@ -795,11 +834,13 @@ enum status client_explain(const struct client *client, enum status st, const ch
     SCOPED_BUF text = BUF_INIT;
     if (st == ST_CLOSED && interrupt_seen())
         return st; /* The command itself reports the interruption. */
+
     buf_adds(&text, action);
     if (key) {
         buf_addc(&text, ' ');
         key_encode(&text, key->bytes, key->len);
     }
+
     client_why(client, st, &text);
     output_error("could not %s", buf_text(&text));
     return st ? st : ST_PEER;

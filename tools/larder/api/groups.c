@@ -1,4 +1,4 @@
-/* Implements api/groups.h. */
+/* Sends a change of a group of access keys to a master; see groups.h. */
 #include "tools/larder/api/groups.h"
 
 struct json *groups_change(struct client *client, const struct group_change *change,

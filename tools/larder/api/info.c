@@ -149,6 +149,7 @@ static enum status parse_wanted(const struct json *list, struct info *info)
     info->wanted = calloc(count + 1, sizeof *info->wanted);
     if (!info->wanted)
         return ST_NO_MEMORY;
+
     for (size_t i = 0; i < count; i++) {
         const char *text = json_text(json_item(list, i));
         if (!text)
@@ -169,11 +170,13 @@ static enum status parse_info(const struct json *json, struct info *info)
     enum status st = parse_key(json, &info->key);
     if (!st)
         st = parse_state(json, record);
+
     record->generation = (uint64_t)json_int(json_member(json, "generation"), 0);
     record->naming = parse_naming(json);
     const char *md5 = json_text(json_member(json, "md5"));
     if (md5 && md5_parse(md5, record->md5))
         record->md5[0] = 0;
+
     record->under_replicated = json_bool(json_member(json, "few"), false);
     record->md5_pending = json_unsigned(json, "md5_pending");
     record->suspect = json_bool(json_member(json, "suspect"), false);
@@ -185,6 +188,7 @@ static enum status parse_info(const struct json *json, struct info *info)
     info->has_lost_label = json_bool(json_member(json, "lost_label"), false);
     record->has_tombstone = json_int(json_member(json, "tombstone"), -1) >= 0;
     record->tombstone = json_unsigned(json, "tombstone");
+
     if (!st)
         st = parse_files(json, record);
     if (!st)
@@ -211,6 +215,7 @@ enum status info_fetch(struct client *client, const struct key *key, struct info
         return ST_OK;
     if (!st && client_status(client) == 404)
         return ST_NOT_FOUND;
+
     /* Users know an old version by its object's key and its ID, not by its internal key. */
     struct key object;
     char id[VERSION_ID_TEXT], action[48 + VERSION_ID_TEXT];
@@ -299,11 +304,13 @@ static enum status fetch_page(struct keylist *list)
     buf_adds(&path, buf_text(&list->next));
     if (*list->query)
         url_put_flag(&path, list->query);
+
     enum status st = ST_NO_MEMORY;
     struct json *page =
         buf_ok(&path) && buf_ok(&list->next) ? client_get_json(list->client, path.data, &st) : NULL;
     if (st || client_status(list->client) != 200)
         return client_explain(list->client, st, "list the keys", NULL);
+
     json_free(list->page);
     list->page = page;
     list->index = 0;
@@ -312,6 +319,7 @@ static enum status fetch_page(struct keylist *list)
         output_error("cannot parse the master's list of keys; check that the versions match");
         return ST_PEER;
     }
+
     list->last = !*next;
     buf_clear(&list->next);
     buf_adds(&list->next, next);
@@ -343,6 +351,7 @@ enum status keylist_next(struct keylist *list, struct info *info)
         if (st)
             return st;
     }
+
     list->index++;
     info_free(info);
     enum status st = parse_info(record, info);
@@ -393,9 +402,11 @@ bool info_same(const struct info *a, const struct info *b)
         strcmp(x->md5, y->md5) != 0 || x->garbage.count != y->garbage.count ||
         x->location_count != y->location_count)
         return false;
+
     for (size_t i = 0; i < x->location_count; i++)
         if (!object_file_equal(record_file(x, i), record_file(y, i)))
             return false;
+
     for (size_t i = 0; i < x->garbage.count; i++) {
         const struct garbage_entry *p = &x->garbage.list[i];
         const struct garbage_entry *q = &y->garbage.list[i];

@@ -47,6 +47,7 @@ static void add_query(const struct object_list *list, const char *start, struct 
         url_put_flag(path, "acls");
     if (list->nowait)
         url_put_flag(path, "nowait");
+
     url_put_uint(path, "limit", 1000);
     url_put_flag(path, "start=");
     if (list->unlinked && !key_from_path(&key, start, strlen(start)))
@@ -60,11 +61,13 @@ static enum status fetch_page(struct object_list *list, const char *start)
     SCOPED_BUF path = BUF_INIT;
     key_encode(&path, list->prefix->data, list->prefix->len);
     add_query(list, start, &path);
+
     enum status st;
     unsigned tries = 0;
     do
         st = buf_ok(&path) ? client_request(list->client, "GET", path.data) : ST_NO_MEMORY;
     while (list->retry && client_should_retry(list->client, st, &tries));
+
     object_list_free(list);
     bool ok = !st && client_status(list->client) == 200;
     list->page = !ok              ? NULL
@@ -72,6 +75,7 @@ static enum status fetch_page(struct object_list *list, const char *start)
                                   : client_json(list->client);
     if (json_is_list(items_of(list)))
         return ST_OK;
+
     if (!list->quiet && ok && !client_header(list->client, HEADER_CONSOLE))
         output_error("could not list the keys: this master is too old to report %s; upgrade it",
                      list->versions ? "versions" : "sizes");
@@ -91,6 +95,7 @@ bool object_list_parse(const struct json *item, struct listed_object *object)
     object->latest = json_bool(json_member(item, "latest"), false);
     object->marker = json_bool(json_member(item, "marker"), false);
     object->has_default_acl = json_bool(json_member(item, "default_acl"), false);
+
     object->version = (struct version_id){VERSION_NONE, 0};
     const char *version = json_text(json_member(item, "version"));
     if (version && !version_id_parse(&object->version, version))
@@ -110,6 +115,7 @@ enum status object_list_next(struct object_list *list, struct listed_object *obj
         if (st)
             return st;
     }
+
     list->index++;
     if (object_list_parse(item, object) &&
         strncmp(object->key.bytes, buf_text(list->prefix), list->prefix->len) == 0)

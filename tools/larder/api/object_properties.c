@@ -41,12 +41,14 @@ static enum fetched fetch_one(struct client *client, const struct key *key,
     struct xml *root;
     (void)snprintf(query, sizeof query, "%s%s%s", name, version.kind ? "&versionId=" : "",
                    version.kind ? version_id_text(version, id) : "");
+
     enum status st = bucket_route_get(client, key->bytes + 1, query, &root);
     int http = st ? 0 : client_status(client);
     if (http == 200 && root) {
         *document = root;
         return FETCHED;
     }
+
     enum fetched result = classify_error(http, root);
     if (result == FETCH_FAILED)
         bucket_route_why(client, st, root, why);
@@ -65,6 +67,7 @@ void object_properties_fetch(struct client *client, const struct key *key,
 {
     if (!has_properties(key))
         return;
+
     struct buf *why = &properties->why;
     enum fetched result = fetch_one(client, key, version, "retention", &properties->retention, why);
     if (result == FETCHED)
@@ -95,6 +98,7 @@ bool object_properties_set_tags(struct client *client, const struct key *key,
         buf_adds(why, ": only an object in a bucket can have tags");
         return false;
     }
+
     buf_adds(&document, "<Tagging><TagSet>");
     for (size_t at = 0; tags_next(buf_text(tags), tags->len, &at, &tag);) {
         buf_adds(&document, "<Tag><Key>");
@@ -104,6 +108,7 @@ bool object_properties_set_tags(struct client *client, const struct key *key,
         buf_adds(&document, "</Value></Tag>");
     }
     buf_adds(&document, "</TagSet></Tagging>");
+
     document.failed |= !buf_ok(tags);
     return bucket_route_change(client, "PUT", key->bytes + 1, "tagging", &document, why);
 }
@@ -128,6 +133,7 @@ void object_properties_text(const struct object_properties *properties, struct b
                  object_properties_part(properties->retention, "RetainUntilDate"));
     if (properties->legal_hold)
         buf_addf(out, "legal hold: %s\n", object_properties_part(properties->legal_hold, "Status"));
+
     for (const struct xml *tag = object_properties_first_tag(properties); tag; tag = tag->next) {
         buf_adds(out, "tag:        ");
         add_tag_text(out, object_properties_part(tag, "Key"), '=');
@@ -135,6 +141,7 @@ void object_properties_text(const struct object_properties *properties, struct b
         add_tag_text(out, object_properties_part(tag, "Value"), 0);
         buf_addc(out, '\n');
     }
+
     if (properties->why.len)
         buf_addf(out, "tags, lock: not known%s\n", buf_text(&properties->why));
 }
@@ -149,8 +156,10 @@ void object_properties_json(const struct object_properties *properties, struct b
                       object_properties_part(properties->retention, "RetainUntilDate"));
         json_close_object(out);
     }
+
     if (properties->legal_hold)
         json_put_text(out, "legal_hold", object_properties_part(properties->legal_hold, "Status"));
+
     if (first) {
         json_open_object(out, "tags");
         for (const struct xml *tag = first; tag; tag = tag->next)
@@ -158,6 +167,7 @@ void object_properties_json(const struct object_properties *properties, struct b
                           object_properties_part(tag, "Value"));
         json_close_object(out);
     }
+
     if (properties->why.len) {
         const char *why = buf_text(&properties->why);
         json_put_text(out, "not_known", why + strspn(why, ": "));

@@ -1,4 +1,4 @@
-/* See refused.h. */
+/* Describes a refused request, and the rule that refused it; see refused.h. */
 #include "tools/larder/api/refused.h"
 
 #include <string.h>
@@ -17,9 +17,11 @@ void refused_describe_request(struct buf *out, const struct traffic_refusal *ref
         buf_adds(out, *texts[REFUSED_ACCESS_KEY] ? texts[REFUSED_ACCESS_KEY] : "(no access key)");
     if (*texts[REFUSED_CLIENT])
         buf_addf(out, " at %s", texts[REFUSED_CLIENT]);
+
     buf_addf(out, ": %s", texts[REFUSED_OPERATION]);
     if (*bucket || *object)
         buf_addf(out, " %s%s%s", bucket, *bucket ? "/" : "", object);
+
     if (refusal->has_other_objects)
         progress_counts(out, " and other objects (# refusals in all)", &refusal->count);
     else if (refusal->count > 1)

@@ -57,6 +57,7 @@ void report_find_machine(const struct volume_list *volumes, const struct listed_
         if (strcmp(other, machine) == 0)
             name = volumes->items[i].host;
     }
+
     if (!*name && zone_names_machine(volumes, volume->zoning.zone, machine))
         name = volume->zoning.zone;
     if (*name)
@@ -76,6 +77,8 @@ void report_each_volume(const struct volume_list *volumes,
         else /* Without memory, the volumes are not grouped. */
             fn(arg, "all machines", i == 0, &volumes->items[i]);
     }
+
+    /* Visit the volumes machine by machine. An emptied name marks a volume as visited. */
     for (size_t first = 0; machines && first < count; first++) {
         for (size_t i = first; machines[first][0] && i < count; i++) {
             if (strcmp(machines[i], machines[first]) != 0)
@@ -96,6 +99,7 @@ static bool add_to_list(struct buf *out, size_t count, const struct listed_volum
         buf_adds(out, " and others");
     if (count >= NAMES_MAX)
         return false;
+
     buf_adds(out, count ? ", " : "");
     if (*volume->dir)
         buf_addf(out, "%s:%s", volume->host, volume->dir);
@@ -161,11 +165,13 @@ struct shown_state report_common_state(const struct listed_volume *volume)
     for (size_t i = 0; i < volume->disk_count; i++) {
         if (!report_disk_matters(&volume->disks[i]))
             continue;
+
         struct shown_state state = report_disk_state(&volume->disks[i]);
         if (count++ && !report_same_state(common, state))
             return (struct shown_state){SHOWN_DEGRADED, "degraded"};
         common = state;
     }
+
     if (common.kind == SHOWN_DISK_DOWN)
         common.text = "disk down";
     return common;
@@ -209,6 +215,7 @@ void report_describe_fit(struct buf *out, const struct store_status *status,
     uint64_t bytes = room->fits, in_zones = room->fits_in_zones;
     uint64_t replicas = room->fits_replicas;
     uint64_t wanted = status->replicas;
+
     if (!room->has_fits) {
         buf_addf(out, "it is not known how much more data fits, because %s",
                  room->has_usable ? "a volume has not reported its disks"
@@ -219,12 +226,14 @@ void report_describe_fit(struct buf *out, const struct store_status *status,
         buf_adds(out, "no more data fits, because too few volumes are up and have free space");
         return;
     }
+
     buf_adds(out, "about ");
     add_bytes(out, bytes);
     progress_counts(out,
                     replicas < wanted ? " more data fits, but with only # replica~ instead of #"
                                       : " more data fits, with # replica~ of each object",
                     (uint64_t[]){replicas, wanted});
+
     if (!in_zones) {
         buf_adds(out, "; the replicas will span fewer zones than they should");
     } else if (in_zones < bytes - bytes / 10) {
@@ -232,6 +241,7 @@ void report_describe_fit(struct buf *out, const struct store_status *status,
         add_bytes(out, in_zones);
         buf_adds(out, ", the replicas will span fewer zones");
     }
+
     if (room->fits_coded) {
         buf_adds(out, "; about ");
         add_bytes(out, room->fits_coded);
@@ -260,11 +270,13 @@ void report_describe_erasure(struct buf *out, const struct store_status *status,
     uint64_t awaiting = erasure->awaiting_keys;
     if (!status->has_erasure)
         return;
+
     buf_adds(out, *code ? code : "not set, so objects stay as they are");
     progress_counts(out, "; # coded object~", (uint64_t[]){erasure->coded_keys});
     for (size_t i = 0; i < stored->count; i++)
         if (stored->count > 1 || strcmp(stored->list[i], code) != 0)
             buf_addf(out, " %s %s", i ? "or" : "in", stored->list[i]);
+
     if (awaiting) {
         progress_counts(out, ", and # object~ (", &awaiting);
         progress_bytes(out, erasure->awaiting_bytes);
@@ -274,6 +286,7 @@ void report_describe_erasure(struct buf *out, const struct store_status *status,
     }
     buf_adds(out, ", ");
     report_describe_count(out, status);
+
     if (leader)
         erasure = &leader->erasure;
     else if (awaiting && report_lacks_conversions(status))
@@ -312,6 +325,7 @@ void report_describe_low_space(struct buf *out, const struct volume_list *volume
             percent = highest_use(volume, &of_inodes);
         if (percent < REPORT_WARNING_PERCENT)
             continue;
+
         buf_adds(out, count ? "" : "disk space is running out on ");
         if (add_to_list(out, count++, volume))
             buf_addf(out, " (%" PRIu64 "%% %sused)", percent, of_inodes ? "of its inodes " : "");
@@ -335,6 +349,7 @@ void report_describe_encryption(struct buf *out, const struct volume_list *volum
         declared += volumes->items[i].encrypted;
     if (!declared)
         return;
+
     buf_adds(out, declared == volumes->count
                       ? "every volume has declared --encrypted-disks"
                       : "not confirmed to S3 clients, because --encrypted-disks has not been "
