@@ -196,9 +196,12 @@ static enum status send_to(struct client *client, const char *master, struct htt
         spec.connect_timeout_ms = CONNECT_MS;
 
     enum status st = buf_ok(&url) ? http_fetch(client->fetcher, &spec) : ST_NO_MEMORY;
-    client->outcome_unknown =
-        !http_is_harmless_to_repeat(&spec) &&
-        (st ? http_may_have_arrived(st) : response_leaves_outcome_open(client));
+    if (http_is_harmless_to_repeat(&spec))
+        client->outcome_unknown = false;
+    else if (st)
+        client->outcome_unknown = http_may_have_arrived(st);
+    else
+        client->outcome_unknown = response_leaves_outcome_open(client);
     return st;
 }
 
@@ -399,7 +402,8 @@ static enum status follow_redirect(struct client *client, bool redirected, uint6
     if (!url)
         return ST_PEER;
 
-    bool settled = switch_to(client, url) && !redirected;
+    bool responds = switch_to(client, url);
+    bool settled = responds && !redirected;
     free(url);
 
     if (!settled && loop_now_ms() > until)
@@ -460,7 +464,10 @@ static enum status follow_shards(struct client *client, const struct http_call_s
                                  const char *path)
 {
     unsigned long home = shard_of_response(client);
-    for (int hop = 0; hop < HOPS && switch_shard(client, home); hop++) {
+    for (int hop = 0; hop < HOPS; hop++) {
+        if (!switch_shard(client, home))
+            break;
+
         enum status st = send_to(client, client_responder(client), *spec, path);
         if (st || client_status(client) != 307)
             return st == ST_UNAVAILABLE ? ST_SHARD_UNAVAILABLE : st;
@@ -489,7 +496,8 @@ static enum status send_following(struct client *client, const struct http_call_
         st = send_to_current(client, spec, path);
 
         /* No connection was made, so none of the body has been consumed. */
-        if (st == ST_UNAVAILABLE && failovers++ < client->count) {
+        if (st == ST_UNAVAILABLE && failovers < client->count) {
+            failovers++;
             st = ST_OK;
         } else if (st || client_status(client) != 307 || !can_follow(spec)) {
             break;
@@ -547,7 +555,8 @@ bool client_should_retry(const struct client *client, enum status st, unsigned *
     if (!transient || client->outcome_unknown || expired || misconfigured || *tries == RETRIES)
         return false;
 
-    interrupt_sleep((unsigned)RETRY_PAUSE_MS << (*tries)++);
+    interrupt_sleep((unsigned)RETRY_PAUSE_MS << *tries);
+    (*tries)++;
     return !interrupt_seen();
 }
 
@@ -586,7 +595,8 @@ static enum status fetch_leader_url(struct client *client, struct buf *url)
 
     SCOPED_STATUS status = {0};
     buf_clear(url);
-    if (store_status_take(&status, st ? NULL : client_json(client)) && *status.cluster.leader)
+    bool has_status = store_status_take(&status, st ? NULL : client_json(client));
+    if (has_status && *status.cluster.leader)
         url_begin(url, status.cluster.leader, "");
     return st;
 }
@@ -598,7 +608,11 @@ void client_find_leader(struct client *client)
     SCOPED_BUF url = BUF_INIT;
     uint64_t until = loop_now_ms() + ELECTION_MS;
     bool lost = false;
-    while (!fetch_leader_url(client, &url) && (url.len || lost) && buf_ok(&url)) {
+    for (;;) {
+        enum status st = fetch_leader_url(client, &url);
+        bool expects_leader = url.len || lost;
+        if (st || !expects_leader || !buf_ok(&url))
+            break;
         if (url.len && switch_to(client, buf_text(&url)))
             break;
 
@@ -755,12 +769,16 @@ static void explain_no_master(const struct client *client, struct buf *out)
     for (size_t i = 0; i < client->count; i++) {
         proxy_failed |= client->failures[i].fault == HTTP_FAULT_PROXY;
         running |= http_fault_is_rejection(client->failures[i].fault);
-        advice = *advice ? advice : proxy_advice(client->failures[i].fault);
+        if (!*advice)
+            advice = proxy_advice(client->failures[i].fault);
     }
 
-    buf_adds(out, proxy_failed ? ": the request failed at the proxy for"
-                  : running    ? ": cannot use the master at"
-                               : ": no master responds at");
+    if (proxy_failed)
+        buf_adds(out, ": the request failed at the proxy for");
+    else if (running)
+        buf_adds(out, ": cannot use the master at");
+    else
+        buf_adds(out, ": no master responds at");
     for (size_t i = 0; i < client->count; i++)
         buf_addf(out, "%s %s: %s", i ? "," : "", client->masters[i], client->failures[i].why);
 
@@ -774,7 +792,8 @@ static void explain_no_master(const struct client *client, struct buf *out)
     size_t unadvised = out->len;
     if (running)
         local_config_advise(out);
-    if (out->len == unadvised && !local_config_master() &&
+    bool is_advised = out->len != unadvised;
+    if (!is_advised && !local_config_master() &&
         (first == HTTP_FAULT_TLS_ONLY || first == HTTP_FAULT_UNKNOWN_CA))
         buf_adds(out, ". If 'larder server' runs the store on this machine, use --store DIR");
 }

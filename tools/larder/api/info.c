@@ -79,9 +79,9 @@ static enum status parse_files(const struct json *json, struct record *record)
     enum status st = labels && json_count(labels) != json_count(locations) ? ST_CORRUPT : ST_OK;
     for (size_t i = 0; i < json_count(locations) && !st; i++) {
         struct object_file file;
-        st = parse_file(json_item(locations, i), json_item(labels, i), &file)
-                 ? record_add_file(record, file)
-                 : ST_CORRUPT;
+        if (!parse_file(json_item(locations, i), json_item(labels, i), &file))
+            return ST_CORRUPT;
+        st = record_add_file(record, file);
     }
     return st;
 }
@@ -92,9 +92,9 @@ static enum status parse_manifests(const struct json *list, struct record *recor
     for (size_t i = 0; i < json_count(list) && !st; i++) {
         const char *text = json_text(json_item(list, i));
         struct manifest manifest;
-        st = text && manifest_parse(text, strlen(text), &manifest)
-                 ? record_set_manifest(record, &manifest)
-                 : ST_CORRUPT;
+        if (!text || !manifest_parse(text, strlen(text), &manifest))
+            return ST_CORRUPT;
+        st = record_set_manifest(record, &manifest);
     }
     return st;
 }
@@ -106,7 +106,9 @@ static enum status parse_locations(const struct json *list, struct record *recor
     enum status st = ST_OK;
     for (size_t i = 0; i < json_count(list) && !st; i++) {
         const char *text = json_text(json_item(list, i));
-        st = text ? add(record, text) : ST_CORRUPT;
+        if (!text)
+            return ST_CORRUPT;
+        st = add(record, text);
     }
     return st;
 }
@@ -136,9 +138,9 @@ static enum status parse_garbage(const struct json *list, struct record *record)
         const struct json *copy = json_item(list, i);
         struct object_file file;
         uint64_t generation = (uint64_t)json_int(json_member(copy, "generation"), 0);
-        st = parse_file(json_member(copy, "volume"), json_member(copy, "label"), &file)
-                 ? record_add_garbage(record, generation, parse_naming(copy), file)
-                 : ST_CORRUPT;
+        if (!parse_file(json_member(copy, "volume"), json_member(copy, "label"), &file))
+            return ST_CORRUPT;
+        st = record_add_garbage(record, generation, parse_naming(copy), file);
     }
     return st;
 }
@@ -220,9 +222,12 @@ enum status info_fetch(struct client *client, const struct key *key, struct info
     struct key object;
     char id[VERSION_ID_TEXT], action[48 + VERSION_ID_TEXT];
     struct version_id version = version_key_object(&object, key);
-    (void)snprintf(action, sizeof action, "%s the record of%s%s%s",
-                   st == ST_CORRUPT ? "parse" : "read", version.kind ? " version " : "",
-                   version.kind ? version_id_text(version, id) : "", version.kind ? " of" : "");
+    const char *verb = st == ST_CORRUPT ? "parse" : "read";
+    if (version.kind)
+        (void)snprintf(action, sizeof action, "%s the record of version %s of", verb,
+                       version_id_text(version, id));
+    else
+        (void)snprintf(action, sizeof action, "%s the record of", verb);
     return client_explain(client, st, action, &object);
 }
 
@@ -306,8 +311,9 @@ static enum status fetch_page(struct keylist *list)
         url_put_flag(&path, list->query);
 
     enum status st = ST_NO_MEMORY;
-    struct json *page =
-        buf_ok(&path) && buf_ok(&list->next) ? client_get_json(list->client, path.data, &st) : NULL;
+    struct json *page = NULL;
+    if (buf_ok(&path) && buf_ok(&list->next))
+        page = client_get_json(list->client, path.data, &st);
     if (st || client_status(list->client) != 200)
         return client_explain(list->client, st, "list the keys", NULL);
 
@@ -355,10 +361,10 @@ enum status keylist_next(struct keylist *list, struct info *info)
     list->index++;
     info_free(info);
     enum status st = parse_info(record, info);
+    bool is_restored = *list->query != 0; /* A restored index cannot change. */
     if (st)
         client_explain(list->client, st, "parse a record in the list of keys", NULL);
-    else if (record_awaits_md5(&info->record) &&
-             !*list->query) /* A restored index cannot change. */
+    else if (record_awaits_md5(&info->record) && !is_restored)
         await_md5(list->client, info);
     return st;
 }

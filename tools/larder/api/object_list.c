@@ -12,9 +12,9 @@
 
 static const struct json *items_of(const struct object_list *list)
 {
-    return json_member(list->page, list->unlinked   ? "keys"
-                                   : list->versions ? "versions"
-                                                    : "values");
+    if (list->unlinked)
+        return json_member(list->page, "keys");
+    return json_member(list->page, list->versions ? "versions" : "values");
 }
 
 /* The list of unlinked keys does not percent-encode them, and writes a byte that is not UTF-8 as
@@ -29,9 +29,12 @@ static struct json *parse_unlinked(const struct client *client)
             buf_addc(&text, '%');
             i += 3;
         } else if (body[i] == '\\' && i + 1 < len) {
-            buf_add(&text, body + i++, 2);
+            buf_add(&text, body + i, 2);
+            i++;
+        } else if (body[i] == '%') {
+            buf_adds(&text, "%25");
         } else {
-            buf_add(&text, body[i] == '%' ? "%25" : body + i, body[i] == '%' ? 3 : 1);
+            buf_addc(&text, body[i]);
         }
     }
     return buf_ok(&text) ? json_parse(buf_text(&text), text.len, NULL) : NULL;
@@ -70,9 +73,8 @@ static enum status fetch_page(struct object_list *list, const char *start)
 
     object_list_free(list);
     bool ok = !st && client_status(list->client) == 200;
-    list->page = !ok              ? NULL
-                 : list->unlinked ? parse_unlinked(list->client)
-                                  : client_json(list->client);
+    if (ok)
+        list->page = list->unlinked ? parse_unlinked(list->client) : client_json(list->client);
     if (json_is_list(items_of(list)))
         return ST_OK;
 
@@ -111,7 +113,9 @@ enum status object_list_next(struct object_list *list, struct listed_object *obj
         const char *next = json_text(json_member(list->page, "next"));
         if (list->page && !(next && *next))
             return ST_NOT_FOUND;
-        enum status st = fetch_page(list, next ? next : list->start ? list->start : "");
+
+        const char *first = list->start ? list->start : "";
+        enum status st = fetch_page(list, next ? next : first);
         if (st)
             return st;
     }
@@ -152,5 +156,7 @@ enum object_lookup object_list_find_folder(struct client *client, const char *pa
     buf_adds(&target, "/?list&limit=1");
     SCOPED_JSON *page = buf_ok(&target) ? client_get_json(client, target.data, NULL) : NULL;
     const struct json *keys = json_member(page, "keys");
-    return !json_is_list(keys) ? OBJECT_UNKNOWN : json_item(keys, 0) ? OBJECT_FOUND : OBJECT_ABSENT;
+    if (!json_is_list(keys))
+        return OBJECT_UNKNOWN;
+    return json_item(keys, 0) ? OBJECT_FOUND : OBJECT_ABSENT;
 }

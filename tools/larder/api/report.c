@@ -35,8 +35,10 @@ static bool zone_names_machine(const struct volume_list *volumes, const char *zo
         const char *name = other->host, *its_zone = other->zoning.zone;
         char its_host[ADDRESS_HOST_SIZE];
         host_in_address(other, its_host);
-        if ((*name && strcasecmp(name, its_zone) != 0) ||
-            (strcmp(its_host, host) == 0) != (strcmp(its_zone, zone) == 0))
+        bool has_custom_zone = *name && strcasecmp(name, its_zone) != 0;
+        bool is_at_host = strcmp(its_host, host) == 0;
+        bool is_in_zone = strcmp(its_zone, zone) == 0;
+        if (has_custom_zone || is_at_host != is_in_zone)
             return false;
         has_example = has_example || *name;
     }
@@ -167,9 +169,10 @@ struct shown_state report_common_state(const struct listed_volume *volume)
             continue;
 
         struct shown_state state = report_disk_state(&volume->disks[i]);
-        if (count++ && !report_same_state(common, state))
+        if (count && !report_same_state(common, state))
             return (struct shown_state){SHOWN_DEGRADED, "degraded"};
         common = state;
+        count++;
     }
 
     if (common.kind == SHOWN_DISK_DOWN)
@@ -327,8 +330,9 @@ void report_describe_low_space(struct buf *out, const struct volume_list *volume
             continue;
 
         buf_adds(out, count ? "" : "disk space is running out on ");
-        if (add_to_list(out, count++, volume))
+        if (add_to_list(out, count, volume))
             buf_addf(out, " (%" PRIu64 "%% %sused)", percent, of_inodes ? "of its inodes " : "");
+        count++;
     }
     if (count)
         buf_adds(out, ". Add a disk or delete objects; see larder-disks(7)");
