@@ -48,10 +48,12 @@ enum status restore_walk_next(struct restore_walk *walk, struct listed_object *n
         enum status st = next_with_versions(walk, newest);
         if (st != ST_NOT_FOUND || walk->at_ms)
             return st;
+
         object_list_free(&walk->list);
         walk->list.unlinked = true;
         walk->list.start = NULL;
     }
+
     enum status st = object_list_next(&walk->list, newest);
     walk->has_history |= !st;
     return st;
@@ -63,6 +65,7 @@ bool restore_walk_end(struct restore_walk *walk, enum status st, struct buf *why
     bool versioned = walk->versioning == BUCKET_VERSIONED;
     if (!st || (st == ST_NOT_FOUND && (walk->has_history || (versioned && walk->has_keys))))
         return true;
+
     if (st != ST_NOT_FOUND) {
         versions_why_unlisted(walk->list.client, st, why);
     } else if (versioned) {
@@ -97,12 +100,14 @@ static bool restore_one(struct restore *restore, const struct listed_object *new
     restore->restored += result == UNDO_DONE;
     restore->kept += result == UNDO_TOO_NEW;
     restore->refused += result == UNDO_REFUSED;
+
     if (result == UNDO_FAILED || (result == UNDO_REFUSED && !restore->why.len)) {
         buf_clear(&restore->why);
         buf_addc(&restore->why, ' ');
         key_encode(&restore->why, newest->key.bytes, newest->key.len);
         buf_adds(&restore->why, buf_text(&undo.why));
     }
+
     buf_free(&undo.why);
     return result != UNDO_FAILED;
 }
@@ -124,11 +129,13 @@ bool restore_step(struct restore *restore, unsigned ms)
         buf_adds(&restore->why, ": the position at which to continue is invalid. Start again");
         return false;
     }
+
     uint64_t until = loop_now_ms() + ms;
     struct restore_walk walk;
     struct listed_object newest;
     SCOPED_BUF why = BUF_INIT;
     bool ok = true;
+
     restore_walk_begin(&walk, restore);
     enum status st = restore_walk_next(&walk, &newest);
     while (!st &&
@@ -136,6 +143,7 @@ bool restore_step(struct restore *restore, unsigned ms)
         if ((st = restore_walk_next(&walk, &newest)) || loop_now_ms() >= until)
             break;
     }
+
     if (!restore_walk_end(&walk, st, &why)) {
         buf_clear(&restore->why);
         buf_adds(&restore->why, buf_text(&why));
@@ -143,6 +151,8 @@ bool restore_step(struct restore *restore, unsigned ms)
     } else {
         buf_clear(&restore->position);
     }
+
+    /* If keys remain, the next step begins with the one that this step has not restored. */
     if (!st) {
         buf_addc(&restore->position, newest.version.kind ? IN_VERSIONS : IN_UNLINKED);
         key_encode(&restore->position, newest.key.bytes, newest.key.len);

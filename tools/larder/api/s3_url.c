@@ -71,6 +71,7 @@ static enum presence find_key(struct client *client, const struct key *key, enum
         return PRESENT;
     if (*st || (!has_record && client_status(client) != 404 && failure_of(client, *st) == FAILED))
         return FAILED;
+
     *st = client_key_request(client, "GET", key, "?redirect");
     if (!*st && client_status(client) == 404)
         return ABSENT;
@@ -83,6 +84,7 @@ static enum presence find_listed(struct client *client, const struct key *prefix
     SCOPED_JSON *page = client_key_get_json(client, prefix, query, st);
     if (*st || client_status(client) != 200)
         return failure_of(client, *st);
+
     const struct json *keys = json_member(page, "keys");
     enum presence presence = FAILED;
     if (json_is_list(keys))
@@ -111,11 +113,13 @@ static enum s3_url_meaning decide_unread(struct client *client, const char *url,
     enum presence writable = find_permission(client, literal, st);
     if (writable != PRESENT)
         return writable == DENIED ? S3_URL_BUCKET : S3_URL_FAILED;
+
     SCOPED_BUF bytes = BUF_INIT;
     struct key key;
     s3_url_convert(url, false, &bytes);
     if (!key_from_bytes(&key, bytes.data, bytes.len) && !key_is_admin(key.bytes, key.len))
         writable = find_permission(client, &key, st);
+
     if (writable == PRESENT)
         return S3_URL_UNKNOWN;
     return writable == DENIED ? S3_URL_LITERAL : S3_URL_FAILED;
@@ -131,6 +135,7 @@ static enum s3_url_meaning decide(struct client *client, const char *url, const 
         return S3_URL_LITERAL;
     if (presence == ABSENT)
         return S3_URL_BUCKET;
+
     enum s3_url_meaning meaning =
         presence == DENIED ? decide_unread(client, url, literal, &st) : S3_URL_FAILED;
     if (meaning == S3_URL_FAILED)
@@ -143,6 +148,7 @@ enum s3_url_meaning s3_url_resolve(struct client *client, const char *url, enum 
 {
     char bytes[KEY_CAPACITY + 2] = "/";
     struct key literal;
+
     /* If a '%' does not begin an escape, the literal name is the text as it was typed. */
     long len = encoded ? key_decode(bytes + 1, KEY_CAPACITY, url, strlen(url)) : -1;
     bool decoded = len >= 0;
@@ -150,11 +156,13 @@ enum s3_url_meaning s3_url_resolve(struct client *client, const char *url, enum 
         memcpy(bytes + 1, url, (size_t)(len = (long)strnlen(url, KEY_CAPACITY)));
     if (use == S3_URL_FOLDER && bytes[len] != '/')
         bytes[++len] = '/';
+
     enum s3_url_meaning meaning = key_from_bytes(&literal, bytes, (size_t)len + 1)
                                       ? S3_URL_BUCKET
                                       : decide(client, url, &literal, use);
     if (meaning == S3_URL_FAILED)
         return meaning;
+
     if (meaning == S3_URL_LITERAL) {
         add_text(out, url, encoded && !decoded);
     } else if (url[strlen(SCHEME)] == '/') {
@@ -163,6 +171,7 @@ enum s3_url_meaning s3_url_resolve(struct client *client, const char *url, enum 
     } else {
         s3_url_convert(url, encoded, out);
     }
+
     if (buf_ok(out))
         return meaning;
     output_error("out of memory");
@@ -209,6 +218,7 @@ static void note_new_bucket(struct client *client, const struct buf *name)
     SCOPED_BUF note = BUF_INIT;
     if (!name->len || find_bucket(client, name->data) != PRESENT)
         return;
+
     buf_adds(&note, "Created the bucket '");
     key_encode(&note, name->data, name->len);
     buf_adds(&note, "', which did not exist.");
@@ -257,16 +267,19 @@ int s3_url_run(const struct s3_url_plan *plan, arguments_handler *run, void *arg
 {
     if (plan->raw || count <= 0)
         return run(arg, args, count);
+
     for (int i = 0; i < count; i++)
         if (use_of(plan, i, count) == S3_URL_PATH && s3_url_is_remote(args[i])) {
             output_file_error("a local path is needed instead of", args[i], plan->advice);
             return EXIT_TROUBLE;
         }
+
     struct buf *texts = calloc((size_t)count, sizeof *texts);
     char **resolved = calloc((size_t)count, sizeof *resolved);
     SCOPED_CLIENT *client = NULL;
     SCOPED_BUF missing_bucket = BUF_INIT;
     int result = EXIT_FAILED;
+
     if (!texts || !resolved) {
         output_error("out of memory");
     } else if ((result = resolve_all(plan, args, count, texts, resolved, &client)) == EXIT_OK) {
@@ -276,6 +289,7 @@ int s3_url_run(const struct s3_url_plan *plan, arguments_handler *run, void *arg
         result = run(arg, resolved, count);
         note_new_bucket(client, &missing_bucket);
     }
+
     for (int i = 0; texts && i < count; i++)
         buf_free(&texts[i]);
     free(texts);

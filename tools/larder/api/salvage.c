@@ -46,6 +46,7 @@ static bool is_same_object(struct salvage *salvage)
     (void)snprintf(size, sizeof size, "/%" PRIu64, salvage->object.size);
     if (!etag || !range || !strchr(range, '/') || strcmp(strchr(range, '/'), size) != 0)
         return false;
+
     if (!salvage->etag[0])
         (void)snprintf(salvage->etag, sizeof salvage->etag, "%s", etag);
     return !strcmp(etag, salvage->etag);
@@ -58,6 +59,7 @@ static bool copy_range(struct salvage *salvage, uint64_t offset, uint64_t length
     char range[64], query[VERSIONS_QUERY];
     if (salvage->failed)
         return false;
+
     (void)snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-%" PRIu64, offset,
                    offset + length - 1);
     const char *const headers[] = {range, NULL};
@@ -65,9 +67,11 @@ static bool copy_range(struct salvage *salvage, uint64_t offset, uint64_t length
     enum status st = client_key_send(
         download->client, &spec, download->key,
         download->version.kind ? versions_query(download->version, query) : "?relay");
+
     int http = client_status(download->client);
     if (st == ST_PEER || (!st && (http == 500 || http == 503)))
         return false;
+
     size_t len;
     const char *body = client_body(download->client, &len);
     if (st || http != 206 || len != length) {
@@ -132,6 +136,7 @@ static bool find_object(const struct download *download, struct listed_object *o
         found = object_list_find(download->client, download->key, object, &st);
     else if (!versions_find(download->client, download->key, download->version, object, &why))
         found = OBJECT_ABSENT;
+
     if (found == OBJECT_UNKNOWN)
         client_explain(download->client, st, "find the size of", download->key);
     else if (found == OBJECT_ABSENT)
@@ -160,10 +165,12 @@ bool salvage_run(const struct download *download)
                           errno == EEXIST ? "it exists; choose another name" : strerror(errno));
         return false;
     }
+
     uint64_t lost = copy_object(&salvage);
     if (!salvage.failed && (ftruncate(salvage.fd, (off_t)salvage.object.size) || fsync(salvage.fd)))
         fail_to_write(&salvage);
     (void)close(salvage.fd);
+
     bool printed = output_flush();
     if (salvage.failed)
         (void)unlink(download->file);

@@ -52,6 +52,7 @@ static bool check_object(struct share *share)
     enum status st =
         client_key_request(share->client, "HEAD", key,
                            share->version.kind ? versions_query(share->version, query) : "?relay");
+
     int http = st ? 0 : client_status(share->client);
     if (http == 404)
         return refuse(share, share->version.kind
@@ -61,6 +62,7 @@ static bool check_object(struct share *share)
         return refuse(share, ": the access key may not read it, so the URL would not work");
     if (http != 200)
         return fail(share, st);
+
     if (client_header(share->client, HEADER_ENCRYPTED_SIZE))
         return fail(share, ST_NEEDS_KEY);
     return settings_is_in_bucket(key) || refuse(share, no_bucket);
@@ -80,11 +82,13 @@ static bool begin_url(struct share *share, const char *endpoint, char host[ADDRE
                  why);
         return false;
     }
+
     for (char *at = address.host; *at; at++)
         *at = (char)tolower((unsigned char)*at);
     (void)address_format(host, ADDRESS_URL_SIZE, address.host, address.port);
     if (!address.port || address.port == (tls ? 443 : 80))
         *strrchr(host, ':') = 0;
+
     share->loopback = address_is_loopback(address.host) || address_is_wildcard(address.host);
     buf_addf(&share->url, "%s://%s", tls ? "https" : "http", host);
     return true;
@@ -103,6 +107,7 @@ static void add_path(struct buf *path, const struct key *key)
         if (at != name)
             buf_adds(path, dots || after_dots ? "%2F" : "/");
         key_encode(path, at, len);
+
         after_dots = dots;
         if (!*(at += len))
             return;
@@ -114,16 +119,19 @@ static bool make_url(struct share *share, const char *endpoint, bool is_open)
     char host[ADDRESS_URL_SIZE], id[VERSION_ID_TEXT];
     if (!begin_url(share, endpoint, host))
         return false;
+
     SCOPED_BUF target = BUF_INIT;
     add_path(&target, share->key);
     if (share->version.kind)
         url_put_text(&target, "versionId", version_id_text(share->version, id));
+
     if (!is_open) {
         uint64_t now_ms = loop_wall_ms();
         signature_presign(&target, share->access_key, share->secret_key, share->session_token, host,
                           share->seconds, now_ms);
         share->expires_ms = (now_ms / 1000 + share->seconds) * 1000;
     }
+
     buf_adds(&share->url, buf_text(&target));
     bool ok = buf_ok(&target) && buf_ok(&share->url);
     return ok || fail(share, ST_NO_MEMORY);
@@ -137,10 +145,12 @@ static bool share_as(struct share *share, const struct account_report *account)
     const char *endpoint = share->endpoint ? share->endpoint : getenv("LARDER_S3_ENDPOINT");
     if (!endpoint || !*endpoint)
         endpoint = account->has_s3 ? account->s3 : NULL;
+
     if (!is_open && !share->access_key)
         return refuse(share, needs_access_key);
     if (!endpoint || !*endpoint)
         return refuse(share, endpoint ? no_endpoint : too_old);
+
     return check_object(share) && make_url(share, endpoint, is_open);
 }
 
@@ -148,10 +158,12 @@ bool share_make(struct share *share)
 {
     if (!share->seconds || share->seconds > SHARE_SECONDS_MAX)
         return refuse(share, ": a URL can be valid for 1 second to 7 days");
+
     if (!share->access_key && access_key_is_set()) {
         share->access_key = access_key_name();
         share->secret_key = access_key_secret();
     }
+
     enum status st;
     SCOPED_JSON *json = client_get_json(share->client, ROUTE_ACCOUNT, &st);
     int http = st ? 0 : client_status(share->client);
@@ -159,6 +171,7 @@ bool share_make(struct share *share)
         return refuse(share, ": the master is too old for this. Upgrade it");
     if (http != 200 && (share->access_key || (http != 401 && http != 403)))
         return fail(share, st);
+
     struct account_report account;
     bool ok =
         account_report_read(&account, json) ? share_as(share, &account) : fail(share, ST_NO_MEMORY);

@@ -47,6 +47,7 @@ bool upload_open(struct upload *upload, int dir, const char *file, int flags)
     if (S_ISDIR(info.st_mode))
         return upload_fail(upload, "could not read",
                            "it is a directory; use 'larder put -r DIR PREFIX/'");
+
     /* Standard input counts as a stream even if it is a regular file, because another program may
      * already have read part of it. */
     upload->is_regular = file && S_ISREG(info.st_mode);
@@ -81,6 +82,7 @@ static size_t read_piece(void *arg, char *to, size_t max)
         max = (size_t)(upload->length - upload->sent);
     if (!max)
         return 0;
+
     ssize_t n;
     do
         n = stream ? read(upload->fd, to, max) : pread(upload->fd, to, max, upload->sent);
@@ -91,6 +93,7 @@ static size_t read_piece(void *arg, char *to, size_t max)
                             : "it was truncated while being read; nothing was stored");
         return HTTP_READ_ABORT;
     }
+
     upload->sent += n;
     progress_share_update(upload->share, (uint64_t)upload->sent);
     return (size_t)n;
@@ -101,6 +104,7 @@ bool upload_digest(struct upload *upload, struct progress_share *share)
     unsigned char digest[MD5_SIZE];
     if (upload->md5[0] || upload->length < 0)
         return true;
+
     upload->share = share;
     struct md5 *md5 = md5_new();
     for (upload->sent = 0; md5 && upload->sent < upload->length;) {
@@ -112,6 +116,7 @@ bool upload_digest(struct upload *upload, struct progress_share *share)
         }
         md5_update(md5, piece, n);
     }
+
     enum status st = md5 ? md5_finish(md5, digest) : ST_NO_MEMORY;
     md5_free(md5);
     if (st)
@@ -127,6 +132,7 @@ enum status upload_send(struct upload *upload, struct client *client, const stru
     const char *headers[5] = {NULL};
     size_t count = 0;
     SCOPED_BUF type_header = BUF_INIT;
+
     (void)snprintf(md5, sizeof md5, "Content-MD5: %s", upload->md5);
     if (upload->md5[0])
         headers[count++] = md5;
@@ -138,6 +144,7 @@ enum status upload_send(struct upload *upload, struct client *client, const stru
         headers[count++] = HEADER_EMPTY ": 1";
     if (upload->only_creates)
         headers[count] = "If-None-Match: *";
+
     upload->sent = 0;
     upload->share = share;
     const struct http_call_spec spec = {.method = "PUT",
@@ -147,6 +154,7 @@ enum status upload_send(struct upload *upload, struct client *client, const stru
                                         .read = read_piece,
                                         .arg = upload,
                                         .stall_ms = STALL_MS};
+
     enum status st = buf_ok(&type_header) ? client_key_send(client, &spec, key, "") : ST_NO_MEMORY;
     if (upload->sent < upload->length)
         client_note_incomplete(client);

@@ -28,15 +28,18 @@ bool versions_find(struct client *client, const struct key *key, struct version_
     char query[VERSIONS_QUERY];
     enum status st = client_key_request(client, "HEAD", key, versions_query(version, query));
     int http = st ? 0 : client_status(client);
+
     /* A master that is too old for versions may describe the current object instead. */
     if (http == 200 && version.generation && !client_header(client, HEADER_VERSION))
         http = 404;
+
     if (http == 404)
         buf_adds(why, versions_added_marker(client) ? VERSIONS_IS_MARKER : VERSIONS_NO_SUCH);
     else if (http != 200)
         client_why(client, st, why);
     if (http != 200)
         return false;
+
     const char *size = client_header(client, "Content-Length");
     const char *md5 = client_header(client, "Content-MD5");
     object->size = size ? strtoull(size, NULL, 10) : 0;
@@ -47,8 +50,8 @@ bool versions_find(struct client *client, const struct key *key, struct version_
     return true;
 }
 
-/* A key that continues another with the byte 1 may be listed before or among that key's versions.
- */
+/* A longer key whose next byte is 1 may be listed before or among the wanted key's versions, so it
+ * does not end them. */
 bool versions_is_past(size_t len, const struct key *listed)
 {
     return listed->len > len && listed->bytes[len] != '\1';
@@ -94,6 +97,7 @@ void versions_advise(const char *path, enum bucket_versioning state, struct buf 
                  : "Only a bucket with versioning keeps deleted and overwritten objects");
     if (!settings_bucket_of(path, bucket))
         return;
+
     buf_adds(why, ". To keep them from now on, run 'larder bucket ");
     key_encode(why, bucket, strlen(bucket));
     buf_addf(why, "%s --versioning on'", state == BUCKET_ABSENT ? " --create" : "");

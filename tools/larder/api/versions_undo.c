@@ -67,6 +67,7 @@ static enum status read_versions(const struct undo *undo, struct plan *plan)
     struct version_list list;
     struct listed_object *entry = &plan->wanted;
     enum status st;
+
     versions_begin(&list, undo->client, undo->key);
     list.objects.retry = undo->in_folder;
     while (!(st = versions_next(&list, entry))) {
@@ -75,6 +76,7 @@ static enum status read_versions(const struct undo *undo, struct plan *plan)
             plan->newest = *entry;
         if (is_wanted(undo, entry, is_newest))
             break;
+
         if (plan->above.version.kind)
             continue;
         if (entry->marker)
@@ -82,6 +84,7 @@ static enum status read_versions(const struct undo *undo, struct plan *plan)
         else
             plan->above = *entry;
     }
+
     versions_end(&list);
     return buf_ok(&plan->markers) ? st : ST_NO_MEMORY;
 }
@@ -119,6 +122,7 @@ static enum undo_result read_likeness(struct undo *undo, const struct listed_obj
                                         .write = add_to_md5,
                                         .arg = md5,
                                         .stall_ms = TIMEOUT_MS};
+
     enum status st = md5 ? client_key_send(undo->client, &spec, undo->key,
                                            versions_query(version->version, query))
                          : ST_NO_MEMORY;
@@ -126,6 +130,7 @@ static enum undo_result read_likeness(struct undo *undo, const struct listed_obj
     md5_free(md5);
     if (st || client_status(undo->client) != 200)
         return fail(undo, st);
+
     if (*version->md5)
         memcpy(likeness->md5, version->md5, sizeof likeness->md5);
     else
@@ -141,6 +146,7 @@ static enum undo_result compare(struct undo *undo, const struct plan *plan, bool
     struct likeness above = {0}, wanted = {0};
     if (a->size != b->size || (*a->md5 && *b->md5 && strcmp(a->md5, b->md5) != 0))
         return UNDO_DONE;
+
     enum undo_result result = read_likeness(undo, a, &above);
     if (result == UNDO_DONE)
         result = read_likeness(undo, b, &wanted);
@@ -160,6 +166,7 @@ static enum undo_result remove_markers(struct undo *undo, const struct plan *pla
     struct http_call_spec spec = {.method = "DELETE", .headers = headers, .timeout_ms = TIMEOUT_MS};
     char query[VERSIONS_QUERY], id[VERSION_ID_TEXT];
     struct version_id marker;
+
     for (size_t end = plan->markers.len; end; end -= sizeof marker) {
         memcpy(&marker, plan->markers.data + end - sizeof marker, sizeof marker);
         (void)snprintf(query, sizeof query, "?versionId=%s", version_id_text(marker, id));
@@ -168,6 +175,8 @@ static enum undo_result remove_markers(struct undo *undo, const struct plan *pla
         if (st || (client_status(undo->client) != 204 && client_status(undo->client) != 404))
             return fail(undo, st);
     }
+
+    /* Check that the restored version is now the newest. */
     struct plan after = {0};
     enum status st = read_versions(undo, &after);
     buf_free(&after.markers);
@@ -183,11 +192,13 @@ static enum undo_result check_null_version(struct undo *undo)
 {
     if (undo->version.kind == VERSION_NULL)
         return UNDO_DONE;
+
     enum status st = client_key_request(undo->client, "HEAD", undo->key, "?relay&versionId=null");
     if (!st && client_status(undo->client) == 404)
         return UNDO_DONE;
     if (st || client_status(undo->client) != 200)
         return fail(undo, st);
+
     enum bucket_versioning state = settings_versioning(undo->client, undo->key->bytes);
     if (state == BUCKET_VERSIONED)
         return UNDO_DONE;
@@ -205,11 +216,13 @@ static enum undo_result copy_version(struct undo *undo, const struct plan *plan)
 {
     char condition[128] = "If-None-Match: *", id[VERSION_ID_TEXT];
     struct listed_object current;
+
     if (plan->wanted.encrypted_size) {
         buf_addf(&undo->why, ": %s", status_text(ST_NEEDS_KEY));
         return refuse(undo, ". Find the version's ID with 'larder ls --versions', and copy that "
                             "version onto the object with an S3 client");
     }
+
     if (!plan->newest.marker) {
         if (!versions_find(undo->client, undo->key, plan->newest.version, &current, &undo->why))
             return UNDO_FAILED;
@@ -218,9 +231,11 @@ static enum undo_result copy_version(struct undo *undo, const struct plan *plan)
             return refuse(undo, changed);
         (void)snprintf(condition, sizeof condition, "If-Match: %s", etag);
     }
+
     enum undo_result result = check_null_version(undo);
     if (result != UNDO_DONE || undo->dry_run)
         return result;
+
     uint64_t ms = TIMEOUT_MS + plan->wanted.size / BYTES_PER_MS;
     const char *headers[] = {condition, NULL};
     const struct http_call_spec spec = {.method = "PUT",
@@ -232,9 +247,11 @@ static enum undo_result copy_version(struct undo *undo, const struct plan *plan)
     key_encode(&path, undo->key->bytes, undo->key->len);
     url_put_text(&path, "versionId", version_id_text(undo->version, id));
     url_put_bytes(&path, "from", undo->key->bytes, undo->key->len);
+
     enum status st = buf_ok(&path) ? client_send(undo->client, &spec, path.data) : ST_NO_MEMORY;
     if (st || client_status(undo->client) != 201)
         return fail(undo, st);
+
     const char *created = client_header(undo->client, HEADER_VERSION);
     if (!created || !version_id_parse(&undo->copy, created))
         undo->copy = (struct version_id){VERSION_NULL, 0};
@@ -249,12 +266,14 @@ enum undo_result versions_undo_unlink(struct undo *undo)
     undo->was_unlinked = true;
     if (undo->dry_run)
         return UNDO_DONE;
+
     SCOPED_BUF query = BUF_INIT;
     url_put_flag(&query, "unlinked");
     url_put_bytes(&query, "from", undo->key->bytes, undo->key->len);
     enum status st = buf_ok(&query)
                          ? client_send_retrying(undo->client, &spec, undo->key, query.data)
                          : ST_NO_MEMORY;
+
     int http = st ? 0 : client_status(undo->client);
     if (http == 400)
         return refuse(undo, ": it is unlinked, and the master is too old to undo that. Upgrade it");
@@ -281,9 +300,11 @@ static enum undo_result undo_without_version(struct undo *undo, const struct pla
     bool is_live = plan->newest.version.kind && !plan->newest.marker;
     if (undo->in_folder)
         return is_live ? UNDO_TOO_NEW : UNDO_NOTHING;
+
     enum status st = plan->newest.version.kind || undo->at_ms ? ST_NOT_FOUND : find_unlinked(undo);
     if (st != ST_NOT_FOUND)
         return st ? fail_to_list(undo, st) : versions_undo_unlink(undo);
+
     buf_adds(&undo->why, undo->at_ms ? ": it has no version from that time. "
                                      : ": it has no earlier version. ");
     enum bucket_versioning state = settings_versioning(undo->client, undo->key->bytes);
@@ -302,10 +323,12 @@ static enum undo_result bring_back(struct undo *undo, const struct plan *plan)
     enum undo_result result = undo->at_ms && !same ? compare(undo, plan, &same) : UNDO_DONE;
     if (result != UNDO_DONE)
         return result;
+
     undo->size = plan->wanted.size;
     undo->version = same && plan->above.version.kind ? plan->above.version : plan->wanted.version;
     if (!same)
         return copy_version(undo, plan);
+
     if (!plan->markers.len && (undo->at_ms || undo->in_folder))
         return UNDO_NOTHING;
     return undo->dry_run ? UNDO_DONE : remove_markers(undo, plan);
@@ -318,6 +341,7 @@ static enum undo_result plan_and_undo(struct undo *undo, struct plan *plan)
         return fail_to_list(undo, st);
     if (undo->newest.kind && !version_id_equal(undo->newest, plan->newest.version))
         return refuse(undo, changed);
+
     if (!st && !plan->wanted.marker)
         return bring_back(undo, plan);
     if (undo->version.kind)

@@ -77,11 +77,13 @@ static enum status fetch(struct http_fetcher *fetcher, const struct http_call_sp
             reset(spec->arg);
         st = http_fetch(fetcher, spec);
         *http = st ? 0 : http_fetch_status(fetcher);
+
         bool unresponsive = st == ST_PEER_TIMEOUT && spec->timeout_ms == PROMPT_MS;
         if (!is_transient(st, *http) || unresponsive || interrupt_seen() ||
             http_fault_is_misconfiguration(http_fetch_fault(fetcher)))
             break;
     }
+
     if (st)
         (void)snprintf(why, VOLUME_WHY, "%s %.200s: %s%s", spec->method, spec->url,
                        http_fetch_why(fetcher), proxy_advice(http_fetch_fault(fetcher)));
@@ -154,6 +156,7 @@ static enum status parse_listing(struct http_fetcher *fetcher, const char *url,
             url, error);
         return ST_PEER;
     }
+
     *listing = (struct listing *)(void *)json;
     return ST_OK;
 }
@@ -165,6 +168,7 @@ enum status volume_list(struct http_fetcher *fetcher, const char *base, const ch
                         unsigned extras, struct listing **listing, char *why)
 {
     *listing = NULL;
+
     SCOPED_BUF url = BUF_INIT;
     url_begin(&url, base, "/");
     key_encode(&url, directory, strlen(directory));
@@ -177,6 +181,7 @@ enum status volume_list(struct http_fetcher *fetcher, const char *base, const ch
         url_put_flag(&url, "headers");
     if (directory[0])
         url_put_flag(&url, "unsorted");
+
     const struct http_call_spec spec = request("GET", &url);
     int http;
     enum status st = buf_ok(&url) ? fetch_definite(fetcher, &spec, NULL, TRIES_LONG, &http, why)
@@ -231,6 +236,7 @@ static uint64_t parse_date(const char *text)
     if (parts.tm_mday < 1 || parts.tm_mon < 0 || parts.tm_year < 0 || parts.tm_hour < 0 ||
         parts.tm_min < 0 || parts.tm_sec < 0)
         return 0;
+
     time_t seconds = timegm(&parts);
     return seconds > 0 ? (uint64_t)seconds * 1000 : 0;
 }
@@ -242,6 +248,7 @@ static void parse_attributes(const struct json *entry, struct listing_item *item
     const char *md5 = json_text(json_member(entry, "md5"));
     if (md5 && md5_parse(md5, item->md5))
         item->md5[0] = 0;
+
     item->manifest = json_text(json_member(entry, "manifest"));
     item->is_draft = json_bool(json_member(entry, "draft"), false);
     item->has_expected = json_int(json_member(entry, "expected"), -1) >= 0;
@@ -249,12 +256,14 @@ static void parse_attributes(const struct json *entry, struct listing_item *item
     item->unlinked = json_bool(json_member(entry, "unlinked"), false);
     item->unreadable = json_bool(json_member(entry, "unreadable"), false);
     item->created = json_unsigned(entry, "created");
+
     bool with_headers = json_member(entry, "time");
     item->headers = json_text(json_member(entry, "headers"));
     if (with_headers && !item->headers && !item->unreadable)
         item->headers = "";
     item->lost_label = json_bool(json_member(entry, "lost_label"), false);
     item->bad_headers = json_bool(json_member(entry, "bad_headers"), false);
+
     item->modified = with_headers ? json_unsigned(entry, "time")
                                   : parse_date(json_text(json_member(entry, "mtime")));
     if (!item->created)
@@ -270,12 +279,14 @@ bool listing_item(const struct listing *listing, size_t i, struct listing_item *
     item->name = json_text(json_member(entry, "name"));
     if (!item->name || !type || !item->name[0] || strchr(item->name, '/'))
         return false;
+
     if (strcmp(type, "directory") == 0) {
         const struct json *below = json_member(entry, "below");
         item->directory = true;
         item->below = json_is_list(below) ? (const struct listing *)(const void *)below : NULL;
         return true;
     }
+
     if (strcmp(type, "file") != 0)
         return false;
     item->size = json_unsigned(entry, "size");
@@ -305,10 +316,12 @@ static enum status admin_request(struct http_fetcher *fetcher, const char *metho
     spec.headers = headers;
     if (tries == TRIES_QUICK)
         spec.timeout_ms = PROMPT_MS;
+
     *json = NULL;
     *http = 0;
     enum status st = buf_ok(&url) ? fetch(fetcher, &spec, NULL, tries, http, why)
                                   : explain(&spec, ST_NO_MEMORY, why);
+
     if (!st && *http / 100 == 2) {
         size_t len;
         const char *text = http_fetch_body(fetcher, &len);
@@ -358,6 +371,7 @@ enum status volume_get_health(struct http_fetcher *fetcher, const char *volume, 
     struct json *json;
     (void)snprintf(header, sizeof header, HEADER_SHARD ": %u", shard);
     volume_health_free(health);
+
     enum status st = admin_request(fetcher, "GET", volume, ROUTE_HEALTH "?owners",
                                    shard ? header : NULL, TRIES_QUICK, &http, &json, why);
     if (!st && (st = volume_health_read(health, json)) == ST_NO_MEMORY)
@@ -401,6 +415,7 @@ enum status volume_quarantine(struct http_fetcher *fetcher, const char *volume,
         admin_request(fetcher, "GET", volume, path, NULL, TRIES_LONG, &http, quarantine, why);
     if (st || *quarantine || http == 404)
         return st;
+
     if (http / 100 == 2)
         (void)snprintf(why, VOLUME_WHY, "GET %s%s%s: the response is not a list", url_scheme(),
                        volume, path);
@@ -445,6 +460,7 @@ enum status volume_file_head(struct http_fetcher *fetcher, const struct volume_f
                              bool promptly, struct volume_copy *copy, char *why)
 {
     memset(copy, 0, sizeof *copy);
+
     SCOPED_BUF url = BUF_INIT;
     enum status st = file_url(&url, file);
     struct http_call_spec spec = request("HEAD", &url);
@@ -452,6 +468,7 @@ enum status volume_file_head(struct http_fetcher *fetcher, const struct volume_f
     int http = 0;
     st = st ? explain(&spec, st, why)
             : fetch_definite(fetcher, &spec, NULL, TRIES_QUICK, &http, why);
+
     if (!st && http == 200) {
         const char *md5 = http_fetch_header(fetcher, "Content-MD5");
         copy->exists = true;
@@ -475,6 +492,7 @@ enum status volume_file_get(struct http_fetcher *fetcher, const struct volume_fi
             : fetch_definite(fetcher, &spec, NULL, TRIES_QUICK, &http, why);
     if (!st && http == 404)
         st = explain(&spec, ST_NOT_FOUND, why);
+
     if (!st) {
         size_t len;
         const char *bytes = http_fetch_body(fetcher, &len);
@@ -525,6 +543,7 @@ enum status volume_file_read(struct http_fetcher *fetcher, const struct volume_f
     const struct volume_sink sink = {restart_reading, read_piece, &reading};
     int http = 0;
     memset(copy, 0, sizeof *copy);
+
     enum status st = file_url(&url, file);
     if (st)
         (void)snprintf(why, VOLUME_WHY, "GET of the file at %s: %s", file->address,
@@ -533,6 +552,7 @@ enum status volume_file_read(struct http_fetcher *fetcher, const struct volume_f
         st = ST_CLOSED;
     else
         st = stream(fetcher, buf_text(&url), unchecked, &sink, &http, why);
+
     unsigned char digest[MD5_SIZE];
     if (!st && http == 200)
         st = reading.md5 ? md5_finish(reading.md5, digest) : ST_NO_MEMORY;

@@ -66,8 +66,8 @@ static bool matches(const struct search *search, const char *machine,
     return is_on_machine && (!search->dir || is_directory_of(volume, search->dir));
 }
 
-/* A master does not know the directory of a volume that has been silent since it started. Another
- * machine may have the same directory, so its volume must not be taken for the silent one. */
+/* A master does not know the directory of a volume that has not responded since the master started.
+ * Another machine may have the same directory, so its volume must not be mistaken for that one. */
 static bool may_match(const struct search *search, const struct listed_volume *volume)
 {
     return !search->machine && !*volume->dir &&
@@ -84,11 +84,13 @@ static void collect(void *arg, const char *machine, bool first UNUSED,
     search->is_ambiguous |= may_match(search, volume);
     if (!matches(search, machine, volume))
         return;
+
     if (!choice->count)
         (void)snprintf(search->first_machine, sizeof search->first_machine, "%s", machine);
     else if (search->dir || strcmp(machine, search->first_machine) != 0 ||
              !address_same_host(volume->address, choice->items[0].entry->address))
         search->is_ambiguous = true;
+
     struct chosen_volume *item = &choice->items[choice->count++];
     item->entry = volume;
     (void)snprintf(item->name, sizeof item->name, "%s", volume->name);
@@ -120,6 +122,7 @@ static void refuse(struct search *search, const struct volume_list *volumes, con
         output_error("'%s' is not a machine or MACHINE:DIR of this store, and is not a valid "
                      "volume address: %s. %s",
                      options_redact(text), address_volume_name(text, strlen(text), name), listed);
+
     report_each_volume(volumes, print_candidate, search);
 }
 
@@ -136,6 +139,7 @@ static bool find_by_location(struct volume_choice *choice, const struct volume_l
             return false;
         }
     }
+
     report_each_volume(volumes, collect, &search);
     bool found = choice->count && !search.is_ambiguous;
     if (!found)
@@ -169,6 +173,7 @@ static void describe_address(struct chosen_volume *item, const struct volume_lis
     char volume[VOLUME_NAME_MAX + 1];
     memcpy(volume, item->name, sizeof volume);
     char *disk = strrchr(volume, '/');
+
     item->entry = find_entry(volumes, volume);
     item->is_disk = !item->entry && disk && !strncmp(disk, "/sv", strlen("/sv"));
     if (item->is_disk) {
@@ -248,6 +253,7 @@ static bool replace_item(struct option_list *list, size_t i, const struct volume
     if (!items)
         return false;
     list->items = items;
+
     for (size_t n = 0; n < choice->count; n++) {
         char *name = strdup(choice->items[n].name);
         if (!name)

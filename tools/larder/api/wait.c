@@ -53,6 +53,7 @@ static enum status fetch_json(struct client *client, const char *path, struct js
         *json = client_get_json(client, path, &st);
         if (*json)
             return ST_OK;
+
         /* Retrying cannot fix a 4xx response. */
         bool final = !st && client_status(client) / 100 == 4;
         if (final || loop_now_ms() - began > OFFLINE_MS) {
@@ -93,9 +94,11 @@ static void update_shard_state(const struct store_status *status, const struct w
 {
     size_t count = status->shard_count < SHARDS_MAX ? status->shard_count : SHARDS_MAX;
     bool round_ended = true;
+
     state->moving = status->has_move;
     state->disturbed = before->disturbed || state->moving;
     state->map_number = before->map_number;
+
     for (size_t i = 0; i < count; i++) {
         uint64_t rounds = status->shards[i].rounds;
         round_ended &= rounds > before->shard_rounds[i];
@@ -103,10 +106,13 @@ static void update_shard_state(const struct store_status *status, const struct w
             rounds < before->shard_rounds[i] || status->shards[i].list != state->map_number;
         state->shard_rounds[i] = rounds;
     }
+
+    /* Until the round has ended on every shard, keep the shards' counts from its start. */
     for (size_t i = 0; i < count; i++)
         if (!round_ended && before->rounds && before->shard_rounds[i] < state->shard_rounds[i])
             state->shard_rounds[i] = before->shard_rounds[i];
     state->rounds = before->rounds + (round_ended || !before->rounds);
+
     if (state->moving && !before->moving)
         output_error(
             "keys are moving between shards, which may cause a delay; see 'larder status'");
@@ -135,6 +141,7 @@ static enum status wait_for_shards(struct client *client, struct store_status *s
                                                 : status_text(ST_SHARD_UNAVAILABLE));
         if (late)
             return ST_SHARD_UNAVAILABLE;
+
         interrupt_sleep(OFFLINE_PAUSE_MS);
         st = wait_fetch_status(client, status);
     }
@@ -150,6 +157,7 @@ static enum status poll_status(struct client *client, struct wait_state *state)
         *state = (struct wait_state){0};
         return interrupt_seen() ? ST_CLOSED : ST_OK;
     }
+
     uint64_t began = loop_now_ms();
     enum status st = wait_fetch_status(client, &status);
     while (!st && !store_status_is_leader(&status) && loop_now_ms() - began < OFFLINE_MS) {
@@ -160,6 +168,7 @@ static enum status poll_status(struct client *client, struct wait_state *state)
     }
     if (!st)
         st = wait_for_shards(client, &status);
+
     const struct wait_state before = *state;
     *state = (struct wait_state){
         .work = status.work,
@@ -187,6 +196,7 @@ static enum status poll_status(struct client *client, struct wait_state *state)
         .audit_skipped = status.audit.skipped,
         .term = status.cluster.term,
     };
+
     if (status.has_shards)
         update_shard_state(&status, &before, state);
     else
@@ -225,10 +235,12 @@ static bool is_stuck(struct client *client, const struct wait_state *state, uint
     bool stuck = stall_ms > stall_limit_ms;
     if (!stuck && stall_ms < VOLUME_CHECK_MS)
         return false;
+
     enum status st = wait_fetch_volumes(client, &volumes);
     uint64_t writable = 0;
     for (size_t i = 0; i < volumes.count; i++)
         writable += volume_writable(volumes.items[i].now.state);
+
     bool too_few = !st && writable < state->replicas;
     if (too_few) {
         output_error(
@@ -254,6 +266,7 @@ enum wait_result wait_for_job(struct client *client, const struct wait_job *job,
     struct progress *progress = job->label ? progress_new(job->label, job->unit, 0) : NULL;
     *state = (struct wait_state){.map_number = client ? client_map_number(client) : 0};
     enum status st = progress || !job->label ? poll_status(client, state) : report_no_memory();
+
     enum wait_result end = WAIT_DONE;
     int64_t left = 0;
     while (!st && (left = job->left(job->arg, state, progress)) > 0) {
@@ -264,6 +277,7 @@ enum wait_result wait_for_job(struct client *client, const struct wait_job *job,
             pace.least = UINT64_MAX;
         uint64_t stall = stalled_ms(&pace, (uint64_t)left, state->rounds);
         (void)snprintf(what, sizeof what, "%" PRId64 " %s", left, job->what ? job->what : "");
+
         if (state->restored)
             output_error("the master does not check, repair or move objects, because its index is "
                          "restored or outdated; run 'larder status' for instructions");
@@ -272,10 +286,12 @@ enum wait_result wait_for_job(struct client *client, const struct wait_job *job,
             end = WAIT_STUCK;
             break;
         }
+
         interrupt_sleep(PAUSE_MS);
         st = poll_status(client, state);
     }
     progress_free(progress);
+
     if (st == ST_CLOSED || (left < 0 && interrupt_seen()))
         return WAIT_INTERRUPTED;
     return st || left < 0 ? WAIT_FAILED : end;
@@ -309,6 +325,7 @@ static int64_t left_in_queue(void *arg, const struct wait_state *state, struct p
 {
     struct rounds *rounds = arg;
     bool complete = has_full_round(rounds, state);
+
     if (state->queue > rounds->peak)
         rounds->peak = state->queue;
     uint64_t done = rounds->peak - state->queue;
@@ -316,6 +333,7 @@ static int64_t left_in_queue(void *arg, const struct wait_state *state, struct p
     if (settled > done)
         done = settled < rounds->peak ? settled : rounds->peak;
     progress_set(progress, done, rounds->peak);
+
     if (complete && state->queue <= state->unrepairable)
         return 0;
     /* Until a full round has ended, the queue length is unreliable. Return INT64_MAX instead, so
@@ -336,15 +354,16 @@ enum wait_result wait_until_repaired(struct client *client, uint64_t stall_limit
     enum wait_result end = wait_for_job(client, &job, &state);
     if (end != WAIT_DONE || !state.queue)
         return end;
+
     if (state.queue == 1)
         output_error("1 key still needs repair, but no intact replica of it is known");
     else
         output_error("%" PRIu64 " keys still need repair, but no intact replica of them is known",
                      state.queue);
-    (void)!wait_for_count(client,
-                          /* The caller prints the master's list of problems next. That list
-                           * includes these keys only after the master has counted the replicas. */
-                          VOLUME_CHECK_MS);
+
+    /* The caller prints the master's list of problems next. That list includes these keys only
+     * after the master has counted the replicas. */
+    (void)!wait_for_count(client, VOLUME_CHECK_MS);
     return WAIT_STUCK;
 }
 

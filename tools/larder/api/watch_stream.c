@@ -45,11 +45,13 @@ static void end_event(struct watch_stream *stream)
         deliver_change(stream);
     else if (stream->has_id && !stream->resuming && stream->on_heartbeat)
         stream->on_heartbeat(stream->arg);
+
     if (stream->has_id && !stream->behind && !stream->malformed) {
         stream->outage_reported = stream->outage_reported && !strcmp(stream->last_id, stream->id);
         memcpy(stream->last_id, stream->id, strlen(stream->id) + 1);
         stream->was_open = true;
     }
+
     stream->has_id = stream->resuming = false;
     buf_clear(&stream->event);
     buf_clear(&stream->data);
@@ -83,6 +85,7 @@ static bool on_body(void *arg, const char *data, size_t len)
         buf_add(&stream->error_body, data, stream->error_body.len < LINE_MAX ? len : 0);
         return true;
     }
+
     for (size_t i = 0; i < len && !stream->finished && !stream->malformed; i++) {
         if (data[i] != '\n' && stream->line.len < LINE_MAX) {
             buf_addc(&stream->line, data[i]);
@@ -92,6 +95,7 @@ static bool on_body(void *arg, const char *data, size_t len)
         parse_line(stream, buf_text(&stream->line));
         buf_clear(&stream->line);
     }
+
     stream->renewing = stream->renew_ms && loop_now_ms() - stream->opened_ms >= stream->renew_ms;
     /* Flush now, so that a program reading from a pipe sees each event immediately. */
     return output_flush() && !stream->finished && !stream->malformed && !stream->renewing &&
@@ -110,6 +114,7 @@ static enum status watch_once(struct watch_stream *stream)
     url_put_flag(&path, "watch");
     if (*stream->last_id)
         url_put_text(&path, "since", stream->last_id);
+
     buf_clear(&stream->line);
     buf_clear(&stream->event);
     buf_clear(&stream->data);
@@ -117,6 +122,7 @@ static enum status watch_once(struct watch_stream *stream)
     stream->has_id = stream->renewing = false;
     stream->opened_ms = loop_now_ms();
     stream->resuming = *stream->last_id;
+
     const struct http_call_spec spec = {
         .method = "GET", .write = on_body, .arg = stream, .stall_ms = STALL_MS};
     return buf_ok(&path) ? client_send(stream->client, &spec, buf_text(&path)) : ST_NO_MEMORY;
@@ -172,12 +178,14 @@ enum watch_end watch_stream_run(struct watch_stream *stream)
             return WATCH_FAILED;
         if (stream->renewing)
             continue;
+
         int len = reason_len(stream);
         if (!stream->outage_reported && st)
             output_error("the connection was lost; trying again");
         else if (!stream->outage_reported && len)
             output_error("waiting to watch: %.*s", len, buf_text(&stream->error_body));
         stream->outage_reported = stream->outage_reported || st || len;
+
         refusals = http == 503 ? refusals + 1 : 0;
         if (refusals && refusals % REFUSALS_MAX == 0)
             client_skip_master(stream->client);
