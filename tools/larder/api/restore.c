@@ -30,7 +30,11 @@ void restore_walk_begin(struct restore_walk *walk, const struct restore *restore
 static enum status next_with_versions(struct restore_walk *walk, struct listed_object *newest)
 {
     enum status st = walk->versioning == BUCKET_UNVERSIONED ? ST_NOT_FOUND : ST_OK;
-    while (!st && !(st = object_list_next(&walk->list, newest))) {
+    while (!st) {
+        st = object_list_next(&walk->list, newest);
+        if (st)
+            break;
+
         walk->has_keys = true;
         walk->has_history |= newest->marker || newest->version.kind != VERSION_NULL;
         if (newest->latest && strcmp(newest->key.bytes, walk->last.bytes) != 0) {
@@ -63,7 +67,8 @@ bool restore_walk_end(struct restore_walk *walk, enum status st, struct buf *why
 {
     object_list_free(&walk->list);
     bool versioned = walk->versioning == BUCKET_VERSIONED;
-    if (!st || (st == ST_NOT_FOUND && (walk->has_history || (versioned && walk->has_keys))))
+    bool could_restore = walk->has_history || (versioned && walk->has_keys);
+    if (!st || (st == ST_NOT_FOUND && could_restore))
         return true;
 
     if (st != ST_NOT_FOUND) {
@@ -89,7 +94,9 @@ enum undo_result restore_key(struct undo *undo, const struct listed_object *newe
 {
     undo->key = &newest->key;
     undo->in_folder = true;
-    return newest->version.kind ? versions_undo(undo) : versions_undo_unlink(undo);
+    if (newest->version.kind)
+        return versions_undo(undo);
+    return versions_undo_unlink(undo);
 }
 
 /* Restores and counts one key. Returns false if a request has failed. */
@@ -138,9 +145,14 @@ bool restore_step(struct restore *restore, unsigned ms)
 
     restore_walk_begin(&walk, restore);
     enum status st = restore_walk_next(&walk, &newest);
-    while (!st &&
-           (ok = !restore_concerns(&newest, restore->at_ms) || restore_one(restore, &newest))) {
-        if ((st = restore_walk_next(&walk, &newest)) || loop_now_ms() >= until)
+    while (!st) {
+        if (restore_concerns(&newest, restore->at_ms))
+            ok = restore_one(restore, &newest);
+        if (!ok)
+            break;
+
+        st = restore_walk_next(&walk, &newest);
+        if (loop_now_ms() >= until)
             break;
     }
 

@@ -69,7 +69,9 @@ static enum presence find_key(struct client *client, const struct key *key, enum
     bool visible = has_record && info_is_visible(&info.record);
     if (visible)
         return PRESENT;
-    if (*st || (!has_record && client_status(client) != 404 && failure_of(client, *st) == FAILED))
+    bool is_unexplained =
+        !*st && !has_record && client_status(client) != 404 && failure_of(client, *st) == FAILED;
+    if (*st || is_unexplained)
         return FAILED;
 
     *st = client_key_request(client, "GET", key, "?redirect");
@@ -95,7 +97,9 @@ static enum presence find_listed(struct client *client, const struct key *prefix
 static enum presence find_prefix(struct client *client, const struct key *prefix, enum status *st)
 {
     enum presence live = find_listed(client, prefix, "?list&limit=1", st);
-    return live == ABSENT ? find_listed(client, prefix, "?unlinked&limit=1", st) : live;
+    if (live != ABSENT)
+        return live;
+    return find_listed(client, prefix, "?unlinked&limit=1", st);
 }
 
 /* Returns PRESENT if the key may be written. A POST needs the same permission as a PUT, but the
@@ -136,8 +140,9 @@ static enum s3_url_meaning decide(struct client *client, const char *url, const 
     if (presence == ABSENT)
         return S3_URL_BUCKET;
 
-    enum s3_url_meaning meaning =
-        presence == DENIED ? decide_unread(client, url, literal, &st) : S3_URL_FAILED;
+    enum s3_url_meaning meaning = S3_URL_FAILED;
+    if (presence == DENIED)
+        meaning = decide_unread(client, url, literal, &st);
     if (meaning == S3_URL_FAILED)
         client_explain(client, st, "check whether the store has the literal name", literal);
     return meaning;
@@ -152,14 +157,16 @@ enum s3_url_meaning s3_url_resolve(struct client *client, const char *url, enum 
     /* If a '%' does not begin an escape, the literal name is the text as it was typed. */
     long len = encoded ? key_decode(bytes + 1, KEY_CAPACITY, url, strlen(url)) : -1;
     bool decoded = len >= 0;
-    if (!decoded)
-        memcpy(bytes + 1, url, (size_t)(len = (long)strnlen(url, KEY_CAPACITY)));
+    if (!decoded) {
+        len = (long)strnlen(url, KEY_CAPACITY);
+        memcpy(bytes + 1, url, (size_t)len);
+    }
     if (use == S3_URL_FOLDER && bytes[len] != '/')
         bytes[++len] = '/';
 
-    enum s3_url_meaning meaning = key_from_bytes(&literal, bytes, (size_t)len + 1)
-                                      ? S3_URL_BUCKET
-                                      : decide(client, url, &literal, use);
+    enum s3_url_meaning meaning = S3_URL_BUCKET;
+    if (!key_from_bytes(&literal, bytes, (size_t)len + 1))
+        meaning = decide(client, url, &literal, use);
     if (meaning == S3_URL_FAILED)
         return meaning;
 
@@ -237,20 +244,22 @@ static enum s3_url_use use_of(const struct s3_url_plan *plan, int i, int count)
 static int resolve_all(const struct s3_url_plan *plan, char *const *args, int count,
                        struct buf *texts, char **resolved, struct client **client)
 {
-    int result = EXIT_OK;
-    for (int i = 0; i < count && result == EXIT_OK; i++) {
+    for (int i = 0; i < count; i++) {
         enum s3_url_use use = use_of(plan, i, count);
         resolved[i] = args[i];
         if (use == S3_URL_PATH || !s3_url_is(args[i]))
             continue;
-        if (!*client && !(*client = client_new(plan->master)))
-            result = EXIT_TROUBLE;
-        else if (s3_url_resolve(*client, args[i], use, !plan->unencoded, &texts[i]) ==
-                 S3_URL_FAILED)
-            result = EXIT_FAILED;
+
+        if (!*client)
+            *client = client_new(plan->master);
+        if (!*client)
+            return EXIT_TROUBLE;
+
+        if (s3_url_resolve(*client, args[i], use, !plan->unencoded, &texts[i]) == S3_URL_FAILED)
+            return EXIT_FAILED;
         resolved[i] = texts[i].data;
     }
-    return result;
+    return EXIT_OK;
 }
 
 /* Returns the URL at which the command stores objects, or NULL if it names no bucket. */
@@ -258,8 +267,11 @@ static const char *find_destination(const struct s3_url_plan *plan, char *const 
                                     const struct buf *texts, int count)
 {
     int i = count - 1 - (plan->last == S3_URL_PATH);
-    return plan->stores && i >= 0 && texts[i].len && !s3_url_is(buf_text(&texts[i])) ? args[i]
-                                                                                     : NULL;
+    if (!plan->stores || i < 0)
+        return NULL;
+
+    bool names_bucket = texts[i].len && !s3_url_is(buf_text(&texts[i]));
+    return names_bucket ? args[i] : NULL;
 }
 
 int s3_url_run(const struct s3_url_plan *plan, arguments_handler *run, void *arg, char *const *args,
@@ -280,9 +292,12 @@ int s3_url_run(const struct s3_url_plan *plan, arguments_handler *run, void *arg
     SCOPED_BUF missing_bucket = BUF_INIT;
     int result = EXIT_FAILED;
 
-    if (!texts || !resolved) {
+    if (texts && resolved)
+        result = resolve_all(plan, args, count, texts, resolved, &client);
+    else
         output_error("out of memory");
-    } else if ((result = resolve_all(plan, args, count, texts, resolved, &client)) == EXIT_OK) {
+
+    if (result == EXIT_OK) {
         const char *destination = find_destination(plan, args, texts, count);
         if (destination)
             find_missing_bucket(client, destination, &missing_bucket);

@@ -56,7 +56,7 @@ static bool is_same_object(struct salvage *salvage)
 static bool copy_range(struct salvage *salvage, uint64_t offset, uint64_t length)
 {
     const struct download *download = salvage->download;
-    char range[64], query[VERSIONS_QUERY];
+    char range[64], version_query[VERSIONS_QUERY];
     if (salvage->failed)
         return false;
 
@@ -64,9 +64,9 @@ static bool copy_range(struct salvage *salvage, uint64_t offset, uint64_t length
                    offset + length - 1);
     const char *const headers[] = {range, NULL};
     const struct http_call_spec spec = {.method = "GET", .headers = headers};
-    enum status st = client_key_send(
-        download->client, &spec, download->key,
-        download->version.kind ? versions_query(download->version, query) : "?relay");
+    const char *query =
+        download->version.kind ? versions_query(download->version, version_query) : "?relay";
+    enum status st = client_key_send(download->client, &spec, download->key, query);
 
     int http = client_status(download->client);
     if (st == ST_PEER || (!st && (http == 500 || http == 503)))
@@ -92,9 +92,13 @@ static uint64_t copy_readable(struct salvage *salvage, uint64_t offset)
 {
     for (uint64_t length = RANGE_MAX; length && offset < salvage->object.size;) {
         uint64_t left = salvage->object.size - offset, part = left < length ? left : length;
-        bool copied = copy_range(salvage, offset, part);
-        offset += copied ? part : 0;
-        length = !copied ? part / 2 : length < RANGE_MAX ? 2 * length : length;
+        if (copy_range(salvage, offset, part)) {
+            offset += part;
+            if (length < RANGE_MAX)
+                length *= 2;
+        } else {
+            length = part / 2;
+        }
     }
     return offset;
 }
@@ -103,12 +107,24 @@ static uint64_t copy_readable(struct salvage *salvage, uint64_t offset)
 static uint64_t skip_unreadable(struct salvage *salvage, uint64_t bad)
 {
     uint64_t size = salvage->object.size, good = bad + BLOCK_DIGEST_BLOCK;
-    for (; good < size && !salvage->failed && !copy_range(salvage, good, 1);
-         good += BLOCK_DIGEST_BLOCK)
+
+    /* Advance block by block until a byte can be read. */
+    while (good < size && !salvage->failed) {
+        if (copy_range(salvage, good, 1))
+            break;
         bad = good;
-    for (good = good < size ? good : size; good - bad > 1;) {
+        good += BLOCK_DIGEST_BLOCK;
+    }
+    if (good > size)
+        good = size;
+
+    /* Find the first readable byte by bisection. */
+    while (good - bad > 1) {
         uint64_t middle = bad + (good - bad) / 2;
-        *(copy_range(salvage, middle, 1) ? &good : &bad) = middle;
+        if (copy_range(salvage, middle, 1))
+            good = middle;
+        else
+            bad = middle;
     }
     return good;
 }
@@ -119,12 +135,22 @@ static uint64_t copy_object(struct salvage *salvage)
     uint64_t lost = 0;
     for (uint64_t offset = 0; offset < salvage->object.size && !salvage->failed;) {
         uint64_t bad = copy_readable(salvage, offset);
-        offset = bad < salvage->object.size ? skip_unreadable(salvage, bad) : bad;
+        offset = bad;
+        if (bad < salvage->object.size)
+            offset = skip_unreadable(salvage, bad);
         if (offset > bad && !salvage->failed)
             say("unreadable: bytes %" PRIu64 "-%" PRIu64 "\n", bad, offset - 1);
         lost += offset - bad;
     }
     return lost;
+}
+
+/* Gives the file the object's size, and syncs it. Returns false, and sets errno, on failure. */
+static bool finish_file(const struct salvage *salvage)
+{
+    if (ftruncate(salvage->fd, (off_t)salvage->object.size) != 0)
+        return false;
+    return fsync(salvage->fd) == 0;
 }
 
 static bool find_object(const struct download *download, struct listed_object *object)
@@ -167,7 +193,7 @@ bool salvage_run(const struct download *download)
     }
 
     uint64_t lost = copy_object(&salvage);
-    if (!salvage.failed && (ftruncate(salvage.fd, (off_t)salvage.object.size) || fsync(salvage.fd)))
+    if (!salvage.failed && !finish_file(&salvage))
         fail_to_write(&salvage);
     (void)close(salvage.fd);
 

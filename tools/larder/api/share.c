@@ -65,7 +65,9 @@ static bool check_object(struct share *share)
 
     if (client_header(share->client, HEADER_ENCRYPTED_SIZE))
         return fail(share, ST_NEEDS_KEY);
-    return settings_is_in_bucket(key) || refuse(share, no_bucket);
+    if (!settings_is_in_bucket(key))
+        return refuse(share, no_bucket);
+    return true;
 }
 
 /* Sets `url` to the endpoint, and `host` to the Host header that a browser sends to it. That is in
@@ -74,9 +76,12 @@ static bool begin_url(struct share *share, const char *endpoint, char host[ADDRE
 {
     struct address address;
     const char *why = address_parse(&address, endpoint, strlen(endpoint), ADDRESS_ANY_SCHEME);
-    bool tls = !why && (*address.scheme ? !strcmp(address.scheme, "https") : url_scheme_is_tls());
-    if (!why && !tls && *address.scheme && strcmp(address.scheme, "http") != 0)
-        why = "the scheme must be http or https";
+    bool tls = false;
+    if (!why) {
+        tls = *address.scheme ? !strcmp(address.scheme, "https") : url_scheme_is_tls();
+        if (!tls && *address.scheme && strcmp(address.scheme, "http") != 0)
+            why = "the scheme must be http or https";
+    }
     if (why) {
         buf_addf(&share->why, ": the S3 endpoint is invalid: %s. Write it like https://HOST:PORT",
                  why);
@@ -109,7 +114,8 @@ static void add_path(struct buf *path, const struct key *key)
         key_encode(path, at, len);
 
         after_dots = dots;
-        if (!*(at += len))
+        at += len;
+        if (!*at)
             return;
     }
 }
@@ -133,8 +139,9 @@ static bool make_url(struct share *share, const char *endpoint, bool is_open)
     }
 
     buf_adds(&share->url, buf_text(&target));
-    bool ok = buf_ok(&target) && buf_ok(&share->url);
-    return ok || fail(share, ST_NO_MEMORY);
+    if (!buf_ok(&target) || !buf_ok(&share->url))
+        return fail(share, ST_NO_MEMORY);
+    return true;
 }
 
 /* Makes the URL, given the master's description of the caller. If a caller without a name is an
@@ -151,7 +158,9 @@ static bool share_as(struct share *share, const struct account_report *account)
     if (!endpoint || !*endpoint)
         return refuse(share, endpoint ? no_endpoint : too_old);
 
-    return check_object(share) && make_url(share, endpoint, is_open);
+    if (!check_object(share))
+        return false;
+    return make_url(share, endpoint, is_open);
 }
 
 bool share_make(struct share *share)
@@ -169,12 +178,16 @@ bool share_make(struct share *share)
     int http = st ? 0 : client_status(share->client);
     if (http == 404)
         return refuse(share, ": the master is too old for this. Upgrade it");
-    if (http != 200 && (share->access_key || (http != 401 && http != 403)))
+    bool lacks_access_key = !share->access_key && (http == 401 || http == 403);
+    if (http != 200 && !lacks_access_key)
         return fail(share, st);
 
     struct account_report account;
-    bool ok =
-        account_report_read(&account, json) ? share_as(share, &account) : fail(share, ST_NO_MEMORY);
+    bool ok;
+    if (account_report_read(&account, json))
+        ok = share_as(share, &account);
+    else
+        ok = fail(share, ST_NO_MEMORY);
     wire_memory_free(&account.memory);
     return ok;
 }

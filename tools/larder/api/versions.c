@@ -66,12 +66,16 @@ void versions_begin(struct version_list *list, struct client *client, const stru
 
 enum status versions_next(struct version_list *list, struct listed_object *entry)
 {
-    enum status st = buf_ok(&list->key) ? ST_OK : ST_NO_MEMORY;
-    while (!st && !(st = object_list_next(&list->objects, entry)) &&
-           entry->key.len != list->key.len)
+    if (!buf_ok(&list->key))
+        return ST_NO_MEMORY;
+
+    for (;;) {
+        enum status st = object_list_next(&list->objects, entry);
+        if (st || entry->key.len == list->key.len)
+            return st;
         if (versions_is_past(list->key.len, &entry->key))
-            st = ST_NOT_FOUND;
-    return st;
+            return ST_NOT_FOUND;
+    }
 }
 
 void versions_end(struct version_list *list)

@@ -102,7 +102,8 @@ static void add_header(void *arg, const char *name, const char *value)
     if (strcasecmp(name, "Content-Type") != 0 &&
         (!stored_headers_accepts(name) || stored_headers_is_internal(name)))
         return;
-    *(uint64_t *)arg += hash_bytes(hash_bytes(0, name, strlen(name)), value, strlen(value));
+    uint64_t *sum = arg;
+    *sum += hash_bytes(hash_bytes(0, name, strlen(name)), value, strlen(value));
 }
 
 static bool add_to_md5(void *md5, const char *data, size_t len)
@@ -123,10 +124,12 @@ static enum undo_result read_likeness(struct undo *undo, const struct listed_obj
                                         .arg = md5,
                                         .stall_ms = TIMEOUT_MS};
 
-    enum status st = md5 ? client_key_send(undo->client, &spec, undo->key,
-                                           versions_query(version->version, query))
-                         : ST_NO_MEMORY;
-    st = st ? st : md5_finish(md5, digest);
+    enum status st = ST_NO_MEMORY;
+    if (md5)
+        st = client_key_send(undo->client, &spec, undo->key,
+                             versions_query(version->version, query));
+    if (!st)
+        st = md5_finish(md5, digest);
     md5_free(md5);
     if (st || client_status(undo->client) != 200)
         return fail(undo, st);
@@ -182,8 +185,9 @@ static enum undo_result remove_markers(struct undo *undo, const struct plan *pla
     buf_free(&after.markers);
     if (st && st != ST_NOT_FOUND)
         return fail_to_list(undo, st);
-    return version_id_equal(after.newest.version, undo->version) ? UNDO_DONE
-                                                                 : refuse(undo, changed);
+    if (!version_id_equal(after.newest.version, undo->version))
+        return refuse(undo, changed);
+    return UNDO_DONE;
 }
 
 /* While versioning is suspended, a copy replaces the null version. That is acceptable only if the
@@ -270,16 +274,18 @@ enum undo_result versions_undo_unlink(struct undo *undo)
     SCOPED_BUF query = BUF_INIT;
     url_put_flag(&query, "unlinked");
     url_put_bytes(&query, "from", undo->key->bytes, undo->key->len);
-    enum status st = buf_ok(&query)
-                         ? client_send_retrying(undo->client, &spec, undo->key, query.data)
-                         : ST_NO_MEMORY;
+    enum status st = ST_NO_MEMORY;
+    if (buf_ok(&query))
+        st = client_send_retrying(undo->client, &spec, undo->key, query.data);
 
     int http = st ? 0 : client_status(undo->client);
     if (http == 400)
         return refuse(undo, ": it is unlinked, and the master is too old to undo that. Upgrade it");
     if (http == 404)
         return refuse(undo, changed);
-    return http == 201 ? UNDO_DONE : fail(undo, st);
+    if (http != 201)
+        return fail(undo, st);
+    return UNDO_DONE;
 }
 
 /* Returns ST_OK if the key is unlinked, and ST_NOT_FOUND if it is not. */
@@ -301,9 +307,13 @@ static enum undo_result undo_without_version(struct undo *undo, const struct pla
     if (undo->in_folder)
         return is_live ? UNDO_TOO_NEW : UNDO_NOTHING;
 
-    enum status st = plan->newest.version.kind || undo->at_ms ? ST_NOT_FOUND : find_unlinked(undo);
-    if (st != ST_NOT_FOUND)
-        return st ? fail_to_list(undo, st) : versions_undo_unlink(undo);
+    if (!plan->newest.version.kind && !undo->at_ms) {
+        enum status st = find_unlinked(undo);
+        if (!st)
+            return versions_undo_unlink(undo);
+        if (st != ST_NOT_FOUND)
+            return fail_to_list(undo, st);
+    }
 
     buf_adds(&undo->why, undo->at_ms ? ": it has no version from that time. "
                                      : ": it has no earlier version. ");
@@ -320,9 +330,11 @@ static enum undo_result undo_without_version(struct undo *undo, const struct pla
 static enum undo_result bring_back(struct undo *undo, const struct plan *plan)
 {
     bool same = !plan->above.version.kind;
-    enum undo_result result = undo->at_ms && !same ? compare(undo, plan, &same) : UNDO_DONE;
-    if (result != UNDO_DONE)
-        return result;
+    if (undo->at_ms && !same) {
+        enum undo_result result = compare(undo, plan, &same);
+        if (result != UNDO_DONE)
+            return result;
+    }
 
     undo->size = plan->wanted.size;
     undo->version = same && plan->above.version.kind ? plan->above.version : plan->wanted.version;
@@ -331,7 +343,9 @@ static enum undo_result bring_back(struct undo *undo, const struct plan *plan)
 
     if (!plan->markers.len && (undo->at_ms || undo->in_folder))
         return UNDO_NOTHING;
-    return undo->dry_run ? UNDO_DONE : remove_markers(undo, plan);
+    if (undo->dry_run)
+        return UNDO_DONE;
+    return remove_markers(undo, plan);
 }
 
 static enum undo_result plan_and_undo(struct undo *undo, struct plan *plan)

@@ -184,13 +184,15 @@ enum status volume_list(struct http_fetcher *fetcher, const char *base, const ch
 
     const struct http_call_spec spec = request("GET", &url);
     int http;
-    enum status st = buf_ok(&url) ? fetch_definite(fetcher, &spec, NULL, TRIES_LONG, &http, why)
-                                  : explain(&spec, ST_NO_MEMORY, why);
-    if (!st && http == 404)
-        st = explain(&spec, ST_NOT_FOUND, why);
-    if (!st)
-        st = parse_listing(fetcher, buf_text(&url), listing, why);
-    return st;
+    if (!buf_ok(&url))
+        return explain(&spec, ST_NO_MEMORY, why);
+    enum status st = fetch_definite(fetcher, &spec, NULL, TRIES_LONG, &http, why);
+    if (st)
+        return st;
+    if (http == 404)
+        return explain(&spec, ST_NOT_FOUND, why);
+
+    return parse_listing(fetcher, buf_text(&url), listing, why);
 }
 
 void listing_free(struct listing *listing)
@@ -319,8 +321,9 @@ static enum status admin_request(struct http_fetcher *fetcher, const char *metho
 
     *json = NULL;
     *http = 0;
-    enum status st = buf_ok(&url) ? fetch(fetcher, &spec, NULL, tries, http, why)
-                                  : explain(&spec, ST_NO_MEMORY, why);
+    if (!buf_ok(&url))
+        return explain(&spec, ST_NO_MEMORY, why);
+    enum status st = fetch(fetcher, &spec, NULL, tries, http, why);
 
     if (!st && *http / 100 == 2) {
         size_t len;
@@ -350,16 +353,19 @@ static struct json *volume_scrub_within(struct http_fetcher *fetcher, const char
                                         unsigned ms)
 {
     SCOPED_BUF url = BUF_INIT;
-    struct json *scrub = NULL;
     url_begin(&url, volume, ROUTE_SCRUB);
     struct http_call_spec spec = request("GET", &url);
     spec.timeout_ms = spec.name_timeout_ms = ms;
-    if (buf_ok(&url) && !http_fetch(fetcher, &spec) && http_fetch_status(fetcher) == 200) {
-        size_t len;
-        const char *text = http_fetch_body(fetcher, &len);
-        scrub = json_parse(text, len, NULL);
-    }
-    return scrub;
+    if (!buf_ok(&url))
+        return NULL;
+
+    enum status st = http_fetch(fetcher, &spec);
+    if (st || http_fetch_status(fetcher) != 200)
+        return NULL;
+
+    size_t len;
+    const char *text = http_fetch_body(fetcher, &len);
+    return json_parse(text, len, NULL);
 }
 
 /* For this path, nginx returns 404 or a directory listing. */
@@ -374,7 +380,11 @@ enum status volume_get_health(struct http_fetcher *fetcher, const char *volume, 
 
     enum status st = admin_request(fetcher, "GET", volume, ROUTE_HEALTH "?owners",
                                    shard ? header : NULL, TRIES_QUICK, &http, &json, why);
-    if (!st && (st = volume_health_read(health, json)) == ST_NO_MEMORY)
+    if (st)
+        return st;
+
+    st = volume_health_read(health, json);
+    if (st == ST_NO_MEMORY)
         (void)snprintf(why, VOLUME_WHY, "%s", status_text(st));
     return st;
 }
@@ -428,8 +438,9 @@ enum status volume_stream(struct http_fetcher *fetcher, const char *volume, cons
     SCOPED_BUF url = BUF_INIT;
     int http = 0;
     url_begin(&url, volume, path);
-    return buf_ok(&url) ? stream(fetcher, buf_text(&url), internal, sink, &http, why)
-                        : ST_NO_MEMORY;
+    if (!buf_ok(&url))
+        return ST_NO_MEMORY;
+    return stream(fetcher, buf_text(&url), internal, sink, &http, why);
 }
 
 /* --- Single replicas and fragments --- */
@@ -465,9 +476,11 @@ enum status volume_file_head(struct http_fetcher *fetcher, const struct volume_f
     enum status st = file_url(&url, file);
     struct http_call_spec spec = request("HEAD", &url);
     spec.timeout_ms = promptly ? PROMPT_MS : RESPONSE_MS;
+    if (st)
+        return explain(&spec, st, why);
+
     int http = 0;
-    st = st ? explain(&spec, st, why)
-            : fetch_definite(fetcher, &spec, NULL, TRIES_QUICK, &http, why);
+    st = fetch_definite(fetcher, &spec, NULL, TRIES_QUICK, &http, why);
 
     if (!st && http == 200) {
         const char *md5 = http_fetch_header(fetcher, "Content-MD5");
@@ -487,20 +500,23 @@ enum status volume_file_get(struct http_fetcher *fetcher, const struct volume_fi
     SCOPED_BUF url = BUF_INIT;
     enum status st = file_url(&url, file);
     const struct http_call_spec spec = request("GET", &url);
-    int http = 0;
-    st = st ? explain(&spec, st, why)
-            : fetch_definite(fetcher, &spec, NULL, TRIES_QUICK, &http, why);
-    if (!st && http == 404)
-        st = explain(&spec, ST_NOT_FOUND, why);
+    if (st)
+        return explain(&spec, st, why);
 
-    if (!st) {
-        size_t len;
-        const char *bytes = http_fetch_body(fetcher, &len);
-        buf_clear(body);
-        buf_add(body, bytes, len);
-        st = buf_ok(body) ? ST_OK : explain(&spec, ST_NO_MEMORY, why);
-    }
-    return st;
+    int http = 0;
+    st = fetch_definite(fetcher, &spec, NULL, TRIES_QUICK, &http, why);
+    if (st)
+        return st;
+    if (http == 404)
+        return explain(&spec, ST_NOT_FOUND, why);
+
+    size_t len;
+    const char *bytes = http_fetch_body(fetcher, &len);
+    buf_clear(body);
+    buf_add(body, bytes, len);
+    if (!buf_ok(body))
+        return explain(&spec, ST_NO_MEMORY, why);
+    return ST_OK;
 }
 
 /* The state of volume_file_read() while the data arrives. */

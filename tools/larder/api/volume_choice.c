@@ -258,9 +258,12 @@ static bool replace_item(struct option_list *list, size_t i, const struct volume
         char *name = strdup(choice->items[n].name);
         if (!name)
             return false;
-        if (!n)
+        if (n == 0) {
             free(items[i]);
-        items[n ? list->count++ : i] = name;
+            items[i] = name;
+        } else {
+            items[list->count++] = name;
+        }
     }
     return true;
 }

@@ -76,7 +76,10 @@ enum status wait_fetch_status(struct client *client, struct store_status *status
     struct json *json;
     store_status_free(status);
     enum status st = fetch_json(client, ROUTE_STATUS, &json);
-    return store_status_take(status, json) || st ? st : report_no_memory();
+    bool is_taken = store_status_take(status, json);
+    if (!is_taken && !st)
+        return report_no_memory();
+    return st;
 }
 
 enum status wait_fetch_volumes(struct client *client, struct volume_list *list)
@@ -84,7 +87,9 @@ enum status wait_fetch_volumes(struct client *client, struct volume_list *list)
     struct json *json;
     enum status st = fetch_json(client, ROUTE_VOLUMES, &json);
     (void)volume_list_read(list, json);
-    return list->memory.failed ? report_no_memory() : st;
+    if (list->memory.failed)
+        return report_no_memory();
+    return st;
 }
 
 /* Updates the members of `state` that concern shards. The store has completed a round once every
@@ -227,8 +232,8 @@ static uint64_t stalled_ms(struct pace *pace, uint64_t number, uint64_t rounds)
 
 /* Returns true if the work has stalled for longer than the limit, or has stalled briefly while
  * there are too few writable volumes. It then prints an error that begins with `what`. */
-static bool is_stuck(struct client *client, const struct wait_state *state, uint64_t stall_ms,
-                     uint64_t stall_limit_ms, const char *what)
+static bool report_if_stuck(struct client *client, const struct wait_state *state,
+                            uint64_t stall_ms, uint64_t stall_limit_ms, const char *what)
 {
     SCOPED_VOLUME_LIST volumes = {0};
     SCOPED_BUF time = BUF_INIT;
@@ -265,11 +270,18 @@ enum wait_result wait_for_job(struct client *client, const struct wait_job *job,
     struct pace pace = {.least = UINT64_MAX, .since_ms = loop_now_ms()};
     struct progress *progress = job->label ? progress_new(job->label, job->unit, 0) : NULL;
     *state = (struct wait_state){.map_number = client ? client_map_number(client) : 0};
-    enum status st = progress || !job->label ? poll_status(client, state) : report_no_memory();
+    enum status st;
+    if (job->label && !progress)
+        st = report_no_memory();
+    else
+        st = poll_status(client, state);
 
     enum wait_result end = WAIT_DONE;
     int64_t left = 0;
-    while (!st && (left = job->left(job->arg, state, progress)) > 0) {
+    while (!st) {
+        left = job->left(job->arg, state, progress);
+        if (left <= 0)
+            break;
         /* Do not look for a stall while keys are moving between shards. The amount left is
          * unreliable then, because two shards may count the same key, and the search for keys to
          * repair may not have reached a moved key yet. */
@@ -278,11 +290,13 @@ enum wait_result wait_for_job(struct client *client, const struct wait_job *job,
         uint64_t stall = stalled_ms(&pace, (uint64_t)left, state->rounds);
         (void)snprintf(what, sizeof what, "%" PRId64 " %s", left, job->what ? job->what : "");
 
-        if (state->restored)
+        if (state->restored) {
             output_error("the master does not check, repair or move objects, because its index is "
                          "restored or outdated; run 'larder status' for instructions");
-        if (state->restored ||
-            (job->what && is_stuck(client, state, stall, job->stall_limit_ms, what))) {
+            end = WAIT_STUCK;
+            break;
+        }
+        if (job->what && report_if_stuck(client, state, stall, job->stall_limit_ms, what)) {
             end = WAIT_STUCK;
             break;
         }

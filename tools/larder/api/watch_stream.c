@@ -98,8 +98,9 @@ static bool on_body(void *arg, const char *data, size_t len)
 
     stream->renewing = stream->renew_ms && loop_now_ms() - stream->opened_ms >= stream->renew_ms;
     /* Flush now, so that a program reading from a pipe sees each event immediately. */
-    return output_flush() && !stream->finished && !stream->malformed && !stream->renewing &&
-           !interrupt_seen();
+    if (!output_flush())
+        return false;
+    return !stream->finished && !stream->malformed && !stream->renewing && !interrupt_seen();
 }
 
 /* --- Connections --- */
