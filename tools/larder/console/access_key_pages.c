@@ -31,6 +31,7 @@ static void add_scope(struct buf *out, const struct json *prefixes, unsigned rig
         count--;
     if (count && rights & RIGHT_CIPHERTEXT)
         count--;
+
     for (size_t i = 0; i < count; i++)
         if (page_read_key(json_item(prefixes, i), "/", &key))
             html(out, "$t$t", i ? ", " : "", key.bytes[1] ? key.bytes + 1 : "all");
@@ -45,11 +46,13 @@ static void add_row(struct page *page, const struct json *entry)
     SCOPED_ACCOUNT_TEXT account = {0};
     const char *name = string_member(entry, "access_key");
     bool anonymous = strcmp(name, ANONYMOUS) == 0;
+
     out->failed |= account_text_parse_json(&account, entry) != NULL;
     if (account.permissions == RIGHT_POLICY)
         accounts_describe_policies(&words, &account);
     else
         credentials_add_permissions(&words, account.permissions);
+
     html(out, "<tr><td><b>$t</b>", name);
     if (anonymous)
         html(out, " <span class='state care'>everyone</span>");
@@ -57,6 +60,7 @@ static void add_row(struct page *page, const struct json *entry)
         html(out, " <span class='state plain'>you</span>");
     if (account.details[DETAIL_STATUS])
         html(out, " <span class='state bad'>disabled</span>");
+
     html(out, "<td class=text data-label=Permissions>$t<td class=text data-label=Buckets>",
          buf_text(&words));
     if (account.permissions == RIGHT_METRICS)
@@ -65,11 +69,13 @@ static void add_row(struct page *page, const struct json *entry)
         html(out, account.details[DETAIL_PARENT] ? "by parent" : "by policy");
     else
         add_scope(out, json_member(entry, "prefixes"), account.permissions);
+
     html(out,
          !account.expires_ms                    ? "<td class=text data-label=Expires>never"
          : account.expires_ms <= loop_wall_ms() ? "<td class='text bad problem'>expired"
                                                 : "<td class=text data-label=Expires>$d",
          account.expires_ms);
+
     html(out, "<td class=links>");
     if (!json_bool(json_member(entry, "stored"), true)) {
         html(out, "in the master's file");
@@ -93,16 +99,20 @@ static void add_policies_field(struct buf *out, const struct json *list, const c
 {
     const struct json *policies = json_member(list, "policies");
     char entry[POLICY_ENTRY_SIZE];
+
     html(out, "<div role=group aria-label=Policies><b>Policies</b><div class=choices>");
     for (size_t i = 0; i < json_count(policies); i++) {
         const char *name = string_member(json_item(policies, i), "policy");
         page_add_checkbox(out, "policies", name, name, policy_list_has(chosen, name));
     }
+
+    /* Add the chosen policies that the store lacks. */
     for (const char *rest = chosen; policy_list_next(&rest, entry);) {
         const char *name = entry + strlen(POLICY_ENTRY);
         if (!accounts_find_policy(list, name) && strcmp(name, NO_POLICIES) != 0)
             page_add_checkbox(out, "policies", name, name, true);
     }
+
     if (has_permissions)
         page_add_checkbox(out, "policies", NO_POLICIES, "Only what its groups allow",
                           policy_list_has(chosen, NO_POLICIES));
@@ -140,6 +150,7 @@ static void add_form(struct page *page, const struct json *list, const struct ac
          "<label><b>Permissions</b>",
          page->token, form->name, form->secret);
     page_add_select(out, "permissions", permissions, form->permissions);
+
     html(out,
          "</label><label><b>Buckets</b><input name=buckets value='$t' placeholder=all "
          "autocapitalize=none spellcheck=false><small>Separate them with commas. A folder such as "
@@ -147,6 +158,7 @@ static void add_form(struct page *page, const struct json *list, const struct ac
          form->buckets);
     add_policies_field(out, list, buf_text(&form->policies), true);
     page_add_groups_field(out, list, buf_text(&form->groups));
+
     html(out,
          "<label><b>Expires</b><input name=expires value='$t' placeholder=never "
          "autocapitalize=none><small>Enter a date such as 2030-01-31, or a duration such as "
@@ -160,6 +172,7 @@ void page_access_keys(struct page *page, const struct json *list,
 {
     struct buf *out = &page->out;
     const struct json *accounts = json_member(list, "accounts");
+
     page_begin(page, "Access keys");
     html(out, "<section id=place><h1>Access keys</h1></section>\n"
               "<section id=accounts class='card stacked'><table><thead><tr><th>Name"
@@ -168,10 +181,12 @@ void page_access_keys(struct page *page, const struct json *list,
     for (size_t i = 0; i < json_count(accounts); i++)
         add_row(page, json_item(accounts, i));
     html(out, "</table></section>\n");
+
     add_form(page, list, form);
     page_add_groups(out, list);
     if (json_member(list, "policies"))
         add_policies(out, json_member(list, "policies"));
+
     if (!page->user)
         html(out, "<footer>This console has no sign-in, so every user of this machine can change "
                   "access keys here.</footer>");
@@ -185,6 +200,7 @@ void page_edit_access_key(struct page *page, const struct json *list, const stru
     const char *name = string_member(account, "access_key");
     out->failed |= account_text_parse_json(&text, account) != NULL;
     const char *policies = text.details[DETAIL_POLICIES];
+
     page_begin(page, name);
     html(out,
          "<section id=place><h1>$t</h1></section>\n<section><form id=edit class='card fields' "
@@ -193,11 +209,13 @@ void page_edit_access_key(struct page *page, const struct json *list, const stru
          name, name, page->token);
     page_add_status(out, text.details[DETAIL_STATUS] != NULL);
     html(out, "</label>");
+
     if (!text.details[DETAIL_PARENT])
         add_policies_field(out, list, policies ? policies : "", !policies);
     page_add_memberships(out, list, account);
     if (text.details[DETAIL_DOCUMENT])
         html(out, "<pre>$j</pre>", text.details[DETAIL_DOCUMENT]);
+
     html(out, "<p class=buttons><a href=/access-keys>Cancel</a> <button class='primary "
               "busy'>Save</button></p></form></section></main>\n");
 }
@@ -219,6 +237,7 @@ void page_confirm_access_key(struct page *page, const char *name, bool rotates)
     page_begin(page, verb);
     html(&page->out, "<section id=confirm class=panel><h1>$t this access key?</h1><p><b>$t</b></p>",
          verb, name);
+
     html(&page->out, "<p>$t</p>",
          rotates ? "It gets a new secret key. The old one stops working at once, and so do the "
                    "links that were shared with it."
@@ -227,6 +246,7 @@ void page_confirm_access_key(struct page *page, const char *name, bool rotates)
                    "deleted.");
     if (page->user && strcmp(name, page->user) == 0)
         html(&page->out, "<p>This is your own access key, so you will be signed out.</p>");
+
     html(&page->out,
          "<form class=buttons method=post action='/$t-access-key?name=$u'>"
          "<input type=hidden name=token value=$t><a href=/access-keys>Cancel</a>"
@@ -241,10 +261,12 @@ void page_secret_key(struct page *page, const char *name, const char *secret, co
     html(&page->out,
          "<section id=secret class=panel data-once=/access-keys><h1>Save the secret key "
          "now</h1><p>larder does not show it again.</p>");
+
     page_add_copyable(&page->out, "Access key", name);
     page_add_copyable(&page->out, "Secret key", secret);
     if (*endpoint)
         page_add_copyable(&page->out, "S3 endpoint", endpoint);
+
     if (*missing)
         html(&page->out,
              "<p class='problem care'>These buckets do not exist yet: <b>$t</b>. Check the "

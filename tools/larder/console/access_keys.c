@@ -23,6 +23,7 @@ struct json *access_keys_fetch(struct visit *visit)
     struct accounts_call call = {0};
     struct json *list = NULL;
     SCOPED_BUF why = BUF_INIT;
+
     if (!store_permissions(session, "/", &may))
         visit_fail(visit, "list the access keys");
     else if (!may.keys && may.admin && !may.authenticated)
@@ -32,6 +33,7 @@ struct json *access_keys_fetch(struct visit *visit)
                      "That needs an access key with the keys permission.");
     else if (!(list = accounts_call(session->client, &call, &why)))
         visit_refuse_with(visit, 502, "The request failed", &why);
+
     permissions_free(&may);
     return list;
 }
@@ -68,6 +70,7 @@ void route_access_keys(struct visit *visit)
     SCOPED_JSON *list = access_keys_fetch(visit);
     if (!list)
         return;
+
     if (visit_has(visit, "edit")) {
         const struct json *account = chosen_account(visit, list, "edit");
         if (account)
@@ -95,13 +98,17 @@ static bool apply(struct visit *visit, enum account_action action, const char *n
     SCOPED_ACCOUNT_TEXT stored = {0};
     struct permissions may = {0};
     SCOPED_BUF missing = BUF_INIT;
-    /* This is asked first, because the change may end the user's own access. */
+
+    /* Fetch the S3 endpoint for the result page first, because the change may end the user's own
+     * access. */
     if (sets_secret)
         (void)!store_permissions(&visit->session, "/", &may);
+
     bool ok = (!change.generated || accounts_generate_secret(wanted, why)) &&
               accounts_apply(visit->session.client, &change, &call, &stored, why);
     if (ok)
         (void)!accounts_add_missing_buckets(visit->session.client, wanted, &missing);
+
     if (ok && sets_secret)
         page_secret_key(&visit->page, name, wanted->secret.data, may.report.s3, buf_text(&missing));
     else if (ok)
@@ -109,6 +116,7 @@ static bool apply(struct visit *visit, enum account_action action, const char *n
                                                        : "/access-keys?done=settings");
     else
         visit->request->status = call.was_unavailable ? 502 : 409;
+
     /* The master's own message advises --force, which the console lacks. */
     if (!ok && client_refused(visit->session.client, REFUSAL_LAST_ADMIN)) {
         buf_clear(why);
@@ -117,6 +125,7 @@ static bool apply(struct visit *visit, enum account_action action, const char *n
                  "Add another one first",
                  name);
     }
+
     permissions_free(&may);
     return ok;
 }
@@ -149,6 +158,7 @@ static bool parse_list(const char *text, item_parser *add, struct account_text *
     char copy[FIELD_SIZE], *rest = copy;
     bool ok = true, any = false;
     memcpy(copy, text, strlen(text) + 1);
+
     while (ok && rest) {
         char *item = text_trim(strsep(&rest, ","));
         const struct option_list list = {&item, 1};
@@ -169,10 +179,12 @@ static bool parse_policies(const struct buf *text, struct account_text *wanted, 
         names.items[names.count++] = strsep(&rest, ",");
     if (!names.count)
         buf_adds(why, status_text(ST_NO_MEMORY));
+
     bool ok = names.count && account_options_policies(&names, wanted, why);
     for (size_t i = 0; ok && names.count > 1 && i < names.count; i++)
         if (!(ok = strcmp(names.items[i], NO_POLICIES) != 0))
             buf_adds(why, "tick either policies or 'Only what its groups allow', but not both");
+
     free(names.items);
     return ok;
 }
@@ -197,6 +209,7 @@ static bool parse_form(const struct access_key_form *form, const struct json *li
 {
     const char *fault = account_text_check_name(form->name);
     bool has_chosen_permissions = *form->buckets || strcmp(form->permissions, "read,write") != 0;
+
     if (strcasecmp(form->name, ANONYMOUS) == 0)
         fault = "this name stands for clients without an access key. To let anyone download, make "
                 "a bucket public in its settings";
@@ -210,6 +223,7 @@ static bool parse_form(const struct access_key_form *form, const struct json *li
         buf_adds(why, fault);
         return false;
     }
+
     if (*form->secret && text_characters(form->secret) < CHOSEN_SECRET_MIN) {
         buf_addf(why,
                  "the field 'Secret key' is invalid: enter at least %d characters, or leave it "
@@ -221,6 +235,7 @@ static bool parse_form(const struct access_key_form *form, const struct json *li
         buf_addf(why, "the field 'Secret key' is invalid: %s", fault);
         return false;
     }
+
     buf_adds(&wanted->secret, form->secret);
     return parse_access(form, wanted, why) &&
            (!*form->buckets || parse_list(form->buckets, add_folder, wanted, why)) &&
@@ -233,6 +248,7 @@ void route_add_access_key(struct visit *visit)
     struct access_key_form form = {0};
     SCOPED_ACCOUNT_TEXT wanted = {0};
     SCOPED_BUF why = BUF_INIT;
+
     bool is_read = visit_field(visit, "name", form.name) &&
                    visit_field(visit, "secret", form.secret) &&
                    visit_field(visit, "buckets", form.buckets) &&
@@ -241,6 +257,7 @@ void route_add_access_key(struct visit *visit)
                    visit_long_field(visit, "policies", &form.policies) &&
                    visit_long_field(visit, "groups", &form.groups);
     SCOPED_JSON *list = is_read ? access_keys_fetch(visit) : NULL;
+
     bool valid = list && parse_form(&form, list, &wanted, &why);
     if (list && !valid)
         visit->request->status = 400;
@@ -248,6 +265,7 @@ void route_add_access_key(struct visit *visit)
         visit->page.problem = visit_sentence(&why);
         page_access_keys(&visit->page, list, &form);
     }
+
     buf_free(&form.policies);
     buf_free(&form.groups);
 }
@@ -278,10 +296,12 @@ void route_edit_access_key(struct visit *visit)
     char status[FIELD_SIZE];
     SCOPED_ACCOUNT_TEXT wanted = {0};
     SCOPED_BUF policies = BUF_INIT, why = BUF_INIT;
+
     bool is_read =
         visit_field(visit, "status", status) && visit_long_field(visit, "policies", &policies);
     SCOPED_JSON *list = is_read ? access_keys_fetch(visit) : NULL;
     const struct json *account = list ? chosen_account(visit, list, "name") : NULL;
+
     account_text_set(&wanted, DETAIL_STATUS, status);
     account_text_set(&wanted, DETAIL_POLICIES, json_member(account, "policies") ? "" : NULL);
     if (account && policies.len && !parse_policies(&policies, &wanted, &why))
@@ -313,6 +333,7 @@ void route_change_policy(struct visit *visit)
     SCOPED_JSON *list = is_read ? access_keys_fetch(visit) : NULL, *result = NULL;
     if (!list)
         return;
+
     struct accounts_call call = {0};
     enum account_action action = visit_has(visit, "remove")    ? ACCOUNT_REMOVE
                                  : visit_has(visit, "replace") ? ACCOUNT_UPDATE
@@ -321,6 +342,7 @@ void route_change_policy(struct visit *visit)
         result = accounts_change_policy(visit->session.client, action, name,
                                         action == ACCOUNT_REMOVE ? NULL : buf_text(&document), list,
                                         &call, &why);
+
     if (!result) {
         visit->request->status = call.was_unavailable ? 502 : 409;
         visit->page.problem = visit_sentence(&why);

@@ -42,10 +42,12 @@ static void add_size(struct buf *out, const struct bucket_summary *bucket)
 {
     uint64_t extra = or_zero(bucket->version_bytes) + or_zero(bucket->upload_bytes);
     uint64_t used = or_zero(bucket->bytes) + extra, quota = or_zero(bucket->quota);
+
     if (bucket->bytes == BUCKET_NO_FIGURE)
         html(out, "?");
     else
         html(out, "$t$b", bucket->has_unsized ? "at least " : "", used);
+
     if (quota)
         html(out,
              " of $b<progress class=$t aria-label='Share of the quota' value=$i max=$i></progress>",
@@ -54,6 +56,7 @@ static void add_size(struct buf *out, const struct bucket_summary *bucket)
              : used >= quota / 100 * 85 ? "care"
                                         : "busy",
              used, quota);
+
     if (extra)
         html(out, "<small>$b in $t</small>", extra,
              !or_zero(bucket->upload_bytes)   ? "old versions"
@@ -82,6 +85,7 @@ static void add_row(struct buf *out, const struct bucket_summary *bucket,
     if (bucket->versioning == BUCKET_VERSIONED || bucket->versioning == BUCKET_SUSPENDED)
         html(out, "<small>$t</small>",
              bucket->versioning == BUCKET_VERSIONED ? "versioned" : "versioning suspended");
+
     html(out,
          bucket->objects == BUCKET_NO_FIGURE ? "<td data-label=Objects>?"
                                              : "<td data-label=Objects>$n",
@@ -90,6 +94,7 @@ static void add_row(struct buf *out, const struct bucket_summary *bucket,
     add_size(out, bucket);
     html(out, "<td class=text data-label=Access>");
     add_access(out, bucket);
+
     html(out, "<td class=links>");
     if (lists_bucket(may, name))
         html(out, "<a href='/bucket?prefix=/$u/' aria-label='Settings of $t'>Settings</a>", name,
@@ -102,6 +107,7 @@ void page_buckets(struct page *page, const struct bucket_list *list, const struc
 {
     struct buf *out = &page->out;
     SCOPED_BUF caveat = BUF_INIT;
+
     page_begin(page, "Buckets");
     html(out, "<section id=place><h1>Buckets</h1>");
     if (writes_anywhere(may))
@@ -111,11 +117,13 @@ void page_buckets(struct page *page, const struct bucket_list *list, const struc
              "placeholder=bucket-name aria-label='Name of the new bucket'> "
              "<button class='primary busy'>Create bucket</button></form>",
              page->token, typed);
+
     html(out, "</section>\n<section id=buckets class='card stacked'><table><thead><tr><th>Name"
               "<th>Objects<th>Size<th class=text>Access<th aria-label=Actions><tbody>");
     for (size_t i = 0; i < list->count; i++)
         add_row(out, &list->items[i], may);
     html(out, list->count ? "</table>" : "</table><p class=empty>No buckets yet.</p>");
+
     buckets_add_caveat(&caveat, list);
     html(out, "</section><footer>$s</footer></main>\n", buf_text(&caveat));
 }
@@ -171,6 +179,7 @@ static void add_control(struct buf *out, const struct setting *setting, const ch
     else
         page_add_select(out, setting->name, strcmp(was, "partly") == 0 ? on_off_partly : on_off,
                         shown);
+
     html(out, "<input type=hidden name=was-$t value='$t'><small>$t", setting->name, was,
          setting->hint);
     html(out, setting->example ? " Example: $t.</small>" : "</small>", setting->example);
@@ -232,6 +241,7 @@ static void describe_rules(struct buf *out, const struct bucket_page *bucket,
                                           find_document(bucket, bucket_document_name(field)));
     bucket_document_describe(out, &document, field, RULES_BESIDE, &bucket->values);
     bucket_document_free(&document);
+
     if (field == BUCKET_PUBLIC && object_acls_of(bucket) == OBJECT_ACLS_WITH_UPLOADS)
         buf_adds(out,
                  "ACLs are turned on, so anyone can download an object whose ACL is public.\n");
@@ -259,12 +269,14 @@ static void add_setting(struct buf *out, const struct bucket_page *bucket,
     enum bucket_field field = setting->field;
     if (!bucket->values.has[field])
         return;
+
     if (field == BUCKET_PUBLIC)
         buf_adds(&present, public_state(bucket));
     else
         bucket_values_format(&present, &bucket->values, field);
     describe_rules(&rules, bucket, field);
     const char *unset = rules.len && setting->example ? "as stated below" : "off";
+
     html(out, "<label><b>$t</b>", setting->label);
     if (field == BUCKET_QUOTA ? bucket->may.admin : bucket->may.settings)
         add_control(out, setting, buf_text(&present), unset,
@@ -272,6 +284,7 @@ static void add_setting(struct buf *out, const struct bucket_page *bucket,
     else
         html(out, "<span>$t</span>",
              strcmp(buf_text(&present), "off") == 0 ? unset : buf_text(&present));
+
     if (field == BUCKET_PUBLIC && strcmp(buf_text(&present), "off") == 0 &&
         object_acls_of(bucket) == OBJECT_ACLS_ON_REQUEST)
         html(out, "<span class=rules><small>$t</small></span>", BUCKET_OBJECT_ACL_CAVEAT);
@@ -290,6 +303,7 @@ static void add_figures(struct buf *out, const struct bucket_summary *bucket)
     html(out, "</div><div><h2>Access</h2>");
     add_access(out, bucket);
     html(out, "</div></section>\n");
+
     if (bucket->versioning == BUCKET_VERSIONED || bucket->versioning == BUCKET_SUSPENDED)
         html(out,
              "<section id=old-versions><small>Deleted and replaced objects still take up space. To "
@@ -304,6 +318,7 @@ static void add_policy(struct buf *out, const struct bucket_page *bucket)
     const struct shown_setting *policy = find_setting(bucket, "policy");
     if (policy->denied && !bucket->may.report.has_policies)
         return;
+
     html(out, "<section id=bucket-policy><h2>Policy</h2><div class=card>");
     if (policy->document.len)
         html(out, "<pre tabindex=0>$j</pre>", policy->document.data);
@@ -354,6 +369,7 @@ void page_bucket(struct page *page, const struct bucket_page *bucket)
     page_begin_place(page, "Bucket settings", bucket->folder);
     if (bucket->summary.count)
         add_figures(out, bucket->summary.items);
+
     html(out,
          "<section><form id=settings class='card fields' method=post action='/bucket?prefix=$u'>"
          "<input type=hidden name=token value=$t>",
@@ -363,8 +379,10 @@ void page_bucket(struct page *page, const struct bucket_page *bucket)
     if (bucket->may.settings)
         html(out, "<p class=buttons><button class='primary busy'>Save changes</button></p>");
     html(out, "</form></section>\n");
+
     add_policy(out, bucket);
     add_documents(out, &bucket->documents);
+
     html(out, "<section id=bucket-links><a href='/keys?prefix=$u'>Browse objects</a>",
          bucket->folder);
     if (bucket->may.write)

@@ -28,6 +28,7 @@ static void show_buckets(struct visit *visit, const char *typed)
         visit_fail_with(visit, "list the buckets", &why);
     else
         page_buckets(&visit->page, &list, &may, typed);
+
     permissions_free(&may);
     buckets_free(&list);
 }
@@ -59,6 +60,7 @@ void route_create_bucket(struct visit *visit)
         refuse_name(visit, name, 400, NAME_RULES);
         return;
     }
+
     (void)snprintf(folder, sizeof folder, "/%s/", name);
     if (!store_permissions(&visit->session, folder, &may))
         visit_fail(visit, "create the bucket");
@@ -98,6 +100,7 @@ static void show_settings(struct visit *visit, const char *bucket, const struct 
     struct bucket_page page = {.folder = visit->key, .edits = edits};
     SCOPED_BUF why = BUF_INIT;
     const char *doing = "read the bucket's settings";
+
     if (!store_permissions(&visit->session, visit->key, &page.may))
         visit_fail(visit, doing);
     else if (!settings_fetch(client, bucket, &page.documents))
@@ -107,6 +110,7 @@ static void show_settings(struct visit *visit, const char *bucket, const struct 
         visit_fail_with(visit, doing, &why);
     else
         page_bucket(&visit->page, &page);
+
     permissions_free(&page.may);
     settings_free(&page.documents);
     buckets_free(&page.summary);
@@ -125,6 +129,7 @@ static bool read_edits(struct visit *visit, struct setting_edit edits[BUCKET_FIE
     for (enum bucket_field field = 0; field < BUCKET_FIELDS; field++) {
         if (field == BUCKET_NOTIFY) /* The form does not have it. */
             continue;
+
         const char *name = page_setting_name(field);
         (void)snprintf(was_name, sizeof was_name, "was-%s", name);
         if (!visit_field(visit, name, edits[field].text) || !visit_field(visit, was_name, was))
@@ -156,6 +161,7 @@ void route_change_bucket(struct visit *visit)
     char bucket[KEY_BUCKET_MAX + 1];
     if (!parse_bucket(visit, bucket) || !read_edits(visit, edits))
         return;
+
     bool valid = parse_edits(edits, &wanted, &problem);
     if (valid && bucket_changes_apply(visit->session.client, bucket, &wanted, &report, &why)) {
         visit_return(visit, "/bucket", "prefix", visit->key, "settings");
@@ -181,15 +187,18 @@ static bool fetch_policy(struct client *client, struct bucket_policy *policy, st
     SCOPED_XML *root = NULL;
     unsigned char digest[SHA256_SIZE];
     size_t len = 0;
+
     enum status st = bucket_route_get(client, policy->bucket, "policy", &root);
     int http = st ? 0 : client_status(client);
     const char *text = http == 200 ? client_body(client, &len) : "";
     bool is_known = http == 200 || bucket_route_is_unset(http, root);
+
     buf_add(&policy->document, text, len);
     if (is_known && !(buf_ok(&policy->document) && crypto_digest(CRYPTO_SHA256, text, len, digest)))
         st = ST_NO_MEMORY;
     else if (is_known)
         crypto_hex(digest, policy->digest);
+
     policy->is_hidden = bucket_route_is_denied(http, root);
     bool ok = (is_known && !st) || policy->is_hidden;
     if (!ok)
@@ -204,6 +213,7 @@ void route_bucket_policy(struct visit *visit)
     SCOPED_BUF why = BUF_INIT;
     if (!parse_bucket(visit, policy.bucket))
         return;
+
     (void)visit_parameter(visit, "template", draft.template_name, sizeof draft.template_name);
     if (!fetch_policy(visit->session.client, &policy, &why)) {
         visit_fail_with(visit, "read the bucket's policy", &why);
@@ -225,9 +235,11 @@ static int change_policy(struct client *client, struct bucket_policy *policy,
     char was[sizeof policy->digest];
     SCOPED_BUF why = BUF_INIT;
     int status = 409;
+
     memcpy(was, policy->digest, sizeof was);
     bool fetched = fetch_policy(client, policy, &why);
     policy->has_changed = *was && strcmp(was, policy->digest) != 0;
+
     if (policy->has_changed) {
         buf_adds(problem, "Nothing was changed, because the policy has changed since you opened "
                           "this page. Check the present policy, and then try again");
@@ -252,6 +264,7 @@ void route_change_bucket_policy(struct visit *visit)
     (void)visit_parameter(visit, "was", policy.digest, sizeof policy.digest);
     if (!parse_bucket(visit, policy.bucket) || !visit_long_field(visit, "document", &document))
         return;
+
     int status =
         change_policy(visit->session.client, &policy, removes ? NULL : &document, &problem);
     if (!status) {

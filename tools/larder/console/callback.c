@@ -1,4 +1,5 @@
-/* This file implements callback.h. */
+/* This file works out the URL to which the issuer sends a browser back after a single sign-on; see
+ * callback.h. */
 #include "tools/larder/console/callback.h"
 
 #include <string.h>
@@ -31,12 +32,14 @@ const char *callback_locate(struct callback *callback, const char *setting, cons
 {
     struct address target, browser;
     struct buf *uri = &callback->uri;
+
     callback->is_fixed = *setting && *setting != '/';
     if (!callback->is_fixed)
         buf_addf(uri, "%s://%s", secure ? "https" : "http", host);
     buf_adds(uri, *setting ? setting : paths[0]);
     if (!buf_ok(uri))
         return address_no_memory;
+
     const char *fault = address_parse(&target, uri->data, uri->len,
                                       ADDRESS_PATH | ADDRESS_ANY_SCHEME | ADDRESS_EXTRAS);
     if (fault)
@@ -44,11 +47,13 @@ const char *callback_locate(struct callback *callback, const char *setting, cons
     callback->secure = strcmp(target.scheme, "https") == 0;
     if (!callback->secure && strcmp(target.scheme, "http") != 0)
         return "it must begin with http:// or https://";
+
     callback->path = target.text + target.authority_len;
     size_t len = strcspn(callback->path, "?");
     if (!callback_is_path(callback->path, len) || strcspn(callback->path, ";#") < len)
         return "its path must end with /sign-in/callback or /oauth_callback, and have no ; or #";
     callback->path_len = (int)len - (callback->path[len - 1] == '/');
+
     callback->is_elsewhere =
         callback->is_fixed && (address_parse(&browser, host, strlen(host), 0) ||
                                !address_hosts_equal(browser.host, target.host) ||

@@ -46,6 +46,7 @@ static void add_row(struct buf *out, const struct group *group)
     html(out, "<tr><td><b>$t</b>", name);
     if (group->is_disabled)
         html(out, " <span class='state bad'>disabled</span>");
+
     html(out, "<td class=text data-label=Members>");
     add_names(out, &group->members);
     html(out, "<td class=text data-label=Policies>");
@@ -81,18 +82,21 @@ void page_add_memberships(struct buf *out, const struct json *list, const struct
     struct group_list all = {0};
     if (!json_count(names))
         return;
+
     out->failed |= !group_list_read(&all, list);
     html(out, "<div id=memberships><b>Groups</b><div>");
     for (size_t i = 0; i < json_count(names); i++) {
         const char *name = json_text(json_item(names, i));
         if (!name)
             continue;
+
         const struct group *group = group_list_find(&all, name);
         html(out, "<p><a href='/group?name=$u'>$t</a>", name, name);
         if (!group || group->is_disabled)
             html(out, " <span class='state bad'>$t, so this access key can do nothing</span>",
                  group ? "disabled" : "missing");
     }
+
     html(out, "</div><small>Their policies apply too.</small></div>");
     wire_memory_free(&all.memory);
 }
@@ -181,6 +185,7 @@ static void add_ineligible(struct buf *out, const struct json *accounts)
         const char *name = string_member(json_item(accounts, i), "access_key");
         if (!lacks_only_policies(json_item(accounts, i)))
             continue;
+
         if (!has_any)
             html(out, "<div id=ineligible><b>Cannot join</b><div class=choices>");
         has_any = true;
@@ -198,6 +203,7 @@ void page_group(struct page *page, const struct json *list, const struct group *
                 const struct group *was)
 {
     struct buf *out = &page->out;
+
     page_begin(page, was ? group->name : "New group");
     html(out,
          "<section id=place><h1>$t</h1></section>\n<section><form id=edit class='card fields' "
@@ -208,17 +214,21 @@ void page_group(struct page *page, const struct json *list, const struct group *
     page_add_status(out, group->is_disabled);
     html(out, "<small>The members of a disabled group can do nothing, even if they have other "
               "policies.</small></label>");
+
     add_members(out, group, json_member(list, "accounts"));
     add_ineligible(out, json_member(list, "accounts"));
+
     html(out, "<div role=group aria-label=Policies><b>Policies</b><div class=choices>");
     add_choices(out, "policies", &group->policies, json_member(list, "policies"), possible_policy);
     html(out, "</div><small>Each member gets these in addition to its own policies.</small></div>");
+
     if (was) {
         html(out, "<input type=hidden name=was-status value=$t>",
              was->is_disabled ? STATUS_DISABLED : STATUS_ENABLED);
         add_hidden_names(out, "was-members", &was->members);
         add_hidden_names(out, "was-policies", &was->policies);
     }
+
     html(out,
          "<p class=buttons><a href=/access-keys#groups>Cancel</a> <button class='primary "
          "busy'>$t</button></p></form></section></main>\n",
@@ -233,6 +243,7 @@ void page_confirm_group(struct page *page, const struct group *group)
          "<section id=confirm class=panel><h1>Remove this group?</h1><p><b>$t</b></p><p>Members: ",
          group->name);
     add_names(out, &group->members);
+
     html(out,
          "</p><p>$t No access keys or policies are removed.</p><form class=buttons method=post "
          "action='/group?name=$u&amp;remove'><input type=hidden name=token value=$t>",

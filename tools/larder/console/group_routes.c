@@ -56,6 +56,7 @@ static bool read_names(struct visit *visit, const char *field, struct group_name
     SCOPED_BUF text = BUF_INIT;
     if (!visit_long_field(visit, field, &text))
         return false;
+
     list->names = (const char **)wire_allocate(memory, text.len + 1, sizeof *list->names);
     for (char *rest = text.data; list->names && rest && *rest;)
         list->names[list->count++] = wire_copy(memory, strsep(&rest, ","));
@@ -67,6 +68,7 @@ static bool read_status(struct visit *visit, const char *field, bool *is_disable
     char status[FIELD_SIZE];
     if (!visit_field(visit, field, status))
         return false;
+
     *is_disabled = strcmp(status, STATUS_DISABLED) == 0;
     if (*is_disabled || !*status || strcmp(status, STATUS_ENABLED) == 0)
         return true;
@@ -108,6 +110,7 @@ static void apply(struct visit *visit, struct group_list *all, struct group *was
     SCOPED_JSON *result = NULL;
     if (!check_memory(visit, &all->memory))
         return;
+
     change.action = visit_has(visit, "remove")       ? GROUP_REMOVE
                     : visit_has(visit, "was-status") ? GROUP_UPDATE
                                                      : GROUP_ADD;
@@ -115,6 +118,7 @@ static void apply(struct visit *visit, struct group_list *all, struct group *was
         buf_adds(&why, "a group with this name already exists. Choose another name");
     else
         result = groups_change(visit->session.client, &change, &call, &why);
+
     visit->request->status = call.was_unavailable ? 502 : 409;
     if (result) {
         visit_redirect(visit, change.action == GROUP_REMOVE ? "/access-keys?done=no_group#groups"

@@ -63,6 +63,7 @@ static void add_json(struct buf *out, const char *text)
             buf_addc(&escaped, text[i]);
         }
     }
+
     add_lines(out, buf_text(&escaped));
     out->failed |= !buf_ok(&escaped);
 }
@@ -73,6 +74,8 @@ static void add_sentence(struct buf *out, const char *text)
     size_t word = strspn(text, "abcdefghijklmnopqrstuvwxyz");
     if (word && text[word] == ' ') /* Capitalize a plain word, but not a name such as host:3001. */
         buf_addc(out, (char)toupper((unsigned char)*text++));
+
+    /* Show each quoted command as code. */
     while ((begin = strstr(text, "'larder")) && (end = strchr(begin + 1, '\''))) {
         add_text(out, text, (size_t)(begin - text));
         buf_adds(out, "<code>");
@@ -107,13 +110,16 @@ void html(struct buf *out, const char *markup, ...)
     va_list args;
     uint64_t number = 0;
     const char *text = "";
+
     va_start(args, markup);
     for (const char *mark; (mark = strchr(markup, '$')); markup = mark + 2) {
         buf_add(out, markup, (size_t)(mark - markup));
+
         if (strchr("tljsu", mark[1]))
             text = va_arg(args, const char *);
         else if (mark[1] != 'p')
             number = va_arg(args, uint64_t);
+
         switch (mark[1]) {
         case 't':
             add_text(out, text, strlen(text));
@@ -146,6 +152,7 @@ void html(struct buf *out, const char *markup, ...)
             buf_adds(out, number == 1 ? "" : "s");
         }
     }
+
     va_end(args);
     buf_adds(out, markup);
 }

@@ -54,6 +54,7 @@ static struct slot *choose_slot(struct logins *logins, const char *name, uint64_
     for (struct slot *slot = logins->slots; slot < logins->slots + LOGINS_MAX; slot++) {
         if (slot->expires_ms < oldest->expires_ms)
             oldest = slot;
+
         if (slot->expires_ms <= now_ms || strcmp(owner_of(&slot->login), name) != 0)
             continue;
         own++;
@@ -67,9 +68,11 @@ bool logins_add(struct logins *logins, struct login *login, uint64_t now_ms)
 {
     if (!login_random_token(login->id) || !login_random_token(login->token))
         return false;
+
     uint64_t expires_ms = now_ms + (uint64_t)LOGIN_SECONDS * 1000;
     if (login->key.expires_ms && login->key.expires_ms < expires_ms)
         expires_ms = login->key.expires_ms > now_ms ? login->key.expires_ms : now_ms;
+
     (void)pthread_mutex_lock(&logins->lock);
     *choose_slot(logins, owner_of(login), now_ms) =
         (struct slot){.expires_ms = expires_ms, .login = *login};
