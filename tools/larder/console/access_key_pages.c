@@ -70,11 +70,12 @@ static void add_row(struct page *page, const struct json *entry)
     else
         add_scope(out, json_member(entry, "prefixes"), account.permissions);
 
-    html(out,
-         !account.expires_ms                    ? "<td class=text data-label=Expires>never"
-         : account.expires_ms <= loop_wall_ms() ? "<td class='text bad problem'>expired"
-                                                : "<td class=text data-label=Expires>$d",
-         account.expires_ms);
+    if (!account.expires_ms)
+        html(out, "<td class=text data-label=Expires>never");
+    else if (account.expires_ms <= loop_wall_ms())
+        html(out, "<td class='text bad problem'>expired");
+    else
+        html(out, "<td class=text data-label=Expires>$d", account.expires_ms);
 
     html(out, "<td class=links>");
     if (!json_bool(json_member(entry, "stored"), true)) {
@@ -127,10 +128,12 @@ static void add_policies(struct buf *out, const struct json *policies)
     for (size_t i = 0; i < json_count(policies); i++) {
         const struct json *policy = json_item(policies, i);
         const char *name = string_member(policy, "policy");
-        html(out, "<tr><td><a href='/policy?name=$u'>$t</a><td>$t\n", name, name,
-             json_member(policy, "error")                       ? "invalid"
-             : json_bool(json_member(policy, "builtin"), false) ? "built in"
-                                                                : "");
+        const char *note = "";
+        if (json_member(policy, "error"))
+            note = "invalid";
+        else if (json_bool(json_member(policy, "builtin"), false))
+            note = "built in";
+        html(out, "<tr><td><a href='/policy?name=$u'>$t</a><td>$t\n", name, name, note);
     }
     html(out, "<tr><td><a class=button href=/policy>New policy</a><td></table></div></section>\n");
 }

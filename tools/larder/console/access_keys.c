@@ -24,15 +24,18 @@ struct json *access_keys_fetch(struct visit *visit)
     struct json *list = NULL;
     SCOPED_BUF why = BUF_INIT;
 
-    if (!store_permissions(session, "/", &may))
+    if (!store_permissions(session, "/", &may)) {
         visit_fail(visit, "list the access keys");
-    else if (!may.keys && may.admin && !may.authenticated)
+    } else if (!may.keys && may.admin && !may.authenticated) {
         page_open_store(&visit->page);
-    else if (!may.keys)
+    } else if (!may.keys) {
         visit_refuse(visit, 403, "You may not manage access keys",
                      "That needs an access key with the keys permission.");
-    else if (!(list = accounts_call(session->client, &call, &why)))
-        visit_refuse_with(visit, 502, "The request failed", &why);
+    } else {
+        list = accounts_call(session->client, &call, &why);
+        if (!list)
+            visit_refuse_with(visit, 502, "The request failed", &why);
+    }
 
     permissions_free(&may);
     return list;
@@ -104,8 +107,11 @@ static bool apply(struct visit *visit, enum account_action action, const char *n
     if (sets_secret)
         (void)!store_permissions(&visit->session, "/", &may);
 
-    bool ok = (!change.generated || accounts_generate_secret(wanted, why)) &&
-              accounts_apply(visit->session.client, &change, &call, &stored, why);
+    bool ok = true;
+    if (change.generated)
+        ok = accounts_generate_secret(wanted, why);
+    if (ok)
+        ok = accounts_apply(visit->session.client, &change, &call, &stored, why);
     if (ok)
         (void)!accounts_add_missing_buckets(visit->session.client, wanted, &missing);
 
@@ -180,10 +186,14 @@ static bool parse_policies(const struct buf *text, struct account_text *wanted, 
     if (!names.count)
         buf_adds(why, status_text(ST_NO_MEMORY));
 
-    bool ok = names.count && account_options_policies(&names, wanted, why);
-    for (size_t i = 0; ok && names.count > 1 && i < names.count; i++)
-        if (!(ok = strcmp(names.items[i], NO_POLICIES) != 0))
+    bool ok = false;
+    if (names.count)
+        ok = account_options_policies(&names, wanted, why);
+    for (size_t i = 0; ok && names.count > 1 && i < names.count; i++) {
+        ok = strcmp(names.items[i], NO_POLICIES) != 0;
+        if (!ok)
             buf_adds(why, "tick either policies or 'Only what its groups allow', but not both");
+    }
 
     free(names.items);
     return ok;
@@ -231,23 +241,41 @@ static bool parse_form(const struct access_key_form *form, const struct json *li
                  CHOSEN_SECRET_MIN);
         return false;
     }
-    if (*form->secret && (fault = account_text_check_secret(form->secret))) {
+    if (*form->secret)
+        fault = account_text_check_secret(form->secret);
+    if (fault) {
         buf_addf(why, "the field 'Secret key' is invalid: %s", fault);
         return false;
     }
 
     buf_adds(&wanted->secret, form->secret);
-    return parse_access(form, wanted, why) &&
-           (!*form->buckets || parse_list(form->buckets, add_folder, wanted, why)) &&
-           (!*form->expires ||
-            account_options_expiry("Expires", form->expires, &wanted->expires_ms, why));
+    if (!parse_access(form, wanted, why))
+        return false;
+    if (*form->buckets && !parse_list(form->buckets, add_folder, wanted, why))
+        return false;
+    if (!*form->expires)
+        return true;
+    return account_options_expiry("Expires", form->expires, &wanted->expires_ms, why);
+}
+
+/* Adds the access key, or renders the form again with the problem. */
+static void add_access_key(struct visit *visit, const struct json *list,
+                           const struct access_key_form *form)
+{
+    SCOPED_ACCOUNT_TEXT wanted = {0};
+    SCOPED_BUF why = BUF_INIT;
+    if (!parse_form(form, list, &wanted, &why))
+        visit->request->status = 400;
+    else if (apply(visit, ACCOUNT_ADD, form->name, &wanted, &why))
+        return;
+
+    visit->page.problem = visit_sentence(&why);
+    page_access_keys(&visit->page, list, form);
 }
 
 void route_add_access_key(struct visit *visit)
 {
     struct access_key_form form = {0};
-    SCOPED_ACCOUNT_TEXT wanted = {0};
-    SCOPED_BUF why = BUF_INIT;
 
     bool is_read = visit_field(visit, "name", form.name) &&
                    visit_field(visit, "secret", form.secret) &&
@@ -258,13 +286,8 @@ void route_add_access_key(struct visit *visit)
                    visit_long_field(visit, "groups", &form.groups);
     SCOPED_JSON *list = is_read ? access_keys_fetch(visit) : NULL;
 
-    bool valid = list && parse_form(&form, list, &wanted, &why);
-    if (list && !valid)
-        visit->request->status = 400;
-    if (list && !(valid && apply(visit, ACCOUNT_ADD, form.name, &wanted, &why))) {
-        visit->page.problem = visit_sentence(&why);
-        page_access_keys(&visit->page, list, &form);
-    }
+    if (list)
+        add_access_key(visit, list, &form);
 
     buf_free(&form.policies);
     buf_free(&form.groups);
@@ -275,7 +298,9 @@ static void change_existing(struct visit *visit, enum account_action action)
     char name[USER_KEY_SIZE];
     SCOPED_ACCOUNT_TEXT wanted = {0};
     SCOPED_BUF why = BUF_INIT;
-    if (read_name(visit, "name", name) && !apply(visit, action, name, &wanted, &why))
+    if (!read_name(visit, "name", name))
+        return;
+    if (!apply(visit, action, name, &wanted, &why))
         visit_refuse_with(visit, visit->request->status, "The request failed", &why);
 }
 
@@ -297,17 +322,20 @@ void route_edit_access_key(struct visit *visit)
     SCOPED_ACCOUNT_TEXT wanted = {0};
     SCOPED_BUF policies = BUF_INIT, why = BUF_INIT;
 
-    bool is_read =
-        visit_field(visit, "status", status) && visit_long_field(visit, "policies", &policies);
-    SCOPED_JSON *list = is_read ? access_keys_fetch(visit) : NULL;
-    const struct json *account = list ? chosen_account(visit, list, "name") : NULL;
+    if (!visit_field(visit, "status", status) || !visit_long_field(visit, "policies", &policies))
+        return;
+    SCOPED_JSON *list = access_keys_fetch(visit);
+    if (!list)
+        return;
+    const struct json *account = chosen_account(visit, list, "name");
+    if (!account)
+        return;
 
     account_text_set(&wanted, DETAIL_STATUS, status);
     account_text_set(&wanted, DETAIL_POLICIES, json_member(account, "policies") ? "" : NULL);
-    if (account && policies.len && !parse_policies(&policies, &wanted, &why))
+    if (policies.len && !parse_policies(&policies, &wanted, &why))
         visit_refuse_with(visit, 400, "Nothing was changed", &why);
-    else if (account &&
-             !apply(visit, ACCOUNT_UPDATE, string_member(account, "access_key"), &wanted, &why))
+    else if (!apply(visit, ACCOUNT_UPDATE, string_member(account, "access_key"), &wanted, &why))
         visit_refuse_with(visit, visit->request->status, "The request failed", &why);
 }
 
@@ -316,28 +344,36 @@ void route_edit_access_key(struct visit *visit)
 void route_policy(struct visit *visit)
 {
     char name[FIELD_SIZE];
-    SCOPED_JSON *list = visit_field(visit, "name", name) ? access_keys_fetch(visit) : NULL;
+    if (!visit_field(visit, "name", name))
+        return;
+    SCOPED_JSON *list = access_keys_fetch(visit);
+    if (!list)
+        return;
+
     const struct json *stored = accounts_find_policy(list, name);
     struct policy_draft draft = {.document = stored ? string_member(stored, "document") : NULL};
     (void)visit_parameter(visit, "template", draft.template_name, sizeof draft.template_name);
-    if (list)
-        page_policy(&visit->page, stored, name, &draft);
+    page_policy(&visit->page, stored, name, &draft);
 }
 
 void route_change_policy(struct visit *visit)
 {
     char name[FIELD_SIZE];
     SCOPED_BUF document = BUF_INIT, why = BUF_INIT;
-    bool is_read =
-        visit_field(visit, "name", name) && visit_long_field(visit, "document", &document);
-    SCOPED_JSON *list = is_read ? access_keys_fetch(visit) : NULL, *result = NULL;
+    if (!visit_field(visit, "name", name) || !visit_long_field(visit, "document", &document))
+        return;
+    SCOPED_JSON *list = access_keys_fetch(visit);
     if (!list)
         return;
 
+    enum account_action action = ACCOUNT_ADD;
+    if (visit_has(visit, "remove"))
+        action = ACCOUNT_REMOVE;
+    else if (visit_has(visit, "replace"))
+        action = ACCOUNT_UPDATE;
+
     struct accounts_call call = {0};
-    enum account_action action = visit_has(visit, "remove")    ? ACCOUNT_REMOVE
-                                 : visit_has(visit, "replace") ? ACCOUNT_UPDATE
-                                                               : ACCOUNT_ADD;
+    SCOPED_JSON *result = NULL;
     if (action == ACCOUNT_REMOVE || page_policy_is_complete(buf_text(&document), &why))
         result = accounts_change_policy(visit->session.client, action, name,
                                         action == ACCOUNT_REMOVE ? NULL : buf_text(&document), list,

@@ -48,20 +48,25 @@ static void add_size(struct buf *out, const struct bucket_summary *bucket)
     else
         html(out, "$t$b", bucket->has_unsized ? "at least " : "", used);
 
-    if (quota)
+    if (quota) {
+        const char *style = "busy";
+        if (used >= quota)
+            style = "bad";
+        else if (used >= quota / 100 * 85)
+            style = "care";
         html(out,
              " of $b<progress class=$t aria-label='Share of the quota' value=$i max=$i></progress>",
-             quota,
-             used >= quota              ? "bad"
-             : used >= quota / 100 * 85 ? "care"
-                                        : "busy",
-             used, quota);
+             quota, style, used, quota);
+    }
 
-    if (extra)
-        html(out, "<small>$b in $t</small>", extra,
-             !or_zero(bucket->upload_bytes)   ? "old versions"
-             : or_zero(bucket->version_bytes) ? "old versions and uploads"
-                                              : "open uploads");
+    if (extra) {
+        const char *place = "old versions and uploads";
+        if (!or_zero(bucket->upload_bytes))
+            place = "old versions";
+        else if (!or_zero(bucket->version_bytes))
+            place = "open uploads";
+        html(out, "<small>$b in $t</small>", extra, place);
+    }
 }
 
 static void add_access(struct buf *out, const struct bucket_summary *bucket)
@@ -189,8 +194,12 @@ static void add_control(struct buf *out, const struct setting *setting, const ch
 static void add_rules(struct buf *out, enum bucket_field field, char *rules)
 {
     html(out, "<span class=rules>");
-    for (const char *line; *(line = strsep(&rules, "\n")) && rules;)
+    for (;;) {
+        const char *line = strsep(&rules, "\n");
+        if (!*line || !rules)
+            break;
         html(out, "<b>$t</b> ", line);
+    }
     html(out, "<small>$t</small></span>",
          field == BUCKET_PUBLIC
              ? "To change a statement, edit the policy below. To change an ACL, use an S3 client."
@@ -256,10 +265,10 @@ static const char *public_state(const struct bucket_page *bucket)
         return bucket->values.public_downloads ? "on" : "off";
     if (bucket->values.public_downloads && summary->public_by & PUBLIC_BY_POLICY)
         return "on";
-    return summary->public_by & ~(unsigned)PUBLIC_BY_OPEN_STORE ||
-                   object_acls_of(bucket) == OBJECT_ACLS_WITH_UPLOADS
-               ? "partly"
-               : "off";
+
+    if (summary->public_by & ~(unsigned)PUBLIC_BY_OPEN_STORE)
+        return "partly";
+    return object_acls_of(bucket) == OBJECT_ACLS_WITH_UPLOADS ? "partly" : "off";
 }
 
 static void add_setting(struct buf *out, const struct bucket_page *bucket,
@@ -278,7 +287,8 @@ static void add_setting(struct buf *out, const struct bucket_page *bucket,
     const char *unset = rules.len && setting->example ? "as stated below" : "off";
 
     html(out, "<label><b>$t</b>", setting->label);
-    if (field == BUCKET_QUOTA ? bucket->may.admin : bucket->may.settings)
+    bool may_change = field == BUCKET_QUOTA ? bucket->may.admin : bucket->may.settings;
+    if (may_change)
         add_control(out, setting, buf_text(&present), unset,
                     bucket->edits ? &bucket->edits[field] : NULL);
     else
@@ -322,17 +332,20 @@ static void add_policy(struct buf *out, const struct bucket_page *bucket)
     html(out, "<section id=bucket-policy><h2>Policy</h2><div class=card>");
     if (policy->document.len)
         html(out, "<pre tabindex=0>$j</pre>", policy->document.data);
+
+    const char *note = "A policy can share this bucket with a user, or publish a folder.";
+    const char *verb = "Add";
+    if (policy->denied) {
+        note = "Your access key may not read the policy.";
+        verb = "Set";
+    } else if (policy->document.len) {
+        note = "";
+        verb = "Edit";
+    }
     html(out,
          "<div class=work><p>$t</p><a class=button href='/bucket-policy?prefix=$u'>$t policy</a>"
          "</div></div></section>\n",
-         policy->denied ? "Your access key may not read the policy."
-         : policy->document.len
-             ? ""
-             : "A policy can share this bucket with a user, or publish a folder.",
-         bucket->folder,
-         policy->denied         ? "Set"
-         : policy->document.len ? "Edit"
-                                : "Add");
+         note, bucket->folder, verb);
 }
 
 /* Appends one line with the titles of the settings that are unset, or that may not be read. */
@@ -344,8 +357,9 @@ static void add_missing(struct buf *out, const struct shown_settings *documents,
         const struct shown_setting *setting = &documents->list[i];
         if (setting->document.len || setting->denied != denied)
             continue;
-        html(out, count++ ? ", " : "<p>$t: ", label);
+        html(out, count ? ", " : "<p>$t: ", label);
         html(out, "$t", setting->title);
+        count++;
     }
     html(out, count ? ".</p>" : "");
 }

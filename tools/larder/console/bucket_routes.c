@@ -46,15 +46,35 @@ static void refuse_name(struct visit *visit, const char *name, int status, const
     show_buckets(visit, name);
 }
 
+/* Creates the bucket, unless it exists. `settings` says whether the user may change its settings.
+ */
+static void create_bucket(struct visit *visit, const char *name, const char *folder, bool settings)
+{
+    struct client *client = visit->session.client;
+    SCOPED_BUF why = BUF_INIT;
+    bool exists = false, created = false;
+    bool known = buckets_exists(client, name, &exists, &why);
+    if (known && !exists)
+        created = buckets_make(client, name, &why);
+
+    if (created)
+        visit_return(visit, settings ? "/bucket" : "/keys", "prefix", folder, "create");
+    else if (exists)
+        refuse_name(visit, name, 409,
+                    "A bucket with this name already exists. Choose another name.");
+    else if (client_status(client) == 400)
+        refuse_name(visit, name, 400, NAME_RULES);
+    else
+        visit_fail_with(visit, "create the bucket", &why);
+}
+
 /* S3 reports success if the bucket exists, even to an account that could not have created it. Both
  * cases are therefore ruled out first. The master checks the name. */
 void route_create_bucket(struct visit *visit)
 {
-    struct client *client = visit->session.client;
     struct permissions may;
-    SCOPED_BUF why = BUF_INIT;
     char typed[2 * KEY_BUCKET_MAX], folder[sizeof typed + 2];
-    bool exists = false, good = visit_parameter(visit, "name", typed, sizeof typed);
+    bool good = visit_parameter(visit, "name", typed, sizeof typed);
     const char *name = text_trim(typed);
     if (!good || !*name || strchr(name, '/')) {
         refuse_name(visit, name, 400, NAME_RULES);
@@ -66,16 +86,8 @@ void route_create_bucket(struct visit *visit)
         visit_fail(visit, "create the bucket");
     else if (!may.write && !may.report.has_policies)
         refuse_name(visit, name, 403, "Your access key may not create a bucket with this name.");
-    else if (buckets_exists(client, name, &exists, &why) && !exists &&
-             buckets_make(client, name, &why))
-        visit_return(visit, may.settings ? "/bucket" : "/keys", "prefix", folder, "create");
-    else if (exists)
-        refuse_name(visit, name, 409,
-                    "A bucket with this name already exists. Choose another name.");
-    else if (client_status(client) == 400)
-        refuse_name(visit, name, 400, NAME_RULES);
     else
-        visit_fail_with(visit, "create the bucket", &why);
+        create_bucket(visit, name, folder, may.settings);
     permissions_free(&may);
 }
 
@@ -163,16 +175,18 @@ void route_change_bucket(struct visit *visit)
         return;
 
     bool valid = parse_edits(edits, &wanted, &problem);
-    if (valid && bucket_changes_apply(visit->session.client, bucket, &wanted, &report, &why)) {
-        visit_return(visit, "/bucket", "prefix", visit->key, "settings");
-    } else {
-        if (valid)
-            buf_addf(&problem, "Could not save %s%s", report.len ? "all changes" : "the changes",
-                     buf_text(&why));
-        visit->request->status = valid ? 409 : 400;
-        visit->page.problem = visit_sentence(&problem);
-        show_settings(visit, bucket, edits);
+    if (valid) {
+        if (bucket_changes_apply(visit->session.client, bucket, &wanted, &report, &why)) {
+            visit_return(visit, "/bucket", "prefix", visit->key, "settings");
+            return;
+        }
+        buf_addf(&problem, "Could not save %s%s", report.len ? "all changes" : "the changes",
+                 buf_text(&why));
     }
+
+    visit->request->status = valid ? 409 : 400;
+    visit->page.problem = visit_sentence(&problem);
+    show_settings(visit, bucket, edits);
 }
 
 /* --- The policy --- */
@@ -194,10 +208,12 @@ static bool fetch_policy(struct client *client, struct bucket_policy *policy, st
     bool is_known = http == 200 || bucket_route_is_unset(http, root);
 
     buf_add(&policy->document, text, len);
-    if (is_known && !(buf_ok(&policy->document) && crypto_digest(CRYPTO_SHA256, text, len, digest)))
-        st = ST_NO_MEMORY;
-    else if (is_known)
-        crypto_hex(digest, policy->digest);
+    if (is_known) {
+        if (buf_ok(&policy->document) && crypto_digest(CRYPTO_SHA256, text, len, digest))
+            crypto_hex(digest, policy->digest);
+        else
+            st = ST_NO_MEMORY;
+    }
 
     policy->is_hidden = bucket_route_is_denied(http, root);
     bool ok = (is_known && !st) || policy->is_hidden;
@@ -234,7 +250,6 @@ static int change_policy(struct client *client, struct bucket_policy *policy,
 {
     char was[sizeof policy->digest];
     SCOPED_BUF why = BUF_INIT;
-    int status = 409;
 
     memcpy(was, policy->digest, sizeof was);
     bool fetched = fetch_policy(client, policy, &why);
@@ -243,17 +258,17 @@ static int change_policy(struct client *client, struct bucket_policy *policy,
     if (policy->has_changed) {
         buf_adds(problem, "Nothing was changed, because the policy has changed since you opened "
                           "this page. Check the present policy, and then try again");
-    } else if (document && !page_policy_is_complete(buf_text(document), problem)) {
-        status = 400;
-    } else if (fetched && bucket_route_change(client, document ? "PUT" : "DELETE", policy->bucket,
-                                              "policy", document, &why)) {
-        status = 0;
-    } else {
-        status = client_status(client) / 100 == 4 ? client_status(client) : 502;
-        buf_addf(problem, "Could not %s the policy%s", document ? "save" : "remove",
-                 buf_text(&why));
+        return 409;
     }
-    return status;
+    if (document && !page_policy_is_complete(buf_text(document), problem))
+        return 400;
+
+    const char *method = document ? "PUT" : "DELETE";
+    if (fetched && bucket_route_change(client, method, policy->bucket, "policy", document, &why))
+        return 0;
+
+    buf_addf(problem, "Could not %s the policy%s", document ? "save" : "remove", buf_text(&why));
+    return client_status(client) / 100 == 4 ? client_status(client) : 502;
 }
 
 void route_change_bucket_policy(struct visit *visit)

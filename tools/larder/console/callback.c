@@ -24,7 +24,9 @@ bool callback_is_path(const char *path, size_t len)
 
 static unsigned port_of(const struct address *address, bool secure)
 {
-    return address->port ? address->port : secure ? 443 : 80;
+    if (address->port)
+        return address->port;
+    return secure ? 443 : 80;
 }
 
 const char *callback_locate(struct callback *callback, const char *setting, const char *host,

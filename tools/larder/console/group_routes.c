@@ -20,10 +20,13 @@ static bool check_memory(struct visit *visit, const struct wire_memory *memory)
 static bool fetch_groups(struct visit *visit, struct group_list *all)
 {
     struct json *list = access_keys_fetch(visit);
-    if (list && group_list_read(all, list) && !all->is_supported)
+    bool is_read = list && group_list_read(all, list);
+    if (is_read && !all->is_supported)
         visit_refuse(visit, 502, "The master has no groups", "Upgrade all masters first.");
     all->memory.json = list;
-    return check_memory(visit, &all->memory) && all->is_supported;
+    if (!check_memory(visit, &all->memory))
+        return false;
+    return all->is_supported;
 }
 
 static void show_group(struct visit *visit, const struct group_list *all, const char *name)
@@ -111,9 +114,13 @@ static void apply(struct visit *visit, struct group_list *all, struct group *was
     if (!check_memory(visit, &all->memory))
         return;
 
-    change.action = visit_has(visit, "remove")       ? GROUP_REMOVE
-                    : visit_has(visit, "was-status") ? GROUP_UPDATE
-                                                     : GROUP_ADD;
+    if (visit_has(visit, "remove"))
+        change.action = GROUP_REMOVE;
+    else if (visit_has(visit, "was-status"))
+        change.action = GROUP_UPDATE;
+    else
+        change.action = GROUP_ADD;
+
     if (change.action == GROUP_ADD && group_list_find(all, change.name))
         buf_adds(&why, "a group with this name already exists. Choose another name");
     else
@@ -136,13 +143,17 @@ void route_change_group(struct visit *visit)
     char name[FIELD_SIZE];
     struct group_list all = {0};
     struct group was = {.name = name}, wanted = was;
-    if (fetch_groups(visit, &all) && visit_field(visit, "name", name) &&
-        read_status(visit, "status", &wanted.is_disabled) &&
-        read_status(visit, "was-status", &was.is_disabled) &&
-        read_names(visit, "members", &wanted.members, &all.memory) &&
-        read_names(visit, "was-members", &was.members, &all.memory) &&
-        read_names(visit, "policies", &wanted.policies, &all.memory) &&
-        read_names(visit, "was-policies", &was.policies, &all.memory))
+    bool is_read = fetch_groups(visit, &all);
+    if (is_read)
+        is_read = visit_field(visit, "name", name) &&
+                  read_status(visit, "status", &wanted.is_disabled) &&
+                  read_status(visit, "was-status", &was.is_disabled) &&
+                  read_names(visit, "members", &wanted.members, &all.memory) &&
+                  read_names(visit, "was-members", &was.members, &all.memory) &&
+                  read_names(visit, "policies", &wanted.policies, &all.memory) &&
+                  read_names(visit, "was-policies", &was.policies, &all.memory);
+
+    if (is_read)
         apply(visit, &all, &was, &wanted);
     wire_memory_free(&all.memory);
 }

@@ -93,7 +93,8 @@ static void add_bytes(struct buf *out, uint64_t bytes)
     size_t unit = 0;
     for (; amount >= 1000; unit++)
         amount /= 1024;
-    buf_addf(out, "%.*f&nbsp;%s", unit && amount < 10, amount, units[unit]);
+    int decimals = unit > 0 && amount < 10 ? 1 : 0;
+    buf_addf(out, "%.*f&nbsp;%s", decimals, amount, units[unit]);
 }
 
 static void add_date(struct buf *out, uint64_t ms)

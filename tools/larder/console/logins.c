@@ -74,8 +74,8 @@ bool logins_add(struct logins *logins, struct login *login, uint64_t now_ms)
         expires_ms = login->key.expires_ms > now_ms ? login->key.expires_ms : now_ms;
 
     (void)pthread_mutex_lock(&logins->lock);
-    *choose_slot(logins, owner_of(login), now_ms) =
-        (struct slot){.expires_ms = expires_ms, .login = *login};
+    struct slot *slot = choose_slot(logins, owner_of(login), now_ms);
+    *slot = (struct slot){.expires_ms = expires_ms, .login = *login};
     (void)pthread_mutex_unlock(&logins->lock);
     return true;
 }
