@@ -59,6 +59,7 @@ static bool begin_entry(struct archive *archive)
         size = 0; /* zip_writer_end() fails if that is wrong. */
     if (!date || !date_parse(date, &modified))
         modified = time(NULL);
+
     archive->has_entry = true;
     return zip_writer_begin(&archive->zip, archive->key->bytes + archive->above, archive->is_taken,
                             size, modified);
@@ -69,6 +70,7 @@ static bool add_chunk(void *arg, const char *data, size_t len)
     struct archive *archive = arg;
     if (client_status(archive->visit->session.client) != 200)
         return true;
+
     archive->is_signed_out = !visit_is_signed_in(archive->visit);
     archive->has_failed = archive->is_signed_out || !(archive->has_entry || begin_entry(archive)) ||
                           !zip_writer_add(&archive->zip, data, len);
@@ -96,17 +98,20 @@ static bool add_object(struct archive *archive, const struct key *key, bool is_l
         .method = "GET", .write = add_chunk, .arg = archive, .stall_ms = STREAM_STALL_MS};
     unsigned tries = 0;
     enum status st;
+
     archive->key = key;
     archive->has_entry = false;
     do
         st = client_key_send(client, &spec, key, "?relay");
     while (!archive->has_entry && !archive->has_failed && client_should_retry(client, st, &tries));
+
     if (archive->has_failed)
         return false;
     if (!st && client_status(client) == 404 && is_listed && !archive->has_entry)
         return true;
     if (st || client_status(client) != 200)
         return fail_request(archive, st, "read", key->bytes);
+
     return (archive->has_entry || add_chunk(archive, "", 0)) && zip_writer_end(&archive->zip);
 }
 
@@ -153,6 +158,7 @@ static bool walk_folder(struct archive *archive, const char *folder, listed_acti
     buf_adds(&prefix, folder);
     struct object_list list = {.client = client, .prefix = &prefix, .quiet = true, .retry = true};
     struct listed_object object;
+
     enum status st = buf_ok(&prefix) ? object_list_next(&list, &object) : ST_NO_MEMORY;
     bool ok = true;
     while (!st && ok) {
@@ -161,6 +167,7 @@ static bool walk_folder(struct archive *archive, const char *folder, listed_acti
         if (!st || st == ST_NOT_FOUND)
             ok = action(archive, &current, st ? NULL : &object.key);
     }
+
     object_list_free(&list);
     if (!st || st == ST_NOT_FOUND)
         return ok;
@@ -192,6 +199,7 @@ static bool add_selection(struct archive *archive, struct selection *selection)
     bool has_folder = false;
     for (struct selection rest = *selection; !has_folder && selection_next(&rest, &row);)
         has_folder = strchr(row.key.bytes + strlen(rest.folder), '/') != NULL;
+
     while (selection_next(selection, &row)) {
         archive->is_taken = has_folder && !row.folder && is_also_folder(archive, &row.key);
         if (!(row.folder ? walk_folder(archive, row.key.bytes, add_listed)
@@ -207,6 +215,7 @@ static void report_failure(struct archive *archive)
     struct buf *why = &archive->zip.why;
     if (archive->is_signed_out)
         buf_adds(why, "the sign-in has ended");
+
     if (archive->zip.sent) {
         if (archive->doing.len)
             buf_addf(why, "could not %s%s", archive->doing.data, buf_text(&visit->session.why));
@@ -232,6 +241,7 @@ static void send_archive(struct visit *visit, struct selection *selection)
         .visit = visit, .zip = {.send = send_piece, .arg = &archive}, .above = len - strlen(name)};
     if (!visit_begin_stream(visit, &visit->console->downloads))
         return;
+
     request->type = "application/zip";
     buf_adds(&request->disposition, "attachment; filename*=UTF-8''");
     key_encode(&request->disposition, name, strcspn(name, "/"));
@@ -247,6 +257,7 @@ static void send_archive(struct visit *visit, struct selection *selection)
         visit_refuse(visit, 404, "Nothing to download", "The folder has no objects.");
     else if (!ok || !zip_writer_finish(&archive.zip))
         report_failure(&archive);
+
     zip_writer_free(&archive.zip);
     buf_free(&archive.doing);
     atomic_fetch_sub(&visit->console->downloads, 1);

@@ -79,9 +79,11 @@ void page_confirm_delete(struct page *page, const struct deletion *deletion)
 {
     struct buf *out = &page->out;
     const char *kind = *deletion->bucket ? "bucket" : deletion->folder ? "folder" : "object";
+
     page_begin(page, "Delete");
     html(out, "<section id=confirm class=panel><h1>Delete this $t?</h1><p><b>$t</b></p>", kind,
          *deletion->bucket ? deletion->bucket : deletion->key);
+
     if (deletion->objects) {
         html(out, "<p>Everything in it will be deleted. It now holds $t$n object$p ($t$b):</p>",
              deletion->more ? "more than " : "", deletion->objects,
@@ -90,6 +92,7 @@ void page_confirm_delete(struct page *page, const struct deletion *deletion)
     } else if (deletion->folder) {
         html(out, "<p>It holds no objects.</p>");
     }
+
     html(out, "<p>$t</p>", consequence(deletion));
     end_with_buttons(page, deletion, 0, "Delete", "Cancel");
 }
@@ -130,6 +133,7 @@ void page_confirm_selection(struct page *page, struct selection selection,
     uint64_t objects = 0, folders = 0, shown = 0;
     for (struct selection all = selection; selection_next(&all, &row);)
         *(row.folder ? &folders : &objects) += 1;
+
     page_begin(page, "Delete");
     html(out, "<section id=confirm class=panel><h1>Delete ");
     if (objects)
@@ -137,9 +141,11 @@ void page_confirm_selection(struct page *page, struct selection selection,
     if (folders)
         html(out, "$n folder$p", folders);
     html(out, "?</h1><ul>");
+
     for (struct selection all = selection; shown++ < EXAMPLES && selection_next(&all, &row);)
         html(out, "<li>$t", row.key.bytes);
     html(out, objects + folders > EXAMPLES ? "<li>…</ul>" : "</ul>");
+
     html(out, "<p>$t$t</p>", folders ? "Everything in a folder will be deleted. " : "",
          consequence(&(struct deletion){.versioning = versioning}));
     end_selection(page, selection, 0, "Delete", "Cancel");

@@ -47,14 +47,17 @@ static bool parse_deletion(struct visit *visit, struct deletion *deletion)
     parse_back(visit);
     if (!visit_parse_key(visit, deletion->folder ? "prefix" : "key", ""))
         return false;
+
     size_t len = strlen(key);
     if (len < KEY_MIN || (deletion->folder && key[len - 1] != '/')) {
         visit_refuse(visit, 400, "Nothing was deleted", "Choose an object, a folder or a bucket.");
         return false;
     }
+
     if (!deletion->folder || len == 2 || len - 2 > KEY_BUCKET_MAX ||
         strchr(key + 1, '/') != key + len - 1)
         return true;
+
     char name[KEY_BUCKET_MAX + 1];
     SCOPED_BUF why = BUF_INIT;
     bool exists;
@@ -76,6 +79,7 @@ static struct json *list_folder(struct visit *visit, const char *folder, const c
     url_put_flag(&path, "sizes");
     url_put_flag(&path, "start=");
     buf_adds(&path, start);
+
     struct json *list = buf_ok(&path) ? store_json(&visit->session, path.data) : NULL;
     if (!list || json_member(list, "values"))
         return list;
@@ -100,6 +104,7 @@ static void confirm_folder(struct visit *visit, struct deletion *deletion)
         deletion->objects += json_count(objects);
         for (size_t i = 0; i < json_count(objects); i++)
             deletion->bytes += json_unsigned(json_item(objects, i), "size");
+
         deletion->more = *string_member(list, "next");
         if (!deletion->more || pages == COUNT_PAGES)
             break;
@@ -108,6 +113,7 @@ static void confirm_folder(struct visit *visit, struct deletion *deletion)
             json_free(list);
         list = next;
     }
+
     if (!list)
         visit_fail(visit, "list the folder");
     else if (*deletion->bucket && deletion->objects &&
@@ -115,6 +121,7 @@ static void confirm_folder(struct visit *visit, struct deletion *deletion)
         refuse_versioned_bucket(visit);
     else
         page_confirm_delete(&visit->page, deletion);
+
     if (list != first)
         json_free(list);
     json_free(first);
@@ -125,6 +132,7 @@ void route_confirm_delete(struct visit *visit)
     struct deletion deletion;
     if (!parse_deletion(visit, &deletion))
         return;
+
     deletion.versioning = settings_versioning(visit->session.client, visit->key);
     if (deletion.folder)
         confirm_folder(visit, &deletion);
@@ -147,6 +155,7 @@ static bool delete_one(struct visit *visit, const char *key, uint64_t *deleted)
     key_encode(&path, key, strlen(key));
     bool done = buf_ok(&path) && store_request(&visit->session, "DELETE", path.data, NULL);
     bool gone = done || (buf_ok(&path) && visit->session.status == 404);
+
     *deleted += done;
     if (!gone)
         report_failure(visit, key, *deleted);
@@ -163,6 +172,7 @@ static bool delete_round(struct visit *visit, struct deletion *deletion, uint64_
     size_t i = 0;
     if (!ok)
         report_failure(visit, deletion->key, deletion->objects);
+
     for (; ok && i < json_count(objects) && (!i || loop_now_ms() < until_ms); i++)
         if (page_read_key(json_member(json_item(objects, i), "key"), deletion->key, &key))
             ok = delete_one(visit, key.bytes, &deletion->objects);
@@ -185,6 +195,7 @@ static bool try_remove_bucket(struct visit *visit, const char *name, bool emptie
     bool gone = buckets_remove(client, name, &why) || client_status(client) == 404;
     bool conflicts = client_status(client) == 409;
     bool responds = true;
+
     if (gone)
         visit_redirect(visit, "/buckets?done=delete");
     else if (conflicts && client_refused(client, REFUSAL_BUCKET_HAS_VERSIONS))
@@ -207,10 +218,12 @@ void route_delete(struct visit *visit)
         return;
     if (!visit_number(visit, "deleted", &deletion.objects))
         deletion.objects = 0;
+
     if (*deletion.bucket && try_remove_bucket(visit, deletion.bucket, false))
         return;
     if (deletion.folder && !delete_round(visit, &deletion, loop_now_ms() + ROUND_MS))
         return;
+
     deletion_parent(&deletion, parent);
     if (deletion.more)
         page_deleting(&visit->page, &deletion);
@@ -264,6 +277,7 @@ void route_delete_selected(struct visit *visit)
     uint64_t deleted;
     if (!visit_parse_selection(visit, &selection))
         return;
+
     parse_back(visit);
     if (visit_number(visit, "deleted", &deleted))
         delete_selection(visit, selection, deleted);

@@ -26,6 +26,7 @@ static bool check_upload(struct visit *visit, struct permissions *may)
     struct session *session = &visit->session;
     if (!visit_parse_key(visit, "key", ""))
         return false;
+
     if (!store_permissions(session, visit->key, may)) {
         visit_fail(visit, "upload the file");
         return false;
@@ -35,6 +36,7 @@ static bool check_upload(struct visit *visit, struct permissions *may)
                      "Your access key may not write an object with this name.");
         return false;
     }
+
     if (!may->download || (visit_has(visit, "replace") && may->overwrite))
         return true;
     if (!store_request(session, "HEAD", visit->path.data, NULL) && session->status != 302)
@@ -57,6 +59,7 @@ static void put_object(struct visit *visit, const struct permissions *may, struc
     struct web_request *request = visit->request;
     struct session *session = &visit->session;
     SCOPED_BUF type_header = BUF_INIT;
+
     const char *headers[4] = {HEADER_EMPTY ": 1"}, **next = headers + 1;
     const char *type = buf_text(&request->content_type);
     if (!*type)
@@ -67,6 +70,7 @@ static void put_object(struct visit *visit, const struct permissions *may, struc
     }
     if (!visit_has(visit, "replace"))
         *next = "If-None-Match: *";
+
     const struct http_call_spec spec = {.method = "PUT",
                                         .headers = headers,
                                         .has_body = true,
@@ -75,6 +79,7 @@ static void put_object(struct visit *visit, const struct permissions *may, struc
                                         .read = size ? read_upload : NULL,
                                         .arg = upload,
                                         .stall_ms = UPLOAD_STALL_MS};
+
     client_find_leader(session->client);
     if (buf_ok(&type_header) && store_send(session, &spec, visit->path.data))
         request->status = 201;
@@ -98,12 +103,14 @@ static void run_upload(struct visit *visit, const struct permissions *may, uint6
                      "The console is busy with other uploads. Try again when one has ended.");
         return;
     }
+
     if (size) {
         request->status = 202;
         request->type = "text/plain";
         buf_adds(&request->body, id);
         web_respond_early(request);
     }
+
     put_object(visit, may, upload, size);
     upload_end(upload, request->status, &visit->page.out);
 }
@@ -128,6 +135,7 @@ void edit_continue_upload(struct visit *visit)
     if (visit_parameter(visit, "id", id, sizeof id) && visit_number(visit, "offset", &offset))
         outcome = uploads_feed(visit->console->uploads, id, offset, &request->content,
                                &request->status, &visit->page.out);
+
     if (outcome == UPLOAD_CONTINUES)
         request->status = 202;
     else if (outcome == UPLOAD_UNKNOWN)

@@ -53,6 +53,7 @@ static void add_actions(struct page *page, const struct folder *folder, const ch
     struct buf *out = &page->out;
     if (!is_selectable(folder) && folder->versioning == BUCKET_ABSENT)
         return;
+
     html(out, "<section id=actions>");
     if (folder->may.write)
         html(out,
@@ -60,6 +61,7 @@ static void add_actions(struct page *page, const struct folder *folder, const ch
              "files</button> <button id=upload-folder>Upload a folder</button> "
              "<small>or drop them here</small></p>",
              parent, page->token, folder->versioning == BUCKET_VERSIONED ? " data-versioned" : "");
+
     html(out, "<p id=bucket-links>");
     if (folder->may.write && parent[1])
         html(out, "<a href='/new-folder?prefix=$u'>New folder</a> ", parent);
@@ -96,6 +98,7 @@ static void add_folder_row(struct page *page, const struct folder *folder, const
     html(out,
          "<a class=folder href='/keys?prefix=$u'>$t</a><td><td class=wide><td class='links wide'>",
          prefix, prefix + above);
+
     if (offers_zip(folder))
         html(out, "<a href='/zip?prefix=$u' aria-label='Download $t'>Download</a> ", prefix,
              prefix);
@@ -113,6 +116,7 @@ static void add_object_row(struct page *page, const struct folder *folder,
     html(out, "<a href='/object?key=$u'>$t</a>", key, key[above] ? key + above : key);
     if (folder->view.order.column == COLUMN_TIME)
         html(out, "<div class=narrow><small>$d</small></div>", row->time_ms);
+
     html(out,
          "<td>$b<td class=wide>$d<td class='links wide'>"
          "<a href='/download?key=$u' aria-label='Download $t'>Download</a> ",
@@ -171,6 +175,7 @@ static void add_coverage(struct buf *out, const struct folder *folder, size_t ab
     const struct folder_view *view = &folder->view;
     if (folder_view_is_plain(view) || covers_all(folder))
         return;
+
     html(out, "<p id=coverage class=care>$t, so $t only $n name$p",
          folder->listing.is_crowded_out ? "The console is busy with other searches"
                                         : "This folder is large",
@@ -180,6 +185,7 @@ static void add_coverage(struct buf *out, const struct folder *folder, size_t ab
     if (strlen(folder->listing.next) > above)
         html(out, "$t before <b>$t</b>", *view->start ? " and" : "", folder->listing.next + above);
     html(out, ".");
+
     if (*folder->listing.next && folder->listing.rows.has_dropped) {
         html(out, " <a href='");
         add_url(out, view, view->order);
@@ -194,6 +200,7 @@ static void add_next(struct buf *out, const struct folder *folder)
     const struct folder_list *listing = &folder->listing;
     if (!listing->rows.has_dropped && !*listing->next)
         return;
+
     html(out, "<p class=empty><a rel=next href='");
     add_url(out, view, view->order);
     if (listing->rows.has_dropped) {
@@ -231,6 +238,7 @@ static void add_listing(struct page *page, const struct folder *folder, size_t a
     html(out, "<section id=keys class=card$t>", listing->is_long ? "" : " data-watch");
     add_filter(page, view);
     add_coverage(out, folder, above);
+
     selection_begin_table(out, is_selectable(folder));
     add_heading(out, view, COLUMN_NAME, "Name");
     if (view->subfolders) { /* A phone has no column for the time. */
@@ -276,12 +284,14 @@ static bool add_own_prefixes(struct buf *out, const struct folder *folder, size_
         if (!decode_key(may->prefix, folder->view.prefix, &key) ||
             strcmp(key.bytes, folder->view.prefix) == 0)
             continue;
+
         if (!any)
             html(out, "<section id=prefixes class=card><table><thead><tr><th>Name<th>You "
                       "may<tbody>");
         any = true;
         html(out, "<tr><td><a class=folder href='/keys?prefix=$u'>$t</a><td>", key.bytes,
              key.bytes + above);
+
         for (size_t n = 0; n < sizeof words / sizeof *words; n++)
             if (is_allowed[n]) {
                 html(out, "$t$t", separator, words[n]);
@@ -320,6 +330,7 @@ static void add_unlisted(struct buf *out, const struct folder *folder, size_t ab
                       "permissions here.</p></section>");
         return;
     }
+
     html(out,
          "<section id=by-name class=card><p class=empty>Your access key may not list the objects "
          "here. Enter the full name of an object.</p>");
@@ -333,6 +344,7 @@ static void add_unlisted(struct buf *out, const struct folder *folder, size_t ab
 void page_folder(struct page *page, const struct folder *folder)
 {
     struct buf *out = &page->out;
+
     page_begin(page, folder->view.prefix);
     html(out, "<section id=place><h1>");
     size_t above = page_add_folders(out, folder->view.prefix);
@@ -340,9 +352,11 @@ void page_folder(struct page *page, const struct folder *folder)
          "</h1><form action=/keys role=search><input name=prefix value='$t' "
          "aria-label='Names that begin with'> <button>Go</button></form></section>\n",
          folder->view.prefix);
+
     char parent[KEY_CAPACITY + 1];
     (void)snprintf(parent, sizeof parent, "%.*s", (int)above, folder->view.prefix);
     add_actions(page, folder, parent);
+
     if (folder->may.list)
         add_listing(page, folder, above);
     else
@@ -350,6 +364,7 @@ void page_folder(struct page *page, const struct folder *folder)
     if (folder->may.list && is_selectable(folder))
         page_add_selection(page, folder->may.write ? "/delete-selected" : NULL, parent,
                            "Delete selected", offers_zip(folder));
+
     html(out, "<footer>$t</footer></main>\n", page->master);
 }
 

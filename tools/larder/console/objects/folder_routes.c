@@ -85,9 +85,11 @@ void route_folder(struct visit *visit)
     struct folder folder = {.view.prefix = visit->key};
     if (!visit_parse_key(visit, "prefix", "") || !parse_view(visit, &folder.view))
         return;
+
     visit->page.kind = PAGE_LIST;
     visit->page.tab = TAB_OBJECTS;
     set_back(&visit->page, &folder.view);
+
     if (!store_permissions(&visit->session, visit->key, &folder.may)) {
         visit_fail(visit, "list the objects");
     } else if (!folder.may.list || read_folder(visit, &folder)) {
@@ -95,6 +97,7 @@ void route_folder(struct visit *visit)
         folder.versioning = settings_versioning(visit->session.client, visit->key);
         page_folder(&visit->page, &folder);
     }
+
     permissions_free(&folder.may);
     folder_list_free(&folder.listing);
 }
@@ -104,6 +107,7 @@ void route_filter_folder(struct visit *visit)
     struct folder_view view = {.prefix = visit->key};
     if (!visit_parse_key(visit, "prefix", "") || !parse_view(visit, &view))
         return;
+
     visit_redirect(visit, "/keys");
     add_query(&visit->request->location, &view);
 }
@@ -133,6 +137,7 @@ static const char *join_name(struct buf *folder, const char *parent, const char 
     name += strspn(name, "/");
     size_t len = strcspn(name, "/");
     buf_addf(folder, "%s%.*s/", parent, (int)len, name);
+
     if (len <= 2 && strspn(name, ".") == len)
         return "Enter a name. It cannot be one dot or two dots.";
     if (name[len + strspn(name + len, "/")])
@@ -165,6 +170,7 @@ static void create_folder(struct visit *visit, const char *name, const struct bu
     const char *headers[] = {HEADER_EMPTY ": 1", "If-None-Match: *", NULL};
     const struct http_call_spec spec = {
         .method = "PUT", .headers = headers, .has_body = true, .body = "", .timeout_ms = CREATE_MS};
+
     buf_clear(&visit->path);
     key_encode(&visit->path, buf_text(folder), folder->len);
     bool exists = is_in_use(session, buf_text(&visit->path));
@@ -182,6 +188,7 @@ void route_create_folder(struct visit *visit)
     SCOPED_BUF folder = BUF_INIT;
     if (!parse_parent(visit) || !visit_field(visit, "name", name))
         return;
+
     const char *problem = join_name(&folder, visit->key, name);
     if (problem)
         refuse_name(visit, name, 400, problem);

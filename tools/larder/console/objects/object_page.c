@@ -29,12 +29,14 @@ static void add_actions(struct page *page, const struct object_page *object)
     struct buf *out = &page->out;
     const char *key = object->versions.key;
     bool is_readable = object->preview != PREVIEW_ENCRYPTED;
+
     html(out, "<section id=actions><p>");
     if (is_readable)
         html(out, "<a class='button primary busy' href='/download?key=$u'>Download</a>", key);
     if (object->versions.may.write)
         html(out, " <a class=button href='/delete?key=$u'>Delete</a>", key);
     html(out, "</p>");
+
     if (is_readable && is_in_bucket(object)) {
         html(out,
              "<form id=share method=post action='/share?key=$u'><input type=hidden name=token "
@@ -55,6 +57,7 @@ static void add_preview(struct buf *out, const struct object_page *object)
         [PREVIEW_ENCRYPTED] = "This object is encrypted with a client's key. Read it through S3.",
         [PREVIEW_TOO_LARGE] = "This image is too large for a preview.",
         [PREVIEW_FAILED] = "The content could not be read. Download the object to see why."};
+
     html(out, "<section id=preview><h2>Preview</h2><div class=card>");
     if (object->preview == PREVIEW_IMAGE)
         html(out, "<img src='/preview?key=$u' alt='Preview of the image'>", object->versions.key);
@@ -63,6 +66,7 @@ static void add_preview(struct buf *out, const struct object_page *object)
     else
         html(out, "<p class=empty>$t</p>", reasons[object->preview]);
     html(out, "</div>");
+
     if (object->preview == PREVIEW_TEXT && object->size > PREVIEW_TEXT_MAX)
         html(out, "<small>These are the first $b.</small>", (uint64_t)PREVIEW_TEXT_MAX);
     html(out, "</section>\n");
@@ -75,6 +79,7 @@ static void add_details(struct buf *out, const struct object_page *object)
     const char *until = xml_text(properties->retention, "RetainUntilDate");
     const char *hold = xml_text(properties->legal_hold, "Status");
     uint64_t until_ms;
+
     html(out, "<section id=details><h2>Details</h2><dl class=card><dt>Size<dd>$b", object->size);
     if (object->size >= 1000)
         html(out, " ($n bytes)", object->size);
@@ -84,10 +89,12 @@ static void add_details(struct buf *out, const struct object_page *object)
         html(out, "<dt>Stored<dd>$d", object->time_ms);
     if (*object->md5)
         html(out, "<dt>MD5<dd>$t", object->md5);
+
     if (mode && until && iso_time_parse(until, &until_ms))
         html(out, "<dt>Retention<dd>$t until $d", mode, until_ms);
     if (hold)
         html(out, "<dt>Legal hold<dd>$t", hold);
+
     for (size_t at = 0; buf_ok(&object->headers) && at < object->headers.len;) {
         const char *name = object->headers.data + at, *value = name + strlen(name) + 1;
         html(out, "<dt>$t<dd>$t", name, value);
@@ -111,10 +118,12 @@ static void add_tag_form(struct page *page, const struct object_page *object)
     const struct tag_form *typed = object->typed;
     const struct xml *tag = typed ? NULL : object_properties_first_tag(&object->properties);
     uint64_t rows = 0;
+
     html(out,
          "<form class=card method=post action='/tags?key=$u'><input type=hidden name=token "
          "value=$t>",
          object->versions.key, page->token);
+
     for (; tag; tag = tag->next)
         add_tag_row(out, rows++, object_properties_part(tag, "Key"),
                     object_properties_part(tag, "Value"));
@@ -122,6 +131,7 @@ static void add_tag_form(struct page *page, const struct object_page *object)
         add_tag_row(out, rows, typed->rows[rows].name, typed->rows[rows].value);
     if (rows < TAGS_PER_OBJECT)
         add_tag_row(out, rows, "", "");
+
     html(out, "<small>$t</small><button>Save tags</button></form>",
          rows ? "Empty a row to remove its tag." : "");
 }
@@ -130,6 +140,7 @@ static void add_tags(struct page *page, const struct object_page *object)
 {
     struct buf *out = &page->out;
     const struct xml *tag = object_properties_first_tag(&object->properties);
+
     html(out, "<section id=tags><h2>Tags</h2>");
     if (object->properties.why.len) {
         html(out, "<p class='card empty'>Could not read the tags$t</p>",
@@ -153,6 +164,7 @@ void page_object(struct page *page, const struct object_page *object)
     struct buf *out = &page->out;
     page_begin_place(page, NULL, object->versions.key);
     add_actions(page, object);
+
     html(out, "<div class=columns>");
     add_preview(out, object);
     html(out, "<div>");
@@ -160,6 +172,7 @@ void page_object(struct page *page, const struct object_page *object)
     if (is_in_bucket(object))
         add_tags(page, object);
     html(out, "</div></div>");
+
     if (object->versions.list) {
         html(out, "<h2>Versions</h2>");
         page_add_versions(page, &object->versions);
@@ -170,10 +183,12 @@ void page_object(struct page *page, const struct object_page *object)
 void page_share(struct page *page, const struct share *share)
 {
     struct buf *out = &page->out;
+
     page_begin(page, "Share");
     html(out, "<section id=link class=panel><h1>Share this object</h1><p><b>$t</b></p>",
          share->key->bytes);
     page_add_copyable(out, "Link", buf_text(&share->url));
+
     if (share->session_token)
         html(out,
              "<p>Anyone who has the link can download the object until $d. A link cannot last "
@@ -188,6 +203,7 @@ void page_share(struct page *page, const struct share *share)
     else
         html(out, "<p>The store has no access keys, so this link is not signed and does not "
                   "expire.</p>");
+
     if (share->loopback)
         html(out,
              "<p class='problem care'>The link works only on the store's own machine. If the "

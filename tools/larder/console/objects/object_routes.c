@@ -37,6 +37,7 @@ static bool read_details(struct visit *visit, struct object_page *object)
     if (!store_request(&visit->session, "HEAD", visit->path.data, NULL) ||
         !decimal_parse(client_header(client, "Content-Length"), &object->size))
         return false;
+
     const char *type = client_header(client, "Content-Type");
     const char *md5 = client_header(client, "Content-MD5");
     const char *modified = client_header(client, "Last-Modified");
@@ -71,6 +72,7 @@ static void read_preview(struct visit *visit, struct object_page *object)
                                         .arg = &start,
                                         .timeout_ms = PREVIEW_MS};
     (void)snprintf(range, sizeof range, "Range: bytes=0-%d", PREVIEW_TEXT_MAX - 1);
+
     if (!object->size)
         object->preview = PREVIEW_EMPTY;
     else if (preview_image_type(visit->key, buf_text(&object->type)))
@@ -96,6 +98,7 @@ static void show_object(struct visit *visit, const struct key *key, const struct
 {
     struct client *client = visit->session.client;
     struct object_page object = {.versions.key = visit->key, .typed = typed};
+
     if (store_permissions(&visit->session, visit->key, &object.versions.may) &&
         read_details(visit, &object)) {
         if (object.preview != PREVIEW_ENCRYPTED)
@@ -108,6 +111,7 @@ static void show_object(struct visit *visit, const struct key *key, const struct
     } else {
         visit_fail(visit, "read the object");
     }
+
     object_properties_free(&object.properties);
     permissions_free(&object.versions.may);
     json_free(object.versions.list);
@@ -146,8 +150,10 @@ void route_tags(struct visit *visit)
     const char *fault = NULL;
     if (!visit_parse_object(visit, "?relay", &key) || !read_tag_form(visit, &form))
         return;
+
     for (size_t i = 0; i < form.count && !fault; i++)
         fault = tags_add(&tags, form.rows[i].name, form.rows[i].value, TAGS_PER_OBJECT);
+
     if (fault) {
         buf_addf(&why, "The tags were not saved: %s.", fault);
         visit->request->status = 400;
@@ -171,6 +177,7 @@ void route_share(struct visit *visit)
         visit_refuse(visit, 400, "Nothing was shared", "A link can last for up to seven days.");
         return;
     }
+
     struct share share = {.client = visit->session.client,
                           .key = &key,
                           .access_key = user ? user->name : NULL,
@@ -180,6 +187,7 @@ void route_share(struct visit *visit)
         share.session_token = user->session_token;
         share.seconds = user_key_limit(user, share.seconds, loop_wall_ms());
     }
+
     session_drop_secret(&visit->session);
     if (share_make(&share))
         page_share(&visit->page, &share);

@@ -49,6 +49,7 @@ bool preview_text(struct buf *text, const struct buf *start)
         !text_decode(text, buf_text(start), start->len) || strlen(buf_text(text)) != text->len ||
         strncmp(buf_text(text), "%PDF-", strlen("%PDF-")) == 0)
         return false;
+
     if (start->len == PREVIEW_TEXT_MAX)
         drop_cut_character(text);
     for (const char *at = buf_text(text); *at; at++)

@@ -12,10 +12,15 @@ static bool read_row(const char *folder, const struct parameter *field, struct s
 {
     char value[3 * KEY_CAPACITY + 1 + VERSION_ID_TEXT], bytes[KEY_CAPACITY];
     size_t above = strlen(folder);
+
     long len = key_decode(value, sizeof value - 1, field->value, field->value_len);
     if (len < 0 || above > sizeof bytes)
         return false;
     value[len] = 0;
+
+    /*
+     * The value is a percent-encoded name, which may be followed by '?' and a delete marker's ID.
+     */
     const char *marker = strchr(value, '?');
     len = key_decode(mempcpy(bytes, folder, above), sizeof bytes - above, value,
                      marker ? (size_t)(marker - value) : (size_t)len);
@@ -24,6 +29,7 @@ static bool read_row(const char *folder, const struct parameter *field, struct s
     if (len < 0 || key_from_bytes(&row->key, bytes, above + (size_t)len) ||
         key_is_admin(row->key.bytes, row->key.len))
         return false;
+
     if (row->folder)
         return len && row->key.bytes[row->key.len - 1] == '/';
     return !marker || version_id_parse(&row->marker, marker + 1);

@@ -83,9 +83,11 @@ long upload_read(struct upload *upload, char *to, size_t max)
     uint64_t until_ms = loop_now_ms() + all->pause_ms;
     if (upload->offset == upload->size)
         return 0;
+
     (void)pthread_mutex_lock(&all->lock);
     while (!upload->left && !upload->over)
         wait_or_abort(upload, until_ms);
+
     long result = -1;
     if (!upload->over) {
         size_t len = upload->left < max ? upload->left : max;
@@ -95,6 +97,7 @@ long upload_read(struct upload *upload, char *to, size_t max)
         upload->offset += len;
         result = (long)len;
     }
+
     if (!upload->left)
         (void)pthread_cond_broadcast(&all->changed);
     (void)pthread_mutex_unlock(&all->lock);
@@ -105,14 +108,17 @@ void upload_end(struct upload *upload, int status, const struct buf *page)
 {
     struct uploads *all = upload->all;
     uint64_t until_ms = loop_now_ms() + all->pause_ms;
+
     (void)pthread_mutex_lock(&all->lock);
     upload->status = status;
     upload->page = page;
     (void)pthread_cond_broadcast(&all->changed);
+
     while (!upload->over)
         wait_or_abort(upload, until_ms);
     while (upload->feeding)
         (void)pthread_cond_wait(&all->changed, &all->lock);
+
     upload->id = NULL;
     (void)pthread_mutex_unlock(&all->lock);
 }
@@ -136,11 +142,13 @@ static enum upload_outcome feed(struct upload *upload, const struct buf *piece, 
     upload->left = piece->len;
     upload->feeding = true;
     (void)pthread_cond_broadcast(&all->changed);
+
     while (!upload->status && (upload->left || upload->offset == upload->size))
         (void)pthread_cond_wait(&all->changed, &all->lock);
     upload->feeding = false;
     if (!upload->status)
         return UPLOAD_CONTINUES;
+
     upload->over = true;
     *status = upload->status;
     buf_add(page, buf_text(upload->page), upload->page->len);
