@@ -72,9 +72,13 @@ static bool add_chunk(void *arg, const char *data, size_t len)
         return true;
 
     archive->is_signed_out = !visit_is_signed_in(archive->visit);
-    archive->has_failed = archive->is_signed_out || !(archive->has_entry || begin_entry(archive)) ||
-                          !zip_writer_add(&archive->zip, data, len);
-    return !archive->has_failed;
+    bool ok = !archive->is_signed_out;
+    if (ok && !archive->has_entry)
+        ok = begin_entry(archive);
+    if (ok)
+        ok = zip_writer_add(&archive->zip, data, len);
+    archive->has_failed = !ok;
+    return ok;
 }
 
 static bool is_also_folder(struct archive *archive, const struct key *key)
@@ -112,7 +116,10 @@ static bool add_object(struct archive *archive, const struct key *key, bool is_l
     if (st || client_status(client) != 200)
         return fail_request(archive, st, "read", key->bytes);
 
-    return (archive->has_entry || add_chunk(archive, "", 0)) && zip_writer_end(&archive->zip);
+    /* An empty object has no chunks, so its entry has not begun yet. */
+    if (!archive->has_entry && !add_chunk(archive, "", 0))
+        return false;
+    return zip_writer_end(&archive->zip);
 }
 
 /* An encrypted marker of a folder cannot be read, but the listing has all that its entry needs. */
@@ -202,8 +209,12 @@ static bool add_selection(struct archive *archive, struct selection *selection)
 
     while (selection_next(selection, &row)) {
         archive->is_taken = has_folder && !row.folder && is_also_folder(archive, &row.key);
-        if (!(row.folder ? walk_folder(archive, row.key.bytes, add_listed)
-                         : add_object(archive, &row.key, false)))
+        bool added;
+        if (row.folder)
+            added = walk_folder(archive, row.key.bytes, add_listed);
+        else
+            added = add_object(archive, &row.key, false);
+        if (!added)
             return false;
     }
     return true;
@@ -247,11 +258,16 @@ static void send_archive(struct visit *visit, struct selection *selection)
     key_encode(&request->disposition, name, strcspn(name, "/"));
     buf_adds(&request->disposition, strcspn(name, "/") ? ".zip" : "objects.zip");
 
-    bool ok = selection ? check_selection(&archive, *selection)
-                        : walk_folder(&archive, visit->key, check_listed);
-    if (ok)
-        ok = selection ? add_selection(&archive, selection)
-                       : walk_folder(&archive, visit->key, add_listed);
+    bool ok;
+    if (selection) {
+        ok = check_selection(&archive, *selection);
+        if (ok)
+            ok = add_selection(&archive, selection);
+    } else {
+        ok = walk_folder(&archive, visit->key, check_listed);
+        if (ok)
+            ok = walk_folder(&archive, visit->key, add_listed);
+    }
 
     if (ok && !archive.zip.count)
         visit_refuse(visit, 404, "Nothing to download", "The folder has no objects.");

@@ -78,7 +78,9 @@ static const char *consequence(const struct deletion *deletion)
 void page_confirm_delete(struct page *page, const struct deletion *deletion)
 {
     struct buf *out = &page->out;
-    const char *kind = *deletion->bucket ? "bucket" : deletion->folder ? "folder" : "object";
+    const char *kind = deletion->folder ? "folder" : "object";
+    if (*deletion->bucket)
+        kind = "bucket";
 
     page_begin(page, "Delete");
     html(out, "<section id=confirm class=panel><h1>Delete this $t?</h1><p><b>$t</b></p>", kind,
@@ -131,8 +133,12 @@ void page_confirm_selection(struct page *page, struct selection selection,
     struct buf *out = &page->out;
     struct selected row;
     uint64_t objects = 0, folders = 0, shown = 0;
-    for (struct selection all = selection; selection_next(&all, &row);)
-        *(row.folder ? &folders : &objects) += 1;
+    for (struct selection all = selection; selection_next(&all, &row);) {
+        if (row.folder)
+            folders++;
+        else
+            objects++;
+    }
 
     page_begin(page, "Delete");
     html(out, "<section id=confirm class=panel><h1>Delete ");
@@ -142,7 +148,7 @@ void page_confirm_selection(struct page *page, struct selection selection,
         html(out, "$n folder$p", folders);
     html(out, "?</h1><ul>");
 
-    for (struct selection all = selection; shown++ < EXAMPLES && selection_next(&all, &row);)
+    for (struct selection all = selection; shown < EXAMPLES && selection_next(&all, &row); shown++)
         html(out, "<li>$t", row.key.bytes);
     html(out, objects + folders > EXAMPLES ? "<li>…</ul>" : "</ul>");
 

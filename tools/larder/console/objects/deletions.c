@@ -54,8 +54,9 @@ static bool parse_deletion(struct visit *visit, struct deletion *deletion)
         return false;
     }
 
-    if (!deletion->folder || len == 2 || len - 2 > KEY_BUCKET_MAX ||
-        strchr(key + 1, '/') != key + len - 1)
+    bool may_be_bucket = deletion->folder && len != 2 && len - 2 <= KEY_BUCKET_MAX &&
+                         strchr(key + 1, '/') == key + len - 1;
+    if (!may_be_bucket)
         return true;
 
     char name[KEY_BUCKET_MAX + 1];
@@ -153,7 +154,9 @@ static bool delete_one(struct visit *visit, const char *key, uint64_t *deleted)
 {
     SCOPED_BUF path = BUF_INIT;
     key_encode(&path, key, strlen(key));
-    bool done = buf_ok(&path) && store_request(&visit->session, "DELETE", path.data, NULL);
+    bool done = false;
+    if (buf_ok(&path))
+        done = store_request(&visit->session, "DELETE", path.data, NULL);
     bool gone = done || (buf_ok(&path) && visit->session.status == 404);
 
     *deleted += done;
@@ -192,7 +195,8 @@ static bool try_remove_bucket(struct visit *visit, const char *name, bool emptie
 {
     struct client *client = visit->session.client;
     SCOPED_BUF why = BUF_INIT;
-    bool gone = buckets_remove(client, name, &why) || client_status(client) == 404;
+    bool removed = buckets_remove(client, name, &why);
+    bool gone = removed || client_status(client) == 404;
     bool conflicts = client_status(client) == 409;
     bool responds = true;
 
@@ -207,6 +211,14 @@ static bool try_remove_bucket(struct visit *visit, const char *name, bool emptie
             visit, emptied ? "delete the bucket after deleting its objects" : "delete the bucket",
             &why);
     return responds;
+}
+
+static void delete_object(struct visit *visit, const char *parent)
+{
+    if (store_request(&visit->session, "DELETE", visit->path.data, NULL))
+        return_after_deletion(visit, parent);
+    else
+        visit_fail(visit, "delete the object");
 }
 
 /* A large folder takes several requests. Each responds with a page that continues the deletion. */
@@ -229,10 +241,10 @@ void route_delete(struct visit *visit)
         page_deleting(&visit->page, &deletion);
     else if (*deletion.bucket)
         (void)try_remove_bucket(visit, deletion.bucket, true);
-    else if (deletion.folder || store_request(&visit->session, "DELETE", visit->path.data, NULL))
+    else if (deletion.folder)
         return_after_deletion(visit, parent);
     else
-        visit_fail(visit, "delete the object");
+        delete_object(visit, parent);
 }
 
 static void delete_selection(struct visit *visit, struct selection left, uint64_t deleted)
@@ -243,9 +255,14 @@ static void delete_selection(struct visit *visit, struct selection left, uint64_
     bool first = true;
     for (struct selection rest = left; selection_next(&rest, &row); left = rest, first = false) {
         bool has_time = first || loop_now_ms() < until_ms;
-        if (has_time && !(row.folder ? delete_round(visit, &deletion, until_ms)
-                                     : delete_one(visit, deletion.key, &deletion.objects)))
+        bool ok = true;
+        if (has_time && row.folder)
+            ok = delete_round(visit, &deletion, until_ms);
+        else if (has_time)
+            ok = delete_one(visit, deletion.key, &deletion.objects);
+        if (!ok)
             return;
+
         if (!has_time || deletion.more) {
             page_deleting_selection(&visit->page, left, deletion.objects);
             return;

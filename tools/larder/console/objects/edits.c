@@ -37,9 +37,12 @@ static bool check_upload(struct visit *visit, struct permissions *may)
         return false;
     }
 
-    if (!may->download || (visit_has(visit, "replace") && may->overwrite))
+    bool replaces = visit_has(visit, "replace") && may->overwrite;
+    if (!may->download || replaces)
         return true;
-    if (!store_request(session, "HEAD", visit->path.data, NULL) && session->status != 302)
+
+    bool found = store_request(session, "HEAD", visit->path.data, NULL);
+    if (!found && session->status != 302)
         return true;
     refuse_existing(visit, may);
     return false;
@@ -49,6 +52,15 @@ static size_t read_upload(void *arg, char *to, size_t max)
 {
     long len = upload_read(arg, to, max);
     return len < 0 ? HTTP_READ_ABORT : (size_t)len;
+}
+
+/* Returns whether the master has refused the last PUT because the key exists. */
+static bool is_refused_as_existing(const struct session *session, const struct permissions *may)
+{
+    if (session->status == 412)
+        return true;
+    return session->status == 403 && may->known && !may->overwrite &&
+           !session_exceeds_quota(session);
 }
 
 /* Streams the upload to the master in one PUT. If the browser does not know the file's type, the
@@ -81,10 +93,13 @@ static void put_object(struct visit *visit, const struct permissions *may, struc
                                         .stall_ms = UPLOAD_STALL_MS};
 
     client_find_leader(session->client);
-    if (buf_ok(&type_header) && store_send(session, &spec, visit->path.data))
+    bool stored = false;
+    if (buf_ok(&type_header))
+        stored = store_send(session, &spec, visit->path.data);
+
+    if (stored)
         request->status = 201;
-    else if (session->status == 412 || (session->status == 403 && may->known && !may->overwrite &&
-                                        !session_exceeds_quota(session)))
+    else if (is_refused_as_existing(session, may))
         refuse_existing(visit, may);
     else
         visit_fail(visit, "upload the file");
@@ -96,8 +111,9 @@ static void run_upload(struct visit *visit, const struct permissions *may, uint6
 {
     struct web_request *request = visit->request;
     char id[SHA256_HEX + 1];
-    struct upload *upload =
-        login_random_token(id) ? upload_begin(visit->console->uploads, id, size) : NULL;
+    struct upload *upload = NULL;
+    if (login_random_token(id))
+        upload = upload_begin(visit->console->uploads, id, size);
     if (!upload) {
         visit_refuse(visit, 503, "Too many uploads",
                      "The console is busy with other uploads. Try again when one has ended.");

@@ -174,7 +174,11 @@ static void create_folder(struct visit *visit, const char *name, const struct bu
     buf_clear(&visit->path);
     key_encode(&visit->path, buf_text(folder), folder->len);
     bool exists = is_in_use(session, buf_text(&visit->path));
-    if (!exists && buf_ok(&visit->path) && store_send(session, &spec, visit->path.data))
+    bool created = false;
+    if (!exists && buf_ok(&visit->path))
+        created = store_send(session, &spec, visit->path.data);
+
+    if (created)
         visit_return(visit, "/keys", "prefix", buf_text(folder), "folder");
     else if (exists || session->status == 412)
         refuse_name(visit, name, 409, "A folder with this name already exists.");

@@ -34,8 +34,9 @@ static bool read_details(struct visit *visit, struct object_page *object)
 {
     struct client *client = visit->session.client;
     time_t stored;
-    if (!store_request(&visit->session, "HEAD", visit->path.data, NULL) ||
-        !decimal_parse(client_header(client, "Content-Length"), &object->size))
+    if (!store_request(&visit->session, "HEAD", visit->path.data, NULL))
+        return false;
+    if (!decimal_parse(client_header(client, "Content-Length"), &object->size))
         return false;
 
     const char *type = client_header(client, "Content-Type");
@@ -73,11 +74,18 @@ static void read_preview(struct visit *visit, struct object_page *object)
                                         .timeout_ms = PREVIEW_MS};
     (void)snprintf(range, sizeof range, "Range: bytes=0-%d", PREVIEW_TEXT_MAX - 1);
 
-    if (!object->size)
+    if (!object->size) {
         object->preview = PREVIEW_EMPTY;
-    else if (preview_image_type(visit->key, buf_text(&object->type)))
+        return;
+    }
+    if (preview_image_type(visit->key, buf_text(&object->type))) {
         object->preview = object->size <= PREVIEW_IMAGE_MAX ? PREVIEW_IMAGE : PREVIEW_TOO_LARGE;
-    else if (!store_send(&visit->session, &spec, visit->path.data) && start.len < PREVIEW_TEXT_MAX)
+        return;
+    }
+
+    /* The request also fails if keep_start() stops it, but the preview is complete then. */
+    bool is_read = store_send(&visit->session, &spec, visit->path.data);
+    if (!is_read && start.len < PREVIEW_TEXT_MAX)
         object->preview = PREVIEW_FAILED;
     else
         object->preview = preview_text(&object->text, &start) ? PREVIEW_TEXT : PREVIEW_NONE;
@@ -99,8 +107,11 @@ static void show_object(struct visit *visit, const struct key *key, const struct
     struct client *client = visit->session.client;
     struct object_page object = {.versions.key = visit->key, .typed = typed};
 
-    if (store_permissions(&visit->session, visit->key, &object.versions.may) &&
-        read_details(visit, &object)) {
+    bool found = store_permissions(&visit->session, visit->key, &object.versions.may);
+    if (found)
+        found = read_details(visit, &object);
+
+    if (found) {
         if (object.preview != PREVIEW_ENCRYPTED)
             read_preview(visit, &object);
         object.versioning = settings_versioning(client, visit->key);

@@ -45,9 +45,13 @@ static void drop_cut_character(struct buf *text)
 bool preview_text(struct buf *text, const struct buf *start)
 {
     size_t controls = 0, mark_len;
-    if ((text_encoding_of(buf_text(start), start->len, &mark_len) != TEXT_BYTES && !mark_len) ||
-        !text_decode(text, buf_text(start), start->len) || strlen(buf_text(text)) != text->len ||
-        strncmp(buf_text(text), "%PDF-", strlen("%PDF-")) == 0)
+    if (text_encoding_of(buf_text(start), start->len, &mark_len) != TEXT_BYTES && !mark_len)
+        return false;
+    if (!text_decode(text, buf_text(start), start->len))
+        return false;
+
+    bool has_nul = strlen(buf_text(text)) != text->len;
+    if (has_nul || strncmp(buf_text(text), "%PDF-", strlen("%PDF-")) == 0)
         return false;
 
     if (start->len == PREVIEW_TEXT_MAX)

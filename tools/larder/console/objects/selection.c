@@ -22,8 +22,9 @@ static bool read_row(const char *folder, const struct parameter *field, struct s
      * The value is a percent-encoded name, which may be followed by '?' and a delete marker's ID.
      */
     const char *marker = strchr(value, '?');
-    len = key_decode(mempcpy(bytes, folder, above), sizeof bytes - above, value,
-                     marker ? (size_t)(marker - value) : (size_t)len);
+    size_t name_len = marker ? (size_t)(marker - value) : (size_t)len;
+    memcpy(bytes, folder, above);
+    len = key_decode(bytes + above, sizeof bytes - above, value, name_len);
     row->folder = text_equals(field->name, field->name_len, "folder");
     row->marker = (struct version_id){VERSION_NONE, 0};
     if (len < 0 || key_from_bytes(&row->key, bytes, above + (size_t)len) ||

@@ -161,8 +161,9 @@ enum upload_outcome uploads_feed(struct uploads *all, const char *id, uint64_t o
     (void)pthread_mutex_lock(&all->lock);
     struct upload *upload = find(all, id);
     enum upload_outcome outcome = upload ? UPLOAD_MISPLACED : UPLOAD_UNKNOWN;
-    if (upload && !upload->feeding && offset == upload->offset && piece->len &&
-        piece->len <= upload->size - offset)
+    bool is_next_piece = upload && !upload->feeding && offset == upload->offset && piece->len &&
+                         piece->len <= upload->size - offset;
+    if (is_next_piece)
         outcome = feed(upload, piece, status, page);
     notify_and_unlock(all);
     return outcome;
