@@ -36,17 +36,20 @@ static void add_availability(struct buf *out, const struct status_availability *
 {
     if (!with_statement && !availability->machine_count)
         return;
+
     html(out, "<section id=availability><h2>Availability</h2><div class=card>");
     if (with_statement) {
         add_with_notes(out, "<div class=work><p><b>$s.</b><br>", &availability->statement);
         html(out, "</div>\n");
     }
+
     for (size_t i = 0; i < availability->machine_count; i++) {
         const struct status_machine *machine = &availability->machines[i];
         const char *tone = machine->serves ? "good" : "busy";
         if (machine->master == MASTER_DOWN || machine->master == MASTER_REFUSED ||
             machine->master == MASTER_SICK || machine->etcd == SEAT_DOWN)
             tone = "bad";
+
         SCOPED_BUF name = BUF_INIT;
         outage_add_machine(&name, volumes, machine->address);
         html(out, "<div class=work><p><b>$t</b><small>$t, master: $t, etcd: $t</small></p>",
@@ -77,6 +80,7 @@ static void add_heading(struct page *page, const struct store_status *status)
     uint64_t replicas = status->replicas;
     const char *or_coded = report_is_coded(status) ? " or all its fragments" : "";
     char title[80];
+
     if (problems->count && problems->list[0].refuses == HEALTH_WARNING) {
         page_begin_health(page, "care", "The store works, but needs attention");
     } else if (problems->count) {
@@ -150,21 +154,25 @@ static void add_health(struct page *page, const struct store_status *status,
     struct buf *out = &page->out, text = BUF_INIT;
     struct story story;
     bool has_story = story_compose(&story, status, volumes, time(NULL));
+
     add_heading(page, status);
     if (has_story)
         add_story(out, &story);
     else
         add_problems(out, status);
+
     offsite_section_add(out, &status->offsite);
     report_describe_low_space(&text, volumes);
     add_if_any(out, "<p id=low-space class='problem care'><b>$s.</b></p>", &text);
     if (!has_story && status->has_survives)
         add_with_notes(out, "<p id=survives><b>Survives: $t.</b><br>", &status->survives.statement);
+
     buf_adds(&text, status->erasure.warning);
     add_if_any(out, "<p id=erasure-warning>$s.</p>", &text);
     report_describe_encryption(&text, volumes);
     add_if_any(out, "<p id=encryption><b>Encryption:</b> $t.</p>", &text);
     html(out, "</section>\n");
+
     if (status->has_availability)
         add_availability(out, &status->availability, volumes,
                          !has_story || story.needs_availability);
@@ -219,15 +227,18 @@ static void add_figures(struct buf *out, const struct store_status *status)
     uint64_t objects = status->census.keys;
     uint64_t bytes = room->values_estimate;
     struct buf text = BUF_INIT;
+
     html(out, "<section id=figures><div><h2>Objects</h2><strong>$n</strong>", objects);
     if (bytes && objects)
         html(out, "<small>$t $b</small>", room->at_most ? "at most" : "about", bytes);
     report_describe_count(&text, status);
     add_if_any(out, "<small>$t</small>", &text);
+
     html(out, "</div><div><h2>Disk space</h2>");
     if (room->total)
         html(out, "<strong>$b</strong>", room->total);
     add_space(out, report_room(room));
+
     html(out, "</div><div><h2>Room for more data</h2>");
     if (room->fits && room->fits_coded)
         add_coded_fit(out, room);
@@ -252,6 +263,7 @@ static void add_repair(struct page *page, const struct store_status *status)
     uint64_t queue = status->repair.queue;
     const struct status_census *census = &status->census;
     uint64_t counted = census->counted, below = census->below;
+
     html(out, "<div id=repair class=work><h3>Repair</h3><p>");
     if (sweep->running) {
         html(out, "Checking for missing replicas: $n object$p so far.", sweep->keys);
@@ -270,6 +282,7 @@ static void add_repair(struct page *page, const struct store_status *status)
              sweep->finished ? "No object is waiting. Last checked $d." : "No object is waiting.",
              sweep->finished);
     }
+
     html(out, "</p>");
     add_button(page, "repair", "", "Repair now");
     html(out, "</div>\n");
@@ -284,6 +297,7 @@ static void add_scrub(struct page *page, const struct survey *survey)
     uint64_t reading = 0, unreported = 0, bytes = 0, total = 0, damaged = 0, oldest = UINT64_MAX;
     uint64_t files = 0, skipped = 0;
     bool running = false;
+
     for (size_t i = 0; i < survey->count; i++) {
         const struct scrub_report *scrub = &survey->volumes[i].scrub;
         unreported += !survey->volumes[i].has_scrub;
@@ -297,6 +311,7 @@ static void add_scrub(struct page *page, const struct survey *survey)
         if (survey->volumes[i].has_scrub && scrub->finished < oldest)
             oldest = scrub->finished;
     }
+
     html(out, "<div id=scrub class=work><h3>Scrub</h3><p>");
     if (reading) {
         html(out, "Checking $n volume$p: $b so far, $n corrupt.", reading, bytes, damaged);
@@ -315,10 +330,12 @@ static void add_scrub(struct page *page, const struct survey *survey)
     } else {
         html(out, "Objects last checked $d; $n corrupt.", oldest, damaged);
     }
+
     if (skipped)
         html(out, "<small>$n file$p could not be checked.</small>", skipped);
     if (unreported)
         html(out, "<small>No scrub status from $n volume$p.</small>", unreported);
+
     html(out, "</p>");
     add_button(page, "scrub", "", "Scrub now");
     html(out, "</div>\n");
@@ -341,6 +358,7 @@ static void add_drain(struct page *page, const char *name, struct drain_count co
         html(out, "$n object$p left on $t.", (uint64_t)count.left, name);
     else
         html(out, "No objects are left. Run <code>larder remove-volume $t</code>.", name);
+
     add_progress(out, count.left ? (uint64_t)(count.peak - count.left) : 1,
                  count.left > 0 ? (uint64_t)count.peak : count.left == 0);
     html(out, "</p>");
@@ -407,22 +425,26 @@ static void add_volume(void *arg, const char *machine, bool first,
     struct page *page = arg;
     struct buf *out = &page->out, text = BUF_INIT;
     const char *name = volume->name;
+
     if (first)
         html(out,
              "</div></section><section id='machine:$u'><h2>Directories on $t</h2><div class=card>",
              machine, machine);
     html(out, "<details id='volume:$u'>", name);
     add_volume_summary(out, volume);
+
     html(out, "<ul aria-label=Disks>");
     if (volume_readable(volume->now.state))
         for (size_t i = 0; i < volume->disk_count; i++)
             add_disk(out, &volume->disks[i]);
+
     html(out,
          "</ul><div class=work><p>A $t volume at $t; $n request$p without a response since the "
          "master started. $s",
          volume->kind_text, volume->address, volume->now.errors, volume->why);
     report_describe_removal(&text, volume);
     add_if_any(out, "<br>$s.", &text);
+
     html(out, "<small>A drain moves all its replicas to other volumes.</small></p>");
     if (volume->now.state != VOLUME_DRAINING)
         add_button(page, "drain", name, "Drain");
@@ -437,6 +459,7 @@ static void add_shards(struct buf *out, const struct store_status *status)
         const char *tone = shard->state == SHARD_IS_UP ? "good" : "busy";
         if (shard->state == SHARD_IS_DOWN || shard->state == SHARD_IS_RESTORED)
             tone = "bad";
+
         html(out, "<div class=work><h3>Shard $i</h3><p>", shard->name);
         for (size_t n = 0; n < shard->masters.count; n++)
             html(out, n ? ", $t" : "$t", shard->masters.list[n]);
@@ -444,6 +467,7 @@ static void add_shards(struct buf *out, const struct store_status *status)
             html(out, "<small>$n object$p</small>", shard->keys);
         html(out, "</p><span class='state $t'>$t</span></div>\n", tone, shard->state_text);
     }
+
     if (status->has_move) {
         const struct status_move *move = &status->move;
         SCOPED_BUF text = BUF_INIT;
@@ -459,9 +483,11 @@ void page_overview(struct page *page, const struct survey *survey)
     struct buf *out = &page->out;
     const struct volume_list *volumes = &survey->list;
     const struct store_status *status = &survey->status;
+
     add_health(page, status, volumes);
     add_figures(out, status);
     traffic_section_add(out, survey);
+
     html(out, "<section id=upkeep><h2>Maintenance</h2><div class=card>");
     for (const struct survey_volume *entry = survey->volumes;
          entry < survey->volumes + survey->count; entry++)
@@ -470,12 +496,15 @@ void page_overview(struct page *page, const struct survey *survey)
     add_repair(page, status);
     add_scrub(page, survey);
     add_erasure(out, status);
+
     if (status->has_shards)
         add_shards(out, status);
+
     report_each_volume(volumes, add_volume, page);
     if (!survey->count)
         html(out, "</div></section><section id=volumes><h2>Volumes</h2><div class=card>"
                   "<p class=empty>The store has no volumes yet.</p>");
     html(out, "</div></section>");
+
     html(out, "<footer>larder $t at $t</footer></main>\n", status->version, page->master);
 }

@@ -41,6 +41,7 @@ void page_begin(struct page *page, const char *title)
         [PAGE_ONCE] = "0", [PAGE_OVERVIEW] = "2000", [PAGE_LIST] = "10000"};
     struct buf *out = &page->out;
     begin_document(page, title, NULL);
+
     html(out, "<nav>");
     if (!page->hides_overview)
         add_tab(page, TAB_OVERVIEW, "/", "Overview");
@@ -53,12 +54,14 @@ void page_begin(struct page *page, const char *title)
     if (page->has_signed_on)
         add_tab(page, TAB_MY_KEY, "/my-key", "My access key");
     html(out, "</nav><span id=live role=status></span>");
+
     if (page->user)
         html(out,
              "<form id=user method=post action=/sign-out><input type=hidden name=token value=$t>"
              "<span>$t</span> <button>Sign out</button></form>",
              page->token, page->user);
     html(out, "</header>\n");
+
     if (page->notice)
         html(out, "<p id=notice role=status>$t</p>", page->notice);
     html(out, "<main data-refresh=$t>", refresh_ms[page->kind]);
@@ -78,6 +81,7 @@ void page_sign_in(struct page *page, const char *problem, bool offers_sign_on)
          "spellcheck=false required autofocus></label>"
          "<label>Secret key<input name=secret-key type=password autocomplete=current-password "
          "required></label><button class='primary busy'>Sign in</button>");
+
     /* The second button has its own form, so that it does not send the fields above. */
     if (offers_sign_on)
         html(&page->out, "<button id=sign-on form=sign-on-form>Sign in with single sign-on</button>"

@@ -1,5 +1,5 @@
-/* This file renders the editors for the policies of access keys and buckets, with their templates.
- */
+/* This file renders the editors for the policies of access keys and buckets, and their
+ * templates. */
 #include <string.h>
 
 #include "common/access/rename_warning.h"
@@ -89,6 +89,7 @@ static const struct policy_template *add_templates(struct buf *out, const char *
     for (const struct policy_template *at = all; chosen && at->name; at++)
         if (strcmp(at->name, draft->template_name) == 0)
             chosen = at;
+
     html(out, "<div id=templates>Start from a template<nav aria-label=Templates>");
     for (const struct policy_template *at = all; at->name; at++) {
         html(out, bucket ? "<a href='/bucket-policy?prefix=/$u/&amp;" : "<a href='/policy?",
@@ -97,6 +98,7 @@ static const struct policy_template *add_templates(struct buf *out, const char *
              at->label);
     }
     html(out, "</nav>");
+
     if (chosen)
         html(out, "<small>$t Fill in each word that begins with " PLACEHOLDER ".</small>",
              chosen->effect);
@@ -114,6 +116,7 @@ static void add_document(struct buf *out, const char *document, const char *buck
         document = found + strlen(BUCKET);
     }
     buf_adds(&text, document);
+
     html(out,
          "<label>Document (JSON)<textarea name=document rows=20 required "
          "spellcheck=false>\n$j</textarea></label>",
@@ -127,16 +130,19 @@ void page_policy(struct page *page, const struct json *stored, const char *name,
                  const struct policy_draft *draft)
 {
     struct buf *out = &page->out;
+
     page_begin(page, "Policy");
     html(out,
          "<form id=policy class=panel method=post action='/policy$t'><input type=hidden name=token "
          "value=$t><h1>$t</h1>",
          stored ? "?replace" : "", page->token, stored ? "Policy" : "New policy");
+
     const struct policy_template *chosen = stored ? NULL : add_templates(out, NULL, draft);
     html(out,
          "<label>Name<input name=name value='$t' $t autocapitalize=none autocomplete=off></label>",
          name, stored ? "readonly" : "required");
     add_document(out, chosen ? chosen->document : draft->document, NULL);
+
     if (json_member(stored, "error"))
         html(out, "<p class='problem bad'>$s.</p>", string_member(stored, "error"));
     if (json_member(stored, "ignored"))
@@ -147,6 +153,7 @@ void page_policy(struct page *page, const struct json *stored, const char *name,
         html(out, "<p class='problem care'>$t</p>", warning);
     if (json_member(stored, "dialect"))
         html(out, "<p>This policy has MinIO's meaning; see larder-minio-policies(7).</p>");
+
     html(out, "<p class=buttons><a href=/access-keys>Cancel</a> <button class='primary busy'>Save "
               "policy</button>");
     if (!json_bool(json_member(stored, "builtin"), true))
@@ -159,12 +166,14 @@ void page_bucket_policy(struct page *page, const struct bucket_policy *policy,
 {
     struct buf *out = &page->out;
     const char *bucket = policy->bucket;
+
     page_begin(page, "Bucket policy");
     html(out,
          "<form id=policy class=panel method=post action='/bucket-policy?prefix=/$u/'>"
          "<input type=hidden name=token value=$t><input type=hidden name=was value='$t'>"
          "<h1>Policy of the bucket $t</h1>",
          bucket, page->token, policy->digest, bucket);
+
     if (policy->is_hidden)
         html(out, "<p class='problem care'>Your access key may not read this bucket's policy. If "
                   "the bucket has a policy, saving replaces it.</p>");
@@ -173,9 +182,11 @@ void page_bucket_policy(struct page *page, const struct bucket_policy *policy,
              "<details open><summary>The policy that is now in force</summary><pre>$j</pre>"
              "</details>",
              policy->document.len ? policy->document.data : "The bucket has no policy.");
+
     const struct policy_template *chosen =
         policy->document.len ? NULL : add_templates(out, bucket, draft);
     add_document(out, chosen ? chosen->document : draft->document, chosen ? bucket : NULL);
+
     html(out, "<p class=buttons>");
     if (policy->document.len || policy->is_hidden)
         html(out, "<a class=delete href='/bucket-policy?prefix=/$u/&amp;remove'>Remove policy</a> ",

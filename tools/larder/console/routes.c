@@ -67,10 +67,12 @@ static void show_overview(struct visit *visit)
         route_folder(visit);
         return;
     }
+
     visit->page.kind = PAGE_OVERVIEW;
     for (size_t i = 0; i < CHANGES; i++)
         if (strcmp(buf_text(&visit->request->form), changes[i].location + strlen("/?")) == 0)
             visit->page.notice = changes[i].notice;
+
     if (store_survey(&visit->session, &survey)) {
         visit->page.master = *client_masters(visit->session.client);
         page_overview(&visit->page, &survey);
@@ -101,6 +103,7 @@ static bool forward_chunk(void *arg, const char *data, size_t len)
     struct visit *visit = arg;
     if (!visit_is_signed_in(visit))
         return false; /* A stream ends with its login. */
+
     visit->streaming = client_status(visit->session.client) == 200;
     return !visit->streaming || web_send(visit->request, data, len);
 }
@@ -118,6 +121,7 @@ static void stream(struct visit *visit, atomic_uint *count, const char *header, 
                                         .stall_ms = STREAM_STALL_MS};
     if (!visit_begin_stream(visit, count))
         return;
+
     enum status st = client_send(session->client, &spec, visit->path.data);
     session->status = st ? 0 : client_status(session->client);
     if (!visit->streaming && session->status != 200) {
@@ -141,14 +145,17 @@ static void send_object(struct visit *visit, bool is_preview)
     SCOPED_BUF condition = BUF_INIT;
     struct version_id version;
     char query[VERSIONS_QUERY];
+
     if (!visit_parse_version(visit, "version", &version) ||
         !visit_parse_key(visit, "key", version.kind ? versions_query(version, query) : "?relay"))
         return;
+
     if (!store_request(&visit->session, "HEAD", visit->path.data, NULL) ||
         !client_header(client, "Content-Length")) {
         visit_fail(visit, "read the object");
         return;
     }
+
     const char *name = strrchr(visit->key, '/') + 1;
     request->length = strtoll(client_header(client, "Content-Length"), NULL, 10);
     request->type = is_preview
@@ -158,9 +165,11 @@ static void send_object(struct visit *visit, bool is_preview)
         visit_refuse(visit, 415, "No preview", "This object is not an image.");
         return;
     }
+
     request->sandboxed = is_preview;
     buf_adds(&request->disposition, *name ? "attachment; filename*=UTF-8''" : "attachment");
     key_encode(&request->disposition, name, strlen(name));
+
     if (client_header(client, "ETag"))
         buf_addf(&condition, "If-Match: %s", client_header(client, "ETag"));
     stream(visit, &visit->console->downloads, condition.data, "read the object");
@@ -290,11 +299,13 @@ static void route(struct visit *visit)
             routes[i].handle(visit);
             return;
         }
+
     for (size_t i = 0; i < CHANGES; i++)
         if (is_route(visit, HTTP_POST, changes[i].path)) {
             apply_change(visit, &changes[i]);
             return;
         }
+
     visit_refuse(visit, 404, "Page not found", "Use the links at the top of this page.");
 }
 
@@ -313,6 +324,7 @@ static void admit(struct visit *visit)
 {
     const struct buf *path = &visit->request->path;
     bool login = visit->console->logins != NULL;
+
     if (login && is_route(visit, HTTP_POST, "/sign-in")) {
         sign_in(visit);
         return;
@@ -328,8 +340,10 @@ static void admit(struct visit *visit)
         visit_redirect(visit, "/");
         return;
     }
+
     if (login && !sign_in_find(visit))
         return;
+
     if (visit->request->method != HTTP_GET && !has_token(visit))
         visit_refuse(visit, 403, "Nothing was changed",
                      "The page is from an earlier run of the console or an earlier sign-in. Reload "
@@ -353,8 +367,10 @@ void routes_respond(void *arg, struct web_request *request)
         buf_adds(&request->body, asset->text);
         return;
     }
+
     admit(&visit);
     session_end(&visit.session);
+
     if (visit.page.out.len || !buf_ok(&visit.page.out)) {
         buf_free(&request->disposition);
         request->type = "text/html; charset=utf-8";

@@ -32,6 +32,7 @@ const char *sign_in_cookie(const struct visit *visit, const char *prefix)
 {
     char name[32];
     (void)snprintf(name, sizeof name, "%s-%u=", prefix, visit->console->port);
+
     const char *cookies = buf_text(&visit->request->cookies);
     const char *found = strstr(cookies, name);
     if (!found || strstr(found + 1, name))
@@ -57,10 +58,12 @@ bool sign_in_find(struct visit *visit)
         visit->page.token = visit->login.token;
         return true;
     }
+
     sign_on_update_offer(visit->console);
     /* The person's session at the issuer may have outlasted the login. */
     if (request->method == HTTP_POST && strcmp(buf_text(&request->path), "/sign-out") == 0)
         sign_on_require_prompt(visit);
+
     /* Without this text, a person whose login is on another console would return from the issuer
      * only to see the button again. */
     const char *ended = "You are no longer signed in. Your session was ended, the console has "
@@ -112,6 +115,7 @@ static bool read_word(const struct visit *visit, const char *name, char word[USE
 {
     if (!visit_parameter(visit, name, word, USER_KEY_SIZE))
         return false;
+
     const char *trimmed = text_trim(word);
     memmove(word, trimmed, strlen(trimmed) + 1);
     for (const char *at = word; *at; at++)
@@ -128,6 +132,7 @@ bool sign_in_add(struct visit *visit)
         sign_in_ask(visit, 500, "Could not sign you in, because no random bytes are available.");
         return false;
     }
+
     /* Round up, so that the cookie lasts as long as the login. */
     set_cookie(visit, login->id, user_key_limit(&login->key, LOGIN_SECONDS, now_ms - 999));
     return true;
@@ -138,6 +143,7 @@ static void try_key(struct visit *visit)
     struct login *login = &visit->login;
     struct session *session = &visit->session;
     bool valid = false;
+
     if (visit->request->form.len > FORM_MAX) {
         sign_in_ask(visit, 413, "The form is larger than 8 KiB.");
     } else if (!read_word(visit, "access-key", login->key.name) ||

@@ -149,6 +149,7 @@ static bool fetch_issuer(struct console *console, struct session *session, unsig
     if (session_begin(console->store, NULL, NULL, session) &&
         store_send(session, &spec, ROUTE_OIDC))
         memory->json = client_json(session->client);
+
     struct wire wire = wire_reader(memory->json, memory);
     wire_sign_on_issuer(&wire, issuer);
     if (memory->json || session->status / 100 == 4)
@@ -160,6 +161,7 @@ void sign_on_update_offer(struct console *console)
 {
     if (!secret_is_set() || loop_now_ms() < console->offer_due_ms)
         return;
+
     if (atomic_fetch_add(&console->offer_queries, 1) < OFFER_QUERIES_MAX) {
         struct session session;
         struct sign_on_issuer issuer = {0};
@@ -188,6 +190,7 @@ static bool fetch_settings(struct visit *visit, struct flow *flow)
         fail_as_master(visit);
         return false;
     }
+
     const char *fault = callback_locate(&flow->callback, flow->issuer.redirect_uri,
                                         buf_text(&visit->request->host), visit->request->secure);
     if (fault)
@@ -202,6 +205,7 @@ static bool put_challenge(struct buf *url, const char *verifier)
     char text[BASE64_LENGTH(SHA256_SIZE)];
     if (!crypto_digest(CRYPTO_SHA256, verifier, strlen(verifier), digest))
         return false;
+
     size_t len = base64_encode(text, digest, sizeof digest) - strlen("=");
     for (size_t i = 0; i < len; i++)
         if (text[i] == '+' || text[i] == '/')
@@ -215,11 +219,13 @@ static bool forward_to_issuer(struct visit *visit, struct flow *flow)
 {
     SCOPED_BUF url = BUF_INIT;
     char cookie[SHA256_HEX + 1];
+
     visit->request->secure = flow->callback.secure;
     flow->cookie =
         (struct flow_cookie){.began_ms = loop_wall_ms(), .secure = visit->request->secure};
     if (getentropy(flow->cookie.random, sizeof flow->cookie.random) || !derive_flow(visit, flow))
         return false;
+
     buf_adds(&url, flow->issuer.authorization_url);
     url_put_text(&url, "redirect_uri", flow->callback.uri.data);
     url_put_text(&url, "state", flow->state);
@@ -228,6 +234,7 @@ static bool forward_to_issuer(struct visit *visit, struct flow *flow)
         url_put_text(&url, "prompt", "login");
     if (!put_challenge(&url, flow->verifier))
         return false;
+
     crypto_hex((const unsigned char *)&flow->cookie, cookie);
     set_flow_cookie(visit, flow, cookie, FLOW_SECONDS);
     page_forward(&visit->page, url.data);
@@ -258,6 +265,7 @@ static void begin(struct visit *visit, struct flow *flow)
     SCOPED_BUF reason = BUF_INIT;
     if (!fetch_settings(visit, flow))
         return;
+
     if (!flow->issuer.has_client) {
         fail(visit, 404, "the master has no client ID. Start it with --oidc-client-id");
     } else if (!is_web_url(flow->issuer.authorization_url)) {
@@ -289,10 +297,12 @@ static struct json *send_code(struct visit *visit, const struct flow *flow, cons
     struct wire wire = wire_writer(&text);
     wire_sign_on_code(&wire, &message);
     wire_close(&wire);
+
     if (!buf_ok(&text) || !secret_encrypt(&encrypted, SIGN_ON_REQUEST, &text)) {
         buf_adds(&session->why, "the console is out of memory");
         return NULL;
     }
+
     const struct http_call_spec spec = {.method = "POST",
                                         .has_body = true,
                                         .body = encrypted.data,
@@ -300,6 +310,7 @@ static struct json *send_code(struct visit *visit, const struct flow *flow, cons
                                         .timeout_ms = REDEEM_MS};
     if (!store_send(session, &spec, ROUTE_OIDC_CODE))
         return NULL;
+
     size_t len;
     const char *body = client_body(session->client, &len);
     return secret_decrypt(&text, SIGN_ON_RESPONSE, body, len)
@@ -320,14 +331,17 @@ static bool redeem(struct visit *visit, const struct flow *flow, const char *cod
     struct sign_on_key granted = {0};
     struct wire wire = wire_reader(memory.json, &memory);
     wire_sign_on_key(&wire, &granted);
+
     bool ok = copy_text(key->name, sizeof key->name, granted.access_key) &&
               copy_text(key->secret, sizeof key->secret, granted.secret_key) &&
               copy_text(key->session_token, sizeof key->session_token, granted.session_token);
     (void)snprintf(visit->login.person, sizeof visit->login.person, "%s", granted.name);
+
     if (!copy_text(tools->name, sizeof tools->name, granted.tools.access_key) ||
         !copy_text(tools->secret, sizeof tools->secret, granted.tools.secret_key) ||
         !copy_text(tools->session_token, sizeof tools->session_token, granted.tools.session_token))
         *tools->name = 0;
+
     /* Count from the response, so that a slow issuer does not end the login before its keys. */
     key->expires_ms = tools->expires_ms =
         loop_wall_ms() + 1000 * (granted.seconds < LOGIN_SECONDS ? granted.seconds : LOGIN_SECONDS);
@@ -353,6 +367,7 @@ static void admit(struct visit *visit)
             page_forward(&visit->page, may.admin ? "/" : "/keys");
         }
     }
+
     permissions_free(&may);
 }
 
@@ -362,6 +377,7 @@ static void show_issuer_error(struct visit *visit)
     char error[FIELD_SIZE], description[FIELD_SIZE];
     (void)visit_parameter(visit, "error", error, sizeof error);
     (void)visit_parameter(visit, "error_description", description, sizeof description);
+
     buf_addf(&reason, "the issuer responded with '%s'%s%s", error, *description ? ": " : "",
              description);
     if (!strcmp(error, "invalid_scope"))
@@ -376,6 +392,7 @@ static const char *check_state(struct visit *visit, struct flow *flow)
     char cookie[SHA256_HEX + 1], state[SHA256_HEX + 1];
     const char *found = sign_in_cookie(visit, FLOW_COOKIE);
     (void)snprintf(cookie, sizeof cookie, "%.*s", SHA256_HEX, found ? found : "");
+
     if (!crypto_unhex(cookie, (unsigned char *)&flow->cookie))
         return "this browser has no sign-in in progress. A sign-in needs cookies, and must be "
                "completed within 10 minutes. Try again";
@@ -400,9 +417,11 @@ static void finish(struct visit *visit, struct flow *flow)
         fail(visit, 403, refusal);
         return;
     }
+
     visit->request->secure = flow->cookie.secure;
     if (!fetch_settings(visit, flow))
         return;
+
     set_flow_cookie(visit, flow, "", 0);
     if (visit_has(visit, "error"))
         show_issuer_error(visit);
@@ -425,6 +444,7 @@ void sign_on(struct visit *visit)
         begin(visit, &flow);
     else
         finish(visit, &flow);
+
     atomic_fetch_sub(&visit->console->sign_ons, 1);
     buf_free(&flow.callback.uri);
     wire_memory_free(&flow.memory);

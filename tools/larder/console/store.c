@@ -56,8 +56,8 @@ struct store {
     struct drain *drains; /* One entry for each volume that has been seen draining. */
 };
 
-/* Signs with the key of the struct session in `arg`. If `arg` is NULL, the request stays unsigned.
- */
+/* Signs with the access key of the struct session in `arg`. If `arg` is NULL, the request stays
+ * unsigned. */
 static void sign_as_user(void *arg, struct buf *lines, const struct http_head *head)
 {
     const struct session *session = arg;
@@ -89,6 +89,7 @@ struct store *store_new(const char *masters)
     struct store *store = malloc(sizeof *store);
     if (!store)
         return NULL;
+
     *store = (struct store){.masters = masters,
                             .counter = pool_new(1, 1),
                             .lock = PTHREAD_MUTEX_INITIALIZER,
@@ -119,10 +120,12 @@ bool session_begin(struct store *store, struct user_key *key, const char *browse
 {
     *session = (struct session){.store = store, .key = key, .browser = browser};
     sign_for(session);
+
     (void)pthread_mutex_lock(&store->lock);
     if (store->idle_count)
         session->client = store->idle[--store->idle_count];
     (void)pthread_mutex_unlock(&store->lock);
+
     if (!session->client && !(session->client = client_new(store->masters)))
         buf_adds(&session->why, ": see the terminal of 'larder console'");
     return session->client != NULL;
@@ -140,6 +143,7 @@ void session_end(struct session *session)
     if (!store)
         return;
     http_signing_override(NULL, NULL);
+
     (void)pthread_mutex_lock(&store->lock);
     if (session->client && store->idle_count < IDLE_MAX)
         store->idle[store->idle_count++] = session->client;
@@ -191,12 +195,14 @@ bool store_permissions(struct session *session, const char *prefix, struct permi
     buf_adds(&path, ROUTE_ACCOUNT);
     url_put_text(&path, "prefix", prefix);
     struct json *account = buf_ok(&path) ? store_json(session, path.data) : NULL;
+
     *may = (struct permissions){.known = account != NULL};
     const struct account_report *report = &may->report;
     bool is_read = account_report_read(&may->report, account);
     may->report.memory.json = account;
     if (!is_read)
         return false;
+
     may->authenticated = *report->name;
     may->admin = !account || report->admin;
     may->list = !account || report->may.list;
@@ -229,9 +235,11 @@ static struct json *request_scrub(struct session *session, struct http_fetcher *
     url_begin(&url, volume->address, ROUTE_SCRUB);
     const struct http_call_spec spec = {
         .method = method, .url = buf_text(&url), .name_timeout_ms = ms, .timeout_ms = ms};
+
     http_signing_override(NULL, NULL);
     bool responded = buf_ok(&url) && !interrupt_seen() && !http_fetch(fetcher, &spec);
     sign_for(session);
+
     if (!responded || http_fetch_status(fetcher) != 200)
         return NULL;
     const char *body = http_fetch_body(fetcher, &len);
@@ -244,6 +252,7 @@ bool store_scrub(struct session *session)
     bool has_list = volume_list_read(&list, store_json(session, ROUTE_VOLUMES));
     struct http_fetcher *fetcher = http_fetcher_new();
     bool begun = has_list && fetcher && store_request(session, "POST", ROUTE_SCRUB, NULL);
+
     for (size_t i = 0; begun && i < list.count; i++) {
         const struct listed_volume *volume = &list.items[i];
         if (!volume_can_scrub(volume))
@@ -267,12 +276,14 @@ static void count_keys(void *arg)
     SCOPED_BUF path = BUF_INIT;
     SCOPED_JSON *json = NULL;
     uint64_t began = loop_now_ms();
+
     buf_adds(&path, ROUTE_VOLUME_KEYS);
     url_put_text(&path, "volume", drain->volume);
     if (session_begin(drain->store, *drain->key.name ? &drain->key : NULL, NULL, &session) &&
         buf_ok(&path) && !interrupt_seen() && !client_request(session.client, "GET", path.data))
         json = client_json(session.client);
     session_end(&session);
+
     struct volume_keys keys = volume_keys_read(json);
     (void)pthread_mutex_lock(&drain->store->lock);
     drain->count.left = keys.is_known ? (int64_t)keys.keys : -1;
@@ -290,6 +301,7 @@ static struct drain_count poll_drain(const struct session *session,
     struct drain_count count = {.left = -1};
     const char *name = volume->name;
     bool draining = volume->now.state == VOLUME_DRAINING;
+
     (void)pthread_mutex_lock(&store->lock);
     struct drain *drain = store->drains;
     while (drain && strncmp(drain->volume, name, VOLUME_NAME_MAX) != 0)
@@ -302,6 +314,7 @@ static struct drain_count poll_drain(const struct session *session,
         (void)snprintf(drain->volume, sizeof drain->volume, "%s", name);
         store->drains = drain;
     }
+
     if (drain && !draining) {
         drain->count = count;
     } else if (drain) {
@@ -349,10 +362,12 @@ bool store_survey(struct session *session, struct survey *survey)
     if (!fetch_leader_status(session, &survey->status) ||
         !volume_list_read(&survey->list, store_json(session, ROUTE_VOLUMES)))
         return false;
+
     if (!(survey->volumes = calloc(survey->list.count + 1, sizeof *survey->volumes)))
         return false;
     survey->count = survey->list.count;
     store_survey_traffic(session, survey);
+
     struct http_fetcher *fetcher = http_fetcher_new();
     uint64_t until = loop_now_ms() + SCRUB_QUERY_MS;
     for (size_t i = 0; i < survey->count; i++) {
@@ -361,6 +376,7 @@ bool store_survey(struct session *session, struct survey *survey)
         entry->drain = poll_drain(session, entry->volume);
         if (!fetcher || !volume_can_scrub(entry->volume) || loop_now_ms() >= until)
             continue;
+
         SCOPED_JSON *scrub = request_scrub(session, fetcher, entry->volume, "GET", SCRUB_QUERY_MS);
         entry->has_scrub = scrub != NULL;
         entry->scrub = scrub_report_read(scrub);

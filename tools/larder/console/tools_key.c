@@ -40,6 +40,7 @@ static void add_settings(struct buf *out, const struct user_key *key, const char
 {
     SCOPED_BUF aws = BUF_INIT, rclone = BUF_INIT;
     struct address address;
+
     add_export(&aws, "AWS_ACCESS_KEY_ID", key->name);
     add_export(&aws, "AWS_SECRET_ACCESS_KEY", key->secret);
     add_export(&aws, "AWS_SESSION_TOKEN", key->session_token);
@@ -47,6 +48,7 @@ static void add_settings(struct buf *out, const struct user_key *key, const char
     add_export(&aws, "AWS_ENDPOINT_URL", endpoint);
     /* An older aws ignores that variable, and would send the request to AWS. */
     buf_adds(&aws, "aws --endpoint-url \"$AWS_ENDPOINT_URL\" s3 ls");
+
     add_export(&rclone, REMOTE "TYPE", "s3");
     add_export(&rclone, REMOTE "PROVIDER", "Other");
     add_export(&rclone, REMOTE "ENDPOINT", endpoint);
@@ -56,10 +58,12 @@ static void add_settings(struct buf *out, const struct user_key *key, const char
     /* Otherwise an upload begins with CreateBucket, which few policies allow. */
     add_export(&rclone, REMOTE "NO_CHECK_BUCKET", "true");
     buf_adds(&rclone, "rclone lsd larder:");
+
     page_add_copyable(out, "S3 endpoint", endpoint);
     if (!address_parse(&address, endpoint, strlen(endpoint), ADDRESS_ANY_SCHEME) &&
         address_is_loopback(address.host))
         html(out, "<small>This endpoint works only on the store's own machine.</small>");
+
     html(out, "<p>Paste the settings into a shell. The last line lists your buckets.</p>");
     add_script(out, "aws", &aws, 7);
     add_script(out, "rclone", &rclone, 9);
@@ -80,6 +84,7 @@ static void show_key(struct page *page, const struct user_key *key, const char *
     uint64_t minutes = user_key_limit(key, LOGIN_SECONDS, loop_wall_ms()) / 60;
     if (gmtime_r(&seconds, &parts))
         (void)strftime(expiry, sizeof expiry, "%Y-%m-%d %H:%M UTC", &parts);
+
     page_begin(page, "My access key");
     html(out,
          "<section id=my-key class=panel data-once=/my-key><h1>Your temporary access key</h1>"
@@ -89,6 +94,7 @@ static void show_key(struct page *page, const struct user_key *key, const char *
          "<p><b>Signing out does not end this access key.</b> If someone else has seen it, ask an "
          "administrator to run <code>larder key end-sessions</code>.</p>",
          minutes / 60, minutes % 60, expiry);
+
     page_add_copyable(out, "Access key", key->name);
     page_add_copyable(out, "Secret key", key->secret);
     page_add_copyable(out, "Session token", key->session_token);
@@ -104,6 +110,7 @@ void route_tools_key(struct visit *visit)
 {
     struct permissions may = {0};
     SCOPED_BUF endpoint = BUF_INIT;
+
     if (!visit->page.has_signed_on) {
         visit_refuse(visit, 404, "You have no temporary access key",
                      "Only people who sign in with single sign-on get a temporary access key.");
@@ -118,6 +125,7 @@ void route_tools_key(struct visit *visit)
         const char *chosen = getenv("LARDER_S3_ENDPOINT"); /* Shared links use it too. */
         if (!chosen || !*chosen)
             chosen = may.report.s3;
+
         buf_addf(&endpoint, "%s%s", !*chosen || strstr(chosen, "://") ? "" : url_scheme(), chosen);
         show_key(&visit->page, &visit->login.tools, buf_text(&endpoint));
         visit->page.out.failed |= !buf_ok(&endpoint);

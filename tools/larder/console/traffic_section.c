@@ -1,4 +1,5 @@
-/* The graph is an inline SVG without styles, which the Content-Security-Policy would block. */
+/* This file renders the counts of requests, on the Traffic page and on the overview. The graph is
+ * an inline SVG without styles, because the Content-Security-Policy would block them. */
 #include "tools/larder/console/traffic_section.h"
 
 #include "tools/larder/api/refused.h"
@@ -30,6 +31,7 @@ static void add_graph(struct buf *out, const struct traffic_report *report)
         html(out, "<p class=empty>There were no requests.</p>");
         return;
     }
+
     html(out,
          "<figure><svg role=img aria-label='Requests and errors per minute' "
          "viewBox='0 0 $i $i' preserveAspectRatio=none>",
@@ -63,6 +65,7 @@ static void add_refusals(struct buf *out, const struct traffic_report *report)
     html(out, "<section id=refusals><h2>Latest refusals</h2><div class=card>");
     if (!report->refusal_count)
         html(out, "<p class=empty>No request was refused.</p>");
+
     for (size_t i = 0; i < report->refusal_count; i++) {
         const struct traffic_refusal *refusal = &report->refusals[i];
         SCOPED_BUF request = BUF_INIT;
@@ -88,6 +91,7 @@ static bool begin_section(struct buf *out, const struct survey *survey)
         html(out, "<p class=empty>$t</p></div></section>\n", survey->why_no_traffic);
         return false;
     }
+
     for (size_t i = 0; i < report->gap_count; i++)
         html(
             out,

@@ -32,12 +32,14 @@ void visit_fail(struct visit *visit, const char *doing)
     SCOPED_BUF text = BUF_INIT;
     int status = visit->session.status;
     const char *title = status ? "The request failed" : "The master does not respond";
+
     buf_addf(&text, "Could not %s%s", doing, buf_text(&visit->session.why));
     (void)visit_sentence(&text);
     if (strstr(buf_text(&visit->session.why), status_text(ST_NEEDS_KEY))) {
         visit_refuse(visit, 400, "The object is encrypted", buf_text(&text));
         return;
     }
+
     if (session_exceeds_quota(&visit->session)) {
         title = "The bucket is full";
     } else if (status == 401 || status == 403) {
@@ -111,6 +113,7 @@ bool visit_field(struct visit *visit, const char *name, char to[FIELD_SIZE])
             "A field is longer than 1,023 bytes, or contains a NUL. Go back and shorten it.");
         return false;
     }
+
     const char *trimmed = text_trim(to);
     memmove(to, trimmed, strlen(trimmed) + 1);
     return true;
@@ -121,6 +124,8 @@ bool visit_long_field(struct visit *visit, const char *name, struct buf *to)
     const struct buf *form = &visit->request->form;
     SCOPED_BUF text = BUF_INIT;
     struct parameter field;
+
+    /* Join the field's values with commas. They are still percent-encoded. */
     for (size_t at = 0; query_next(buf_text(form), form->len, &at, &field);) {
         if (!field.value_len || text_choice(name, field.name, field.name_len) != 0)
             continue;
@@ -128,10 +133,13 @@ bool visit_long_field(struct visit *visit, const char *name, struct buf *to)
         for (size_t i = 0; i < field.value_len; i++)
             buf_addc(&text, field.value[i] == '+' ? ' ' : field.value[i]);
     }
+
+    /* Decode the text, and leave out the CR of each CRLF. */
     long len = text.len ? key_decode(text.data, text.len, text.data, text.len) : 0;
     for (long i = 0; i < len; i++)
         if (text.data[i] != '\r' || i + 1 == len || text.data[i + 1] != '\n')
             buf_addc(to, text.data[i]);
+
     bool ok = len >= 0 && buf_ok(&text) && buf_ok(to) && strlen(buf_text(to)) == to->len;
     if (!ok)
         visit_refuse(visit, 400, "Nothing was changed",
@@ -154,8 +162,10 @@ bool visit_parse_key(struct visit *visit, const char *name, const char *query)
         memmove(key + 1, key, strlen(key) + 1);
         *key = '/';
     }
+
     key_encode(&visit->path, key, strlen(key));
     buf_adds(&visit->path, query);
+
     if (good && !key_is_admin(key, strlen(key)) && buf_ok(&visit->path))
         return true;
     visit_refuse(visit, 400, "Invalid name",
@@ -189,6 +199,7 @@ bool visit_parse_selection(struct visit *visit, struct selection *selection)
     bool any = false;
     if (!visit_parse_folder(visit))
         return false;
+
     *selection = (struct selection){.folder = visit->key, .form = &visit->request->form};
     struct selection all = *selection;
     while (selection_next(&all, &row))

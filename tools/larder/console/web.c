@@ -67,6 +67,7 @@ static void add_headers(struct exchange *exchange, int64_t length)
     char digits[24];
     if (exchange->has_headers)
         return;
+
     exchange->has_headers = true;
     (void)snprintf(digits, sizeof digits, "%" PRId64, length);
     connection_add_header(connection, "Content-Length", length < 0 ? NULL : digits);
@@ -147,6 +148,7 @@ static void exchange_free(struct exchange *exchange)
 {
     struct web_request *request = &exchange->request;
     exchange->web->exchanges--;
+
     buf_free(&request->path);
     buf_free(&request->form);
     buf_free(&request->content);
@@ -207,6 +209,7 @@ static bool is_allowed_host(const struct web *web, const char *host)
         return true;
     if (address_parse(&address, host, strlen(host), 0))
         return false;
+
     size_t len = without_final_dot(address.host);
     for (size_t i = 0; i < names->count; i++)
         if (without_final_dot(names->items[i]) == len &&
@@ -236,10 +239,12 @@ static bool is_foreign(const struct web *web, const struct connection *connectio
     const char *site = connection_header(connection, "Sec-Fetch-Site");
     const char *target = connection_target(connection);
     bool is_page = strcmp(connection_header(connection, "Sec-Fetch-Dest"), "document") == 0;
+
     /* After a form of the issuer, a browser may send that form's Origin header to the callback. */
     if (connection_method(connection) == HTTP_GET && (is_page || !*site) && strchr(target, '?') &&
         callback_is_path(target, strcspn(target, "?")))
         return false;
+
     if (!has_own_origin(web, connection))
         return true;
     if (!*site || strcmp(site, "none") == 0 || strcmp(site, "same-origin") == 0)
@@ -255,6 +260,7 @@ static bool copy_request(struct web_request *request, struct connection *connect
     const char *type = connection_header(connection, "Content-Type");
     size_t path_len = strcspn(target, "?");
     enum http_method method = connection_method(connection);
+
     request->method = method == HTTP_HEAD ? HTTP_GET : method;
     buf_add(&request->path, target, path_len);
     buf_adds(&request->form, target[path_len] ? target + path_len + 1 : "");
@@ -263,12 +269,14 @@ static bool copy_request(struct web_request *request, struct connection *connect
     buf_add(&request->content_type, type, strcspn(type, "\r\n"));
     buf_adds(&request->token, connection_header(connection, HEADER_TOKEN));
     connection_add_peer(connection, &request->peer);
+
     connection_take_body(connection, &request->content);
     if (method == HTTP_POST && buf_ok(&request->content)) {
         buf_addc(&request->form, '&');
         buf_add(&request->form, buf_text(&request->content), request->content.len);
         buf_free(&request->content);
     }
+
     return buf_ok(&request->path) && buf_ok(&request->form) && buf_ok(&request->cookies) &&
            buf_ok(&request->content_type) && buf_ok(&request->token) && buf_ok(&request->peer) &&
            buf_ok(&request->content) && buf_ok(&request->host);
@@ -281,6 +289,7 @@ static void begin_exchange(struct web *web, struct connection *connection)
         refuse(connection, 503, "The console has too many requests. Try again in a moment.\n");
         return;
     }
+
     const char *origin = connection_header(connection, "Origin");
     *exchange = (struct exchange){
         .request = {.secure = web->options.tls || strncmp(origin, "https://", 8) == 0,
@@ -292,6 +301,7 @@ static void begin_exchange(struct web *web, struct connection *connection)
         .job = {.run = handle, .done = handled, .arg = exchange, .loop = web->loop}};
     (void)sem_init(&exchange->done, 0, 0);
     web->exchanges++;
+
     if (!copy_request(&exchange->request, connection)) {
         refuse(connection, 503, "The console is out of memory.\n");
         exchange_free(exchange);
@@ -312,6 +322,7 @@ static void arrived(void *arg, struct connection *connection)
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
         "connect-src 'self'; form-action 'self'; base-uri 'none'; "
         "frame-ancestors 'none'");
+
     /* An unknown host name could be a DNS rebinding attack. The port is ignored, because a tunnel
      * or a proxy may use a different one. */
     const char *host = connection_header(connection, "Host");
@@ -366,6 +377,7 @@ struct web *web_new(const struct web_options *options, struct buf *why)
     } else {
         buf_adds(why, "there is not enough memory, or there are too many threads or open files");
     }
+
     if (web)
         web_free(web);
     return NULL;

@@ -28,6 +28,7 @@ static void add_version_row(struct page *page, const struct version_page *versio
     struct buf *out = &page->out;
     char id[VERSION_ID_TEXT];
     version_id_text(object->version, id);
+
     html(out, "<tr id='version:$u'><td>", id);
     if (object->marker)
         html(out, "$t <span class='state $t'>delete marker</span><td>", id,
@@ -38,6 +39,7 @@ static void add_version_row(struct page *page, const struct version_page *versio
                               "<span class='state good'>current</span><td>$b"
                             : "<a href='/download?key=$u&amp;version=$u'>$t</a><td>$b",
              versions->key, id, id, object->size);
+
     html(out, "<td>$d<td class=links>", object->time_ms);
     if (versions->may.write && !object->marker && !object->latest)
         add_restore(page, versions->key, id, newest, id);
@@ -52,6 +54,7 @@ void page_add_versions(struct page *page, const struct version_page *versions)
     struct listed_object object;
     char newest[VERSION_ID_TEXT] = "";
     bool any = false;
+
     html(out,
          "<section id=versions class='card stacked'><table><thead><tr><th>Version<th>Size<th>Stored"
          "<th aria-label=Actions><tbody>");
@@ -62,12 +65,14 @@ void page_add_versions(struct page *page, const struct version_page *versions)
             next = "";
         if (strcmp(object.key.bytes, versions->key) != 0)
             continue;
+
         if (object.latest)
             version_id_text(object.version, newest);
         add_version_row(page, versions, &object, newest);
         any = true;
     }
     html(out, "</table>");
+
     if (*next)
         html(out,
              "<p class=empty><a rel=next href='/versions?key=$u&amp;start=$u'>Older "
@@ -121,6 +126,7 @@ static void add_deleted_row(struct page *page, const struct version_page *versio
     const char *key = marker->key.bytes;
     char id[VERSION_ID_TEXT];
     version_id_text(marker->version, id);
+
     html(&page->out, "<tr><td>");
     if (versions->may.write)
         selection_add_checkbox(&page->out, "object", key + above, id);
@@ -140,6 +146,7 @@ void page_deleted(struct page *page, const struct version_page *versions)
     struct listed_object object;
     char parent[KEY_CAPACITY + 1];
     bool any = false;
+
     size_t above = page_begin_place(page, "Deleted objects", versions->key);
     (void)snprintf(parent, sizeof parent, "%.*s", (int)above, versions->key);
     if (versions->may.write && above > 1)
@@ -147,12 +154,14 @@ void page_deleted(struct page *page, const struct version_page *versions)
              "<section id=actions><a class='button primary busy' href='/restore-folder?prefix=$u'>"
              "Restore this folder…</a></section>",
              parent);
+
     html(out, "<section id=deleted class=card>");
     selection_begin_table(out, versions->may.write);
     html(out, "Name<th class=wide>Deleted<th aria-label=Actions><tbody>");
     for (size_t i = 0; i < json_count(folders); i++)
         if (page_read_key(json_item(folders, i), versions->key, &object.key))
             add_folder_row(page, versions, object.key.bytes, above);
+
     for (size_t i = 0; i < json_count(entries); i++)
         if (object_list_parse(json_item(entries, i), &object) && object.latest && object.marker &&
             object.key.len >= above) {
@@ -160,6 +169,7 @@ void page_deleted(struct page *page, const struct version_page *versions)
             any = true;
         }
     html(out, "</table>");
+
     if (*next)
         html(
             out,
@@ -169,6 +179,7 @@ void page_deleted(struct page *page, const struct version_page *versions)
         html(out, "<p class=empty>No deleted objects $t.</p>",
              json_count(folders) ? "outside these folders" : "here");
     html(out, "</section>");
+
     if (versions->may.write)
         page_add_selection(page, "/restore-selected", parent, "Restore selected", false);
     html(out, "</main>\n");
@@ -182,6 +193,7 @@ void page_confirm_restore(struct page *page, const char *folder, const char *typ
     struct tm parts;
     if (localtime_r(&(time_t){time(NULL)}, &parts))
         (void)strftime(now, sizeof now, "%Y-%m-%d %H:%M (%Z)", &parts);
+
     page_begin(page, "Restore");
     html(&page->out,
          "<form id=restore class=panel method=post action='/restore-folder?prefix=$u'>"
@@ -205,6 +217,7 @@ void page_restoring(struct page *page, const struct restore *restore, const char
                         : restore->refused  ? "Some objects were not restored"
                         : restore->restored ? "The folder was restored"
                                             : "There was nothing to restore";
+
     page_begin(page, title);
     html(out,
          "<section id=restoring class=panel$t><h1>$t</h1><p><b>$t</b></p><p>$n object$p restored.",
@@ -214,6 +227,7 @@ void page_restoring(struct page *page, const struct restore *restore, const char
     if (restore->refused)
         html(out, "</p><p class='problem bad'>Could not restore$t. In all, $n object$p failed.",
              first_refusal, restore->refused);
+
     if (!continues) {
         html(out,
              "</p><p class=buttons><a href='/keys?prefix=$u'>Open the folder</a></p>"
@@ -221,6 +235,7 @@ void page_restoring(struct page *page, const struct restore *restore, const char
              folder);
         return;
     }
+
     html(out,
          " The restore stops if you leave this page.</p><progress class=busy aria-label=Progress>"
          "</progress><form class=buttons method=post action='/restore-folder?prefix=$u&amp;at-ms=$i"

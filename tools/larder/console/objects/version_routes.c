@@ -24,6 +24,7 @@ static void read_live_folders(struct visit *visit, struct version_page *versions
     SCOPED_BUF path = BUF_INIT;
     if (!first)
         return;
+
     key_encode(&path, visit->key, strlen(visit->key));
     buf_addf(&path, "?list&sizes&delimiter=/&limit=%d&start=%s", SEARCH_VERSIONS, first);
     versions->live = buf_ok(&path) ? store_json(&visit->session, path.data) : NULL;
@@ -42,6 +43,7 @@ static void show_listing(struct visit *visit, const char *name, const char *quer
         visit_refuse(visit, 400, "Invalid page", "Go back to the first page of the list.");
         return;
     }
+
     url_put_uint(&visit->path, "limit", (uint64_t)limit);
     url_put_flag(&visit->path, "start=");
     buf_adds(&visit->path, start);
@@ -54,6 +56,7 @@ static void show_listing(struct visit *visit, const char *name, const char *quer
         read_live_folders(visit, &versions);
         render(&visit->page, &versions);
     }
+
     json_free(versions.live);
     json_free(versions.list);
     permissions_free(&versions.may);
@@ -130,6 +133,7 @@ static bool begin_restore(struct visit *visit, struct restore *restore)
     SCOPED_BUF problem = BUF_INIT;
     if (!visit_field(visit, "at", typed))
         return false;
+
     const char *fault = *typed ? past_time_parse(typed, loop_wall_ms(), &restore->at_ms) : NULL;
     if (fault) {
         buf_addf(&problem, "Nothing was restored, because '%s' %s", typed, fault);
@@ -163,8 +167,10 @@ void route_restore_folder(struct visit *visit)
     if (!visit_parse_folder(visit) ||
         !(visit_has(visit, "position") ? resume_restore : begin_restore)(visit, &restore))
         return;
+
     if (!visit_parameter(visit, "refusal", refusal, sizeof refusal))
         *refusal = 0;
+
     buf_adds(&prefix, visit->key);
     if (buf_ok(&prefix) && restore_step(&restore, ROUND_MS))
         page_restoring(&visit->page, &restore, *refusal ? refusal : buf_text(&restore.why));
