@@ -359,8 +359,12 @@ static void add_drain(struct page *page, const char *name, struct drain_count co
     else
         html(out, "No objects are left. Run <code>larder remove-volume $t</code>.", name);
 
-    add_progress(out, count.left ? (uint64_t)(count.peak - count.left) : 1,
-                 count.left > 0 ? (uint64_t)count.peak : count.left == 0);
+    if (count.left < 0)
+        add_progress(out, 0, 0);
+    else if (count.left)
+        add_progress(out, (uint64_t)(count.peak - count.left), (uint64_t)count.peak);
+    else
+        add_progress(out, 1, 1);
     html(out, "</p>");
     add_button(page, "stop-drain", name, "Stop draining");
     html(out, "</div>\n");

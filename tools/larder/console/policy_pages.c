@@ -137,7 +137,9 @@ void page_policy(struct page *page, const struct json *stored, const char *name,
          "value=$t><h1>$t</h1>",
          stored ? "?replace" : "", page->token, stored ? "Policy" : "New policy");
 
-    const struct policy_template *chosen = stored ? NULL : add_templates(out, NULL, draft);
+    const struct policy_template *chosen = NULL;
+    if (!stored)
+        chosen = add_templates(out, NULL, draft);
     html(out,
          "<label>Name<input name=name value='$t' $t autocapitalize=none autocomplete=off></label>",
          name, stored ? "readonly" : "required");
@@ -183,8 +185,9 @@ void page_bucket_policy(struct page *page, const struct bucket_policy *policy,
              "</details>",
              policy->document.len ? policy->document.data : "The bucket has no policy.");
 
-    const struct policy_template *chosen =
-        policy->document.len ? NULL : add_templates(out, bucket, draft);
+    const struct policy_template *chosen = NULL;
+    if (!policy->document.len)
+        chosen = add_templates(out, bucket, draft);
     add_document(out, chosen ? chosen->document : draft->document, chosen ? bucket : NULL);
 
     html(out, "<p class=buttons>");

@@ -105,7 +105,9 @@ static bool forward_chunk(void *arg, const char *data, size_t len)
         return false; /* A stream ends with its login. */
 
     visit->streaming = client_status(visit->session.client) == 200;
-    return !visit->streaming || web_send(visit->request, data, len);
+    if (!visit->streaming)
+        return true;
+    return web_send(visit->request, data, len);
 }
 
 /* Streams the master's response for visit->path to the browser, at the browser's pace. `count`
@@ -150,8 +152,8 @@ static void send_object(struct visit *visit, bool is_preview)
         !visit_parse_key(visit, "key", version.kind ? versions_query(version, query) : "?relay"))
         return;
 
-    if (!store_request(&visit->session, "HEAD", visit->path.data, NULL) ||
-        !client_header(client, "Content-Length")) {
+    bool found = store_request(&visit->session, "HEAD", visit->path.data, NULL);
+    if (!found || !client_header(client, "Content-Length")) {
         visit_fail(visit, "read the object");
         return;
     }
@@ -329,9 +331,9 @@ static void admit(struct visit *visit)
         sign_in(visit);
         return;
     }
-    if (login &&
-        (is_route(visit, HTTP_POST, "/sign-in/start") ||
-         (visit->request->method == HTTP_GET && callback_is_path(buf_text(path), path->len)))) {
+    bool is_callback =
+        visit->request->method == HTTP_GET && callback_is_path(buf_text(path), path->len);
+    if (login && (is_route(visit, HTTP_POST, "/sign-in/start") || is_callback)) {
         sign_on(visit);
         return;
     }

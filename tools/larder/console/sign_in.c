@@ -138,6 +138,15 @@ bool sign_in_add(struct visit *visit)
     return true;
 }
 
+/* Begins a session with the typed access key, and then works like check_key(). */
+static bool check_typed_key(struct visit *visit, bool *valid)
+{
+    if (!session_begin(visit->console->store, &visit->login.key, visit->request->peer.data,
+                       &visit->session))
+        return false;
+    return check_key(visit, valid);
+}
+
 static void try_key(struct visit *visit)
 {
     struct login *login = &visit->login;
@@ -149,9 +158,7 @@ static void try_key(struct visit *visit)
     } else if (!read_word(visit, "access-key", login->key.name) ||
                !read_word(visit, "secret-key", login->key.secret)) {
         sign_in_ask(visit, 403, "Enter an access key and its secret key.");
-    } else if (!session_begin(visit->console->store, &login->key, visit->request->peer.data,
-                              session) ||
-               !check_key(visit, &valid)) {
+    } else if (!check_typed_key(visit, &valid)) {
         sign_in_ask(visit, 502,
                     "Could not check the access key, because the master is unavailable.");
     } else if (!valid && session->status == 200) {

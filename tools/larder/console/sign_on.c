@@ -146,8 +146,10 @@ static bool fetch_issuer(struct console *console, struct session *session, unsig
                          struct sign_on_issuer *issuer, struct wire_memory *memory)
 {
     const struct http_call_spec spec = {.method = "GET", .timeout_ms = timeout_ms};
-    if (session_begin(console->store, NULL, NULL, session) &&
-        store_send(session, &spec, ROUTE_OIDC))
+    bool responded = session_begin(console->store, NULL, NULL, session);
+    if (responded)
+        responded = store_send(session, &spec, ROUTE_OIDC);
+    if (responded)
         memory->json = client_json(session->client);
 
     struct wire wire = wire_reader(memory->json, memory);
@@ -223,7 +225,9 @@ static bool forward_to_issuer(struct visit *visit, struct flow *flow)
     visit->request->secure = flow->callback.secure;
     flow->cookie =
         (struct flow_cookie){.began_ms = loop_wall_ms(), .secure = visit->request->secure};
-    if (getentropy(flow->cookie.random, sizeof flow->cookie.random) || !derive_flow(visit, flow))
+    if (getentropy(flow->cookie.random, sizeof flow->cookie.random) != 0)
+        return false;
+    if (!derive_flow(visit, flow))
         return false;
 
     buf_adds(&url, flow->issuer.authorization_url);
@@ -277,9 +281,14 @@ static void begin(struct visit *visit, struct flow *flow)
     } else if (is_button && !callback->is_elsewhere && callback->secure != visit->request->secure) {
         fail_for_callback(visit, flow,
                           callback->secure ? "that port has no TLS" : "that port needs https://");
-    } else if (!(is_button && callback->is_elsewhere ? forward_to_callback(visit, flow)
-                                                     : forward_to_issuer(visit, flow))) {
-        fail(visit, 500, "the console has no memory or no random bytes");
+    } else {
+        bool forwarded;
+        if (is_button && callback->is_elsewhere)
+            forwarded = forward_to_callback(visit, flow);
+        else
+            forwarded = forward_to_issuer(visit, flow);
+        if (!forwarded)
+            fail(visit, 500, "the console has no memory or no random bytes");
     }
 }
 
@@ -313,9 +322,9 @@ static struct json *send_code(struct visit *visit, const struct flow *flow, cons
 
     size_t len;
     const char *body = client_body(session->client, &len);
-    return secret_decrypt(&text, SIGN_ON_RESPONSE, body, len)
-               ? json_parse(buf_text(&text), text.len, NULL)
-               : NULL;
+    if (!secret_decrypt(&text, SIGN_ON_RESPONSE, body, len))
+        return NULL;
+    return json_parse(buf_text(&text), text.len, NULL);
 }
 
 static bool copy_text(char *to, size_t size, const char *text)
@@ -355,9 +364,12 @@ static void admit(struct visit *visit)
     struct login *login = &visit->login;
     struct permissions may = {0};
     session_end(&visit->session);
-    if (!session_begin(visit->console->store, &login->key, visit->request->peer.data,
-                       &visit->session) ||
-        !store_permissions(&visit->session, "/", &may) || !may.authenticated) {
+    bool responded = session_begin(visit->console->store, &login->key, visit->request->peer.data,
+                                   &visit->session);
+    if (responded)
+        responded = store_permissions(&visit->session, "/", &may);
+
+    if (!responded || !may.authenticated) {
         fail_as_master(visit);
     } else {
         (void)snprintf(login->principal, sizeof login->principal, "%s", may.report.name);

@@ -126,7 +126,9 @@ bool session_begin(struct store *store, struct user_key *key, const char *browse
         session->client = store->idle[--store->idle_count];
     (void)pthread_mutex_unlock(&store->lock);
 
-    if (!session->client && !(session->client = client_new(store->masters)))
+    if (!session->client)
+        session->client = client_new(store->masters);
+    if (!session->client)
         buf_adds(&session->why, ": see the terminal of 'larder console'");
     return session->client != NULL;
 }
@@ -160,7 +162,9 @@ bool session_exceeds_quota(const struct session *session)
 
 bool store_send(struct session *session, const struct http_call_spec *spec, const char *path)
 {
-    enum status st = interrupt_seen() ? ST_CLOSED : client_send(session->client, spec, path);
+    enum status st = ST_CLOSED;
+    if (!interrupt_seen())
+        st = client_send(session->client, spec, path);
     session->status = st ? 0 : client_status(session->client);
     buf_clear(&session->why);
     if (session->status / 100 != 2)
@@ -237,7 +241,9 @@ static struct json *request_scrub(struct session *session, struct http_fetcher *
         .method = method, .url = buf_text(&url), .name_timeout_ms = ms, .timeout_ms = ms};
 
     http_signing_override(NULL, NULL);
-    bool responded = buf_ok(&url) && !interrupt_seen() && !http_fetch(fetcher, &spec);
+    bool responded = false;
+    if (buf_ok(&url) && !interrupt_seen())
+        responded = http_fetch(fetcher, &spec) == ST_OK;
     sign_for(session);
 
     if (!responded || http_fetch_status(fetcher) != 200)
@@ -251,7 +257,9 @@ bool store_scrub(struct session *session)
     SCOPED_VOLUME_LIST list = {0};
     bool has_list = volume_list_read(&list, store_json(session, ROUTE_VOLUMES));
     struct http_fetcher *fetcher = http_fetcher_new();
-    bool begun = has_list && fetcher && store_request(session, "POST", ROUTE_SCRUB, NULL);
+    bool begun = false;
+    if (has_list && fetcher)
+        begun = store_request(session, "POST", ROUTE_SCRUB, NULL);
 
     for (size_t i = 0; begun && i < list.count; i++) {
         const struct listed_volume *volume = &list.items[i];
@@ -279,9 +287,14 @@ static void count_keys(void *arg)
 
     buf_adds(&path, ROUTE_VOLUME_KEYS);
     url_put_text(&path, "volume", drain->volume);
-    if (session_begin(drain->store, *drain->key.name ? &drain->key : NULL, NULL, &session) &&
-        buf_ok(&path) && !interrupt_seen() && !client_request(session.client, "GET", path.data))
-        json = client_json(session.client);
+
+    struct user_key *key = *drain->key.name ? &drain->key : NULL;
+    bool has_session = session_begin(drain->store, key, NULL, &session);
+    if (has_session && buf_ok(&path) && !interrupt_seen()) {
+        enum status st = client_request(session.client, "GET", path.data);
+        if (!st)
+            json = client_json(session.client);
+    }
     session_end(&session);
 
     struct volume_keys keys = volume_keys_read(json);
@@ -291,6 +304,23 @@ static void count_keys(void *arg)
         drain->count.peak = drain->count.left;
     drain->due_ms = began + (loop_now_ms() - began) * COUNT_SHARE;
     (void)pthread_mutex_unlock(&drain->store->lock);
+}
+
+/* Adds an entry for a draining volume, or returns NULL if memory runs out. The caller must hold the
+ * lock. */
+static struct drain *add_drain(struct store *store, const char *name)
+{
+    struct drain *drain = malloc(sizeof *drain);
+    if (!drain)
+        return NULL;
+
+    *drain = (struct drain){.store = store,
+                            .count = {.left = -1},
+                            .job = {.run = count_keys, .arg = drain},
+                            .next = store->drains};
+    (void)snprintf(drain->volume, sizeof drain->volume, "%s", name);
+    store->drains = drain;
+    return drain;
 }
 
 /* Returns the latest key count of a draining volume, and starts the next count if it is due. */
@@ -306,14 +336,8 @@ static struct drain_count poll_drain(const struct session *session,
     struct drain *drain = store->drains;
     while (drain && strncmp(drain->volume, name, VOLUME_NAME_MAX) != 0)
         drain = drain->next;
-    if (!drain && draining && (drain = malloc(sizeof *drain))) {
-        *drain = (struct drain){.store = store,
-                                .count = count,
-                                .job = {.run = count_keys, .arg = drain},
-                                .next = store->drains};
-        (void)snprintf(drain->volume, sizeof drain->volume, "%s", name);
-        store->drains = drain;
-    }
+    if (!drain && draining)
+        drain = add_drain(store, name);
 
     if (drain && !draining) {
         drain->count = count;
@@ -359,11 +383,13 @@ void store_survey_traffic(struct session *session, struct survey *survey)
 bool store_survey(struct session *session, struct survey *survey)
 {
     *survey = (struct survey){0};
-    if (!fetch_leader_status(session, &survey->status) ||
-        !volume_list_read(&survey->list, store_json(session, ROUTE_VOLUMES)))
+    if (!fetch_leader_status(session, &survey->status))
+        return false;
+    if (!volume_list_read(&survey->list, store_json(session, ROUTE_VOLUMES)))
         return false;
 
-    if (!(survey->volumes = calloc(survey->list.count + 1, sizeof *survey->volumes)))
+    survey->volumes = calloc(survey->list.count + 1, sizeof *survey->volumes);
+    if (!survey->volumes)
         return false;
     survey->count = survey->list.count;
     store_survey_traffic(session, survey);

@@ -81,13 +81,19 @@ static void add_headers(struct exchange *exchange, int64_t length)
     connection_add_header(connection, "Set-Cookie", request->prompt_cookie.data);
 }
 
+/* Returns false if memory ran out while the handler was writing the response. */
+static bool is_response_complete(const struct web_request *request)
+{
+    return buf_ok(&request->body) && buf_ok(&request->location) && buf_ok(&request->cookie) &&
+           buf_ok(&request->flow_cookie) && buf_ok(&request->prompt_cookie);
+}
+
 static void end_response(struct exchange *exchange)
 {
     const struct web_request *request = &exchange->request;
     if (request->aborted && !exchange->is_head) {
         connection_abort(exchange->connection);
-    } else if (buf_ok(&request->body) && buf_ok(&request->location) && buf_ok(&request->cookie) &&
-               buf_ok(&request->flow_cookie) && buf_ok(&request->prompt_cookie)) {
+    } else if (is_response_complete(request)) {
         add_headers(exchange, (int64_t)request->body.len);
         connection_end(exchange->connection, request->status, buf_text(&request->body),
                        request->body.len);
@@ -127,7 +133,9 @@ bool web_send(struct web_request *request, const char *data, size_t len)
     struct exchange *exchange = (struct exchange *)request;
     exchange->data = data;
     exchange->len = len;
-    return !len || wait_for_loop(exchange, send_piece);
+    if (!len)
+        return true;
+    return wait_for_loop(exchange, send_piece);
 }
 
 static void end_early(void *arg)
@@ -362,15 +370,35 @@ static void signal_arrived(void *arg, bool readable UNUSED, bool writable UNUSED
     stop(web);
 }
 
+/* Creates everything that the server needs. After a failure, web_free() frees what was created. */
+static bool create_parts(struct web *web, int signal_fd, bool tls)
+{
+    web->loop = loop_new();
+    if (!web->loop)
+        return false;
+    web->signal_watch = loop_watch_new(web->loop, signal_fd, true, false, signal_arrived, web);
+    if (!web->signal_watch)
+        return false;
+    web->timer = loop_timer_new(web->loop, stop, web);
+    if (!web->timer)
+        return false;
+
+    web->pool = pool_new(WEB_THREADS, EXCHANGES_MAX);
+    if (!web->pool)
+        return false;
+    web->connections = connections_new(web->loop, tls, arrived, web);
+    return web->connections != NULL;
+}
+
 struct web *web_new(const struct web_options *options, struct buf *why)
 {
     struct web *web = calloc(1, sizeof *web);
     int fd = interrupt_fd();
-    if (web && fd >= 0 && (web->loop = loop_new()) &&
-        (web->signal_watch = loop_watch_new(web->loop, fd, true, false, signal_arrived, web)) &&
-        (web->timer = loop_timer_new(web->loop, stop, web)) &&
-        (web->pool = pool_new(WEB_THREADS, EXCHANGES_MAX)) &&
-        (web->connections = connections_new(web->loop, options->tls, arrived, web))) {
+    bool created = false;
+    if (web && fd >= 0)
+        created = create_parts(web, fd, options->tls);
+
+    if (created) {
         web->options = *options;
         if (connections_listen(web->connections, options->listen, &web->options.port, why))
             return web;

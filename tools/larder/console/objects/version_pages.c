@@ -213,10 +213,13 @@ void page_restoring(struct page *page, const struct restore *restore, const char
     struct buf *out = &page->out;
     const char *folder = buf_text(restore->prefix);
     bool continues = restore->position.len > 0;
-    const char *title = continues           ? "Restoring"
-                        : restore->refused  ? "Some objects were not restored"
-                        : restore->restored ? "The folder was restored"
-                                            : "There was nothing to restore";
+    const char *title = "There was nothing to restore";
+    if (continues)
+        title = "Restoring";
+    else if (restore->refused)
+        title = "Some objects were not restored";
+    else if (restore->restored)
+        title = "The folder was restored";
 
     page_begin(page, title);
     html(out,

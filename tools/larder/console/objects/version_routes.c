@@ -47,8 +47,10 @@ static void show_listing(struct visit *visit, const char *name, const char *quer
     url_put_uint(&visit->path, "limit", (uint64_t)limit);
     url_put_flag(&visit->path, "start=");
     buf_adds(&visit->path, start);
-    if (!buf_ok(&visit->path) || !store_permissions(&visit->session, visit->key, &versions.may) ||
-        !(versions.list = store_json(&visit->session, visit->path.data))) {
+    if (buf_ok(&visit->path) && store_permissions(&visit->session, visit->key, &versions.may))
+        versions.list = store_json(&visit->session, visit->path.data);
+
+    if (!versions.list) {
         visit_fail(visit, "list the versions");
     } else if (!json_member(versions.list, "versions")) {
         visit_refuse(visit, 502, "The master is too old", "It cannot list versions. Upgrade it.");
@@ -90,10 +92,12 @@ void route_restore(struct visit *visit)
 {
     struct key key;
     struct undo undo = {.client = visit->session.client, .key = &key};
-    if (visit_parse_object(visit, "", &key) &&
-        visit_parse_version(visit, "version", &undo.version) &&
-        visit_parse_version(visit, "newest", &undo.newest) &&
-        restore_object(visit, &undo, "restore the object"))
+    if (!visit_parse_object(visit, "", &key) ||
+        !visit_parse_version(visit, "version", &undo.version) ||
+        !visit_parse_version(visit, "newest", &undo.newest))
+        return;
+
+    if (restore_object(visit, &undo, "restore the object"))
         visit_return(visit, "/versions", "key", visit->key, "restore");
 }
 
@@ -104,18 +108,23 @@ void route_restore_selected(struct visit *visit)
     struct selection selection;
     struct selected row;
     SCOPED_BUF doing = BUF_INIT;
-    bool ok = visit_parse_selection(visit, &selection);
-    for (size_t restored = 0; ok && selection_next(&selection, &row); restored++) {
+    if (!visit_parse_selection(visit, &selection))
+        return;
+
+    for (size_t restored = 0; selection_next(&selection, &row); restored++) {
+        if (!row.marker.kind) {
+            visit_refuse(visit, 400, "The object was not restored", "Select a deleted object.");
+            return;
+        }
+
         struct undo undo = {.client = visit->session.client, .key = &row.key, .newest = row.marker};
         buf_clear(&doing);
         buf_addf(&doing, "restore %s (objects restored before this failure: %zu)", row.key.bytes,
                  restored);
-        if (!row.marker.kind)
-            visit_refuse(visit, 400, "The object was not restored", "Select a deleted object.");
-        ok = row.marker.kind && restore_object(visit, &undo, buf_text(&doing));
+        if (!restore_object(visit, &undo, buf_text(&doing)))
+            return;
     }
-    if (ok)
-        visit_return(visit, "/keys", "prefix", visit->key, "restore");
+    visit_return(visit, "/keys", "prefix", visit->key, "restore");
 }
 
 /* --- Restoring a folder --- */
@@ -164,8 +173,15 @@ void route_restore_folder(struct visit *visit)
     char refusal[4 * KEY_MAX];
     SCOPED_BUF prefix = BUF_INIT;
     struct restore restore = {.client = visit->session.client, .prefix = &prefix};
-    if (!visit_parse_folder(visit) ||
-        !(visit_has(visit, "position") ? resume_restore : begin_restore)(visit, &restore))
+    if (!visit_parse_folder(visit))
+        return;
+
+    bool is_valid;
+    if (visit_has(visit, "position"))
+        is_valid = resume_restore(visit, &restore);
+    else
+        is_valid = begin_restore(visit, &restore);
+    if (!is_valid)
         return;
 
     if (!visit_parameter(visit, "refusal", refusal, sizeof refusal))
