@@ -24,6 +24,7 @@ static struct json *parse_unlinked(const struct client *client)
     size_t len;
     const char *body = client_body(client, &len);
     SCOPED_BUF text = BUF_INIT;
+
     for (size_t i = 0; i < len; i++) {
         if (len - i >= 4 && !memcmp(body + i, "\\udc", 4)) {
             buf_addc(&text, '%');
@@ -37,6 +38,7 @@ static struct json *parse_unlinked(const struct client *client)
             buf_addc(&text, body[i]);
         }
     }
+
     return buf_ok(&text) ? json_parse(buf_text(&text), text.len, NULL) : NULL;
 }
 

@@ -69,6 +69,7 @@ static enum presence find_key(struct client *client, const struct key *key, enum
     bool visible = has_record && info_is_visible(&info.record);
     if (visible)
         return PRESENT;
+
     bool is_unexplained =
         !*st && !has_record && client_status(client) != 404 && failure_of(client, *st) == FAILED;
     if (*st || is_unexplained)

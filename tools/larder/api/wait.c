@@ -282,6 +282,7 @@ enum wait_result wait_for_job(struct client *client, const struct wait_job *job,
         left = job->left(job->arg, state, progress);
         if (left <= 0)
             break;
+
         /* Do not look for a stall while keys are moving between shards. The amount left is
          * unreliable then, because two shards may count the same key, and the search for keys to
          * repair may not have reached a moved key yet. */

@@ -276,7 +276,6 @@ static void add_access_key(struct visit *visit, const struct json *list,
 void route_add_access_key(struct visit *visit)
 {
     struct access_key_form form = {0};
-
     bool is_read = visit_field(visit, "name", form.name) &&
                    visit_field(visit, "secret", form.secret) &&
                    visit_field(visit, "buckets", form.buckets) &&

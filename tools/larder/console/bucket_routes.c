@@ -46,8 +46,7 @@ static void refuse_name(struct visit *visit, const char *name, int status, const
     show_buckets(visit, name);
 }
 
-/* Creates the bucket, unless it exists. `settings` says whether the user may change its settings.
- */
+/* Creates the bucket, unless it exists. `settings` says whether the user may configure it. */
 static void create_bucket(struct visit *visit, const char *name, const char *folder, bool settings)
 {
     struct client *client = visit->session.client;

@@ -18,9 +18,7 @@ static bool read_row(const char *folder, const struct parameter *field, struct s
         return false;
     value[len] = 0;
 
-    /*
-     * The value is a percent-encoded name, which may be followed by '?' and a delete marker's ID.
-     */
+    /* The value is a percent-encoded name. A '?' and a delete marker's ID may follow it. */
     const char *marker = strchr(value, '?');
     size_t name_len = marker ? (size_t)(marker - value) : (size_t)len;
     memcpy(bytes, folder, above);
