@@ -22,8 +22,8 @@ struct ages {
     uint64_t seed;
     struct buf differences; /* Sorted. Of several with one hash, find() always returns the same. */
     size_t count;
-    time_t
-        began; /* The time of the source's oldest bucket or object, or 0 if it does not matter. */
+    /* The time of the source's oldest bucket or object, or 0 if it does not matter. */
+    time_t began;
 };
 
 static struct difference *find(const struct ages *ages, const char *name)
@@ -67,7 +67,7 @@ static void on_source_object(void *arg, const char *name, time_t stored)
         difference->is_outdated = !ages->evidence->saw_write(ages->evidence->arg, name);
 }
 
-/* Lists the source last, so that an object that has just changed has its new time. */
+/* The source is listed last, so that an object that has just changed has its new time. */
 bool ages_count_suspects(const struct rclone_remotes *remotes, const struct age_evidence *evidence,
                          size_t *count)
 {
@@ -77,6 +77,8 @@ bool ages_count_suspects(const struct rclone_remotes *remotes, const struct age_
     bool good = rclone_list_differences(remotes, on_difference, &ages) && buf_ok(&ages.differences);
     if (!buf_ok(&ages.differences))
         output_error("cannot compare SOURCE and TARGET: out of memory");
+
+    /* Find out when each side stored the objects that differ. */
     void *memory = ages.differences.data;
     struct difference *list = memory;
     if (good && ages.count) {
@@ -86,10 +88,12 @@ bool ages_count_suspects(const struct rclone_remotes *remotes, const struct age_
         good = rclone_list_times(remotes->target, on_target_object, &ages) &&
                rclone_list_times(remotes->source, on_source_object, &ages);
     }
+
     *count = 0;
     for (size_t i = 0; good && i < ages.count; i++)
         *count += list[i].is_outdated || list[i].is_withheld ||
                   (list[i].copied && list[i].copied < ages.began);
+
     buf_free(&ages.differences);
     return good;
 }

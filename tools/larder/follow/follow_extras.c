@@ -38,10 +38,12 @@ bool extras_list_source(struct extras *extras, const char *source)
     extras->seed = hash_seed();
     if (!rclone_list(source, on_source_object, extras))
         return false;
+
     extras->is_common = calloc(extras->source_count + 1, sizeof *extras->is_common);
     extras->hashes.failed |= !extras->is_common;
     if (!check_memory(&extras->hashes))
         return false;
+
     if (extras->source_count)
         qsort(extras->hashes.data, extras->source_count, sizeof(uint64_t), hash_order);
     return true;
@@ -79,6 +81,7 @@ static void on_target_object(void *arg, const char *name)
         extras->common_count++;
         return;
     }
+
     uint64_t hash = hash_bytes(extras->seed, name, strlen(name));
     buf_add(&extras->extra_hashes, &hash, sizeof hash);
     if (extras->saw_deletion(extras->arg, name))
@@ -131,6 +134,7 @@ static void on_difference(void *arg, const char *name)
     bool *is_common = find(differing->extras, name);
     if (!is_common || !*is_common)
         return;
+
     *is_common = false; /* A name can be reported twice. */
     if (++differing->count <= KEYS_LOGGED)
         log_key(differing->event, differing->prefix, name, strlen(name));

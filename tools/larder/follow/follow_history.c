@@ -84,6 +84,7 @@ static void find_directory(struct buf *path)
         buf_addf(path, "%s/larder/", state);
         return;
     }
+
     if (!home || !*home) {
         const struct passwd *user = getpwuid(geteuid());
         home = user ? user->pw_dir : "";
@@ -111,6 +112,7 @@ static void add_canonical_target(struct buf *out, const char *target)
         size_t len = strcspn(at, "/");
         buf_addf(out, "%.*s/", (int)len, at);
         at += len;
+
         char *real = is_local ? realpath(buf_text(out), NULL) : NULL;
         if (real) {
             buf_clear(out);
@@ -128,12 +130,14 @@ static void load(struct history *history)
     history->verdict = HISTORY_UNKNOWN;
     if (directory < 0)
         return;
+
     if (durable_read(directory, history->name.data, &history->saved) != ST_NOT_FOUND) {
         history->last = json_parse(buf_text(&history->saved), history->saved.len, NULL);
         if (!history->last)
             log_event(LOG_WARN, "follow",
                       "event=history_broken why=\"%s%s is empty or unreadable\"",
                       history->directory.data, history->name.data);
+
         history->has_rebooted =
             strcmp(string_member(history->last, "boot"), buf_text(&history->boot)) != 0;
         history->is_withholding = json_bool(json_member(history->last, "withholding"), false);
@@ -141,6 +145,7 @@ static void load(struct history *history)
         buf_adds(&history->spent_deletions, string_member(history->last, "allow_deletions"));
         if (!history->last)
             mark_spent(history);
+
         buf_adds(&history->store, string_member(history->last, "store"));
         const char *verdict = string_member(history->last, "history");
         if (!strcmp(verdict, verdicts[HISTORY_UNBROKEN]))
@@ -150,6 +155,7 @@ static void load(struct history *history)
         else
             history->is_continued = json_bool(json_member(history->last, "continued"), false);
     }
+
     (void)close(directory);
 }
 
@@ -160,11 +166,13 @@ static bool write_file(const struct history *history, const struct buf *text)
     int directory = open_directory(history->directory.data);
     if (directory < 0)
         return false;
+
     bool good =
         buf_ok(text) && !durable_write(directory, history->name.data, text->data, text->len);
     int file = good ? -1 : openat(directory, history->name.data, O_WRONLY | O_TRUNC | O_CLOEXEC);
     if (file >= 0)
         (void)close(file);
+
     (void)close(directory);
     return good;
 }
@@ -186,6 +194,8 @@ static void save(struct history *history)
         json_add_value(&text, shards_of(history->last));
     }
     buf_adds(&text, "}\n");
+
+    /* Write the file only if it does not have this text already. */
     bool is_saved =
         (!history->cannot_save && !strcmp(buf_text(&text), buf_text(&history->saved))) ||
         write_file(history, &text);
@@ -194,6 +204,7 @@ static void save(struct history *history)
                   "event=history_unsaved why=\"cannot write in %s, so deletions will be withheld "
                   "after a restart. Set XDG_STATE_HOME to a writable directory\"",
                   history->directory.data);
+
     history->cannot_save = !is_saved;
     buf_free(&history->saved);
     history->saved = text;
@@ -202,6 +213,7 @@ static void save(struct history *history)
 bool history_open(struct history *history, const char *masters, const struct buf *prefix,
                   const char *target)
 {
+    /* The file is named after a digest of the prefix and the target. */
     unsigned char digest[MD5_SIZE] = {0};
     char hex[MD5_HEX + 1];
     SCOPED_BUF name = BUF_INIT;
@@ -209,8 +221,10 @@ bool history_open(struct history *history, const char *masters, const struct buf
     enum status st = buf_ok(&name)
                          ? md5_pair(prefix->data, prefix->len + 1, name.data, name.len, digest)
                          : ST_NO_MEMORY;
+
     if (!durable_read(AT_FDCWD, "/proc/sys/kernel/random/boot_id", &history->boot))
         buf_truncate(&history->boot, strcspn(buf_text(&history->boot), "\n"));
+
     md5_hex(digest, hex);
     buf_addf(&history->name, "follow-%s", hex);
     find_directory(&history->directory);
@@ -221,6 +235,7 @@ bool history_open(struct history *history, const char *masters, const struct buf
         output_error("cannot load the history of SOURCE: out of memory");
         return false;
     }
+
     load(history);
     history->client = client_new(masters);
     return history->client != NULL;
@@ -256,10 +271,12 @@ static struct json *fetch(const struct history *history, const char *epoch, bool
     buf_adds(&path, history->request.data);
     if (epoch)
         url_put_text(&path, "epoch", epoch);
+
     struct client *client = history->client;
     const struct http_call_spec spec = {.method = "GET", .timeout_ms = REQUEST_MS};
     enum status st = buf_ok(&path) ? client_send(client, &spec, path.data) : ST_NO_MEMORY;
     struct json *response = !st && client_status(client) == 200 ? client_json(client) : NULL;
+
     if (!response && !is_quiet)
         client_explain(client, st, "check the history of SOURCE", NULL);
     if (!st && client_status(client) == 503)
@@ -295,6 +312,7 @@ static bool judge_shard(const struct history *history, const struct json *before
             return false;
         reached = json_int(json_member(shard, "reached"), -1);
     }
+
     *is_broken = !same_text(before, now, "index") ||
                  json_unsigned(before, "reconciled") != json_unsigned(now, "reconciled") ||
                  reached < json_int(json_member(before, "sequence"), 0);
@@ -320,6 +338,7 @@ static bool judge(const struct history *history, const struct json *response, bo
     const char *store = old_count ? store_of(history->last) : buf_text(&history->store);
     bool is_broken = *store && new_count && strcmp(store, store_of(response)) != 0;
     bool may_share_snapshot = false;
+
     for (size_t i = 0; i < old_count && !is_broken; i++) {
         const struct json *before = json_item(old, i), *now = find_same_shard(response, before);
         if (now && !judge_shard(history, before, now, is_quiet, &is_broken))
@@ -327,10 +346,12 @@ static bool judge(const struct history *history, const struct json *response, bo
         common += now != NULL;
         may_share_snapshot |= history->has_rebooted && !same_text(before, now, "epoch");
     }
+
     bool was_attended = history->checked_ms && loop_now_ms() - history->checked_ms < ATTENDED_MS;
     is_broken |= is_restored(response);
     *continues =
         !is_broken && ((common == old_count && common == new_count) || (common && was_attended));
+
     if (is_broken)
         *verdict = HISTORY_BROKEN;
     else
@@ -347,6 +368,7 @@ bool history_check(struct history *history, bool is_quiet)
         json_free(response);
         return false;
     }
+
     if (step == HISTORY_BROKEN && history->verdict != HISTORY_BROKEN)
         log_event(
             LOG_WARN, "follow",
@@ -357,11 +379,13 @@ bool history_check(struct history *history, bool is_quiet)
     if (step > history->verdict)
         history->verdict = step;
     history->has_changed |= step != HISTORY_UNBROKEN && history->checked_ms;
+
     history->checked_ms = loop_now_ms();
     history->has_rebooted = false;
     json_free(history->last);
     history->last = response;
     save(history);
+
     if (is_restored(response) && !is_quiet)
         output_error("cannot copy SOURCE, because its index was restored or is outdated. Run "
                      "'larder verify --repair' on that store");
@@ -394,10 +418,12 @@ void history_accept(struct history *history)
         buf_clear(&history->store);
         buf_adds(&history->store, store_of(history->last));
     }
+
     if (!history->allow_empty && !history->allow_deletions) {
         history->is_empty_spent = false;
         buf_clear(&history->spent_deletions);
     }
+
     history->verdict = HISTORY_UNBROKEN;
     history->is_continued = history->is_withholding = false;
     save(history);

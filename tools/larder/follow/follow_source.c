@@ -22,8 +22,10 @@ enum source_key source_classify(const struct buf *prefix, const char *name, uint
     size_t len = strspn(name, BUCKET_NAME_LISTED);
     if (prefix->len == 1 && (!len || len > KEY_BUCKET_MAX || name[len] != '/'))
         return SOURCE_KEY_OUTSIDE;
+
     if (!size && (!*name || name[strlen(name) - 1] == '/'))
         return SOURCE_KEY_FOLDER;
+
     enum rclone_name kind = rclone_classify(name);
     if (kind == RCLONE_NAME_IMPOSSIBLE)
         return SOURCE_KEY_IMPOSSIBLE;
@@ -48,6 +50,7 @@ static bool knows_all_keys(struct client *client, const struct buf *prefix)
     enum status st = buf_ok(&path) ? client_request(client, "GET", path.data) : ST_NO_MEMORY;
     if (!st && client_status(client) < 500)
         return true;
+
     client_explain(client, st, "confirm that SOURCE lists all its objects", NULL);
     return false;
 }
@@ -59,18 +62,21 @@ static bool survey_objects(struct client *client, const struct buf *prefix,
     struct listed_object object;
     size_t count = 0, common = 0;
     enum status st;
+
     while (!(st = object_list_next(&list, &object))) {
         const char *name = object.key.bytes + prefix->len;
         enum source_key kind = source_classify(prefix, name, object.size);
         count += kind == SOURCE_KEY_PLAIN || kind == SOURCE_KEY_ENCODED;
         common += kind == SOURCE_KEY_ENCODED || extras_source_has(listed, name);
         survey->outside_keys += kind == SOURCE_KEY_OUTSIDE;
+
         if (kind == SOURCE_KEY_PLAIN && object.encrypted_size)
             buf_addf(survey->encrypted, "%s\n", name);
         survey->has_encoded_encrypted |= kind == SOURCE_KEY_ENCODED && object.encrypted_size;
         if (kind == SOURCE_KEY_IMPOSSIBLE && survey->impossible_keys++ < LOGGED_KEYS_MAX)
             source_log_skipped(prefix, name, SOURCE_RENAME_ADVICE);
     }
+
     survey->disagrees = 2 * common < count || 2 * common < listed->source_count;
     object_list_free(&list);
     return st == ST_NOT_FOUND;

@@ -44,6 +44,7 @@ void withheld_finish(struct withheld *withheld)
     withheld->is_known = buf_ok(&withheld->hashes);
     if (!withheld->is_known)
         return;
+
     if (withheld->hashes.len)
         qsort(withheld->hashes.data, withheld->hashes.len / sizeof(uint64_t), sizeof(uint64_t),
               hash_order);
@@ -81,6 +82,8 @@ bool withheld_follow_others(const struct withheld *withheld, const struct extras
 {
     struct others others = {withheld, extras, BUF_INIT};
     SCOPED_BUF name = BUF_INIT;
+
+    /* Delete the seen extras that are not withheld. */
     for (const char *at = buf_text(&extras->seen); *at && buf_ok(&name); at += name.len + 1) {
         buf_clear(&name);
         buf_add(&name, at, strcspn(at, "\n"));
@@ -89,11 +92,14 @@ bool withheld_follow_others(const struct withheld *withheld, const struct extras
     }
     bool has_deleted =
         buf_ok(&name) && buf_ok(&others.names) && rclone_delete(remotes, &others.names);
+
+    /* Overwrite the copies that differ and are not withheld. */
     buf_clear(&others.names);
     bool has_copied =
         !extras->common_count ||
         (rclone_list_differences(remotes, on_changed_object, &others) && buf_ok(&others.names) &&
          rclone_copy(remotes, &others.names, RCLONE_OVERWRITE));
+
     buf_free(&others.names);
     return has_deleted && has_copied;
 }

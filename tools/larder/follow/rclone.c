@@ -26,6 +26,7 @@ static size_t safe_name_count(uint64_t major, uint64_t minor)
     uint64_t checkers;
     if (major > 1 || (minor >= 63 && minor != 70))
         return 0;
+
     if (!decimal_parse(getenv("RCLONE_CHECKERS"), &checkers) || !checkers || checkers > CHECKERS)
         checkers = CHECKERS;
     return 2 * (size_t)checkers;
@@ -36,10 +37,12 @@ bool rclone_check_version(struct rclone_remotes *remotes)
     SCOPED_BUF output = BUF_INIT;
     uint64_t major = 0, minor = 0;
     bool runs = rclone_run(&(struct rclone_run){.output = &output}, RCLONE_WORDS("version"));
+
     const char *at = buf_text(&output) + strcspn(buf_text(&output), "0123456789");
     bool known = runs && decimal_next(&at, &major) && *at++ == '.' && decimal_next(&at, &minor);
     bool good = known && (major > 1 || (major == 1 && minor >= MINOR_VERSION_MIN));
     remotes->names_max = safe_name_count(major, minor);
+
     if (known && !good)
         output_error("rclone %u.%u is too old; install rclone 1.%d or later", (unsigned)major,
                      (unsigned)minor, MINOR_VERSION_MIN);
@@ -57,11 +60,13 @@ static struct json *describe(const char *role, const char *remote, struct buf *f
     bool ran = rclone_run(&(struct rclone_run){.output = &output},
                           RCLONE_WORDS("backend", "features", "--", remote));
     struct json *json = ran ? json_parse(buf_text(&output), output.len, NULL) : NULL;
+
     const char *root = json_text(json_member(json, "Root"));
     if (root && json_text(json_member(json, "Name"))) {
         buf_addf(folder, "/%s%s", root, *root ? "/" : "");
         return json;
     }
+
     if (!interrupt_seen())
         output_error("rclone cannot open %s; check it with 'rclone lsd', as the same user", role);
     json_free(json);
@@ -97,6 +102,7 @@ bool rclone_find_prefix(struct rclone_remotes *remotes, struct buf *prefix)
     SCOPED_BUF folder = BUF_INIT;
     SCOPED_JSON *source = describe("SOURCE", remotes->source, prefix);
     SCOPED_JSON *target = source ? describe("TARGET", remotes->target, &folder) : NULL;
+
     const char *problem = NULL;
     if (target && !is_s3_path(source))
         problem = "SOURCE must be rclone's S3 remote for the store, as in store:, store:BUCKET or "
@@ -106,12 +112,14 @@ bool rclone_find_prefix(struct rclone_remotes *remotes, struct buf *prefix)
         problem = "SOURCE and TARGET overlap; choose a TARGET outside SOURCE";
     if (problem)
         output_error("%s", problem);
+
     remotes->drops_metadata =
         !json_bool(json_member(json_member(target, "Features"), "UserMetadata"), false);
     remotes->is_local = json_bool(json_member(json_member(target, "Features"), "IsLocal"), false);
     if (target && needs_staging(target))
         buf_addf(&remotes->staging, "%s%s" RCLONE_STAGING, remotes->target,
                  strcmp(remotes->target + strcspn(remotes->target, ":/"), ":") ? "/" : "");
+
     return target && !problem && buf_ok(prefix) && buf_ok(&remotes->staging);
 }
 
@@ -162,6 +170,7 @@ enum rclone_name rclone_classify(const char *name)
     const char *end = name + strlen(name);
     if (!has_valid_components(name) || has_stray_quote(name) || is_staging(name))
         return RCLONE_NAME_IMPOSSIBLE;
+
     enum rclone_name kind = RCLONE_NAME_PLAIN;
     for (size_t len; name < end; name += len) {
         len = text_utf8(name, (size_t)(end - name));
@@ -229,6 +238,7 @@ static void on_timed_line(void *arg, const char *line)
     const char *end = strrchr(line, '}');
     if (!end)
         return;
+
     SCOPED_JSON *json = json_parse(line, (size_t)(end + 1 - line), NULL);
     const char *name = string_member(json, "Path");
     SCOPED_BUF path = BUF_INIT;
@@ -251,6 +261,7 @@ bool rclone_list_times(const char *remote, rclone_timed *each, void *arg)
                                     .each = each,
                                     .arg = arg};
     struct rclone_run run = {.output = &line, .on_line = on_timed_line, .arg = &listing};
+
     bool good =
         rclone_run(&run, RCLONE_WORDS("lsjson", "--recursive", "--files-only", "--no-mimetype",
                                       "--use-server-modtime", "--", remote)) &&
@@ -267,6 +278,7 @@ void rclone_list_buckets(const char *source, rclone_timed *each, void *arg)
     SCOPED_BUF line = BUF_INIT, root = BUF_INIT;
     struct timed_listing listing = {.each = each, .arg = arg};
     struct rclone_run run = {.output = &line, .on_line = on_timed_line, .arg = &listing};
+
     const char *colon = strrchr(source, ':');
     buf_add(&root, source, colon ? (size_t)(colon + 1 - source) : 0);
     if (root.len)
@@ -281,6 +293,7 @@ static void on_logged_line(void *arg, const char *line)
     SCOPED_JSON *json = json_parse(line, strlen(line), NULL);
     const char *name = string_member(json, "object");
     const char *action = string_member(json, "skipped");
+
     if (*action && !strstr(action, "modification time"))
         listing->each(listing->arg, name);
     else if (!json || (!strcmp(string_member(json, "level"), "error") &&
@@ -369,6 +382,7 @@ bool rclone_settle(struct rclone_remotes *remotes)
 {
     if (!remotes->staging.len || remotes->is_settled)
         return true;
+
     SCOPED_BUF names = BUF_INIT;
     struct rclone_run run = {.output = &names, .noise = "directory not found"};
     if (rclone_run(&run,
@@ -388,6 +402,7 @@ static bool replace_files(struct rclone_remotes *remotes, const struct buf *name
 {
     if (!rclone_settle(remotes))
         return false;
+
     remotes->is_settled = false;
     const char *staging = remotes->staging.data;
     SCOPED_BUF complete = BUF_INIT;
@@ -400,6 +415,7 @@ static bool replace_files(struct rclone_remotes *remotes, const struct buf *name
                          RCLONE_WORDS("check", "--one-way", "--match=-",
                                       "--no-unicode-normalization", "--", staging,
                                       remotes->source));
+
     bool has_moved = move_staged(remotes, has_all ? names : &complete, RCLONE_OVERWRITE);
     return rclone_settle(remotes) && has_all && has_moved;
 }
@@ -465,15 +481,19 @@ static bool split_nested(struct buf *names, struct buf *nested)
 {
     SCOPED_BUF index = BUF_INIT, folder = BUF_INIT;
     struct buf outer = BUF_INIT;
+
+    /* Sort pointers to the lines, so that is_nested() can search them. */
     for (const char *at = buf_text(names); *at; at += strcspn(at, "\n") + 1)
         buf_add(&index, (const void *)&at, sizeof at);
     const char **lines = (const char **)(void *)index.data;
     size_t count = buf_ok(&index) ? index.len / sizeof *lines : 0;
     if (count)
         qsort((void *)lines, count, sizeof *lines, line_order);
+
     for (size_t i = 0; i < count && buf_ok(&folder); i++)
         buf_add(is_nested(lines[i], lines, count, &folder) ? nested : &outer, lines[i],
                 strcspn(lines[i], "\n") + 1);
+
     bool good =
         buf_ok(names) && buf_ok(&index) && buf_ok(&outer) && buf_ok(nested) && buf_ok(&folder);
     buf_free(names);
@@ -489,6 +509,7 @@ static bool run_by_level(struct rclone_remotes *remotes, const struct buf *names
     struct buf level = BUF_INIT;
     buf_add(&level, buf_text(names), names->len);
     bool good = true, has_memory = buf_ok(&level);
+
     while (has_memory && level.len) {
         struct buf nested = BUF_INIT;
         has_memory = split_nested(&level, &nested);
@@ -498,6 +519,7 @@ static bool run_by_level(struct rclone_remotes *remotes, const struct buf *names
         buf_free(&level);
         level = nested;
     }
+
     buf_free(&level);
     return good && has_memory;
 }
@@ -507,6 +529,7 @@ bool rclone_copy(struct rclone_remotes *remotes, const struct buf *names,
 {
     if (!rclone_settle(remotes))
         return false;
+
     if (remotes->staging.len && existing == RCLONE_OVERWRITE)
         return run_by_level(remotes, names, NULL);
     return run_by_level(
@@ -569,10 +592,13 @@ static bool compare_labels(const struct rclone_remotes *remotes, struct rclone_r
         const char *label = label_of(json_item(originals, i));
         if (!*label)
             continue;
+
+        /* List the copies only when the first encrypted object turns up. */
         if (!copies)
             copies = list_metadata(remotes->target, run);
         if (!copies)
             return false;
+
         const struct json *copy = find_object(copies, name);
         if (copy && (search.only_missing ? !*label_of(copy) : strcmp(label, label_of(copy)) != 0))
             search.each(search.arg, name);
@@ -587,6 +613,7 @@ static bool search_labels(const struct rclone_remotes *remotes, const struct buf
     SCOPED_BUF level = BUF_INIT;
     buf_add(&level, buf_text(names), names->len);
     bool good = buf_ok(names) && buf_ok(&level);
+
     while (good && level.len) {
         struct buf nested = BUF_INIT;
         good = split_nested(&level, &nested);
@@ -645,6 +672,8 @@ static bool copy_all_with_staging(struct rclone_remotes *remotes)
         rclone_run(&(struct rclone_run){.changes = remotes},
                    RCLONE_WORDS("copy", "--metadata", "--no-unicode-normalization",
                                 "--ignore-existing", "--", remotes->source, remotes->target));
+
+    /* Replace the files that differ, first by their times and then by their MD5s. */
     for (int by_md5 = 0; by_md5 <= 1; by_md5++) {
         SCOPED_BUF names = BUF_INIT;
         good &= list_differences(remotes, by_md5, add_name, &names);
@@ -661,6 +690,7 @@ static bool copy_by_time_and_md5(struct rclone_remotes *remotes, enum rclone_exi
 {
     if (remotes->staging.len && existing == RCLONE_OVERWRITE)
         return copy_all_with_staging(remotes);
+
     struct rclone_run run = {.changes = remotes, .is_immutable = existing == RCLONE_KEEP};
     bool by_time = rclone_run(&run, RCLONE_WORDS("copy", "--metadata", "--no-unicode-normalization",
                                                  "--", remotes->source, remotes->target));
@@ -670,11 +700,15 @@ static bool copy_by_time_and_md5(struct rclone_remotes *remotes, enum rclone_exi
     return by_time && by_md5;
 }
 
-/* An object that is encrypted again with a new key keeps its size, and may keep its time. */
 bool rclone_copy_all(struct rclone_remotes *remotes, enum rclone_existing existing)
 {
     SCOPED_BUF stale = BUF_INIT;
     bool good = copy_by_time_and_md5(remotes, existing);
+
+    /*
+     * Compare the labels too, because an object that is encrypted again with a new key keeps its
+     * size, and may keep its time.
+     */
     good &=
         search_labels(remotes, &remotes->encrypted, (struct label_search){false, add_name, &stale});
     if (stale.len)

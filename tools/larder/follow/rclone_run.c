@@ -1,4 +1,4 @@
-/* See rclone_run.h. */
+/* Starts rclone, reads its output, and ends it if it stalls; see rclone_run.h. */
 #include "tools/larder/follow/rclone_run.h"
 
 #include <errno.h>
@@ -79,11 +79,13 @@ static bool has_stalled(struct activity *progress, pid_t pid)
 {
     if (!progress->period_ms || loop_now_ms() - progress->checked_ms < progress->period_ms)
         return false;
+
     uint64_t before = progress->bytes, seconds = progress->period_ms / 1000;
     progress->bytes = bytes_moved(pid);
     progress->checked_ms = loop_now_ms();
     if (!progress->bytes || progress->bytes - before > seconds * IDLE_BYTES_PER_SECOND)
         return false;
+
     output_error("ending rclone, because it has made no progress for %u seconds. If this repeats, "
                  "check SOURCE and TARGET, or raise RCLONE_TIMEOUT",
                  (unsigned)seconds);
@@ -112,6 +114,7 @@ static bool may_continue(const struct rclone_run *run, uint64_t *asked_ms)
 {
     if (!run->changes || loop_now_ms() - *asked_ms < ASK_MS)
         return true;
+
     bool may = run->changes->may_change(run->changes->arg, true);
     *asked_ms = loop_now_ms();
     return may;
@@ -122,6 +125,7 @@ static bool wait_for_exit(struct child *child, const struct rclone_run *run, int
 {
     struct activity progress = {.period_ms = idle_timeout_ms(), .checked_ms = loop_now_ms()};
     uint64_t kill_ms = 0, asked_ms = loop_now_ms();
+
     while (!child_poll(child)) {
         if (kill_ms && loop_now_ms() >= kill_ms) {
             (void)kill(-child->pid, SIGKILL);
@@ -130,16 +134,18 @@ static bool wait_for_exit(struct child *child, const struct rclone_run *run, int
             (void)kill(-child->pid, SIGTERM);
             kill_ms = loop_now_ms() + GRACE_MS;
         }
+
         if (!read_output(run, pipe_end))
             (void)poll(NULL, 0, POLL_MS);
     }
+
     while (read_output(run, pipe_end))
         continue;
     return !kill_ms;
 }
 
-/* Notes an object if the error says that no file can have its name. Returns true for a repetition.
- */
+/* Records an object if the error says that no file can have its name. Returns true if the object
+ * was recorded before. */
 static bool note_misfit(struct rclone_counts *counts, const char *object, const char *message)
 {
     SCOPED_BUF line = BUF_INIT;
@@ -177,16 +183,19 @@ static void count_change(void *arg, const char *line)
     }
 }
 
-/* Passes the names in an in-memory file, which rclone inherits. */
+/* Runs rclone, and waits for it to exit. */
 static bool execute(struct rclone_run *run, const char *const *words)
 {
     if (run->changes && !run->changes->may_change(run->changes->arg, false))
         return false;
+
+    /* Create a pipe for the output, and an in-memory file for the names, which rclone inherits. */
     int file = memfd_create("rclone", 0), ends[2] = {-1, -1};
     bool good = file >= 0 && !pipe2(ends, O_CLOEXEC) && !fcntl(ends[0], F_SETFL, O_NONBLOCK) &&
                 (!run->names || write(file, run->names, run->names_len) == (ssize_t)run->names_len);
     if (!good)
         output_error("cannot create a temporary file for rclone: %s", strerror(errno));
+
     struct child child = {.results = run->output ? ends[1] : 0};
     child.noise = run->noise;
     child_set_path(&child, "rclone", "rclone");
@@ -198,12 +207,14 @@ static bool execute(struct rclone_run *run, const char *const *words)
     } else {
         child_add(&child, "--quiet");
     }
+
     child_add(&child, "--low-level-retries=3");
     if (run->names) {
         child_add(&child, "--files-from-raw=/proc/self/fd/%d", file);
         child_add(&child, "--no-traverse");
         child_add(&child, "--retries=1");
     }
+
     if (run->changes && run->changes->epochs.len) {
         child_add(&child, "--header-download=" HEADER_IF_EPOCH ":%s", run->changes->epochs.data);
         child_add(&child, "--multi-thread-streams=0"); /* Those would not send the header. */
@@ -215,15 +226,18 @@ static bool execute(struct rclone_run *run, const char *const *words)
     /* rclone applies the user metadata "mode", with which any client could plant a setuid file. */
     if (run->changes && run->changes->is_local)
         child_add(&child, "--metadata-set=mode=");
+
     if (run->is_immutable)
         child_add(&child, "--immutable");
     if (run->checkers)
         child_add(&child, "--checkers=%zu", run->checkers);
     for (; *words; words++)
         child_add(&child, "%s", *words);
+
     good = good && !interrupt_seen() && child_start(&child) && wait_for_exit(&child, run, ends[0]);
     run->found_no_directory = good && child_exited_with(&child, EXIT_NO_DIRECTORY);
     good = good && child_exited_with(&child, 0) && !interrupt_seen();
+
     if (file >= 0)
         (void)close(file);
     if (ends[0] >= 0) {

@@ -1,4 +1,5 @@
-/* See bucket.h. The main thread reads the listings, and hands each key to a worker. */
+/* Imports one bucket; see bucket.h. The main thread reads the listings, and hands each key to a
+ * worker. */
 #include "tools/larder/import/bucket.h"
 
 #include <stdio.h>
@@ -40,11 +41,13 @@ static void *begin_worker(void *arg)
     struct import_job *job = malloc(sizeof *job);
     if (!job)
         return NULL;
+
     *job = (struct import_job){
         .import = parent->import, .bucket = parent->bucket, .was_empty = parent->was_empty};
     if (remote_open(&job->source, &parent->source.endpoint) &&
         remote_open(&job->larder, &parent->larder.endpoint))
         return job;
+
     end_worker(job);
     return NULL;
 }
@@ -103,6 +106,7 @@ static void add_versions_query(struct buf *query, const struct s3_listing *listi
         url_put_text(query, "prefix", listing->versions_prefix);
     if (page->version_token && *page->version_token)
         url_put_text(query, "version-id-marker", page->version_token);
+
     buf_adds(query, page->token ? "&key-marker=" : "");
     for (const char *at = page->token; at && *at; at++)
         if (page->is_encoded && *at == '%')
@@ -123,12 +127,14 @@ static bool fetch_page(struct s3_listing *listing)
     struct page page = {0};
     const char *token = listing->page.token;
     bool lists_versions = listing->versions_prefix != NULL;
+
     if (lists_versions)
         add_versions_query(&query, listing);
     else
         buf_adds(&query, "?list-type=2&encoding-type=url");
     if (token && !lists_versions)
         url_put_text(&query, "continuation-token", token);
+
     bool ok = buf_ok(&query) ? remote_get(remote, listing->bucket, NULL, query.data + 1)
                              : remote_reject(remote, status_text(ST_NO_MEMORY));
     if (ok && (!page_parse(&page, buf_text(&remote->body), remote->body.len) ||
@@ -136,9 +142,11 @@ static bool fetch_page(struct s3_listing *listing)
         ok = remote_reject(remote, lists_versions
                                        ? "its list of versions is invalid"
                                        : "its response is not a valid result of ListObjectsV2");
+
     if (ok && token && is_same_text(token, page.token) &&
         is_same_text(listing->page.version_token, page.version_token))
         ok = remote_reject(remote, "its listing does not advance");
+
     page_free(&listing->page);
     listing->page = page;
     return ok;
@@ -204,12 +212,14 @@ static bool check_permissions(struct import_job *job, const char *key)
     job->has_checked_permissions = true;
     if (is_denied(job, key, "tagging="))
         import_omit(job, "any tags of objects", why);
+
     if (!is_denied(job, key, "retention=") && !is_denied(job, key, "legal-hold="))
         return true;
     import_omit(job, "any locks of objects", why);
     if (!remote_get(&job->larder, job->bucket, NULL, "object-lock=") &&
         !remote_get(&job->source, job->bucket, NULL, "object-lock="))
         return true;
+
     (void)remote_reject(&job->source,
                         "its access key needs s3:GetObjectRetention and s3:GetObjectLegalHold");
     return import_fail(job, "import", "", &job->source);
@@ -222,19 +232,23 @@ static void count_versions_of(struct import_job *job, struct workers *workers, c
         .remote = &job->source, .bucket = job->bucket, .versions_prefix = key};
     const struct page_entry *entry = &listing.entry;
     bool has_entry = false;
+
     while (job->has_versions && !import_is_stopping(job->import) && s3_listing_next(&listing) &&
            (!*key || !strcmp(entry->key, key))) {
         has_entry = true;
+
         /* Mark a deleted key as listed. Otherwise the search would report it as hidden, and its
          * versions would be counted twice. */
         if (job->search && !*key && entry->is_marker && entry->is_latest)
             key_search_add_listed(job->search, entry->key);
+
         if (!history_count(job, entry))
             continue;
         if (!job->has_checked_permissions && !check_permissions(job, entry->key))
             break;
         submit(job, workers, history_check_lock, entry);
     }
+
     if (listing.has_failed)
         history_fail(job);
     else if (*key && job->has_versions && !has_entry)
@@ -259,6 +273,7 @@ static bool submit_hidden(void *arg, const char *key)
     struct import_job *job = pass->job;
     struct page_entry entry = {.size = SIZE_UNLISTED};
     entry.is_storable = snprintf(entry.key, sizeof entry.key, "%s", key) <= KEY_MAX;
+
     if (!job->has_checked_permissions && entry.is_storable && !check_permissions(job, key))
         return false;
     submit(job, pass->workers, import_object, &entry);
@@ -271,10 +286,12 @@ static void copy_hidden_objects(struct import_job *job, struct workers *workers)
     struct import *import = job->import;
     struct hidden_pass pass = {job, workers};
     output_transient("searching MinIO's drives");
+
     if (job->search && !key_search_run(job->search) && !import_is_stopping(import)) {
         output_error("could not search /%s/ for hidden objects: %s", job->bucket, job->source.why);
         import->may_miss_objects = true;
     }
+
     if (job->search ? !key_search_visit(job->search, submit_hidden, &pass)
                     : !drives_find_hidden(import->drives, job->bucket, submit_hidden, &pass))
         import->counts[COUNT_ERRORS] += !import_is_stopping(import);
@@ -287,9 +304,11 @@ static bool survey(struct import_job *job, uint64_t *bytes)
     bool has_entry = advance(job, &listing), is_shown = output_is_terminal(), is_permitted = true;
     if (has_entry && listing.entry.is_storable)
         has_entry = is_permitted = check_permissions(job, listing.entry.key);
+
     output_transient("listing the source");
     for (; has_entry && is_shown; has_entry = advance(job, &listing))
         *bytes += listing.entry.size;
+
     s3_listing_free(&listing);
     job->import->has_read_source |= !listing.has_failed;
     return is_permitted && !listing.has_failed && !import_is_stopping(job->import);
@@ -307,6 +326,7 @@ static bool prepare_bucket(struct import_job *job)
                          xml_has_text(root, "IsTruncated", "false");
         return true;
     }
+
     job->was_empty = true;
     return (larder->http == 404 && (job->import->is_dry_run || remote_send(larder, &create))) ||
            import_fail(job, "create", "", larder);
@@ -325,8 +345,10 @@ static void check_drives(struct import_job *job, const char *key)
                           : import->drives && !drives_have(import->drives, job->bucket, key);
     if (!is_lacking || import->may_miss_objects)
         return;
+
     if (!remote_send(&job->source, &head) && job->source.http == 404)
         return; /* It was deleted after it was listed. */
+
     import_print(job, "the source has", key,
                  import->drives ? ", but --minio-data does not" : ", but its search missed it");
     import->may_miss_objects = true;
@@ -339,8 +361,12 @@ static void compare_listings(struct import_job *job, struct workers *workers)
     struct s3_listing originals = {.remote = &job->source, .bucket = job->bucket};
     struct s3_listing copies = {.remote = &job->larder, .bucket = job->bucket};
     const struct page_entry *original = &originals.entry, *copy = &copies.entry;
+
     bool has_original = advance(job, &originals), has_copy = advance(job, &copies);
     while ((has_original || has_copy) && !originals.has_failed && !copies.has_failed) {
+        /*
+         * The order is negative if only the source lists the key, and positive if only larder does.
+         */
         int order =
             has_original && has_copy ? strcmp(original->key, copy->key) : has_copy - has_original;
         bool is_same =
@@ -349,6 +375,7 @@ static void compare_listings(struct import_job *job, struct workers *workers)
             submit(job, workers, import_check_copy, copy);
         else if (!is_same && original->is_storable && !job->import->is_dry_run)
             submit(job, workers, import_check_original, original);
+
         if (order <= 0) {
             if (original->is_storable)
                 check_drives(job, original->key);
@@ -357,6 +384,7 @@ static void compare_listings(struct import_job *job, struct workers *workers)
         if (order >= 0)
             has_copy = advance(job, &copies);
     }
+
     s3_listing_free(&originals);
     s3_listing_free(&copies);
 }
@@ -374,25 +402,31 @@ void import_bucket(struct import_job *job, const char *bucket)
     job->has_only_imports = job->has_checked_permissions = false;
     buf_clear(&job->settings);
     history_begin(job);
+
     if (!survey(job, &bytes) || !import_replace_denying_policy(job) || !prepare_bucket(job) ||
         !import_settings(job, BEFORE_OBJECTS))
         return;
+
     if (job->source.endpoint.is_minio && !import->drives &&
         !(job->search = key_search_new(&job->source, bucket)))
         give_up(job);
+
     import->progress = progress_new_bytes(bucket, bytes);
     run_pass(job, copy_objects);
     progress_free(import->progress);
     import->progress = NULL;
+
     if (job->has_versions)
         run_pass(job, count_versions);
     if ((import->drives || job->search) && !import_is_stopping(import))
         run_pass(job, copy_hidden_objects);
     import->may_miss_objects |= import->drives && !drives_are_enough(import->drives);
+
     output_transient("comparing the listings");
     if (!(import->is_dry_run && job->was_empty))
         run_pass(job, compare_listings);
     end_search(job);
+
     job->has_only_imports = count_own_objects(import) == own_objects;
     history_end(job);
     (void)import_settings(job, AFTER_OBJECTS);

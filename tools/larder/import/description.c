@@ -1,4 +1,4 @@
-/* See description.h. */
+/* Reads and compares the descriptions of objects, and computes stamps; see description.h. */
 #include "tools/larder/import/description.h"
 
 #include <ctype.h>
@@ -32,6 +32,7 @@ static void collect_header(void *arg, const char *name, const char *value)
     if (!stored_headers_accepts(name) || stored_headers_is_internal(name) ||
         (!*value && !stored_headers_is_user_metadata(name)))
         return;
+
     for (; *name; name++)
         buf_addc(lines, (char)tolower((unsigned char)*name));
     buf_addf(lines, ": %s\n", value);
@@ -42,14 +43,17 @@ bool description_read_lock(struct description *object, struct remote *remote)
     char text[ISO_TIME_TEXT], value[RETENTION_TEXT];
     uint64_t until_ms;
     const char *mode = remote_header(remote, LOCK "mode");
+
     if (!strcasecmp(remote_header(remote, LOCK "legal-hold"), "ON")) {
         buf_adds(&object->properties[OF_HOLD], LOCK "legal-hold: ON\n");
         buf_adds(&object->values[OF_HOLD], "ON");
     }
+
     if (!*mode)
         return true;
     if (!iso_time_parse(remote_header(remote, LOCK "retain-until-date"), &until_ms))
         return remote_reject(remote, "the object's retention has no valid date");
+
     buf_addf(&object->properties[OF_RETENTION], LOCK "mode: %s\n" LOCK "retain-until-date: %s\n",
              mode, iso_time_text(until_ms, text));
     object->retention = (struct retention){retention_mode_of(mode), until_ms};
@@ -64,6 +68,7 @@ bool property_is_readable(struct remote *remote, const char *bucket, const char 
     char query[3 * VERSION_SIZE + 32];
     (void)snprintf(query, sizeof query, "%s%s%s", property_queries[property], *version ? "&" : "",
                    version);
+
     if (remote_get(remote, bucket, key, query))
         return true;
     if (remote->http == 403)
@@ -83,18 +88,21 @@ static bool read_headers(struct description *object, struct remote *remote)
     const char *type = remote_header(remote, "Content-Type");
     const char *encryption = remote_header(remote, "x-amz-server-side-encryption");
     const char *storage = remote_header(remote, "x-amz-storage-class");
+
     object->exists = true;
     etag_unquote(object->etag, remote_header(remote, "ETag"));
     (void)snprintf(object->modified, sizeof object->modified, "%s",
                    remote_header(remote, "Last-Modified"));
     buf_addf(&object->headers, "content-type: %s\n", *type ? type : META_TYPE_DEFAULT);
     http_fetch_each_header(remote->fetcher, collect_header, &object->headers);
+
     object->is_encrypted = *encryption != '\0';
     object->has_opaque_etag =
         *encryption && (strcmp(encryption, "AES256") != 0 || strchr(object->etag, '-'));
     object->has_extras = (*storage && strcmp(storage, "STANDARD") != 0) ||
                          *remote_header(remote, "x-amz-website-redirect-location") ||
                          *remote_header(remote, "x-amz-missing-meta");
+
     if (!*object->etag || !decimal_parse(remote_header(remote, "Content-Length"), &object->size))
         return remote_reject(remote, "its response lacks the object's ETag or size");
     return description_read_lock(object, remote);
@@ -107,10 +115,12 @@ static bool read_tags(struct description *object, struct remote *remote)
     (void)!xml_parse(&root, buf_text(&remote->body), remote->body.len);
     const struct xml *set = xml_child(root, "TagSet");
     const char *why = set ? NULL : "the object's tags are malformed";
+
     for (const struct xml *tag = xml_child(set, "Tag"); tag && !why; tag = xml_next(tag)) {
         const char *key = xml_text(tag, "Key"), *value = xml_text(tag, "Value");
         why = tags_add(tags, key ? key : "", value ? value : "", TAGS_PER_OBJECT);
     }
+
     if (tags->len)
         buf_addf(&object->properties[OF_TAGS], "x-amz-tagging: %s\n", tags->data);
     return !why || remote_reject(remote, why);
@@ -163,10 +173,12 @@ bool description_fetch(struct description *object, struct remote *remote, const 
         .key = key,
         .headers = remote->endpoint.is_source ? NULL : IMPORT_HEADER ": true\n"};
     object->origin = crc64nvme_update(0, remote->endpoint.url, strlen(remote->endpoint.url));
+
     bool exists = remote_send(remote, &request);
     const char *stamp = remote_header(remote, IMPORT_STAMP);
     if (strlen(stamp) == IMPORT_STAMP_LENGTH)
         memcpy(object->stamp, stamp, sizeof object->stamp);
+
     if (remote->http == 400)
         return demands_key(remote, request) && reject_encrypted(object, remote);
     if (!exists) {
@@ -176,17 +188,22 @@ bool description_fetch(struct description *object, struct remote *remote, const 
         return remote->http == 404 &&
                (*remote_header(remote, "x-amz-request-id") || !remote->endpoint.is_minio);
     }
+
     /* An access key with the permission `ciphertext` gets the stored bytes instead of an error. */
     if (*remote_header(remote, STORED_USER_PREFIX CIPHERTEXT_LABEL))
         return reject_encrypted(object, remote);
+
+    /* Swap the buffers, so that the caller gets the bytes without a copy. */
     if (body) {
         const struct buf spare = *body;
         *body = remote->body;
         remote->body = spare;
     }
+
     if (!read_headers(object, remote) ||
         (may_have_tags(remote, body != NULL) && !fetch_tags(object, remote, bucket, key)))
         return false;
+
     bool ok = buf_ok(&object->headers);
     for (enum property i = 0; i < PROPERTIES; i++)
         ok = ok && buf_ok(&object->properties[i]) && buf_ok(&object->values[i]);
@@ -282,6 +299,7 @@ void description_add_headers(struct buf *lines, const struct description *origin
         buf_adds(lines, buf_text(in_force(original, i)));
         of_copy += digest_lines(in_force(original, i));
     }
+
     write_stamp(stamp, digest_all(original), of_copy);
     buf_addf(lines, IMPORT_HEADER ": %s\n", stamp);
 }
@@ -294,6 +312,7 @@ void description_adopt(struct description *copy, const struct description *origi
     buf_clear(&copy->properties[property]);
     buf_adds(&copy->properties[property], buf_text(in_force(original, property)));
     copy->is_retention_over &= property != OF_RETENTION;
+
     write_stamp(copy->stamp,
                 digest_content(original) +
                     digest_properties(has_same_properties(copy, original) ? original : copy),

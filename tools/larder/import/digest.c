@@ -24,6 +24,7 @@ static void digest_json(void *total, const char *name, const struct json *value)
 {
     if (!strcmp(name, "Sid")) /* MinIO leaves out an empty one. */
         return;
+
     uint64_t sum = json_text(value) ? digest_text(0, json_text(value))
                                     : (uint64_t)json_int(value, json_bool(value, false));
     json_each(value, digest_json, &sum);

@@ -1,4 +1,4 @@
-/* See drives.h. */
+/* Identifies MinIO's drives, and searches their directories for keys and buckets; see drives.h. */
 #include "tools/larder/import/drives.h"
 
 #include <dirent.h>
@@ -34,8 +34,10 @@ static struct json *read_format(const char *dir)
     if (file)
         (void)fclose(file);
     free(text);
+
     if (json_count(json_member(json_member(format, "xl"), "sets")) || json_member(format, "fs"))
         return format;
+
     output_error("cannot read %s: %s. Give --minio-data the directories of 'minio server', as a "
                  "user who may read them",
                  path, why);
@@ -50,6 +52,7 @@ struct drives *drives_open(const struct option_list *dirs)
         output_error("could not read MinIO's drives: out of memory");
         return NULL;
     }
+
     drives->dirs = dirs->items;
     for (; drives->count < dirs->count; drives->count++)
         if (!(drives->formats[drives->count] = read_format(dirs->items[drives->count]))) {
@@ -124,6 +127,7 @@ bool drives_have(const struct drives *drives, const char *bucket, const char *ke
 {
     char name[PATH_MAX];
     int len = (int)strlen(key);
+
     /* MinIO's former format has a plain file for each object, and so can hide none. */
     bool is_plain = json_member(drives->formats[0], "fs") != NULL;
     bool is_folder = !is_plain && len && key[len - 1] == '/';
@@ -180,20 +184,27 @@ static bool search_directory(struct search *search, bool is_hidden)
 {
     if (interrupt_seen())
         return false;
+
     DIR *dir = opendir(search->path);
     if (!dir)
         return errno == ENOENT || errno == ENOTDIR || fail(search, errno);
+
     /* Check that the directory can be searched. Without that permission it can still be opened, but
      * an object in it would go unnoticed. */
     bool ok = mode_of(search->path, ".", "") || errno == ENOENT || fail(search, errno);
+
+    /* Several drives may have the object, so only the first of them reports it. */
     size_t len = strlen(search->path), holder = first_holder(search->drives, search->name);
     if (ok && is_hidden && holder == search->drive)
         ok = visit_key(search);
+
+    /* If this directory is an object on any drive, it hides every key below it. */
     for (const char *child; ok && (child = next_subdirectory(dir)); search->path[len] = '\0')
         ok = (size_t)snprintf(search->path + len, PATH_MAX - len, "/%s", child) < PATH_MAX - len
                  ? search_directory(search, is_hidden || holder < search->drives->count)
                  : fail(search, ENAMETOOLONG);
     ok = ok && (!errno || fail(search, errno));
+
     closedir(dir);
     return ok;
 }
@@ -209,10 +220,12 @@ bool drives_find_hidden(const struct drives *drives, const char *bucket, drives_
             return fail(&search, ENAMETOOLONG);
         search.name = search.path + strlen(dir) + 1;
         search.key = search.name + strlen(bucket) + 1;
+
         has_bucket |= S_ISDIR(mode_of(dir, bucket, ""));
         if (!search_directory(&search, false))
             return false;
     }
+
     if (!has_bucket)
         output_error("--minio-data lacks the bucket %s. Name the drives of this MinIO", bucket);
     return has_bucket;
@@ -224,12 +237,14 @@ bool drives_find_buckets(const struct drives *drives, drives_visitor *visit, voi
     for (size_t drive = 0; ok && drive < drives->count; drive++) {
         DIR *dir = opendir(drives->dirs[drive]);
         for (const char *name; dir && ok && (name = next_subdirectory(dir));) {
+            /* Several drives may have the bucket, so only the first of them reports it. */
             size_t first = 0;
             while (first < drives->count && !S_ISDIR(mode_of(drives->dirs[first], name, "")))
                 first++;
             if (first == drive && *name != '.' && strcmp(name, "lost+found") != 0)
                 ok = visit(arg, name);
         }
+
         if (ok && errno) {
             output_file_error("cannot list the buckets in", drives->dirs[drive], strerror(errno));
             ok = false;

@@ -1,4 +1,4 @@
-/* See history.h. */
+/* Counts the older versions, delete markers and locks that stay at the source; see history.h. */
 #include "tools/larder/import/history.h"
 
 #include <inttypes.h>
@@ -29,6 +29,7 @@ bool history_count(struct import_job *job, const struct page_entry *entry)
     job->left.markers += entry->is_marker;
     if (entry->is_marker || entry->is_latest)
         return false;
+
     job->left.versions++;
     job->left.bytes += entry->size;
     return job->has_locks;
@@ -42,11 +43,16 @@ void history_check_lock(struct import_job *job, const struct page_entry *entry)
     url_put_text(&query, "versionId", entry->version);
     const struct remote_request request = {
         .method = "HEAD", .bucket = job->bucket, .key = entry->key, .query = buf_text(&query) + 1};
+
     bool is_read = entry->is_storable && buf_ok(&query) && remote_send(source, &request) &&
                    description_read_lock(&version, source);
+
+    /* The source silently omits a lock that the access key may not read, so ask for it. */
     for (enum property i = OF_RETENTION; i <= OF_HOLD; i++)
         if (is_read && !description_is_locked(&version) && !version.properties[i].len)
             is_read = property_is_readable(source, job->bucket, entry->key, i, request.query);
+
+    /* A version whose lock cannot be read counts as locked, unless the version no longer exists. */
     if (!is_read && remote_failed_temporarily(source))
         (void)import_fail(job, "read the lock of an older version of", entry->key, source);
     else if (is_read ? description_is_locked(&version) : !entry->is_storable || source->http != 404)
@@ -61,6 +67,7 @@ void history_fail(struct import_job *job)
         (void)import_fail(job, "list the versions of", "", &job->source);
         return;
     }
+
     import_omit(job, "any older versions, which could not be counted", job->source.why);
     job->import->counts[COUNT_UNLISTED_VAULTS] += job->has_locks;
 }
@@ -70,6 +77,7 @@ void history_end(struct import_job *job)
     const struct left_behind *left = &job->left;
     uint64_t locked = job->import->counts[COUNT_LOCKED] - left->locked_before;
     SCOPED_BUF text = BUF_INIT;
+
     if (left->versions) {
         buf_addf(&text, "%" PRIu64 " older version%s (", left->versions,
                  left->versions == 1 ? "" : "s");
@@ -83,6 +91,7 @@ void history_end(struct import_job *job)
                  left->markers == 1 ? "" : "s");
     if (text.len)
         import_omit(job, buf_text(&text), NULL);
+
     if (left->hidden_keys) {
         buf_clear(&text);
         buf_addf(&text, "any older versions of %" PRIu64 " hidden key%s", left->hidden_keys,

@@ -32,6 +32,7 @@ bool import_fail(struct import_job *job, const char *action, const char *key,
     SCOPED_BUF name = BUF_INIT;
     if (import_is_stopping(import))
         return false;
+
     /* Release 1.1.0 refuses the import header with 501, and names it in the message. Any 501
      * without a message counts as that too, because the response to a HEAD has no body. */
     bool is_too_old = remote == &job->larder && remote->http == 501 &&
@@ -40,6 +41,7 @@ bool import_fail(struct import_job *job, const char *action, const char *key,
     if (is_too_old || remote->st == ST_UNAVAILABLE ||
         (is_outage && ++import->outages >= OUTAGES_MAX))
         import->has_given_up = true;
+
     import->counts[COUNT_ERRORS]++;
     output_error("could not %s %s: %s%s", action, name_of(&name, job, key), remote->why,
                  is_too_old            ? ". Upgrade every master before you import"
@@ -76,6 +78,7 @@ static void print_omissions(const struct import *import)
     if (counts[COUNT_COPIED] && import->is_from_minio)
         say("  MinIO's CORS setting; web pages need 'larder bucket NAME --cors ORIGIN'\n");
     say("%s", buf_text(&import->omissions));
+
     print_if_any("The bytes of # object~ could not be verified against an ETag of the source.",
                  counts[COUNT_UNVERIFIED]);
 }
@@ -84,6 +87,7 @@ static bool report_policies(const struct import *import)
 {
     const _Atomic uint64_t *counts = import->counts;
     bool is_finished = !import_is_stopping(import) && !counts[COUNT_ERRORS];
+
     say("Bucket policies:\n");
     progress_row(LABEL_WIDTH, import->is_dry_run ? "to replace" : "replaced", counts[COUNT_UPDATED],
                  "");
@@ -93,6 +97,7 @@ static bool report_policies(const struct import *import)
     progress_row(LABEL_WIDTH, "not checked", counts[COUNT_UNCHECKED_POLICIES],
                  "if one was imported, remove or rewrite it with an S3 client");
     progress_row(LABEL_WIDTH, "errors", counts[COUNT_ERRORS], "see the messages above");
+
     print_omissions(import);
     if (import->is_dry_run)
         say("This was a dry run, so nothing was changed.\n");
@@ -107,12 +112,15 @@ bool import_report(const struct import *import)
 {
     if (import->is_policies_only)
         return report_policies(import);
+
     const _Atomic uint64_t *counts = import->counts;
     SCOPED_BUF size = BUF_INIT;
     if (counts[COUNT_COPIED])
         progress_bytes(&size, counts[COUNT_BYTES]);
+
     if (import->buckets.len)
         say("Buckets:\n%s", buf_text(&import->buckets));
+
     say("Objects:\n");
     progress_row(LABEL_WIDTH, import->is_dry_run ? "to copy" : "copied", counts[COUNT_COPIED],
                  buf_text(&size));
@@ -128,6 +136,7 @@ bool import_report(const struct import *import)
                  "missing or outdated in the final comparison");
     progress_row(LABEL_WIDTH, "errors", counts[COUNT_ERRORS], "see the messages above");
     print_omissions(import);
+
     bool is_finished =
         !import_is_stopping(import) && !counts[COUNT_ERRORS] && !counts[COUNT_DIFFERENT];
     bool leaves_locks =
@@ -142,6 +151,7 @@ bool import_report(const struct import *import)
             "Keep MinIO, and run this again with %s;\n"
             "see larder-migration(7), 'Objects that MinIO hides'.\n",
             import->drives ? "all of its drives in --minio-data" : "--minio-data DIR");
+
     if (import->is_dry_run)
         say("This was a dry run, so nothing was changed.\n");
     else if (!is_finished)

@@ -1,6 +1,7 @@
 /*
- * See key_search.h. MinIO silently leaves out a drive whose search fails. A drive therefore counts
- * only if it has returned an object, or has nothing in the bucket, and has stayed online.
+ * Asks MinIO to search its drives for the keys of a bucket; see key_search.h. MinIO silently leaves
+ * out a drive whose search fails. A drive therefore counts only if it has stayed online, and has
+ * either returned an object or has nothing in the bucket.
  */
 #include "tools/larder/import/key_search.h"
 
@@ -83,6 +84,7 @@ static unsigned mark(struct key_search *search, const char *key, unsigned marks)
     uint64_t *slots = search->slots, at = hash % SLOTS;
     while (slots[at] && (slots[at] | MARKS) != (hash | MARKS))
         at = (at + 1) % SLOTS;
+
     unsigned before = slots[at] & MARKS;
     if (marks && !before && ++search->keys > SLOTS * 3 / 4)
         search->is_too_large = true;
@@ -131,6 +133,7 @@ static bool add_drive(struct key_search *search, const char *path, const char *t
 {
     if (search->drive_count == DRIVES_MAX)
         return false;
+
     struct drive *drive = &search->drives[search->drive_count++];
     drive->path = strdup(path);
     drive->format = json_parse(text, len, NULL);
@@ -142,6 +145,7 @@ static bool add_match(struct key_search *search, struct drive *drive, char *key)
     search->has_matches[search->step] = drive->has_matches[search->step] = true;
     if (!remove_suffix(key, "/xl.meta"))
         return true;
+
     if (remove_suffix(key, FOLDER_SUFFIX))
         memcpy(key + strlen(key), "/", sizeof "/");
     if (!mark(search, key, FOUND))
@@ -155,20 +159,24 @@ static bool add_file(void *arg, const char *name, const char *start, size_t len)
     struct key_search *search = arg;
     char path[ZIP_NAME_MAX + 1];
     memcpy(path, name, strlen(name) + 1);
+
     search->is_too_large |= ++search->files > FILES_MAX;
     if (search->is_too_large)
         return false;
+
     for (size_t i = 0; i < search->drive_count; i++) {
         struct drive *drive = &search->drives[i];
         char *file = after(path, drive->path), *key = after(after(file, search->bucket), "/");
         if (key)
             return add_match(search, drive, key);
+
         /* A response with any match ends with this file from each drive that is online. */
         if (file && !strcmp(file, FORMAT_FILE)) {
             drive->is_online[search->step] = true;
             return true;
         }
     }
+
     if (search->step == FORMATS && remove_suffix(path, FORMAT_FILE))
         return add_drive(search, path, start, len);
     return !remove_suffix(path, "-err.txt");
@@ -189,6 +197,7 @@ static bool run_step(struct key_search *search)
     struct remote *source = search->source;
     struct zip_stream *zip = zip_stream_new(add_file, search);
     struct mc_download download = {.write = unzip, .arg = zip};
+
     SCOPED_BUF query = BUF_INIT;
     url_put_text(&query, "file", patterns[search->step]);
     url_put_text(&query, "volume", search->step == FORMATS ? ".minio.sys" : search->bucket);
@@ -198,6 +207,7 @@ static bool run_step(struct key_search *search)
                                            .query = buf_text(&query) + 1,
                                            .write = decrypt,
                                            .arg = &download};
+
     search->files = 0;
     bool ok = zip && buf_ok(&query) ? remote_send(source, &request)
                                     : remote_reject(source, status_text(ST_NO_MEMORY));
@@ -205,6 +215,7 @@ static bool run_step(struct key_search *search)
         ok = remote_reject(source, "its response is incomplete or invalid");
     if (source->http == 403)
         ok = remote_reject(source, "its access key needs admin:InspectData, as the root key has");
+
     zip_stream_free(zip);
     return search->is_too_large ? remote_reject(source, TOO_LARGE) : ok;
 }
@@ -218,6 +229,7 @@ static bool was_searched(const void *arg, const char *id)
         const struct drive *drive = &search->drives[i];
         if (strcmp(id, string_member(json_member(drive->format, "xl"), "this")) != 0)
             continue;
+
         for (int step = 0; step < STEPS; step++)
             if (search->has_matches[step] && !drive->is_online[step])
                 return false;
@@ -233,6 +245,7 @@ static bool check_versions(struct remote *source, const char *bucket)
     if (remote_get(source, bucket, NULL, "versioning=") &&
         !strstr(buf_text(&source->body), "<Status>"))
         return true;
+
     struct xml *page = NULL;
     bool ok = true;
     for (int count = 0; ok && !xml_has_text(page, "IsTruncated", "false"); count += PAGE_KEYS) {
@@ -245,6 +258,7 @@ static bool check_versions(struct remote *source, const char *bucket)
                 buf_addc(&query, '%');
             else
                 key_encode(&query, *marker == '+' ? " " : marker, 1);
+
         xml_free(page);
         page = NULL;
         ok = count < OBJECTS_MAX ? remote_get(source, bucket, NULL, buf_text(&query))
@@ -252,6 +266,7 @@ static bool check_versions(struct remote *source, const char *bucket)
         if (ok && xml_parse(&page, buf_text(&source->body), source->body.len))
             ok = remote_reject(source, "its list of versions is invalid");
     }
+
     xml_free(page);
     return ok;
 }
@@ -263,9 +278,12 @@ bool key_search_run(struct key_search *search)
         return remote_reject(source, TOO_LARGE);
     if (!check_versions(source, search->bucket))
         return false;
+
     for (; search->step < STEPS; search->step++)
         if (!run_step(search))
             return false;
+
+    /* The result is complete only if enough drives of every server pool were searched. */
     bool ok = false;
     for (size_t i = 0; i < search->drive_count; i++) {
         const struct json *format = search->drives[i].format;

@@ -1,4 +1,4 @@
-/* See minio_policy.h. */
+/* Matches the actions, principals and conditions of a policy as MinIO does; see minio_policy.h. */
 #include "tools/larder/import/minio_policy.h"
 
 #include <fnmatch.h>

@@ -43,6 +43,7 @@ static struct remote *relate(struct pair *pair)
 {
     const struct description *original = &pair->original, *copy = &pair->copy;
     bool looks_same = copy->exists && description_matches(original, copy);
+
     pair->relation = CHANGED_IN_LARDER;
     if (!original->exists) {
         pair->relation = NOT_AT_SOURCE;
@@ -67,9 +68,11 @@ static struct remote *examine(struct import_job *job, struct pair *pair, bool wi
 {
     const char *key = pair->entry->key;
     bool is_optimistic = will_store && !pair->is_retry;
+
     if (!(is_optimistic && job->was_empty) &&
         !description_fetch(&pair->copy, &job->larder, job->bucket, key, NULL))
         return &job->larder;
+
     /* Use HEAD for an empty object, as later runs will. MinIO's GET can describe an empty encrypted
      * object differently, which would look like a change. */
     pair->order.has_bytes = is_optimistic && !pair->copy.exists && pair->entry->size &&
@@ -77,6 +80,7 @@ static struct remote *examine(struct import_job *job, struct pair *pair, bool wi
     if (!description_fetch(&pair->original, &job->source, job->bucket, key,
                            pair->order.has_bytes ? &job->bytes : NULL))
         return &job->source;
+
     return relate(pair);
 }
 
@@ -123,8 +127,8 @@ static const struct {
     [OF_TAGS] = {"", add_tags},
 };
 
-/* Changes one property. The request also replaces the stamp, so another run can continue after it.
- */
+/* Changes one property. The request also replaces the stamp, so that another run can continue from
+ * the result. */
 static bool put_property(struct import_job *job, const char *key, struct description *copy,
                          const struct description *original, enum property property)
 {
@@ -132,6 +136,7 @@ static bool put_property(struct import_job *job, const char *key, struct descrip
     const struct buf *old = &copy->values[property];
     uint64_t condition = import_stamp_condition(copy->stamp, buf_text(old), old->len);
     description_adopt(copy, original, property);
+
     buf_addf(&headers, "%s" IMPORT_HEADER ": %s%016" PRIx64 "\n", operations[property].headers,
              copy->stamp, condition);
     operations[property].add_document(&body, original);
@@ -141,6 +146,7 @@ static bool put_property(struct import_job *job, const char *key, struct descrip
                                            .query = property_queries[property],
                                            .headers = headers.data,
                                            .body = &body};
+
     return buf_ok(&headers) && buf_ok(&body) && buf_ok(&copy->properties[property])
                ? remote_send(&job->larder, &request)
                : remote_reject(&job->larder, status_text(ST_NO_MEMORY));
@@ -154,6 +160,7 @@ static bool in_place_update(struct import_job *job, const char *key, struct desc
     for (enum property i = 0; i < PROPERTIES; i++)
         if (description_differs_in(copy, original, i) && !put_property(job, key, copy, original, i))
             return false;
+
     /* If only a retention that is over has changed, setting the same tags renews the stamp. */
     return stamp_matches_original(copy, original) ||
            put_property(job, key, copy, original, OF_TAGS);
@@ -253,19 +260,23 @@ static struct remote *update(struct import_job *job, struct pair *pair)
     struct description *original = &pair->original, *copy = &pair->copy;
     if (!copy->exists || !description_has_same_headers(copy, original))
         return store(job, pair);
+
     bool is_same = description_has_same_bytes(copy, original);
     bool is_locked = description_is_locked(copy) || description_is_locked(original);
     struct remote *failed = NULL;
+
     /* Compare the bytes of a locked object before uploading it again. The stamp cannot show that
      * they are the same if it covers an expired retention. */
     if (!is_same && is_locked && !transfer_knows_md5(&pair->order))
         failed = transfer_compare(&pair->order, copy->etag, &is_same);
     if (failed || !is_same)
         return failed ? failed : store(job, pair);
+
     if (!confirm_removals(job, pair))
         return &job->source;
     if (!retention_may_change(&copy->retention, &original->retention, loop_wall_ms(), true))
         return store(job, pair);
+
     if (job->import->is_dry_run)
         import_print(job, "would update", pair->entry->key, "");
     else if (!in_place_update(job, pair->entry->key, copy, original))
@@ -292,6 +303,7 @@ static struct remote *try_copy(struct import_job *job, struct pair *pair)
                      ": it is on a drive, but MinIO reports that it does not exist");
     if (failed || pair->relation == NOT_AT_SOURCE)
         return failed;
+
     if (pair->relation == UP_TO_DATE) {
         job->import->counts[COUNT_UNCHANGED]++;
     } else if (pair->relation == CHANGED_IN_LARDER && !job->import->overwrites) {
@@ -313,6 +325,7 @@ static struct remote *try_check_original(struct import_job *job, struct pair *pa
     if (failed || pair->relation == UP_TO_DATE ||
         (pair->relation == CHANGED_IN_LARDER && job->import->counts[COUNT_KEPT]))
         return failed;
+
     report_difference(job, pair);
     return NULL;
 }
@@ -322,19 +335,24 @@ static struct remote *try_check_copy(struct import_job *job, struct pair *pair)
     char lines[CONDITIONS_SIZE];
     struct import *import = job->import;
     struct remote *failed = examine(job, pair, false);
+
     /* Report an outdated copy of an object that the source has, but has not listed. */
     if (!failed && pair->relation == OUTDATED && !import->is_dry_run)
         report_difference(job, pair);
+
     /* Treat a 400 as "not at the source" if the copy was not imported. MinIO responds with 400 for
      * a key that it could never store. */
     bool is_foreign = failed == &job->source && job->source.http == 400 && !*pair->copy.stamp;
     is_foreign |= pair->copy.needs_key; /* An import never stores such an object. */
     if (!is_foreign && (failed || pair->original.exists || !pair->copy.exists))
         return failed;
+
     if (is_foreign || !import->deletes || !stamp_matches_copy(&pair->copy, &pair->original)) {
         import->counts[COUNT_ONLY_IN_LARDER]++;
         return NULL;
     }
+
+    /* Delete the copy, unless it has changed since it was examined. */
     char stamp[IMPORT_STAMP_LENGTH + 1], header[sizeof IMPORT_HEADER ": \n" + IMPORT_STAMP_LENGTH];
     stamp_for_marker(stamp, &pair->original);
     (void)snprintf(header, sizeof header, IMPORT_HEADER ": %s\n", stamp);
@@ -344,6 +362,7 @@ static struct remote *try_check_copy(struct import_job *job, struct pair *pair)
                                            .headers = conditions_for(&pair->copy, header, lines)};
     if (!import->is_dry_run && !remote_send(&job->larder, &request))
         return &job->larder;
+
     import_print(job, import->is_dry_run ? "would delete" : "deleted", pair->entry->key, "");
     import->counts[COUNT_DELETED]++;
     return NULL;
@@ -362,10 +381,12 @@ static void persist(struct import_job *job, const struct page_entry *entry, atte
         const struct remote *failed = step(job, &pair);
         description_free(&pair.original);
         description_free(&pair.copy);
+
         if (!failed) {
             job->import->outages = 0;
             return;
         }
+
         bool lost_race = failed->http == 412 || failed->http == 409 || failed->http == 404;
         bool is_over_quota = xml_has_text(failed->error, "Code", "QuotaExceeded");
         bool may_succeed =

@@ -1,4 +1,4 @@
-/* See page.h. */
+/* Parses one page of an S3 listing, and decodes its entries; see page.h. */
 #include "tools/larder/import/page.h"
 
 #include <stdio.h>
@@ -38,12 +38,15 @@ bool page_parse(struct page *page, const char *text, size_t len)
     page->has_versions = !strcmp(page->root->name, "ListVersionsResult");
     if (!page->has_versions && strcmp(page->root->name, "ListBucketResult") != 0)
         return false;
+
+    /* Validate every entry now, so that page_next() cannot fail. */
     const struct xml *first = find_entry(page, page->root->first);
     uint64_t size;
     for (const struct xml *item = first; item; item = find_entry(page, item->next))
         if (!xml_text(item, "Key") ||
             (!is_marker(item) && !decimal_parse(xml_text(item, "Size"), &size)))
             return false;
+
     if (!xml_has_text(page->root, "IsTruncated", "false")) {
         page->token =
             xml_text(page->root, page->has_versions ? "NextKeyMarker" : "NextContinuationToken");
@@ -51,6 +54,7 @@ bool page_parse(struct page *page, const char *text, size_t len)
         if (!page->token || !*page->token)
             return false;
     }
+
     page->is_encoded = xml_has_text(page->root, "EncodingType", "url");
     page->next = first;
     return true;
@@ -78,6 +82,7 @@ bool page_next(struct page *page, struct page_entry *entry)
     if (!item)
         return false;
     page->next = find_entry(page, item->next);
+
     *entry = (struct page_entry){0};
     const char *etag = xml_text(item, "ETag");
     etag_unquote(entry->etag, etag ? etag : "");

@@ -1,4 +1,4 @@
-/* See policies_only.h. */
+/* Corrects the policies of buckets, and leaves their objects alone; see policies_only.h. */
 #include "tools/larder/import/policies_only.h"
 
 #include "common/format/xml.h"
@@ -21,6 +21,7 @@ static void replace_policy(struct import_job *job, const struct buf *wanted,
         (void)import_fail(job, "replace the policy of", "", &job->larder);
         return;
     }
+
     import_print(job, import->is_dry_run ? "would replace the policy of" : "replaced the policy of",
                  "", "");
     say("  old: %s\n  new: %s\n", present->len ? buf_text(present) : "none",
@@ -39,6 +40,7 @@ static void correct_policy(struct import_job *job, struct buf *original, const s
         import->replaces_settings || import_digest(present) == import_digest(original);
     if (original->len)
         history_begin(job); /* The differences from MinIO depend on object lock. */
+
     buf_adds(&wanted, buf_text(original));
     if (!buf_ok(&wanted)) {
         (void)remote_reject(&job->source, status_text(ST_NO_MEMORY));
@@ -68,6 +70,7 @@ void import_policy(struct import_job *job, const char *bucket)
     job->bucket = bucket;
     if (import_is_stopping(job->import))
         return;
+
     if (!import_fetch_policy(job, &job->source, &original))
         (void)import_fail(job, "read the source's policy of", "", &job->source);
     else if (import_fetch_policy(job, &job->larder, &present))
@@ -84,6 +87,7 @@ void import_report_unchecked_policy(struct import_job *job, const char *bucket)
     job->bucket = bucket;
     if (import_is_stopping(job->import))
         return;
+
     if (!import_fetch_policy(job, &job->larder, &present)) {
         (void)import_fail(job, "read larder's policy of", "", &job->larder);
     } else if (present.len) {
