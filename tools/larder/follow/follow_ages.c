@@ -74,9 +74,11 @@ bool ages_count_suspects(const struct rclone_remotes *remotes, const struct age_
     struct ages ages = {.evidence = evidence,
                         .seed = hash_seed(),
                         .began = evidence->may_be_stranger ? LONG_MAX : 0};
-    bool good = rclone_list_differences(remotes, on_difference, &ages) && buf_ok(&ages.differences);
-    if (!buf_ok(&ages.differences))
+    bool good = rclone_list_differences(remotes, on_difference, &ages);
+    if (!buf_ok(&ages.differences)) {
         output_error("cannot compare SOURCE and TARGET: out of memory");
+        good = false;
+    }
 
     /* Find out when each side stored the objects that differ. */
     void *memory = ages.differences.data;
@@ -90,9 +92,10 @@ bool ages_count_suspects(const struct rclone_remotes *remotes, const struct age_
     }
 
     *count = 0;
-    for (size_t i = 0; good && i < ages.count; i++)
-        *count += list[i].is_outdated || list[i].is_withheld ||
-                  (list[i].copied && list[i].copied < ages.began);
+    for (size_t i = 0; good && i < ages.count; i++) {
+        bool predates_source = list[i].copied && list[i].copied < ages.began;
+        *count += list[i].is_outdated || list[i].is_withheld || predates_source;
+    }
 
     buf_free(&ages.differences);
     return good;

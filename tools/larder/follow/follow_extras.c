@@ -84,16 +84,21 @@ static void on_target_object(void *arg, const char *name)
 
     uint64_t hash = hash_bytes(extras->seed, name, strlen(name));
     buf_add(&extras->extra_hashes, &hash, sizeof hash);
-    if (extras->saw_deletion(extras->arg, name))
+    if (extras->saw_deletion(extras->arg, name)) {
         buf_addf(&extras->seen, "%s\n", name);
-    else if (++extras->unseen_count <= extras->allowed || extras->unseen_count <= KEYS_LOGGED)
+        return;
+    }
+
+    extras->unseen_count++;
+    if (extras->unseen_count <= extras->allowed || extras->unseen_count <= KEYS_LOGGED)
         buf_addf(&extras->unseen, "%s\n", name);
 }
 
 bool extras_list_target(struct extras *extras, const char *target)
 {
-    return rclone_list(target, on_target_object, extras) && check_memory(&extras->seen) &&
-           check_memory(&extras->unseen);
+    if (!rclone_list(target, on_target_object, extras))
+        return false;
+    return check_memory(&extras->seen) && check_memory(&extras->unseen);
 }
 
 static void log_key(const char *event, const struct buf *prefix, const char *name, size_t len)

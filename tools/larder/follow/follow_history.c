@@ -167,11 +167,14 @@ static bool write_file(const struct history *history, const struct buf *text)
     if (directory < 0)
         return false;
 
-    bool good =
-        buf_ok(text) && !durable_write(directory, history->name.data, text->data, text->len);
-    int file = good ? -1 : openat(directory, history->name.data, O_WRONLY | O_TRUNC | O_CLOEXEC);
-    if (file >= 0)
-        (void)close(file);
+    bool good = false;
+    if (buf_ok(text))
+        good = !durable_write(directory, history->name.data, text->data, text->len);
+    if (!good) {
+        int file = openat(directory, history->name.data, O_WRONLY | O_TRUNC | O_CLOEXEC);
+        if (file >= 0)
+            (void)close(file);
+    }
 
     (void)close(directory);
     return good;
@@ -196,9 +199,9 @@ static void save(struct history *history)
     buf_adds(&text, "}\n");
 
     /* Write the file only if it does not have this text already. */
-    bool is_saved =
-        (!history->cannot_save && !strcmp(buf_text(&text), buf_text(&history->saved))) ||
-        write_file(history, &text);
+    bool is_saved = !history->cannot_save && !strcmp(buf_text(&text), buf_text(&history->saved));
+    if (!is_saved)
+        is_saved = write_file(history, &text);
     if (!is_saved && !history->cannot_save)
         log_event(LOG_WARN, "follow",
                   "event=history_unsaved why=\"cannot write in %s, so deletions will be withheld "
@@ -218,9 +221,9 @@ bool history_open(struct history *history, const char *masters, const struct buf
     char hex[MD5_HEX + 1];
     SCOPED_BUF name = BUF_INIT;
     add_canonical_target(&name, target);
-    enum status st = buf_ok(&name)
-                         ? md5_pair(prefix->data, prefix->len + 1, name.data, name.len, digest)
-                         : ST_NO_MEMORY;
+    enum status st = ST_NO_MEMORY;
+    if (buf_ok(&name))
+        st = md5_pair(prefix->data, prefix->len + 1, name.data, name.len, digest);
 
     if (!durable_read(AT_FDCWD, "/proc/sys/kernel/random/boot_id", &history->boot))
         buf_truncate(&history->boot, strcspn(buf_text(&history->boot), "\n"));
@@ -274,7 +277,9 @@ static struct json *fetch(const struct history *history, const char *epoch, bool
 
     struct client *client = history->client;
     const struct http_call_spec spec = {.method = "GET", .timeout_ms = REQUEST_MS};
-    enum status st = buf_ok(&path) ? client_send(client, &spec, path.data) : ST_NO_MEMORY;
+    enum status st = ST_NO_MEMORY;
+    if (buf_ok(&path))
+        st = client_send(client, &spec, path.data);
     struct json *response = !st && client_status(client) == 200 ? client_json(client) : NULL;
 
     if (!response && !is_quiet)
@@ -349,8 +354,8 @@ static bool judge(const struct history *history, const struct json *response, bo
 
     bool was_attended = history->checked_ms && loop_now_ms() - history->checked_ms < ATTENDED_MS;
     is_broken |= is_restored(response);
-    *continues =
-        !is_broken && ((common == old_count && common == new_count) || (common && was_attended));
+    bool has_same_shards = common == old_count && common == new_count;
+    *continues = !is_broken && (has_same_shards || (common && was_attended));
 
     if (is_broken)
         *verdict = HISTORY_BROKEN;

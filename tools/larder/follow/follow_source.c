@@ -47,7 +47,9 @@ static bool knows_all_keys(struct client *client, const struct buf *prefix)
     SCOPED_BUF path = BUF_INIT;
     key_encode(&path, prefix->data, prefix->len);
     buf_addf(&path, "larder-follow-%016" PRIx64, hash_seed());
-    enum status st = buf_ok(&path) ? client_request(client, "GET", path.data) : ST_NO_MEMORY;
+    enum status st = ST_NO_MEMORY;
+    if (buf_ok(&path))
+        st = client_request(client, "GET", path.data);
     if (!st && client_status(client) < 500)
         return true;
 
@@ -73,8 +75,11 @@ static bool survey_objects(struct client *client, const struct buf *prefix,
         if (kind == SOURCE_KEY_PLAIN && object.encrypted_size)
             buf_addf(survey->encrypted, "%s\n", name);
         survey->has_encoded_encrypted |= kind == SOURCE_KEY_ENCODED && object.encrypted_size;
-        if (kind == SOURCE_KEY_IMPOSSIBLE && survey->impossible_keys++ < LOGGED_KEYS_MAX)
-            source_log_skipped(prefix, name, SOURCE_RENAME_ADVICE);
+        if (kind == SOURCE_KEY_IMPOSSIBLE) {
+            if (survey->impossible_keys < LOGGED_KEYS_MAX)
+                source_log_skipped(prefix, name, SOURCE_RENAME_ADVICE);
+            survey->impossible_keys++;
+        }
     }
 
     survey->disagrees = 2 * common < count || 2 * common < listed->source_count;
@@ -87,8 +92,9 @@ bool source_survey(const char *masters, const struct buf *prefix, const struct e
 {
     *survey = (struct source_survey){.encrypted = survey->encrypted};
     struct client *client = client_new(masters);
-    bool good =
-        client && knows_all_keys(client, prefix) && survey_objects(client, prefix, listed, survey);
+    bool good = client && knows_all_keys(client, prefix);
+    if (good)
+        good = survey_objects(client, prefix, listed, survey);
     client_free(client);
     return good;
 }

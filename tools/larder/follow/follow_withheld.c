@@ -35,8 +35,10 @@ bool withheld_begin(struct withheld *withheld, const struct extras *extras,
     withheld_forget(withheld);
     withheld->seed = extras->seed;
     buf_add(&withheld->hashes, buf_text(&extras->extra_hashes), extras->extra_hashes.len);
-    return buf_ok(&extras->extra_hashes) &&
-           rclone_list_differences(remotes, on_difference, &(struct search){withheld, extras});
+    if (!buf_ok(&extras->extra_hashes))
+        return false;
+
+    return rclone_list_differences(remotes, on_difference, &(struct search){withheld, extras});
 }
 
 void withheld_finish(struct withheld *withheld)
@@ -90,15 +92,20 @@ bool withheld_follow_others(const struct withheld *withheld, const struct extras
         if (!withheld_has(withheld, buf_text(&name)))
             buf_addf(&others.names, "%s\n", buf_text(&name));
     }
-    bool has_deleted =
-        buf_ok(&name) && buf_ok(&others.names) && rclone_delete(remotes, &others.names);
+    bool has_deleted = false;
+    if (buf_ok(&name) && buf_ok(&others.names))
+        has_deleted = rclone_delete(remotes, &others.names);
 
     /* Overwrite the copies that differ and are not withheld. */
     buf_clear(&others.names);
-    bool has_copied =
-        !extras->common_count ||
-        (rclone_list_differences(remotes, on_changed_object, &others) && buf_ok(&others.names) &&
-         rclone_copy(remotes, &others.names, RCLONE_OVERWRITE));
+    bool has_copied = true;
+    if (extras->common_count) {
+        has_copied = rclone_list_differences(remotes, on_changed_object, &others);
+        if (has_copied && buf_ok(&others.names))
+            has_copied = rclone_copy(remotes, &others.names, RCLONE_OVERWRITE);
+        else
+            has_copied = false;
+    }
 
     buf_free(&others.names);
     return has_deleted && has_copied;

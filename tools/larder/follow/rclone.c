@@ -116,9 +116,10 @@ bool rclone_find_prefix(struct rclone_remotes *remotes, struct buf *prefix)
     remotes->drops_metadata =
         !json_bool(json_member(json_member(target, "Features"), "UserMetadata"), false);
     remotes->is_local = json_bool(json_member(json_member(target, "Features"), "IsLocal"), false);
-    if (target && needs_staging(target))
-        buf_addf(&remotes->staging, "%s%s" RCLONE_STAGING, remotes->target,
-                 strcmp(remotes->target + strcspn(remotes->target, ":/"), ":") ? "/" : "");
+    if (target && needs_staging(target)) {
+        bool is_root = !strcmp(remotes->target + strcspn(remotes->target, ":/"), ":");
+        buf_addf(&remotes->staging, "%s%s" RCLONE_STAGING, remotes->target, is_root ? "" : "/");
+    }
 
     return target && !problem && buf_ok(prefix) && buf_ok(&remotes->staging);
 }
@@ -246,31 +247,32 @@ static void on_timed_line(void *arg, const char *line)
     time_t stored;
     if (listing->directory)
         buf_addf(&path, "%s/%s", listing->directory, name);
-    if (parse_time(string_member(json, "ModTime"), &stored))
-        listing->each(listing->arg, name,
-                      path.len && !stat(path.data, &file) ? file.st_ctime : stored);
-    else
+    if (!parse_time(string_member(json, "ModTime"), &stored)) {
         listing->is_malformed = true;
+        return;
+    }
+
+    if (path.len && !stat(path.data, &file))
+        stored = file.st_ctime;
+    listing->each(listing->arg, name, stored);
 }
 
 bool rclone_list_times(const char *remote, rclone_timed *each, void *arg)
 {
     SCOPED_BUF line = BUF_INIT;
-    struct timed_listing listing = {.directory =
-                                        remote[strcspn(remote, ":/")] == ':' ? NULL : remote,
-                                    .each = each,
-                                    .arg = arg};
+    bool is_local = remote[strcspn(remote, ":/")] != ':';
+    struct timed_listing listing = {
+        .directory = is_local ? remote : NULL, .each = each, .arg = arg};
     struct rclone_run run = {.output = &line, .on_line = on_timed_line, .arg = &listing};
 
-    bool good =
+    bool listed =
         rclone_run(&run, RCLONE_WORDS("lsjson", "--recursive", "--files-only", "--no-mimetype",
-                                      "--use-server-modtime", "--", remote)) &&
-        buf_ok(&line);
+                                      "--use-server-modtime", "--", remote));
     if (listing.is_malformed)
         output_error(
             "cannot tell which side is newer, because rclone lists an object without a "
             "time. To overwrite all that differ, run this command once with --allow-deletions N");
-    return good && !listing.is_malformed;
+    return listed && buf_ok(&line) && !listing.is_malformed;
 }
 
 void rclone_list_buckets(const char *source, rclone_timed *each, void *arg)
@@ -308,12 +310,13 @@ static bool list_differences(const struct rclone_remotes *remotes, bool by_md5, 
     struct listing listing = {.each = each, .arg = arg};
     struct rclone_run run = {
         .output = &line, .noise = "seek log file", .on_line = on_logged_line, .arg = &listing};
-    return rclone_run(&run, RCLONE_WORDS("copy", "--dry-run", "--quiet=false", "--log-level=NOTICE",
-                                         "--use-json-log", "--log-file=/dev/stdout",
-                                         "--no-unicode-normalization",
-                                         by_md5 ? "--checksum" : "--checksum=false", "--",
-                                         remotes->source, remotes->target)) &&
-           buf_ok(&line);
+
+    bool listed = rclone_run(
+        &run, RCLONE_WORDS("copy", "--dry-run", "--quiet=false", "--log-level=NOTICE",
+                           "--use-json-log", "--log-file=/dev/stdout", "--no-unicode-normalization",
+                           by_md5 ? "--checksum" : "--checksum=false", "--", remotes->source,
+                           remotes->target));
+    return listed && buf_ok(&line);
 }
 
 /* --- Changes --- */
@@ -365,14 +368,17 @@ static bool move_staged(const struct rclone_remotes *remotes, const struct buf *
     add_upstream(&option, "staging", remotes->staging.data);
     buf_addc(&option, ' ');
     add_upstream(&option, "target", remotes->target);
+    if (!buf_ok(&option) || !buf_ok(names))
+        return false;
+    if (!names->len)
+        return true;
+
     struct rclone_run run = {
         .names = names->data, .names_len = names->len, .checkers = remotes->names_max / 2};
-    return buf_ok(&option) && buf_ok(names) &&
-           (!names->len ||
-            rclone_run(
-                &run, RCLONE_WORDS("move", option.data, "--metadata", "--no-unicode-normalization",
+    return rclone_run(&run,
+                      RCLONE_WORDS("move", option.data, "--metadata", "--no-unicode-normalization",
                                    existing == RCLONE_KEEP ? "--ignore-existing" : "--ignore-times",
-                                   "--", ":combine:staging", ":combine:target")));
+                                   "--", ":combine:staging", ":combine:target"));
 }
 
 /* Moves the staged files that the target lacks into place, and discards the others. Only files that
@@ -385,13 +391,16 @@ bool rclone_settle(struct rclone_remotes *remotes)
 
     SCOPED_BUF names = BUF_INIT;
     struct rclone_run run = {.output = &names, .noise = "directory not found"};
-    if (rclone_run(&run,
-                   RCLONE_WORDS("lsf", "--recursive", "--files-only", "--", remotes->staging.data)))
-        remotes->is_settled =
-            move_staged(remotes, &names, RCLONE_KEEP) &&
-            rclone_run(&(struct rclone_run){0}, RCLONE_WORDS("purge", "--", remotes->staging.data));
-    else
+    if (!rclone_run(&run, RCLONE_WORDS("lsf", "--recursive", "--files-only", "--",
+                                       remotes->staging.data))) {
         remotes->is_settled = run.found_no_directory && !names.len;
+        return remotes->is_settled;
+    }
+
+    if (!move_staged(remotes, &names, RCLONE_KEEP))
+        return false;
+    remotes->is_settled =
+        rclone_run(&(struct rclone_run){0}, RCLONE_WORDS("purge", "--", remotes->staging.data));
     return remotes->is_settled;
 }
 
@@ -417,7 +426,8 @@ static bool replace_files(struct rclone_remotes *remotes, const struct buf *name
                                       remotes->source));
 
     bool has_moved = move_staged(remotes, has_all ? names : &complete, RCLONE_OVERWRITE);
-    return rclone_settle(remotes) && has_all && has_moved;
+    bool is_settled = rclone_settle(remotes);
+    return is_settled && has_all && has_moved;
 }
 
 /* Finds which of a run's names the target has. If the lookups fail, it lists the folders instead,
@@ -440,18 +450,20 @@ static bool find_present(const char *target, struct rclone_run run, struct buf *
 static bool copy_with_staging(struct rclone_remotes *remotes, const struct buf *names)
 {
     SCOPED_BUF present = BUF_INIT;
-    bool good = true, is_reachable = true;
-    for (const char *at = buf_text(names); *at && is_reachable;) {
+    bool good = true;
+    for (const char *at = buf_text(names); *at;) {
         struct rclone_run run = take_names(remotes, &at, SIZE_MAX);
-        is_reachable = find_present(remotes->target, run, &present);
-        if (is_reachable && present.len != run.names_len)
+        if (!find_present(remotes->target, run, &present))
+            return false;
+
+        if (present.len != run.names_len)
             good &= rclone_run(&run, RCLONE_WORDS("copy", "--metadata",
                                                   "--no-unicode-normalization", "--ignore-existing",
                                                   "--", remotes->source, remotes->target));
-        if (is_reachable && present.len)
+        if (present.len)
             good &= replace_files(remotes, &present);
     }
-    return good && is_reachable;
+    return good;
 }
 
 static int line_order(const void *a, const void *b)
@@ -465,7 +477,11 @@ static int line_order(const void *a, const void *b)
 /* Returns whether one of the sorted lines is the name of a folder that contains `line`. */
 static bool is_nested(const char *line, const char *const *lines, size_t count, struct buf *folder)
 {
-    for (size_t len = 0; len += strcspn(line + len, "/\n"), line[len] == '/'; len++) {
+    for (size_t len = 0;; len++) {
+        len += strcspn(line + len, "/\n");
+        if (line[len] != '/')
+            return false;
+
         buf_clear(folder);
         buf_add(folder, line, len);
         const char *name = buf_text(folder);
@@ -473,7 +489,6 @@ static bool is_nested(const char *line, const char *const *lines, size_t count, 
             bsearch((const void *)&name, (const void *)lines, count, sizeof *lines, line_order))
             return true;
     }
-    return false;
 }
 
 /* Moves each name that is inside another of the names to `nested`. */
@@ -490,9 +505,10 @@ static bool split_nested(struct buf *names, struct buf *nested)
     if (count)
         qsort((void *)lines, count, sizeof *lines, line_order);
 
-    for (size_t i = 0; i < count && buf_ok(&folder); i++)
-        buf_add(is_nested(lines[i], lines, count, &folder) ? nested : &outer, lines[i],
-                strcspn(lines[i], "\n") + 1);
+    for (size_t i = 0; i < count && buf_ok(&folder); i++) {
+        struct buf *list = is_nested(lines[i], lines, count, &folder) ? nested : &outer;
+        buf_add(list, lines[i], strcspn(lines[i], "\n") + 1);
+    }
 
     bool good =
         buf_ok(names) && buf_ok(&index) && buf_ok(&outer) && buf_ok(nested) && buf_ok(&folder);
@@ -513,9 +529,10 @@ static bool run_by_level(struct rclone_remotes *remotes, const struct buf *names
     while (has_memory && level.len) {
         struct buf nested = BUF_INIT;
         has_memory = split_nested(&level, &nested);
-        if (has_memory)
-            good &=
-                words ? run_on_names(remotes, &level, words) : copy_with_staging(remotes, &level);
+        if (has_memory && words)
+            good &= run_on_names(remotes, &level, words);
+        else if (has_memory)
+            good &= copy_with_staging(remotes, &level);
         buf_free(&level);
         level = nested;
     }
@@ -543,8 +560,10 @@ bool rclone_copy(struct rclone_remotes *remotes, const struct buf *names,
  * emptied directories. With a list and --no-traverse, it looks up each name and lists nothing. */
 bool rclone_delete(struct rclone_remotes *remotes, const struct buf *names)
 {
-    return rclone_settle(remotes) &&
-           run_by_level(remotes, names,
+    if (!rclone_settle(remotes))
+        return false;
+
+    return run_by_level(remotes, names,
                         RCLONE_WORDS("sync", "--ignore-existing", "--metadata",
                                      "--no-unicode-normalization", "--", remotes->source,
                                      remotes->target));
@@ -600,7 +619,10 @@ static bool compare_labels(const struct rclone_remotes *remotes, struct rclone_r
             return false;
 
         const struct json *copy = find_object(copies, name);
-        if (copy && (search.only_missing ? !*label_of(copy) : strcmp(label, label_of(copy)) != 0))
+        if (!copy)
+            continue;
+        bool is_wrong = search.only_missing ? !*label_of(copy) : strcmp(label, label_of(copy)) != 0;
+        if (is_wrong)
             search.each(search.arg, name);
     }
     return originals != NULL;
@@ -638,9 +660,9 @@ static void report_missing_label(void *arg, const char *name)
 bool rclone_check_labels(const struct rclone_remotes *remotes, const struct buf *names)
 {
     bool is_missing = false;
-    return search_labels(remotes, names,
-                         (struct label_search){true, report_missing_label, &is_missing}) &&
-           !is_missing;
+    bool searched = search_labels(remotes, names,
+                                  (struct label_search){true, report_missing_label, &is_missing});
+    return searched && !is_missing;
 }
 
 bool rclone_reads_ciphertext(const struct rclone_remotes *remotes)
@@ -677,7 +699,10 @@ static bool copy_all_with_staging(struct rclone_remotes *remotes)
     for (int by_md5 = 0; by_md5 <= 1; by_md5++) {
         SCOPED_BUF names = BUF_INIT;
         good &= list_differences(remotes, by_md5, add_name, &names);
-        good &= buf_ok(&names) && rclone_copy(remotes, &names, RCLONE_OVERWRITE);
+        if (buf_ok(&names))
+            good &= rclone_copy(remotes, &names, RCLONE_OVERWRITE);
+        else
+            good = false;
     }
     return good;
 }
@@ -711,8 +736,10 @@ bool rclone_copy_all(struct rclone_remotes *remotes, enum rclone_existing existi
      */
     good &=
         search_labels(remotes, &remotes->encrypted, (struct label_search){false, add_name, &stale});
-    if (stale.len)
-        good &= existing == RCLONE_OVERWRITE && rclone_copy(remotes, &stale, existing) &&
-                rclone_check_labels(remotes, &stale);
+    if (stale.len) {
+        if (existing != RCLONE_OVERWRITE || !rclone_copy(remotes, &stale, existing))
+            return false;
+        good &= rclone_check_labels(remotes, &stale);
+    }
     return good && buf_ok(&stale);
 }

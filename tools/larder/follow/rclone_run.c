@@ -54,8 +54,11 @@ static uint64_t read_number(const char *path, const char *label)
     int file = open(path, O_RDONLY | O_CLOEXEC);
     if (file < 0)
         return 0;
-    const char *at = read(file, text, sizeof text - 1) > 0 ? strstr(text, label) : NULL;
+
+    ssize_t len = read(file, text, sizeof text - 1);
     (void)close(file);
+
+    const char *at = len > 0 ? strstr(text, label) : NULL;
     return at ? strtoull(at + strlen(label), NULL, 10) : 0;
 }
 
@@ -98,7 +101,10 @@ static bool has_stalled(struct activity *progress, pid_t pid)
 static bool read_output(const struct rclone_run *run, int pipe_end)
 {
     char data[16 * 1024];
-    ssize_t len = run->output ? read(pipe_end, data, sizeof data) : 0;
+    ssize_t len = 0;
+    if (run->output)
+        len = read(pipe_end, data, sizeof data);
+
     for (ssize_t i = 0; i < len; i++) {
         if (data[i] != '\n' || !run->on_line) {
             buf_addc(run->output, data[i]);
@@ -191,8 +197,9 @@ static bool execute(struct rclone_run *run, const char *const *words)
 
     /* Create a pipe for the output, and an in-memory file for the names, which rclone inherits. */
     int file = memfd_create("rclone", 0), ends[2] = {-1, -1};
-    bool good = file >= 0 && !pipe2(ends, O_CLOEXEC) && !fcntl(ends[0], F_SETFL, O_NONBLOCK) &&
-                (!run->names || write(file, run->names, run->names_len) == (ssize_t)run->names_len);
+    bool good = file >= 0 && !pipe2(ends, O_CLOEXEC) && !fcntl(ends[0], F_SETFL, O_NONBLOCK);
+    if (good && run->names)
+        good = write(file, run->names, run->names_len) == (ssize_t)run->names_len;
     if (!good)
         output_error("cannot create a temporary file for rclone: %s", strerror(errno));
 
@@ -234,7 +241,11 @@ static bool execute(struct rclone_run *run, const char *const *words)
     for (; *words; words++)
         child_add(&child, "%s", *words);
 
-    good = good && !interrupt_seen() && child_start(&child) && wait_for_exit(&child, run, ends[0]);
+    good = good && !interrupt_seen();
+    if (good)
+        good = child_start(&child);
+    if (good)
+        good = wait_for_exit(&child, run, ends[0]);
     run->found_no_directory = good && child_exited_with(&child, EXIT_NO_DIRECTORY);
     good = good && child_exited_with(&child, 0) && !interrupt_seen();
 

@@ -108,11 +108,12 @@ static void add_versions_query(struct buf *query, const struct s3_listing *listi
         url_put_text(query, "version-id-marker", page->version_token);
 
     buf_adds(query, page->token ? "&key-marker=" : "");
-    for (const char *at = page->token; at && *at; at++)
+    for (const char *at = page->token; at && *at; at++) {
         if (page->is_encoded && *at == '%')
             buf_addc(query, '%');
         else
             key_encode(query, page->is_encoded && *at == '+' ? " " : at, 1);
+    }
 }
 
 static bool is_same_text(const char *a, const char *b)
@@ -135,8 +136,11 @@ static bool fetch_page(struct s3_listing *listing)
     if (token && !lists_versions)
         url_put_text(&query, "continuation-token", token);
 
-    bool ok = buf_ok(&query) ? remote_get(remote, listing->bucket, NULL, query.data + 1)
-                             : remote_reject(remote, status_text(ST_NO_MEMORY));
+    bool ok;
+    if (buf_ok(&query))
+        ok = remote_get(remote, listing->bucket, NULL, query.data + 1);
+    else
+        ok = remote_reject(remote, status_text(ST_NO_MEMORY));
     if (ok && (!page_parse(&page, buf_text(&remote->body), remote->body.len) ||
                page.has_versions != lists_versions))
         ok = remote_reject(remote, lists_versions
@@ -173,8 +177,12 @@ static bool advance(struct import_job *job, struct s3_listing *listing)
 {
     if (import_is_stopping(job->import))
         return false;
-    return s3_listing_next(listing) ||
-           (listing->has_failed && import_fail(job, "list", "", listing->remote));
+    if (s3_listing_next(listing))
+        return true;
+
+    if (listing->has_failed)
+        (void)import_fail(job, "list", "", listing->remote);
+    return false;
 }
 
 /* --- Copying --- */
@@ -233,8 +241,9 @@ static void count_versions_of(struct import_job *job, struct workers *workers, c
     const struct page_entry *entry = &listing.entry;
     bool has_entry = false;
 
-    while (job->has_versions && !import_is_stopping(job->import) && s3_listing_next(&listing) &&
-           (!*key || !strcmp(entry->key, key))) {
+    while (job->has_versions && !import_is_stopping(job->import) && s3_listing_next(&listing)) {
+        if (*key && strcmp(entry->key, key) != 0)
+            break;
         has_entry = true;
 
         /* Mark a deleted key as listed. Otherwise the search would report it as hidden, and its
@@ -292,8 +301,12 @@ static void copy_hidden_objects(struct import_job *job, struct workers *workers)
         import->may_miss_objects = true;
     }
 
-    if (job->search ? !key_search_visit(job->search, submit_hidden, &pass)
-                    : !drives_find_hidden(import->drives, job->bucket, submit_hidden, &pass))
+    bool has_finished;
+    if (job->search)
+        has_finished = key_search_visit(job->search, submit_hidden, &pass);
+    else
+        has_finished = drives_find_hidden(import->drives, job->bucket, submit_hidden, &pass);
+    if (!has_finished)
         import->counts[COUNT_ERRORS] += !import_is_stopping(import);
 }
 
@@ -301,9 +314,12 @@ static void copy_hidden_objects(struct import_job *job, struct workers *workers)
 static bool survey(struct import_job *job, uint64_t *bytes)
 {
     struct s3_listing listing = {.remote = &job->source, .bucket = job->bucket};
-    bool has_entry = advance(job, &listing), is_shown = output_is_terminal(), is_permitted = true;
-    if (has_entry && listing.entry.is_storable)
-        has_entry = is_permitted = check_permissions(job, listing.entry.key);
+    bool has_entry = advance(job, &listing);
+    bool is_shown = output_is_terminal(), is_permitted = true;
+    if (has_entry && listing.entry.is_storable) {
+        is_permitted = check_permissions(job, listing.entry.key);
+        has_entry = is_permitted;
+    }
 
     output_transient("listing the source");
     for (; has_entry && is_shown; has_entry = advance(job, &listing))
@@ -328,8 +344,11 @@ static bool prepare_bucket(struct import_job *job)
     }
 
     job->was_empty = true;
-    return (larder->http == 404 && (job->import->is_dry_run || remote_send(larder, &create))) ||
-           import_fail(job, "create", "", larder);
+    if (larder->http != 404)
+        return import_fail(job, "create", "", larder);
+    if (job->import->is_dry_run || remote_send(larder, &create))
+        return true;
+    return import_fail(job, "create", "", larder);
 }
 
 /* --- Comparing --- */
@@ -362,7 +381,8 @@ static void compare_listings(struct import_job *job, struct workers *workers)
     struct s3_listing copies = {.remote = &job->larder, .bucket = job->bucket};
     const struct page_entry *original = &originals.entry, *copy = &copies.entry;
 
-    bool has_original = advance(job, &originals), has_copy = advance(job, &copies);
+    bool has_original = advance(job, &originals);
+    bool has_copy = advance(job, &copies);
     while ((has_original || has_copy) && !originals.has_failed && !copies.has_failed) {
         /*
          * The order is negative if only the source lists the key, and positive if only larder does.
@@ -407,9 +427,11 @@ void import_bucket(struct import_job *job, const char *bucket)
         !import_settings(job, BEFORE_OBJECTS))
         return;
 
-    if (job->source.endpoint.is_minio && !import->drives &&
-        !(job->search = key_search_new(&job->source, bucket)))
-        give_up(job);
+    if (job->source.endpoint.is_minio && !import->drives) {
+        job->search = key_search_new(&job->source, bucket);
+        if (!job->search)
+            give_up(job);
+    }
 
     import->progress = progress_new_bytes(bucket, bytes);
     run_pass(job, copy_objects);

@@ -123,7 +123,9 @@ static bool read_tags(struct description *object, struct remote *remote)
 
     if (tags->len)
         buf_addf(&object->properties[OF_TAGS], "x-amz-tagging: %s\n", tags->data);
-    return !why || remote_reject(remote, why);
+    if (why)
+        return remote_reject(remote, why);
+    return true;
 }
 
 /* Returns whether the object in the last response may have tags. A missing count proves nothing
@@ -179,8 +181,11 @@ bool description_fetch(struct description *object, struct remote *remote, const 
     if (strlen(stamp) == IMPORT_STAMP_LENGTH)
         memcpy(object->stamp, stamp, sizeof object->stamp);
 
-    if (remote->http == 400)
-        return demands_key(remote, request) && reject_encrypted(object, remote);
+    if (remote->http == 400) {
+        if (demands_key(remote, request))
+            return reject_encrypted(object, remote);
+        return false;
+    }
     if (!exists) {
         object->has_delete_marker = !strcmp(remote_header(remote, "x-amz-delete-marker"), "true");
         /* Accept MinIO's 404 only if it has a request ID, because a proxy may respond with 404
@@ -200,14 +205,17 @@ bool description_fetch(struct description *object, struct remote *remote, const 
         remote->body = spare;
     }
 
-    if (!read_headers(object, remote) ||
-        (may_have_tags(remote, body != NULL) && !fetch_tags(object, remote, bucket, key)))
+    if (!read_headers(object, remote))
+        return false;
+    if (may_have_tags(remote, body != NULL) && !fetch_tags(object, remote, bucket, key))
         return false;
 
     bool ok = buf_ok(&object->headers);
     for (enum property i = 0; i < PROPERTIES; i++)
         ok = ok && buf_ok(&object->properties[i]) && buf_ok(&object->values[i]);
-    return ok || remote_reject(remote, status_text(ST_NO_MEMORY));
+    if (!ok)
+        return remote_reject(remote, status_text(ST_NO_MEMORY));
+    return true;
 }
 
 void description_free(struct description *object)
@@ -313,9 +321,8 @@ void description_adopt(struct description *copy, const struct description *origi
     buf_adds(&copy->properties[property], buf_text(in_force(original, property)));
     copy->is_retention_over &= property != OF_RETENTION;
 
-    write_stamp(copy->stamp,
-                digest_content(original) +
-                    digest_properties(has_same_properties(copy, original) ? original : copy),
+    const struct description *stamped = has_same_properties(copy, original) ? original : copy;
+    write_stamp(copy->stamp, digest_content(original) + digest_properties(stamped),
                 original->origin + digest_properties(copy));
 }
 

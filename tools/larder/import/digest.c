@@ -37,7 +37,9 @@ uint64_t import_digest(const struct buf *document)
 {
     SCOPED_XML *root = NULL;
     SCOPED_JSON *json = json_parse(buf_text(document), document->len, NULL);
-    uint64_t sum = xml_parse(&root, buf_text(document), document->len) ? 0 : digest_xml(root);
+    uint64_t sum = 0;
+    if (!xml_parse(&root, buf_text(document), document->len))
+        sum = digest_xml(root);
     digest_json(&sum, "", json);
     return sum;
 }

@@ -30,9 +30,12 @@ static struct json *read_format(const char *dir)
     (void)snprintf(path, sizeof path, "%s/" FORMAT_FILE, dir);
     FILE *file = text ? fopen(path, "re") : NULL;
     const char *why = file ? "its format is unknown" : strerror(errno);
-    struct json *format = file ? json_parse(text, fread(text, 1, FORMAT_MAX, file), NULL) : NULL;
-    if (file)
+    struct json *format = NULL;
+    if (file) {
+        size_t len = fread(text, 1, FORMAT_MAX, file);
+        format = json_parse(text, len, NULL);
         (void)fclose(file);
+    }
     free(text);
 
     if (json_count(json_member(json_member(format, "xl"), "sets")) || json_member(format, "fs"))
@@ -54,11 +57,13 @@ struct drives *drives_open(const struct option_list *dirs)
     }
 
     drives->dirs = dirs->items;
-    for (; drives->count < dirs->count; drives->count++)
-        if (!(drives->formats[drives->count] = read_format(dirs->items[drives->count]))) {
+    for (; drives->count < dirs->count; drives->count++) {
+        drives->formats[drives->count] = read_format(dirs->items[drives->count]);
+        if (!drives->formats[drives->count]) {
             drives_free(drives);
             return NULL;
         }
+    }
     return drives;
 }
 
@@ -133,8 +138,10 @@ bool drives_have(const struct drives *drives, const char *bucket, const char *ke
     bool is_folder = !is_plain && len && key[len - 1] == '/';
     (void)snprintf(name, sizeof name, "%s/%.*s%s", bucket, len - is_folder, key,
                    is_folder ? FOLDER_SUFFIX : "");
-    return is_plain ? mode_of(drives->dirs[0], name, "") != 0
-                    : first_holder(drives, name) < drives->count;
+
+    if (is_plain)
+        return mode_of(drives->dirs[0], name, "") != 0;
+    return first_holder(drives, name) < drives->count;
 }
 
 /* --- Searching --- */
@@ -186,12 +193,16 @@ static bool search_directory(struct search *search, bool is_hidden)
         return false;
 
     DIR *dir = opendir(search->path);
+    if (!dir && (errno == ENOENT || errno == ENOTDIR))
+        return true;
     if (!dir)
-        return errno == ENOENT || errno == ENOTDIR || fail(search, errno);
+        return fail(search, errno);
 
     /* Check that the directory can be searched. Without that permission it can still be opened, but
      * an object in it would go unnoticed. */
-    bool ok = mode_of(search->path, ".", "") || errno == ENOENT || fail(search, errno);
+    bool ok = true;
+    if (!mode_of(search->path, ".", "") && errno != ENOENT)
+        ok = fail(search, errno);
 
     /* Several drives may have the object, so only the first of them reports it. */
     size_t len = strlen(search->path), holder = first_holder(search->drives, search->name);
@@ -199,11 +210,20 @@ static bool search_directory(struct search *search, bool is_hidden)
         ok = visit_key(search);
 
     /* If this directory is an object on any drive, it hides every key below it. */
-    for (const char *child; ok && (child = next_subdirectory(dir)); search->path[len] = '\0')
-        ok = (size_t)snprintf(search->path + len, PATH_MAX - len, "/%s", child) < PATH_MAX - len
-                 ? search_directory(search, is_hidden || holder < search->drives->count)
-                 : fail(search, ENAMETOOLONG);
-    ok = ok && (!errno || fail(search, errno));
+    while (ok) {
+        const char *child = next_subdirectory(dir);
+        if (!child)
+            break;
+
+        size_t added = (size_t)snprintf(search->path + len, PATH_MAX - len, "/%s", child);
+        if (added < PATH_MAX - len)
+            ok = search_directory(search, is_hidden || holder < search->drives->count);
+        else
+            ok = fail(search, ENAMETOOLONG);
+        search->path[len] = '\0';
+    }
+    if (ok && errno)
+        ok = fail(search, errno);
 
     closedir(dir);
     return ok;

@@ -44,8 +44,11 @@ void history_check_lock(struct import_job *job, const struct page_entry *entry)
     const struct remote_request request = {
         .method = "HEAD", .bucket = job->bucket, .key = entry->key, .query = buf_text(&query) + 1};
 
-    bool is_read = entry->is_storable && buf_ok(&query) && remote_send(source, &request) &&
-                   description_read_lock(&version, source);
+    bool is_read = entry->is_storable && buf_ok(&query);
+    if (is_read)
+        is_read = remote_send(source, &request);
+    if (is_read)
+        is_read = description_read_lock(&version, source);
 
     /* The source silently omits a lock that the access key may not read, so ask for it. */
     for (enum property i = OF_RETENTION; i <= OF_HOLD; i++)
@@ -53,9 +56,10 @@ void history_check_lock(struct import_job *job, const struct page_entry *entry)
             is_read = property_is_readable(source, job->bucket, entry->key, i, request.query);
 
     /* A version whose lock cannot be read counts as locked, unless the version no longer exists. */
+    bool is_gone = entry->is_storable && source->http == 404;
     if (!is_read && remote_failed_temporarily(source))
         (void)import_fail(job, "read the lock of an older version of", entry->key, source);
-    else if (is_read ? description_is_locked(&version) : !entry->is_storable || source->http != 404)
+    else if (is_read ? description_is_locked(&version) : !is_gone)
         job->import->counts[COUNT_LOCKED]++;
     description_free(&version);
 }

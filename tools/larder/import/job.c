@@ -38,15 +38,21 @@ bool import_fail(struct import_job *job, const char *action, const char *key,
     bool is_too_old = remote == &job->larder && remote->http == 501 &&
                       (!remote->error || strstr(remote->why, IMPORT_HEADER));
     bool is_outage = remote_failed_temporarily(remote) || remote->http == 507;
-    if (is_too_old || remote->st == ST_UNAVAILABLE ||
-        (is_outage && ++import->outages >= OUTAGES_MAX))
+    if (is_too_old || remote->st == ST_UNAVAILABLE) {
         import->has_given_up = true;
+    } else if (is_outage) {
+        unsigned outages = ++import->outages;
+        if (outages >= OUTAGES_MAX)
+            import->has_given_up = true;
+    }
 
+    const char *advice = "";
+    if (is_too_old)
+        advice = ". Upgrade every master before you import";
+    else if (remote->http == 301)
+        advice = ". Use the URL of the bucket's region";
     import->counts[COUNT_ERRORS]++;
-    output_error("could not %s %s: %s%s", action, name_of(&name, job, key), remote->why,
-                 is_too_old            ? ". Upgrade every master before you import"
-                 : remote->http == 301 ? ". Use the URL of the bucket's region"
-                                       : "");
+    output_error("could not %s %s: %s%s", action, name_of(&name, job, key), remote->why, advice);
     return false;
 }
 

@@ -86,9 +86,14 @@ static unsigned mark(struct key_search *search, const char *key, unsigned marks)
         at = (at + 1) % SLOTS;
 
     unsigned before = slots[at] & MARKS;
-    if (marks && !before && ++search->keys > SLOTS * 3 / 4)
+    if (!marks)
+        return before;
+
+    if (!before)
+        search->keys++;
+    if (!before && search->keys > SLOTS * 3 / 4)
         search->is_too_large = true;
-    else if (marks)
+    else
         slots[at] |= (hash & ~(uint64_t)MARKS) | marks;
     return before;
 }
@@ -160,7 +165,8 @@ static bool add_file(void *arg, const char *name, const char *start, size_t len)
     char path[ZIP_NAME_MAX + 1];
     memcpy(path, name, strlen(name) + 1);
 
-    search->is_too_large |= ++search->files > FILES_MAX;
+    search->files++;
+    search->is_too_large |= search->files > FILES_MAX;
     if (search->is_too_large)
         return false;
 
@@ -209,15 +215,24 @@ static bool run_step(struct key_search *search)
                                            .arg = &download};
 
     search->files = 0;
-    bool ok = zip && buf_ok(&query) ? remote_send(source, &request)
-                                    : remote_reject(source, status_text(ST_NO_MEMORY));
-    if (ok ? !mc_download_end(&download) || !zip_stream_is_complete(zip) : source->st == ST_CLOSED)
+    bool ok;
+    if (zip && buf_ok(&query))
+        ok = remote_send(source, &request);
+    else
+        ok = remote_reject(source, status_text(ST_NO_MEMORY));
+
+    bool is_invalid = source->st == ST_CLOSED;
+    if (ok)
+        is_invalid = !mc_download_end(&download) || !zip_stream_is_complete(zip);
+    if (is_invalid)
         ok = remote_reject(source, "its response is incomplete or invalid");
     if (source->http == 403)
         ok = remote_reject(source, "its access key needs admin:InspectData, as the root key has");
 
     zip_stream_free(zip);
-    return search->is_too_large ? remote_reject(source, TOO_LARGE) : ok;
+    if (search->is_too_large)
+        return remote_reject(source, TOO_LARGE);
+    return ok;
 }
 
 /* --- Searching --- */
@@ -261,8 +276,10 @@ static bool check_versions(struct remote *source, const char *bucket)
 
         xml_free(page);
         page = NULL;
-        ok = count < OBJECTS_MAX ? remote_get(source, bucket, NULL, buf_text(&query))
-                                 : remote_reject(source, TOO_LARGE);
+        if (count < OBJECTS_MAX)
+            ok = remote_get(source, bucket, NULL, buf_text(&query));
+        else
+            ok = remote_reject(source, TOO_LARGE);
         if (ok && xml_parse(&page, buf_text(&source->body), source->body.len))
             ok = remote_reject(source, "its list of versions is invalid");
     }
@@ -293,6 +310,8 @@ bool key_search_run(struct key_search *search)
         }
         ok |= json_member(format, "xl") != NULL;
     }
-    return ok || remote_reject(source, "it could search too few of its drives, for example because "
-                                       "objects were being deleted, or a key has a backslash");
+    if (!ok)
+        return remote_reject(source, "it could search too few of its drives, for example because "
+                                     "objects were being deleted, or a key has a backslash");
+    return true;
 }

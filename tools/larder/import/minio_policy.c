@@ -59,7 +59,9 @@ _Static_assert(sizeof minio_actions <= 64 * sizeof *minio_actions, "a set of act
 
 const struct json *policy_item(const struct json *items, size_t i)
 {
-    return json_is_list(items) ? json_item(items, i) : i ? NULL : items;
+    if (json_is_list(items))
+        return json_item(items, i);
+    return i ? NULL : items;
 }
 
 const char *policy_text(const struct json *object, const char *name, size_t i)
@@ -126,8 +128,10 @@ bool minio_holds_without_key(const char *comparison, const char *key, const stru
     bool negated = strstr(comparison, "Not");
     if (!strstr(comparison, "String"))
         return strstr(comparison, "IfExists") || !strcmp(comparison, "NotIpAddress");
-    if (minio_has_default(key))
-        return (strstr(comparison, "Like") ? policy_matches(values, "")
-                                           : json_has_text(values, "")) != negated;
+    if (minio_has_default(key)) {
+        bool matches_empty =
+            strstr(comparison, "Like") ? policy_matches(values, "") : json_has_text(values, "");
+        return matches_empty != negated;
+    }
     return (strstr(comparison, "ForAllValues:") != NULL) != negated;
 }

@@ -69,8 +69,8 @@ static struct remote *examine(struct import_job *job, struct pair *pair, bool wi
     const char *key = pair->entry->key;
     bool is_optimistic = will_store && !pair->is_retry;
 
-    if (!(is_optimistic && job->was_empty) &&
-        !description_fetch(&pair->copy, &job->larder, job->bucket, key, NULL))
+    bool assumes_no_copy = is_optimistic && job->was_empty;
+    if (!assumes_no_copy && !description_fetch(&pair->copy, &job->larder, job->bucket, key, NULL))
         return &job->larder;
 
     /* Use HEAD for an empty object, as later runs will. MinIO's GET can describe an empty encrypted
@@ -147,9 +147,9 @@ static bool put_property(struct import_job *job, const char *key, struct descrip
                                            .headers = headers.data,
                                            .body = &body};
 
-    return buf_ok(&headers) && buf_ok(&body) && buf_ok(&copy->properties[property])
-               ? remote_send(&job->larder, &request)
-               : remote_reject(&job->larder, status_text(ST_NO_MEMORY));
+    if (!buf_ok(&headers) || !buf_ok(&body) || !buf_ok(&copy->properties[property]))
+        return remote_reject(&job->larder, status_text(ST_NO_MEMORY));
+    return remote_send(&job->larder, &request);
 }
 
 /* Gives larder's object the original's properties, and updates `copy`. Each request fails with 412
@@ -162,8 +162,9 @@ static bool in_place_update(struct import_job *job, const char *key, struct desc
             return false;
 
     /* If only a retention that is over has changed, setting the same tags renews the stamp. */
-    return stamp_matches_original(copy, original) ||
-           put_property(job, key, copy, original, OF_TAGS);
+    if (stamp_matches_original(copy, original))
+        return true;
+    return put_property(job, key, copy, original, OF_TAGS);
 }
 
 /* --- Copying and checking --- */
@@ -222,11 +223,13 @@ static struct remote *store(struct import_job *job, const struct pair *pair)
 {
     bool lacks_tags = false;
     _Atomic uint64_t *counts = job->import->counts;
-    struct remote *failed = NULL;
-    if (job->import->is_dry_run)
+    if (job->import->is_dry_run) {
         import_print(job, pair->copy.exists ? "would replace" : "would copy", pair->entry->key, "");
-    else if ((failed = upload(job, pair, &lacks_tags)))
-        return failed;
+    } else {
+        struct remote *failed = upload(job, pair, &lacks_tags);
+        if (failed)
+            return failed;
+    }
 
     counts[COUNT_COPIED]++;
     counts[COUNT_BYTES] += pair->original.size;
@@ -269,20 +272,25 @@ static struct remote *update(struct import_job *job, struct pair *pair)
      * they are the same if it covers an expired retention. */
     if (!is_same && is_locked && !transfer_knows_md5(&pair->order))
         failed = transfer_compare(&pair->order, copy->etag, &is_same);
-    if (failed || !is_same)
-        return failed ? failed : store(job, pair);
+    if (failed)
+        return failed;
+    if (!is_same)
+        return store(job, pair);
 
     if (!confirm_removals(job, pair))
         return &job->source;
     if (!retention_may_change(&copy->retention, &original->retention, loop_wall_ms(), true))
         return store(job, pair);
 
-    if (job->import->is_dry_run)
+    if (job->import->is_dry_run) {
         import_print(job, "would update", pair->entry->key, "");
-    else if (!in_place_update(job, pair->entry->key, copy, original))
+    } else if (!in_place_update(job, pair->entry->key, copy, original)) {
         /* A master of release 1.3.0 cannot update in place, so upload the object again. Do that
          * only for an unlocked object, whose extra version can be deleted later. */
-        return job->larder.http == 501 && !is_locked ? store(job, pair) : &job->larder;
+        if (job->larder.http == 501 && !is_locked)
+            return store(job, pair);
+        return &job->larder;
+    }
     job->import->counts[COUNT_UPDATED]++;
     return NULL;
 }
@@ -297,12 +305,15 @@ static void report_difference(struct import_job *job, const struct pair *pair)
 static struct remote *try_copy(struct import_job *job, struct pair *pair)
 {
     struct remote *failed = examine(job, pair, !job->import->is_dry_run);
-    if (!failed && pair->relation == NOT_AT_SOURCE && pair->entry->size == SIZE_UNLISTED &&
-        !pair->original.has_delete_marker)
-        import_print(job, "skipped", pair->entry->key,
-                     ": it is on a drive, but MinIO reports that it does not exist");
-    if (failed || pair->relation == NOT_AT_SOURCE)
+    if (failed)
         return failed;
+
+    if (pair->relation == NOT_AT_SOURCE) {
+        if (pair->entry->size == SIZE_UNLISTED && !pair->original.has_delete_marker)
+            import_print(job, "skipped", pair->entry->key,
+                         ": it is on a drive, but MinIO reports that it does not exist");
+        return NULL;
+    }
 
     if (pair->relation == UP_TO_DATE) {
         job->import->counts[COUNT_UNCHANGED]++;
@@ -312,8 +323,10 @@ static struct remote *try_copy(struct import_job *job, struct pair *pair)
                          ? ": it was written in larder, or imported from another URL, and differs"
                          : ": it was deleted in larder");
         job->import->counts[COUNT_KEPT]++;
+    } else if (pair->relation == OUTDATED) {
+        return update(job, pair);
     } else {
-        return pair->relation == OUTDATED ? update(job, pair) : store(job, pair);
+        return store(job, pair);
     }
     return NULL;
 }
@@ -389,10 +402,12 @@ static void persist(struct import_job *job, const struct page_entry *entry, atte
 
         bool lost_race = failed->http == 412 || failed->http == 409 || failed->http == 404;
         bool is_over_quota = xml_has_text(failed->error, "Code", "QuotaExceeded");
-        bool may_succeed =
-            tries < RACES_MAX && (lost_race || (is_over_quota && import_lift_quota(job)));
-        if (!may_succeed && !(failed == &job->larder && pair.original.exists &&
-                              remote_should_retry(failed, &since_ms))) {
+        bool should_retry = tries < RACES_MAX && lost_race;
+        if (tries < RACES_MAX && !lost_race && is_over_quota)
+            should_retry = import_lift_quota(job);
+        if (!should_retry && failed == &job->larder && pair.original.exists)
+            should_retry = remote_should_retry(failed, &since_ms);
+        if (!should_retry) {
             (void)import_fail(job, action, entry->key, failed);
             return;
         }

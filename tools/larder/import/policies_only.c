@@ -45,21 +45,25 @@ static void correct_policy(struct import_job *job, struct buf *original, const s
     if (!buf_ok(&wanted)) {
         (void)remote_reject(&job->source, status_text(ST_NO_MEMORY));
         (void)import_fail(job, "translate the policy of", "", &job->source);
-    } else if (!import_translate_policy(job, &wanted, may_replace)) {
-        /* The error has been reported. */
-    } else if (import_digest(present) == import_digest(&wanted)) {
+        return;
+    }
+    if (!import_translate_policy(job, &wanted, may_replace))
+        return;
+
+    if (import_digest(present) == import_digest(&wanted)) {
         import->counts[COUNT_UNCHANGED]++;
         if (!may_replace) /* A second run reports the same differences from MinIO. */
             (void)import_translate_policy(job, original, true);
     } else if (may_replace) {
         replace_policy(job, &wanted, present);
     } else {
-        import_print(job, "kept the policy of", "",
-                     !present->len    ? ": only the source has one, so the bucket may have been "
-                                        "closed on purpose, or its policy was never imported"
-                     : !original->len ? ": only larder has one"
-                                      : ": it differs from the source's, and may have been changed "
-                                        "on purpose");
+        const char *why = ": it differs from the source's, and may have been changed on purpose";
+        if (!present->len)
+            why = ": only the source has one, so the bucket may have been closed on purpose, or "
+                  "its policy was never imported";
+        else if (!original->len)
+            why = ": only larder has one";
+        import_print(job, "kept the policy of", "", why);
         import->counts[COUNT_KEPT]++;
     }
 }
