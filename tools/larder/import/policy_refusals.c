@@ -1,4 +1,5 @@
-/* See policy_refusals.h. */
+/* Finds the requests that a policy allows on MinIO, but may not allow in larder; see
+ * policy_refusals.h. */
 #include "tools/larder/import/policy_refusals.h"
 
 #include <stdio.h>
@@ -64,6 +65,8 @@ static bool is_granted(const struct review *review, const struct json *allow, co
         return false;
     if (is_same_scope && minio_covers(allow, need->on_larder))
         return true;
+
+    /* Otherwise, another Allow without a condition must cover all that larder checks. */
     SCOPED_BUF wanted = BUF_INIT;
     buf_add(&wanted, resource, is_same_scope ? strlen(resource) : strcspn(resource, "/"));
     if (!is_same_scope && need->larder_scope == OBJECTS)
@@ -102,6 +105,7 @@ static bool may_lack(const struct review *review, struct need need, const char *
                     return true;
         }
     }
+
     return is_allowed && is_denied;
 }
 
@@ -123,6 +127,7 @@ static bool may_lack_acls(const struct review *review)
         {"s3:PutBucketPolicy", "s3:PutObjectAcl", BUCKET, OBJECTS},
         {"s3:PutBucketPolicy", "s3:GetObject", BUCKET, OBJECTS},
     };
+
     for (const struct need *need = needs; need < needs + sizeof needs / sizeof *needs; need++)
         if (review->is_of_user ? may_lack(review, *need, "*")
                                : may_allow(review, need->on_minio, BUCKET))
@@ -138,6 +143,8 @@ static bool may_lack_locks(const struct review *review, const char *locked_bucke
         {"s3:PutObject", NULL, OBJECTS, OBJECTS},
         {"s3:PutObjectRetention", NULL, OBJECTS, OBJECTS},
     };
+
+    /* The first two rows are for a user, and the last two for anonymous clients. */
     const struct need *need = review->is_of_user ? needs : needs + 2;
     for (const char *at = locked_buckets; *at; at += strspn(at, ",")) {
         char within[128];
@@ -209,6 +216,7 @@ static void review_condition(void *arg, const char *key, const struct json *valu
     review->tests_version |= !strcmp(key, "s3:versionid");
     if (!review->is_of_user || !matches_one_of(strict_keys, key) || strchr(name, ':'))
         return;
+
     bool is_null = !strcmp(name, "Null");
     bool on_aws =
         is_null ? policy_is_true(values) : strstr(name, "Not") || strstr(name, "IfExists");
@@ -233,18 +241,21 @@ static void name_anonymous_refusals(const struct review *review, const char *loc
     if (may_lack(review, (struct need){"s3:GetObject", "s3:ListBucket", OBJECTS, BUCKET}, "*"))
         buf_adds(out, "anonymous downloads of missing objects: they get 403 instead of 404, unless "
                       "you allow s3:ListBucket, which reveals all keys\n");
+
     if (may_lack(review, (struct need){"s3:PutObject", "s3:PutObjectTagging", OBJECTS, OBJECTS},
                  "*"))
         buf_adds(out, "anonymous uploads with tags: allow s3:PutObjectTagging\n");
     if (may_allow(review, "s3:PutObject", OBJECTS))
         buf_adds(out, "anonymous copies of tagged objects: allow s3:GetObjectTagging for the "
                       "original, and s3:PutObjectTagging for the copy\n");
+
     if (may_lack_locks(review, locked_buckets))
         buf_adds(out, "anonymous requests that set a lock: allow s3:PutObjectRetention and "
                       "s3:PutObjectLegalHold, or use an access key\n");
     if (may_lack_acls(review))
         buf_adds(out, "anonymous requests for ACLs and for settings such as logging: use an access "
                       "key\n");
+
     if (review->tests_tags)
         buf_adds(out,
                  "some anonymous requests under a condition on tags: larder may refuse "
@@ -257,6 +268,7 @@ static void name_user_refusals(const struct review *review, const char *locked_b
     if (may_lack_versions(review))
         buf_adds(out, "some requests for versions: check each Deny, NotAction and s3:versionid, "
                       "because larder applies them to more requests than MinIO does\n");
+
     if (may_lack_locks(review, locked_buckets))
         buf_adds(out, "uploads that set a lock: allow s3:PutObjectRetention and "
                       "s3:PutObjectLegalHold\n");
@@ -264,6 +276,7 @@ static void name_user_refusals(const struct review *review, const char *locked_b
         buf_adds(out,
                  "some requests for ACLs and for settings such as logging: allow their own "
                  "actions, such as s3:GetObjectAcl; sharing an object also needs s3:GetObject\n");
+
     if (review->tests_tags)
         buf_adds(out, "some requests under a condition on tags: use s3:ExistingObjectTag only for "
                       "reading, and s3:RequestObjectTag only for uploads\n");
@@ -278,22 +291,27 @@ bool policy_name_refusals(const struct buf *text, bool is_of_user, const char *l
     SCOPED_JSON *json = json_parse(buf_text(text), text->len, NULL);
     struct review review = {.is_of_user = is_of_user};
     const struct json *policy;
+
     size_t most = 1;
     for (size_t i = 0; (policy = policy_item(json, i)); i++)
         most += json_count(json_member(policy, "Statement")) + 1;
     review.statements = (const struct json **)calloc(most, sizeof(const struct json *));
     bool ok = json && review.statements;
+
+    /* Collect the statements that apply, and note what their conditions test. */
     for (size_t i = 0; ok && (policy = policy_item(json, i)); i++)
         for (size_t j = 0; (review.current = policy_item(json_member(policy, "Statement"), j)); j++)
             if (is_of_user || minio_is_for_everyone(review.current)) {
                 review.statements[review.count++] = review.current;
                 json_each(json_member(review.current, "Condition"), review_conditions, &review);
             }
+
     if (ok)
         (is_of_user ? name_user_refusals : name_anonymous_refusals)(&review, locked_buckets, out);
     if (ok && is_of_user && strstr(text->data, "jwt:"))
         buf_adds(out, "requests that lack a claim, or have *, ? or / in it: give the policy only "
                       "to people from single sign-on, and check their tokens\n");
+
     free((void *)review.statements);
     return ok && buf_ok(out);
 }

@@ -124,6 +124,7 @@ static void add_condition(struct statement *statement, struct condition conditio
                 statement->unknown = condition.key;
             return;
         }
+
     /* The last two places are kept for aws:PrincipalType and COPY_SOURCE. */
     if (statement->count < CONDITIONS_MAX - 2)
         statement->conditions[statement->count++] = condition;
@@ -139,9 +140,11 @@ static void read_condition(void *arg, const char *key, const struct json *values
     const char *colon = strchr(statement->comparison, ':');
     const char *name = colon ? colon + 1 : statement->comparison;
     bool has_default = minio_has_default(key);
+
     statement->tests_address |= !strcmp(key, "aws:SourceIp");
     statement->tests_copy_source |= !strcmp(key, COPY_SOURCE);
     statement->tests_sender |= matches_one_of(sender_keys, key);
+
     if (!matches_one_of(operators, name)) {
         statement->unknown = name;
     } else if ((!has_default && !matches_one_of(other_keys, key)) || has_odd_variable(values)) {
@@ -152,6 +155,7 @@ static void read_condition(void *arg, const char *key, const struct json *values
         const char *tag = strstr(key, TAG_KEY);
         struct condition condition = {.key = tag ? tag : key, .values = values};
         bool on_minio = minio_holds_without_key(statement->comparison, key, values);
+
         bool on_aws = strstr(name, "Not") || strstr(name, "IfExists");
         (void)snprintf(condition.comparison, sizeof condition.comparison, "%s%s", name,
                        on_minio && !on_aws ? "IfExists" : "");
@@ -184,9 +188,11 @@ static void read_statement(struct statement *statement, size_t index,
         statement->is_void = true;
         return;
     }
+
     read_actions(statement);
     statement->is_void = !statement->actions;
     json_each(json_member(json, "Condition"), read_conditions, statement);
+
     statement->has_odd_resource =
         has_odd_variable(json_member(json, "Resource")) ||
         has_odd_variable(json_member(json, "NotResource")) ||
@@ -196,6 +202,7 @@ static void read_statement(struct statement *statement, size_t index,
     else if (statement->tests_copy_source && statement->tests_tags && !statement->deny &&
              statement->actions & set_of(downloads))
         statement->unknown = COPY_SOURCE; /* put_split_statement() needs this key. */
+
     if (statement->unknown && !statement->is_void)
         note(out, index,
              statement->deny ? "denies more than on MinIO, because larder cannot evaluate its "
@@ -209,10 +216,12 @@ static bool limits(const struct statement *deny, const struct statement *allow)
     const char *denied, *allowed;
     if (!deny->deny || deny->is_void || !(deny->actions & allow->actions))
         return false;
+
     for (size_t i = 0; (denied = policy_text(deny->json, "Resource", i)); i++)
         for (size_t j = 0; (allowed = policy_text(allow->json, "Resource", j)); j++)
             if (patterns_may_overlap(denied, allowed))
                 return true;
+
     return deny->has_odd_resource || !policy_text(deny->json, "Resource", 0) ||
            !policy_text(allow->json, "Resource", 0);
 }
@@ -231,6 +240,7 @@ static void put_values(struct buf *out, const char *name, const struct json *val
                 buf_adds(&value, "${$}");
             else
                 buf_addc(&value, *at);
+
         if (!text)
             json_add_value(&value, policy_item(values, i));
         (text ? json_put_text : json_put_raw)(out, NULL, buf_text(&value));
@@ -247,12 +257,15 @@ static int compare_operators(const void *first, const void *second)
 
 static void put_conditions(struct buf *out, struct statement *statement, const char *tag_prefix)
 {
+    /* Sort the conditions, because those with the same operator share one JSON object. */
     struct condition *all = statement->conditions, *end = all + statement->count;
     qsort(all, statement->count, sizeof *all, compare_operators);
+
     json_open_object(out, "Condition");
     for (const struct condition *at = all; at < end; at++) {
         if (at == all || compare_operators(at - 1, at))
             json_open_object(out, at->comparison);
+
         SCOPED_BUF key = BUF_INIT;
         buf_addf(&key, "%s%s", is_tag(at->key) ? tag_prefix : "", at->key);
         if (at->values)
@@ -260,6 +273,7 @@ static void put_conditions(struct buf *out, struct statement *statement, const c
         else
             json_put_text(out, buf_text(&key), at->value);
         out->failed |= !buf_ok(&key);
+
         if (at + 1 == end || compare_operators(at, at + 1))
             json_close_object(out);
     }
@@ -273,11 +287,13 @@ static void put_statement(struct buf *out, struct statement *statement, const ch
     bool denies_all = statement->deny && statement->actions == set_of((const char *[]){"*", NULL});
     if (!statement->actions)
         return;
+
     json_open_object(out, NULL);
     if (*string_member(json, "Sid"))
         json_put_text(out, "Sid", string_member(json, "Sid"));
     json_put_text(out, "Effect", statement->deny ? "Deny" : "Allow");
     json_put_raw(out, "Principal", "{\"AWS\":[\"*\"]}");
+
     json_open_array(out, "Action");
     if (denies_all)
         json_put_text(out, NULL, "s3:*");
@@ -285,6 +301,7 @@ static void put_statement(struct buf *out, struct statement *statement, const ch
         if (statement->actions >> i & 1)
             json_put_text(out, NULL, minio_actions[i].name);
     json_close_array(out);
+
     if (statement->has_odd_resource)
         json_put_text(out, "Resource", "*");
     else
@@ -313,6 +330,7 @@ static void put_split_statement(struct buf *out, struct statement statement)
 {
     uint64_t all = statement.actions;
     uint64_t stored = statement.tests_tags ? set_of(actions_with_stored_tags) : 0;
+
     struct statement reading = statement;
     reading.actions = all & stored;
     if (reading.actions & set_of(downloads) && !reading.deny)
@@ -320,6 +338,7 @@ static void put_split_statement(struct buf *out, struct statement statement)
     put_statement(out, &reading, "s3:Existing");
     if (reading.deny && reading.actions)
         put_denial_of_copies(out, reading);
+
     statement.actions = all & ~stored;
     put_statement(out, &statement, "s3:Request");
 }
@@ -335,6 +354,7 @@ static void put_statements(struct statement *all, size_t count, bool trusts_sour
         bool needs_address = at->tests_address;
         if (at->is_void)
             continue;
+
         for (const struct statement *deny = all; deny < all + count; deny++)
             needs_address |= deny->tests_address && limits(deny, at);
         if (!at->deny && needs_address && !trusts_source_ip) {
@@ -342,6 +362,7 @@ static void put_statements(struct statement *all, size_t count, bool trusts_sour
             out->withholds = true;
             continue;
         }
+
         if (at->deny || at->tests_sender)
             at->conditions[at->count++] =
                 (struct condition){"StringEquals", "aws:PrincipalType", NULL, "Anonymous"};
@@ -358,6 +379,7 @@ bool policy_keep_denials(const struct buf *text, struct buf *out)
             buf_adds(out, out->len ? "," : "{\"Version\":\"2012-10-17\",\"Statement\":[");
             json_add_value(out, statement);
         }
+
     if (out->len)
         buf_adds(out, "]}");
     return json && buf_ok(out);
@@ -371,20 +393,24 @@ bool policy_translate(const struct buf *text, bool trusts_source_ip, struct poli
     struct statement *all = json_is_map(json) ? calloc(count + 1, sizeof *all) : NULL;
     if (!all)
         return false;
+
     for (size_t i = 0; i < count; i++) {
         all[i].json = policy_item(list, i);
         read_statement(&all[i], i, out);
     }
+
     json_begin(&out->policy);
     if (*string_member(json, "ID"))
         json_put_text(&out->policy, "ID", string_member(json, "ID"));
     json_put_text(&out->policy, "Version", "2012-10-17");
     json_open_array(&out->policy, "Statement");
+
     size_t start = out->policy.len;
     put_statements(all, count, trusts_source_ip, out);
     bool is_empty = out->policy.len == start;
     json_close_array(&out->policy);
     json_close_object(&out->policy);
+
     bool ok = buf_ok(&out->policy) && buf_ok(&out->differences);
     if (is_empty)
         buf_truncate(&out->policy, 0);

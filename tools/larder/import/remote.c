@@ -1,4 +1,4 @@
-/* See remote.h. */
+/* Signs, sends and retries the S3 requests of an import; see remote.h. */
 #include "tools/larder/import/remote.h"
 
 #include <assert.h>
@@ -28,6 +28,7 @@ const char *endpoint_set_url(struct endpoint *endpoint, const char *url)
         return why;
     if (strcmp(address.scheme, "http") != 0 && strcmp(address.scheme, "https") != 0)
         return "it must begin with http:// or https://";
+
     (void)snprintf(endpoint->url, sizeof endpoint->url, "%s://%.*s", address.scheme, address.len,
                    address.text);
     return NULL;
@@ -73,6 +74,7 @@ static bool receive(void *arg, const char *data, size_t len)
     struct remote *remote = arg;
     if (remote->request->write && http_fetch_status(remote->fetcher) == 200)
         return remote->request->write(remote->request->arg, data, len);
+
     remote->body.failed |= len > REMOTE_BODY_MAX - remote->body.len;
     buf_add(&remote->body, data, len);
     return buf_ok(&remote->body);
@@ -113,6 +115,7 @@ static enum status fetch(struct remote *remote, const struct remote_request *req
 {
     if (interrupt_seen())
         return ST_CLOSED;
+
     struct endpoint *endpoint = &remote->endpoint;
     SCOPED_BUF url = BUF_INIT, lines = BUF_INIT;
     add_url(&url, endpoint, request);
@@ -135,6 +138,7 @@ static enum status fetch(struct remote *remote, const struct remote_request *req
         .stall_ms = is_put ? WRITE_STALL_MS : READ_STALL_MS};
     assert(!endpoint->is_source || http_is_harmless_to_repeat(&spec));
     remote->request = request;
+
     /* Sign with the endpoint's own credentials. This also keeps signatures made with larder's
      * secrets away from the source. */
     http_signing_override(sign, endpoint);
@@ -165,16 +169,20 @@ static bool send_once(struct remote *remote, const struct remote_request *reques
     buf_clear(&remote->body);
     xml_free(remote->error);
     remote->error = NULL;
+
     remote->st = fetch(remote, request);
     remote->http = remote->st ? 0 : http_fetch_status(remote->fetcher);
     remote->endpoint.has_responded |= !remote->st;
+
     /* Recognize MinIO by either header. A reverse proxy replaces Server, but passes x-amz-id-2
      * on. */
     remote->endpoint.is_minio |=
         strstr(remote_header(remote, "Server"), "MinIO") ||
         strspn(remote_header(remote, "x-amz-id-2"), "0123456789abcdef") == SHA256_HEX;
+
     if (remote->http / 100 == 2)
         return true;
+
     if (!remote->st && remote->body.len)
         (void)!xml_parse(&remote->error, remote->body.data, remote->body.len);
     explain(remote);
@@ -190,6 +198,7 @@ static bool learn_region(struct remote *remote)
     if (remote->http != 400 || !len || len >= REMOTE_REGION || strpbrk(region, "\r\n") ||
         !strcmp(region, remote->endpoint.region))
         return false;
+
     memcpy(remote->endpoint.region, region, len + 1);
     return true;
 }
@@ -215,6 +224,7 @@ bool remote_should_retry(const struct remote *remote, uint64_t *since_ms)
     if (!remote->endpoint.has_responded || !remote_failed_temporarily(remote) ||
         elapsed_ms > RETRY_MS)
         return false;
+
     interrupt_sleep(PAUSE_MS + elapsed_ms / 2);
     return !interrupt_seen();
 }
@@ -225,6 +235,7 @@ bool remote_send(struct remote *remote, const struct remote_request *request)
         return send_once(remote, request);
     if (request->write)
         return send_once(remote, request);
+
     uint64_t since_ms = 0;
     do {
         if (send_once(remote, request) || (learn_region(remote) && send_once(remote, request)))

@@ -1,6 +1,6 @@
 /*
- * See settings.h. A setting has no stamp, so a difference could have arisen on either side.
- * larder's setting therefore stays, unless the user asks to replace it.
+ * Copies the settings of a bucket; see settings.h. A setting has no stamp, so a difference could
+ * have arisen on either side. larder's setting therefore stays, unless the user asks to replace it.
  */
 #include "tools/larder/import/settings.h"
 
@@ -37,11 +37,13 @@ static void adapt_versioning(struct import_job *job, const struct xml *root, str
 {
     if (!xml_child(root, "Status"))
         return;
+
     import_omit(job, "the version IDs", NULL);
     if (xml_child(root, "ExcludedPrefixes") || xml_has_text(root, "ExcludeFolders", "true"))
         import_omit(job, "the exclusions from versioning", NULL);
     if (xml_has_text(root, "MfaDelete", "Enabled"))
         import_omit(job, "MFA delete", NULL);
+
     buf_addf(out, "<%s>", root->name);
     xml_add_element(out, xml_child(root, "Status"));
     buf_addf(out, "</%s>", root->name);
@@ -53,6 +55,7 @@ static void adapt_notification(struct import_job *job, const struct xml *root, s
 {
     bool has_reads = false, has_rules = false;
     buf_addf(out, "<%s>", root->name);
+
     for (const struct xml *rule = root->first; rule; rule = rule->next) {
         size_t start = out->len, reads = 0;
         buf_addf(out, "<%s>", rule->name);
@@ -62,12 +65,14 @@ static void adapt_notification(struct import_job *job, const struct xml *root, s
             else
                 xml_add_element(out, part);
         buf_addf(out, "</%s>", rule->name);
+
         if (reads && reads == xml_count(rule, "Event"))
             buf_truncate(out, start);
         has_reads |= reads > 0;
         has_rules |= out->len > start;
     }
     buf_addf(out, "</%s>", root->name);
+
     if (!has_rules)
         buf_truncate(out, 0);
     if (has_reads)
@@ -88,6 +93,7 @@ static void report_translation(struct import_job *job, struct policy_translation
         import_omit(job, "part of the policy", line);
     if (!translation->withholds)
         return;
+
     job->import->counts[COUNT_ERRORS]++;
     output_error(
         "could not copy the whole policy of /%s/: it depends on aws:SourceIp, and behind a proxy "
@@ -112,11 +118,13 @@ bool import_translate_policy(struct import_job *job, struct buf *policy, bool re
     struct policy_translation translation = {0};
     if (!policy->len || !job->source.endpoint.is_minio)
         return true;
+
     bool ok = policy_translate(policy, job->import->trusts_source_ip, &translation);
     if (ok && reports)
         report_translation(job, &translation);
     if (ok && reports && translation.policy.len)
         ok = report_refusals(job, policy);
+
     buf_free(&translation.differences);
     buf_free(policy);
     *policy = translation.policy;
@@ -151,6 +159,7 @@ static bool fetch_minio_quota(struct import_job *job, struct buf *out)
     struct remote *source = &job->source;
     SCOPED_BUF query = BUF_INIT;
     url_put_text(&query, "bucket", job->bucket);
+
     bool ok =
         buf_ok(&query) && remote_get(source, "minio", "admin/v3/get-bucket-quota", query.data + 1);
     SCOPED_JSON *json = ok ? json_parse(buf_text(&source->body), source->body.len, NULL) : NULL;
@@ -170,6 +179,7 @@ static bool fetch(struct import_job *job, struct remote *remote, const struct se
         return fetch_minio_quota(job, out);
     if (!remote_get(remote, job->bucket, NULL, setting->query))
         return remote_lacks_setting(remote);
+
     if (xml_parse(&root, buf_text(&remote->body), remote->body.len)) {
         buf_adds(out, buf_text(&remote->body));
     } else if (setting->root && !strcmp(root->name, setting->root) && root->first) {
@@ -207,6 +217,7 @@ static bool remove_grants(struct import_job *job, const struct setting *setting,
     SCOPED_BUF denials = BUF_INIT;
     if (!policy_keep_denials(present, &denials))
         return remote_reject(&job->larder, status_text(ST_NO_MEMORY));
+
     const struct remote_request request = {.method = denials.len ? "PUT" : "DELETE",
                                            .bucket = job->bucket,
                                            .query = setting->query,
@@ -223,6 +234,7 @@ static bool report_refused_policy(struct import_job *job, const struct setting *
     bool ok = denies(setting, wanted)
                   ? import_fail(job, "copy the policy, which has a Deny, of", "", &job->larder)
                   : report(job, setting, &job->larder);
+
     if (!present->len || !is_refused)
         return ok;
     if (!remove_grants(job, setting, present))
@@ -249,6 +261,7 @@ static bool apply(struct import_job *job, const struct setting *setting, const s
     bool replaces = job->import->replaces_settings;
     if (present->len && import_digest(present) == import_digest(wanted))
         return note(job, setting);
+
     if (present->len && !replaces)
         import_omit(job, setting->title, "larder's setting differs; use --replace-settings");
     else if (setting->treatment == GUARDED && !job->was_empty && !job->has_only_imports &&
@@ -285,6 +298,7 @@ static bool withdraw(struct import_job *job, const struct setting *setting)
                                            .bucket = job->bucket,
                                            .query = setting->query,
                                            .body = is_put ? &no_rules : NULL};
+
     if (setting->treatment == PERMANENT)
         import_omit(job, setting->title, "the source has none, but larder's cannot be removed");
     else if (setting->treatment == PROTECTIVE)
@@ -312,19 +326,23 @@ static bool copy_setting(struct import_job *job, const struct setting *setting,
     SCOPED_BUF wanted = BUF_INIT, present = BUF_INIT;
     if (setting->root && phase_of(setting, &wanted) != phase)
         return true;
+
     bool is_read = fetch(job, &job->source, setting, &wanted);
     bool is_known = wanted.len || is_supported(&job->source, setting);
     if (phase_of(setting, &wanted) != phase && (is_read || job->source.http == 403))
         return true; /* The policy belongs to the other phase. */
     if (!is_read)
         return report(job, setting, &job->source);
+
     if (setting->treatment == UNSUPPORTED) {
         if (wanted.len)
             import_omit(job, setting->title, NULL);
         return true;
     }
+
     if (!setting->root && !import_translate_policy(job, &wanted, true))
         return false;
+
     if (!fetch(job, &job->larder, setting, &present))
         return report(job, setting, &job->larder);
     if (wanted.len)

@@ -64,6 +64,7 @@ static bool measure_parts(struct transfer *transfer)
     char query[32];
     const struct remote_request request = {
         .method = "HEAD", .bucket = order->job->bucket, .key = order->key, .query = query};
+
     uint64_t end = 0, size;
     for (uint64_t i = 0; i + 1 < transfer->parts; i++) {
         (void)snprintf(query, sizeof query, "partNumber=%" PRIu64, i + 1);
@@ -74,23 +75,29 @@ static bool measure_parts(struct transfer *transfer)
             return false;
         transfer->part_ends[i] = end += size;
     }
+
     transfer->part_ends[transfer->parts - 1] = order->original->size;
     return true;
 }
 
+/* Finds where the parts of a multipart upload end. It is no failure if the object has no parts, or
+ * if the source does not report their sizes. */
 static bool find_parts(struct transfer *transfer)
 {
     const char *suffix = etag_suffix(transfer->order);
     if (*suffix != '-' || !decimal_parse(suffix + 1, &transfer->parts) || !transfer->parts ||
         transfer->parts > PARTS_MAX)
         return true;
+
     transfer->part_ends = calloc(transfer->parts, sizeof *transfer->part_ends);
     transfer->of_part = md5_new();
     transfer->of_digests = md5_new();
     if (!transfer->part_ends || !transfer->of_part || !transfer->of_digests)
         return remote_reject(transfer->source, status_text(ST_NO_MEMORY));
+
     if (measure_parts(transfer))
         return true;
+
     free(transfer->part_ends);
     transfer->part_ends = NULL;
     return transfer->source->http && !remote_failed_temporarily(transfer->source);
@@ -101,6 +108,7 @@ static bool end_part(struct transfer *transfer)
     unsigned char digest[MD5_SIZE];
     if (md5_finish(transfer->of_part, digest))
         return false;
+
     md5_update(transfer->of_digests, digest, sizeof digest);
     md5_free(transfer->of_part);
     transfer->of_part = md5_new();
@@ -112,6 +120,7 @@ static bool verify_parts(struct transfer *transfer)
 {
     char hex[MD5_HEX + 1];
     uint64_t start = transfer->offset - transfer->unsent_len, at = start;
+
     for (; transfer->part < transfer->parts; transfer->part++) {
         uint64_t part_end = transfer->part_ends[transfer->part];
         uint64_t end = part_end < transfer->offset ? part_end : transfer->offset;
@@ -123,6 +132,7 @@ static bool verify_parts(struct transfer *transfer)
         if (!end_part(transfer))
             return false;
     }
+
     return !md5_finish_hex(transfer->of_digests, hex) &&
            !strncasecmp(hex, transfer->order->original->etag, MD5_HEX);
 }
@@ -154,6 +164,7 @@ static bool fetch_piece(struct transfer *transfer)
     }
     if (piece->len != len)
         return remote_reject(transfer->source, "it sent the wrong number of bytes");
+
     transfer->unsent = piece->data;
     transfer->unsent_len = piece->len;
     transfer->offset += len;
@@ -170,6 +181,7 @@ struct remote *transfer_compare(const struct transfer_order *order, const char *
     bool ok = digest || remote_reject(transfer.source, status_text(ST_NO_MEMORY));
     while (ok && transfer.offset < order->original->size && (ok = fetch_piece(&transfer)))
         md5_update(digest, transfer.unsent, transfer.unsent_len);
+
     *matches = ok && !md5_finish_hex(digest, hex) && !strcmp(hex, md5);
     md5_free(digest);
     return ok ? NULL : transfer.source;
@@ -207,6 +219,7 @@ static size_t supply(void *arg, char *to, size_t max)
             return HTTP_READ_ABORT;
         transfer->crc = crc32c_update(transfer->crc, transfer->unsent, transfer->unsent_len);
     }
+
     size_t len = transfer->unsent_len < max ? transfer->unsent_len : max;
     memcpy(to, transfer->unsent, len);
     transfer->unsent += len;
@@ -220,11 +233,13 @@ static bool put(struct transfer *transfer, const char *conditions)
     struct import_job *job = order->job;
     uint64_t size = order->original->size;
     struct remote_request request = {.method = "PUT", .bucket = job->bucket, .key = order->key};
+
     SCOPED_BUF lines = BUF_INIT;
     buf_adds(&lines, conditions);
     description_add_headers(&lines, order->original);
     if (transfer_knows_md5(order))
         buf_addf(&lines, "Content-MD5: %s\n", order->original->etag);
+
     if (order->has_bytes && transfer_knows_md5(order)) {
         request.body = &job->bytes;
     } else if (size) {
@@ -236,6 +251,7 @@ static bool put(struct transfer *transfer, const char *conditions)
         request.read = supply;
         request.arg = transfer;
     }
+
     request.headers = lines.data;
     bool ok = buf_ok(&lines) ? remote_send(&job->larder, &request)
                              : remote_reject(&job->larder, status_text(ST_NO_MEMORY));
@@ -249,12 +265,14 @@ struct remote *transfer_store(const struct transfer_order *order, const char *co
     struct import_job *job = order->job;
     struct transfer transfer = {.order = order, .source = &job->source};
     struct remote *failed = NULL;
+
     if (!find_parts(&transfer))
         failed = &job->source;
     else if (!put(&transfer, conditions))
         failed = transfer.has_source_failed ? &job->source : &job->larder;
     else if (!transfer.part_ends && !transfer_knows_md5(order))
         job->import->counts[COUNT_UNVERIFIED]++;
+
     free(transfer.part_ends);
     md5_free(transfer.of_part);
     md5_free(transfer.of_digests);

@@ -4,7 +4,7 @@
  * 1. Nothing that the store's access keys use is changed. Each entry is created complete, by one
  *    request. The exceptions, end_memberships() and move_into_groups(), add no right.
  * 2. An entry refers only to policies, groups and parents that this run has created or found
- * identical. The exception is MinIO's root user, who had every right.
+ *    identical. The exception is MinIO's root user, who had every right.
  * 3. An account gets all of its policies or no rights, since any of them may contain a Deny.
  * 4. A request that gets no verdict ends the run, so that a repeated run decides in the same way.
  * 5. A policy's name gets the meaning that it had on MinIO, or denies everything, because a token
@@ -91,10 +91,12 @@ static bool send_request(struct step *step, const char *query, const struct buf 
         .query = query, .body = body, .is_repeatable = true, .retries = true};
     SCOPED_BUF failure = BUF_INIT;
     SCOPED_JSON *response = run->has_stopped ? NULL : accounts_call(run->client, &call, &failure);
+
     int status = call.was_unavailable ? 0 : client_status(run->client);
     bool ok = response != NULL;
     if (!ok && !((status == 400 || status == 412) && client_reason(run->client, why)))
         stop(run, buf_text(&failure));
+
     if (json_member(response, "ignored") && !builtin_policy(step->name))
         NOTE(step->run, say, "The %s '%s' names actions that grant nothing in larder: %s\n",
              step->kind, step->name, string_member(response, "ignored"));
@@ -122,6 +124,7 @@ static bool is_enforceable(struct step *step, const struct buf *document, struct
     json_begin(&body);
     json_put_text(&body, "action", "check");
     put_document(&body, buf_text(document));
+
     body.failed |= !buf_ok(document);
     step->run->tests_addresses |= strcasestr(buf_text(document), "\"aws:SourceIp\"") != NULL;
     return post(step, &body, why);
@@ -144,6 +147,7 @@ static bool finish_addition(struct step *step, struct buf *body, bool exists)
         json_close_object(body);
         step->run->added_bytes += users_size_of_request(body);
     }
+
     bool ok = step->run->is_dry_run || post(step, body, &step->why);
     *(exists ? &step->present : &step->added) += ok;
     buf_free(body);
@@ -190,10 +194,12 @@ static void report_conflict(void *arg, const char *original, const struct json *
         group ? group : find_holder(json_member(run->store, "accounts"), "access_key", name);
     const struct json *stored = accounts_find_policy(run->store, name);
     bool has_subject = json_bool(json_member(stored, "has_subject"), false);
+
     json_add_value(&document, policy);
     if (has_document(stored, buf_text(&document)) ||
         (!holder && (is_custom(stored) ? has_document(stored, PLACEHOLDER) : !has_subject)))
         return;
+
     if (holder)
         buf_addf(&why, ", and the %s '%s' uses it", group ? "group" : "access key", holder);
     else if (has_subject)
@@ -225,6 +231,7 @@ static void put_policy(struct step *step, const char *document, bool replaces)
     json_put_bool(&body, "force", true);
     json_put_text(&body, "policy", buf_text(&step->stored_name));
     put_document(&body, document);
+
     if (run->is_measuring) {
         json_close_object(&body);
         run->added_bytes += users_size_of_request(&body);
@@ -242,6 +249,7 @@ static void reserve_name(void *arg, const char *original, const struct json *pol
     struct step step = {.run = arg, .kind = "policy", .name = original};
     const struct json *stored = accounts_find_policy(step.run->store, name);
     SCOPED_BUF document = BUF_INIT;
+
     json_add_value(&document, policy);
     buf_adds(&step.stored_name, name);
     if (!is_custom(stored) && !has_document(stored, buf_text(&document)) &&
@@ -261,6 +269,7 @@ static void prefer_earlier_copy(struct step *step, const struct json *policy, co
              (unsigned)crc32c_update(0, buf_text(&form), form.len));
     if (!has_document(accounts_find_policy(step->run->store, buf_text(&name)), document))
         return;
+
     buf_clear(&step->stored_name);
     buf_adds(&step->stored_name, buf_text(&name));
 }
@@ -274,6 +283,7 @@ static bool import_policy(struct step *step, const struct json *policy)
     const char *name = web_session_policy_name(step->name, alias), *document = buf_text(&text);
     const struct json *stored = accounts_find_policy(step->run->store, name);
     bool is_present = has_document(stored, document);
+
     buf_clear(&step->stored_name);
     buf_adds(&step->stored_name, name);
     if (name == alias)
@@ -282,19 +292,23 @@ static bool import_policy(struct step *step, const struct json *policy)
              "--oidc-policies "
              "must allow the new name, and a token may then use either.\n",
              step->name, name);
+
     if (!is_enforceable(step, &text, &step->why)) {
         if (!is_present && !is_custom(stored))
             put_policy(step, PLACEHOLDER, restricts(name, document));
         buf_adds(&step->why, ". In larder, this name denies everything");
         return false;
     }
+
     if (!is_present && stored && !is_custom(stored))
         NOTE(step->run, say, "MinIO's policy '%s' replaces larder's built-in policy.\n", name);
     if (!is_present)
         put_policy(step, document, stored || restricts(name, document));
+
     const char *warning = rename_warning(document);
     if (warning)
         NOTE(step->run, say, "WARNING for the policy '%s': %s\n", name, warning);
+
     *(is_present ? &step->present : &step->added) += 1;
     prefer_earlier_copy(step, policy, document);
     return !step->run->has_stopped;
@@ -321,10 +335,12 @@ static bool add_group(struct step *step, const char *status, struct name_set *po
                                         .status = status,
                                         .has_policies = true,
                                         .policies = {policies->names, policies->count}};
+
     if (why->len) {
         NOTE(step->run, say, "The group '%s' is not imported: %s.\n", step->name, why->data);
         return false;
     }
+
     const char *fault = step->run->stored_groups.is_supported
                             ? account_text_check_name(step->name)
                             : "the master's release has no groups";
@@ -347,6 +363,7 @@ static bool import_group(struct step *step, const struct json *entry)
     const char *status = is_disabled ? STATUS_DISABLED : STATUS_ENABLED;
     if (!buf_ok(&why))
         stop(run, status_text(ST_NO_MEMORY));
+
     if (!stored)
         return add_group(step, status, &policies, &why);
     if (!why.len && stored->is_disabled == is_disabled &&
@@ -354,6 +371,7 @@ static bool import_group(struct step *step, const struct json *entry)
         step->present++;
         return true;
     }
+
     if (!why.len) {
         buf_adds(&why, "its policies are ");
         name_set_describe(&why, &policies);
@@ -481,6 +499,7 @@ static bool store_account(struct step *step, const struct json *entry, struct bu
     bool is_enabled = strcmp(status, "enabled") == 0 || strcmp(status, "on") == 0;
     json_put_text(body, "secret_key", string_member(entry, "secretKey"));
     json_put_text(body, "status", is_enabled ? STATUS_ENABLED : STATUS_DISABLED);
+
     const char *difference = NULL, *option = "--import-secret -";
     if (stored && is_enabled != !json_member(stored, "status")) {
         difference = is_enabled ? "is disabled" : "is still enabled";
@@ -489,6 +508,7 @@ static bool store_account(struct step *step, const struct json *entry, struct bu
         difference = "has different rights";
         option = "--policy LIST";
     }
+
     bool ok = !difference && finish_addition(step, body, stored != NULL);
     if (!ok && stored) {
         buf_clear(&step->why);
@@ -531,25 +551,30 @@ static bool import_user(struct step *step, const struct json *user)
     struct run *run = step->run;
     if (!check_credentials(step, user))
         return false;
+
     const struct json *stored = find_account(run, step->name);
     struct grants old = grants_read(stored);
     struct grants wanted =
         grants_of_user(&run->file, step->name, run->policies, run->groups, &step->restriction);
     if (!buf_ok(&step->restriction))
         stop(run, status_text(ST_NO_MEMORY));
+
     struct name_set leaving = {0};
     struct grants kept = old;
     kept.groups = split_groups(step, &old.groups, &leaving);
     if (!check_groups(step))
         return false;
+
     bool is_user = json_member(stored, "policies");
     bool moves = is_user && wanted.groups.count && has_copies(step, &kept);
     bool is_same = moves || (is_user && grants_equal(&kept, &wanted));
+
     struct buf body = BUF_INIT;
     begin_addition(&body, step->name);
     grants_put(&body, is_same ? &old : &wanted);
     bool ok = store_account(step, user, &body, stored, is_same) &&
               end_memberships(step, &leaving) && (!moves || move_into_groups(step, &wanted));
+
     if (stored && !is_same)
         advise(&step->why, &wanted, &old);
     if (ok && !step->restriction.len)
@@ -570,6 +595,7 @@ static const char *find_root(const struct run *run, const char *minio_root)
         return minio_root;
     if (manages_keys(find_account(run, access_key_name())))
         return access_key_name();
+
     const struct json *accounts = json_member(run->store, "accounts");
     const char *only = NULL;
     for (size_t i = 0; i < json_count(accounts); i++) {
@@ -602,6 +628,7 @@ static const char *find_parent(struct step *step, const char *name)
         fault = "is not in the file. If that is MinIO's root user, put its key in "
                 "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
     }
+
     if (!parent)
         buf_addf(&step->why, "its parent '%s' %s", name, fault);
     return parent;
@@ -613,6 +640,7 @@ static bool put_inline_policy(struct step *step, struct buf *body, const struct 
 {
     if (!policy)
         return !json_member(stored, "document");
+
     SCOPED_BUF text = BUF_INIT, why = BUF_INIT;
     json_add_value(&text, policy);
     bool ok = is_enforceable(step, &text, &why);
@@ -622,6 +650,7 @@ static bool put_inline_policy(struct step *step, struct buf *body, const struct 
         buf_adds(&step->restriction, "its policy depends on its parent's name, which changes");
         ok = false;
     }
+
     const char *document = ok ? buf_text(&text) : DENY_ALL;
     bool is_same = has_document(stored, document);
     put_document(body, is_same ? string_member(stored, "document") : document);
@@ -634,9 +663,11 @@ static bool import_service_account(struct step *step, const struct json *entry)
     const char *fault = users_export_service_account(entry, &account);
     if (fault)
         return refuse(step, fault);
+
     const char *parent = find_parent(step, string_member(entry, "parent"));
     if (!parent || !check_credentials(step, entry))
         return false;
+
     const struct json *stored = find_account(step->run, step->name);
     bool has_new_parent = strcmp(parent, string_member(entry, "parent")) != 0;
     struct buf body = BUF_INIT;
@@ -647,6 +678,7 @@ static bool import_service_account(struct step *step, const struct json *entry)
     json_put_text(&body, "description", string_member(entry, "description"));
     if (account.expires_ms)
         json_put_text(&body, "expires", account_text_time(account.expires_ms, expires));
+
     bool is_same = put_inline_policy(step, &body, account.policy, stored, has_new_parent) &&
                    strcmp(string_member(stored, "parent"), parent) == 0 &&
                    strcmp(string_member(stored, "expires"), expires) == 0;
@@ -667,11 +699,13 @@ static void import_entry(void *arg, const char *name, const struct json *entry)
     struct run *run = step->run;
     if (run->has_stopped)
         return;
+
     step->name = name;
     buf_adds(&step->stored_name, name);
     bool ok = step->import(step, entry);
     if (ok)
         json_put_text(&step->names, name, buf_text(&step->stored_name));
+
     bool has_failed = !ok && (step->why.len || !buf_ok(&step->why));
     if (has_failed && !run->has_stopped)
         NOTE(run, output_error, "cannot import the %s '%s': %s", step->kind, name,
@@ -681,6 +715,7 @@ static void import_entry(void *arg, const char *name, const struct json *entry)
              "the %s '%s' gets no rights: %s. If it needs any, change that in MinIO, "
              "remove the account from larder, and import a new export",
              step->kind, name, buf_text(&step->restriction));
+
     step->skipped += !ok;
     run->is_incomplete |= has_failed || step->restriction.len;
     buf_free(&step->stored_name);
@@ -699,6 +734,7 @@ static struct json *import_part(struct run *run, enum export_part part, const ch
     json_close_object(&step.names);
     struct json *names = json_parse(buf_text(&step.names), step.names.len, NULL);
     buf_free(&step.names);
+
     if (!names)
         stop(run, status_text(ST_NO_MEMORY));
     bool is_unused = part == EXPORT_GROUPS && !step.added && !step.present && !step.skipped;
@@ -735,6 +771,7 @@ static void report_surplus(const struct run *run)
                 "remove'.\n",
                 name);
     }
+
     for (size_t i = 0; i < run->stored_groups.count; i++)
         if (!json_member(run->file.parts[EXPORT_GROUPS], run->stored_groups.groups[i].name))
             say("The group '%s' is only in larder. If MinIO has removed it, use 'larder key group "
@@ -784,12 +821,14 @@ bool import_users_check(struct client *client, const char *path, bool trusts_sou
     bool ok = load(&run, path);
     if (ok)
         import_parts(&run);
+
     if (run.tests_addresses && !trusts_source_ip) {
         output_error("nothing was imported, because a user's policy depends on aws:SourceIp, and "
                      "behind a proxy larder may see the proxy's address for every client. Name any "
                      "proxy in larder's --trusted-proxy, and then add --trust-source-ip");
         ok = false;
     }
+
     ok = ok && !run.has_stopped && users_size_check(run.store, &run.file, run.added_bytes);
     run_free(&run);
     return ok;
@@ -800,6 +839,7 @@ bool import_users(struct client *client, const char *path, bool is_dry_run,
 {
     struct run run = {.client = client, .is_dry_run = is_dry_run};
     (void)fflush(stdout); /* In a log, an error must not split a line of the summary. */
+
     bool ok = load(&run, path);
     if (ok)
         json_each(run.file.parts[EXPORT_POLICIES], report_conflict, &run);
@@ -808,8 +848,10 @@ bool import_users(struct client *client, const char *path, bool is_dry_run,
                      "it has on MinIO. Resolve the conflicts above, and run the command again");
         ok = false;
     }
+
     if (ok && !is_dry_run)
         json_each(run.file.parts[EXPORT_POLICIES], reserve_name, &run);
+
     if (ok) {
         for (size_t part = EXPORT_USER_POLICIES; part <= EXPORT_EXTERNAL_POLICIES; part++)
             json_each(run.file.parts[part], report_external, &run);
@@ -818,6 +860,7 @@ bool import_users(struct client *client, const char *path, bool is_dry_run,
         if (!run.has_stopped && !users_report_refusals(&run.file, run.policies, locked_buckets))
             stop(&run, status_text(ST_NO_MEMORY));
     }
+
     run_free(&run);
     return ok && !run.is_incomplete && !run.has_stopped;
 }

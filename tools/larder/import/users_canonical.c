@@ -59,6 +59,8 @@ void users_canonical_add(struct buf *out, const struct json *value)
         buf_addc(out, ',');
         return;
     }
+
+    /* Count the elements, and then compute and sort their forms. */
     struct elements elements = {0};
     add_elements(&elements, value);
     struct buf *forms = elements.forms = calloc(elements.count + 1, sizeof *forms);
@@ -68,6 +70,8 @@ void users_canonical_add(struct buf *out, const struct json *value)
     }
     add_elements(&elements, value);
     qsort(forms, elements.count, sizeof *forms, compare_forms);
+
+    /* Write each distinct form once. A list with only one distinct element gets no brackets. */
     bool is_map = json_is_map(value);
     bool is_single = !is_map && elements.count && buf_equal(forms, &forms[elements.count - 1]);
     if (!is_single)
@@ -80,6 +84,7 @@ void users_canonical_add(struct buf *out, const struct json *value)
     }
     if (!is_single)
         buf_addc(out, is_map ? '}' : ']');
+
     free(forms);
 }
 

@@ -60,10 +60,12 @@ static const char *unpack(zip_t *archive, const char *path, struct buf *text)
     zip_file_t *member = zip_fopen(archive, path, 0);
     if (!member)
         return "is missing or unreadable";
+
     while (buf_ok(text) && text->len <= EXPORT_SIZE_MAX &&
            (len = zip_fread(member, piece, sizeof piece)) > 0)
         buf_add(text, piece, (size_t)len);
     zip_fclose(member);
+
     if (len > 0)
         return buf_ok(text) ? "is larger than 4 MiB" : "does not fit in memory";
     return len ? "is corrupt" : NULL;
@@ -88,6 +90,7 @@ bool users_export_parse(struct users_export *file, const void *bytes, size_t len
         buf_adds(why, "it is larger than 4 MiB");
         return false;
     }
+
     zip_error_t error;
     zip_error_init(&error);
     zip_source_t *source = zip_source_buffer_create(bytes, len, 0, &error);
@@ -95,6 +98,7 @@ bool users_export_parse(struct users_export *file, const void *bytes, size_t len
     bool ok = archive != NULL;
     for (size_t i = 0; ok && i < EXPORT_PARTS; i++)
         ok = read_part(archive, &layouts[i], &file->parts[i], why);
+
     if (archive) {
         zip_discard(archive);
     } else {
@@ -111,10 +115,12 @@ bool users_export_read(struct users_export *file, const char *path, struct buf *
     char *bytes = stream ? malloc(EXPORT_SIZE_MAX + 1) : NULL;
     size_t len = bytes ? fread(bytes, 1, EXPORT_SIZE_MAX + 1, stream) : 0;
     bool ok = bytes && !ferror(stream);
+
     if (ok)
         ok = users_export_parse(file, bytes, len, why);
     else
         buf_adds(why, strerror(errno));
+
     if (stream)
         (void)fclose(stream);
     free(bytes);
@@ -194,6 +200,7 @@ const char *users_export_service_account(const struct json *entry,
     bool inherits = is_literally(policy, "null") ||
                     is_literally(policy, "{\"Version\":\"\",\"Statement\":null}");
     account->policy = inherits ? NULL : policy;
+
     if (is_external(entry))
         return "it belongs to an LDAP or OpenID user, and such users are not imported";
     if (!policy)

@@ -1,4 +1,5 @@
-/* See users_forecast.h. */
+/* Predicts the size of the imported accounts, and the requests that larder may refuse them; see
+ * users_forecast.h. */
 #include "tools/larder/import/users_forecast.h"
 
 #include <string.h>
@@ -29,11 +30,13 @@ static size_t size_of(const struct json *entry, const char *secret)
     SCOPED_BUF name = BUF_INIT, line = BUF_INIT;
     bool is_policy = json_member(entry, "policy") != NULL;
     (void)!account_text_parse_json(&account, entry);
+
     if (json_member(entry, "group"))
         buf_addf(&name, GROUP_ENTRY "%s", string_member(entry, "group"));
     else
         buf_addf(&name, "%s%s", is_policy ? POLICY_ENTRY : "",
                  string_member(entry, is_policy ? "policy" : "access_key"));
+
     buf_clear(&account.secret);
     account_text_compose(&line, buf_text(&name), &account, &(struct account_text){0});
     credentials_add_secret(&line, secret);
@@ -60,6 +63,7 @@ bool users_size_check(const struct json *store, const struct users_export *file,
     const struct json *accounts = json_member(store, "accounts");
     const struct json *policies = json_member(store, "policies");
     const struct json *groups = json_member(store, "groups");
+
     size_t size = added;
     for (size_t i = 0; i < json_count(groups); i++)
         size += size_of(json_item(groups, i), "");
@@ -71,8 +75,10 @@ bool users_size_check(const struct json *store, const struct users_export *file,
     for (size_t i = 0; i < json_count(policies); i++)
         if (!json_bool(json_member(json_item(policies, i), "builtin"), false))
             size += size_of(json_item(policies, i), "");
+
     if (!added || size <= USABLE)
         return true;
+
     output_error("nothing was imported, because the store's users and policies would take %zu KiB, "
                  "and the limit is %d KiB. Remove unused ones, or let users share a policy with "
                  "${aws:username}, and export them again. To copy only the buckets, omit --users",
@@ -99,6 +105,7 @@ static void review(struct report *report, const struct buf *subject, const struc
     report->lines.failed |= !buf_ok(subject) || !buf_ok(policies);
     if (strstr(buf_text(&report->reviewed), buf_text(subject)))
         return;
+
     buf_adds(&report->reviewed, buf_text(subject));
     report->lines.failed |= !policy_name_refusals(policies, true, report->locked_buckets, &found);
     for (char *rest = found.data, *line; (line = strsep(&rest, "\n")) && *line;)
@@ -112,6 +119,7 @@ static void review_user(void *arg, const char *user, const struct json *entry UN
     struct report *report = arg;
     SCOPED_BUF names = BUF_INIT, subject = BUF_INIT, policies = BUF_INIT;
     bool has_rights = !users_export_policies(report->file, user, NULL, &names);
+
     for (char *rest = names.data, *name; has_rights && (name = strsep(&rest, ","));) {
         const char *stored = string_member(report->imported, name);
         if (!*name || !(has_rights = *stored))
@@ -120,6 +128,7 @@ static void review_user(void *arg, const char *user, const struct json *entry UN
         buf_addc(&policies, policies.len ? ',' : '[');
         json_add_value(&policies, json_member(report->file->parts[EXPORT_POLICIES], name));
     }
+
     report->lines.failed |= !buf_ok(&names);
     if (has_rights && policies.len) {
         buf_adds(&subject, ": ");
@@ -133,6 +142,7 @@ static void review_service_account(void *arg, const char *name, const struct jso
     struct exported_service_account account;
     if (users_export_service_account(entry, &account) || !account.policy)
         return;
+
     SCOPED_BUF subject = BUF_INIT, policy = BUF_INIT;
     buf_addf(&subject, "  the policy of the service account '%s': ", name);
     json_add_value(&policy, account.policy);
@@ -157,6 +167,7 @@ bool users_report_refusals(const struct users_export *file, const struct json *i
     json_each(file->parts[EXPORT_USERS], review_user, &report);
     json_each(file->parts[EXPORT_SERVICE_ACCOUNTS], review_service_account, &report);
     json_each(imported, review_claims, &report);
+
     bool ok = buf_ok(&report.lines);
     if (report.lines.len)
         say("Requests that larder may refuse, although MinIO allows them:\n%s"

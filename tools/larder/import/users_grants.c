@@ -1,4 +1,4 @@
-/* See users_grants.h. */
+/* Works out the policies and groups of an imported user or group; see users_grants.h. */
 #include "tools/larder/import/users_grants.h"
 
 #include <string.h>
@@ -55,6 +55,7 @@ static struct name_set translate(struct buf *names, const struct json *policies,
         else if (set.has_overflowed)
             buf_addf(why, "it has more than %d policies", POLICIES_ATTACHED_MAX);
     }
+
     why->failed |= !buf_ok(names);
     return why->len ? (struct name_set){0} : set;
 }
@@ -92,6 +93,7 @@ struct grants grants_of_user(const struct users_export *file, const char *user,
         joining.groups.count = 0;
         groups = NULL;
     }
+
     const char *disabled = users_export_policies(file, user, groups, &names);
     if (disabled)
         buf_addf(why, "its group '%s' is disabled, so MinIO denies it everything", disabled);

@@ -1,4 +1,5 @@
-/* Implements ciphertext.h. */
+/* Reads the name, the label and the bytes of an encrypted object from its files; see
+ * ciphertext.h. */
 #include "tools/larder/recovery/ciphertext.h"
 
 #include <errno.h>
@@ -20,6 +21,7 @@ static bool decode_name(struct key *name, const char *at)
         else
             base64[len++] = (char)(*at == '_' ? '/' : *at);
     }
+
     long decoded = base64_decode(bytes, sizeof bytes, base64, len);
     return decoded > 0 && !key_from_bytes(name, bytes, (size_t)decoded);
 }
@@ -37,6 +39,8 @@ bool ciphertext_open(struct ciphertext *input, char *const *paths, int count)
 {
     struct label label = REPLICA_LABEL;
     *input = (struct ciphertext){.paths = paths, .count = count};
+
+    /* If all the files are fragments, put them in the order of their numbers. */
     for (int i = 0; i < count; i++) {
         const char *dot = strrchr(paths[i], '.');
         if (!dot || !label_parse(dot + 1, strlen(dot + 1), &label) || !label_is_fragment(label))
@@ -48,6 +52,8 @@ bool ciphertext_open(struct ciphertext *input, char *const *paths, int count)
         }
         input->fragments[label.number] = paths[i];
     }
+
+    /* Read only the data fragments, all of which must be present. */
     input->paths = input->fragments + 1;
     input->count = label.code.data;
     for (int number = 1; number <= input->count; number++)
@@ -75,6 +81,7 @@ size_t ciphertext_read(struct ciphertext *input, unsigned char *to, size_t len)
             const char *path = input->paths[input->opened++];
             input->file = strcmp(path, "-") == 0 ? stdin : fopen(path, "rbe");
         }
+
         done += input->file ? fread(to + done, 1, len - done, input->file) : 0;
         input->failed = !input->file || ferror(input->file);
         if (input->failed)

@@ -73,6 +73,7 @@ static bool is_readable(const struct version *version, const struct scan_file *f
 {
     if (!label_is_fragment(file->label))
         return file->md5[0] || !file->generation;
+
     struct label labels[RECORD_REPLICAS_MAX];
     size_t count = 0;
     for (size_t i = 0; i < version->count && count < RECORD_REPLICAS_MAX; i++) {
@@ -92,6 +93,7 @@ const struct scan_file *content_vote(const struct version *version, const char *
         const struct scan_file *file = &version->files[i];
         if (!content_is_shown(file))
             continue;
+
         const char *md5 = scan_object_md5(file);
         struct votes votes = {.has_md5 = md5[0], .is_known = md5[0] && strcmp(md5, known) == 0};
         votes.is_readable = (votes.is_known && is_partial) || is_readable(version, file);
@@ -102,6 +104,7 @@ const struct scan_file *content_vote(const struct version *version, const char *
             votes.files++;
             votes.newest = other->created > votes.newest ? other->created : votes.newest;
         }
+
         if (!best || is_better(&votes, &most)) {
             best = file;
             most = votes;
