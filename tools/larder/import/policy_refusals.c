@@ -93,17 +93,20 @@ static bool may_lack(const struct review *review, struct need need, const char *
                 need.on_larder &&
                 governs(review, statement, need.on_larder, need.larder_scope, within) &&
                 (need.minio_scope != need.larder_scope || !minio_covers(statement, need.on_minio));
-        } else if (governs(review, statement, need.on_minio, need.minio_scope, within)) {
-            is_allowed = true;
-            if (!policy_text(statement, "Resource", 0) &&
-                !is_granted(review, statement, "*", &need))
-                return true;
-            for (size_t j = 0; (resource = policy_text(statement, "Resource", j)); j++)
-                if (reaches(review, resource, need.minio_scope) &&
-                    patterns_may_overlap(resource, within) &&
-                    !is_granted(review, statement, resource, &need))
-                    return true;
+            continue;
         }
+        if (!governs(review, statement, need.on_minio, need.minio_scope, within))
+            continue;
+
+        /* MinIO may allow the request, so larder must allow it for each of these resources. */
+        is_allowed = true;
+        if (!policy_text(statement, "Resource", 0) && !is_granted(review, statement, "*", &need))
+            return true;
+        for (size_t j = 0; (resource = policy_text(statement, "Resource", j)); j++)
+            if (reaches(review, resource, need.minio_scope) &&
+                patterns_may_overlap(resource, within) &&
+                !is_granted(review, statement, resource, &need))
+                return true;
     }
 
     return is_allowed && is_denied;
@@ -188,21 +191,29 @@ static bool may_lack_versions(const struct review *review)
 {
     for (const struct minio_action *at = minio_actions; at < minio_actions + minio_action_count;
          at++) {
+        if (!at->also)
+            continue;
+
         enum scope scope = strstr(at->name, "Bucket") ? BUCKET : OBJECTS;
-        if (at->also && !review->is_of_user && scope == OBJECTS && drops(review, at))
+        if (review->is_of_user) {
+            if (separates(review, at->name, at->also) && may_allow(review, at->also, scope))
+                return true;
+        } else if ((scope == OBJECTS && drops(review, at)) ||
+                   may_lack(review, (struct need){at->also, at->name, scope, scope}, "*")) {
             return true;
-        if (at->also &&
-            (review->is_of_user
-                 ? separates(review, at->name, at->also) && may_allow(review, at->also, scope)
-                 : may_lack(review, (struct need){at->also, at->name, scope, scope}, "*")))
-            return true;
+        }
     }
-    return review->tests_version ||
-           (separates(review, "s3:ListBucket", "s3:ListBucketVersions") &&
-            may_allow(review, "s3:ListBucketVersions", BUCKET)) ||
-           ((separates(review, "s3:GetObjectAttributes", "s3:GetObjectVersionAttributes") ||
-             separates(review, "s3:GetObject", "s3:GetObjectVersion")) &&
-            may_allow(review, "s3:GetObjectVersionAttributes", OBJECTS));
+
+    if (review->tests_version)
+        return true;
+    if (separates(review, "s3:ListBucket", "s3:ListBucketVersions") &&
+        may_allow(review, "s3:ListBucketVersions", BUCKET))
+        return true;
+
+    bool separates_attributes =
+        separates(review, "s3:GetObjectAttributes", "s3:GetObjectVersionAttributes") ||
+        separates(review, "s3:GetObject", "s3:GetObjectVersion");
+    return separates_attributes && may_allow(review, "s3:GetObjectVersionAttributes", OBJECTS);
 }
 
 /* For these keys, a user's condition gets the stricter of MinIO's and AWS's results. */
@@ -306,8 +317,10 @@ bool policy_name_refusals(const struct buf *text, bool is_of_user, const char *l
                 json_each(json_member(review.current, "Condition"), review_conditions, &review);
             }
 
-    if (ok)
-        (is_of_user ? name_user_refusals : name_anonymous_refusals)(&review, locked_buckets, out);
+    if (ok && is_of_user)
+        name_user_refusals(&review, locked_buckets, out);
+    else if (ok)
+        name_anonymous_refusals(&review, locked_buckets, out);
     if (ok && is_of_user && strstr(text->data, "jwt:"))
         buf_adds(out, "requests that lack a claim, or have *, ? or / in it: give the policy only "
                       "to people from single sign-on, and check their tokens\n");

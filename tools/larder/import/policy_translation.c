@@ -161,6 +161,7 @@ static void read_condition(void *arg, const char *key, const struct json *values
                        on_minio && !on_aws ? "IfExists" : "");
         add_condition(statement, condition);
         statement->tests_tags |= tag != NULL;
+        /* If MinIO fails a request that lacks the key and AWS does not, require the key. */
         if (on_aws && !on_minio && strncmp(name, "Date", strlen("Date")) != 0)
             add_condition(statement, (struct condition){"Null", condition.key, NULL, "false"});
     }
@@ -241,9 +242,12 @@ static void put_values(struct buf *out, const char *name, const struct json *val
             else
                 buf_addc(&value, *at);
 
-        if (!text)
+        if (text) {
+            json_put_text(out, NULL, buf_text(&value));
+        } else {
             json_add_value(&value, policy_item(values, i));
-        (text ? json_put_text : json_put_raw)(out, NULL, buf_text(&value));
+            json_put_raw(out, NULL, buf_text(&value));
+        }
         out->failed |= !buf_ok(&value);
     }
     json_close_array(out);

@@ -142,8 +142,9 @@ static enum status fetch(struct remote *remote, const struct remote_request *req
     /* Sign with the endpoint's own credentials. This also keeps signatures made with larder's
      * secrets away from the source. */
     http_signing_override(sign, endpoint);
-    enum status st =
-        buf_ok(&url) && buf_ok(&lines) ? http_fetch(remote->fetcher, &spec) : ST_NO_MEMORY;
+    enum status st = ST_NO_MEMORY;
+    if (buf_ok(&url) && buf_ok(&lines))
+        st = http_fetch(remote->fetcher, &spec);
     http_signing_override(NULL, NULL);
     remote->request = NULL;
     return st;
@@ -231,14 +232,16 @@ bool remote_should_retry(const struct remote *remote, uint64_t *since_ms)
 
 bool remote_send(struct remote *remote, const struct remote_request *request)
 {
-    if (request->key && (!strcmp(request->method, "PUT") || !strcmp(request->method, "DELETE")))
-        return send_once(remote, request);
-    if (request->write)
+    bool changes_object =
+        request->key && (!strcmp(request->method, "PUT") || !strcmp(request->method, "DELETE"));
+    if (changes_object || request->write)
         return send_once(remote, request);
 
     uint64_t since_ms = 0;
     do {
-        if (send_once(remote, request) || (learn_region(remote) && send_once(remote, request)))
+        if (send_once(remote, request))
+            return true;
+        if (learn_region(remote) && send_once(remote, request))
             return true;
     } while (remote_should_retry(remote, &since_ms));
     return false;

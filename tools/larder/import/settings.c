@@ -128,8 +128,11 @@ bool import_translate_policy(struct import_job *job, struct buf *policy, bool re
     buf_free(&translation.differences);
     buf_free(policy);
     *policy = translation.policy;
-    return ok || remote_reject(&job->source, "the policy is not valid JSON, or memory ran out") ||
-           import_fail(job, "translate the policy of", "", &job->source);
+    if (ok)
+        return true;
+
+    (void)remote_reject(&job->source, "the policy is not valid JSON, or memory ran out");
+    return import_fail(job, "translate the policy of", "", &job->source);
 }
 
 static const struct setting settings[] = {
@@ -160,13 +163,15 @@ static bool fetch_minio_quota(struct import_job *job, struct buf *out)
     SCOPED_BUF query = BUF_INIT;
     url_put_text(&query, "bucket", job->bucket);
 
-    bool ok =
-        buf_ok(&query) && remote_get(source, "minio", "admin/v3/get-bucket-quota", query.data + 1);
-    SCOPED_JSON *json = ok ? json_parse(buf_text(&source->body), source->body.len, NULL) : NULL;
+    if (!buf_ok(&query) ||
+        !remote_get(source, "minio", "admin/v3/get-bucket-quota", query.data + 1))
+        return source->http == 404;
+
+    SCOPED_JSON *json = json_parse(buf_text(&source->body), source->body.len, NULL);
     uint64_t bytes = json_unsigned(json, json_unsigned(json, "size") ? "size" : "quota");
     if (bytes)
         buf_addf(out, "<BucketQuota><Bytes>%" PRIu64 "</Bytes></BucketQuota>", bytes);
-    return ok || source->http == 404;
+    return true;
 }
 
 /* Reads a setting into `out`. A store that does not know the setting either refuses the request or
@@ -188,7 +193,9 @@ static bool fetch(struct import_job *job, struct remote *remote, const struct se
         else
             xml_add_element(out, root);
     }
-    return buf_ok(out) || remote_reject(remote, status_text(ST_NO_MEMORY));
+    if (!buf_ok(out))
+        return remote_reject(remote, status_text(ST_NO_MEMORY));
+    return true;
 }
 
 /* --- Copying --- */
@@ -231,9 +238,11 @@ static bool report_refused_policy(struct import_job *job, const struct setting *
                                   const struct buf *wanted, const struct buf *present)
 {
     bool is_refused = job->larder.http == 400 || job->larder.http == 501;
-    bool ok = denies(setting, wanted)
-                  ? import_fail(job, "copy the policy, which has a Deny, of", "", &job->larder)
-                  : report(job, setting, &job->larder);
+    bool ok;
+    if (denies(setting, wanted))
+        ok = import_fail(job, "copy the policy, which has a Deny, of", "", &job->larder);
+    else
+        ok = report(job, setting, &job->larder);
 
     if (!present->len || !is_refused)
         return ok;
@@ -262,19 +271,20 @@ static bool apply(struct import_job *job, const struct setting *setting, const s
     if (present->len && import_digest(present) == import_digest(wanted))
         return note(job, setting);
 
+    bool is_in_use = !job->was_empty && !job->has_only_imports;
     if (present->len && !replaces)
         import_omit(job, setting->title, "larder's setting differs; use --replace-settings");
-    else if (setting->treatment == GUARDED && !job->was_empty && !job->has_only_imports &&
-             !replaces)
+    else if (setting->treatment == GUARDED && is_in_use && !replaces)
         import_omit(job, setting->title,
                     "larder's bucket already had objects; use --replace-settings");
     else if (job->import->is_dry_run)
         say("would set %s of /%s/\n", setting->title, job->bucket);
     else if (remote_send(&job->larder, &request))
         return note(job, setting);
+    else if (setting->root)
+        return report(job, setting, &job->larder);
     else
-        return setting->root ? report(job, setting, &job->larder)
-                             : report_refused_policy(job, setting, wanted, present);
+        return report_refused_policy(job, setting, wanted, present);
     return true;
 }
 
@@ -347,7 +357,9 @@ static bool copy_setting(struct import_job *job, const struct setting *setting,
         return report(job, setting, &job->larder);
     if (wanted.len)
         return apply(job, setting, &wanted, &present);
-    return !present.len || !is_known || withdraw(job, setting);
+    if (present.len && is_known)
+        return withdraw(job, setting);
+    return true;
 }
 
 static const struct setting *policy_setting(void)
@@ -364,13 +376,22 @@ bool import_replace_denying_policy(struct import_job *job)
 {
     const struct setting *setting = policy_setting();
     SCOPED_BUF wanted = BUF_INIT, present = BUF_INIT;
-    if (job->import->replaces_settings && !job->import->is_dry_run &&
-        job->source.endpoint.is_minio && fetch(job, &job->larder, setting, &present) &&
-        present.len && fetch(job, &job->source, setting, &wanted) &&
-        (denies(setting, &present) || denies(setting, &wanted)))
-        return import_translate_policy(job, &wanted, false) &&
-               (wanted.len ? apply(job, setting, &wanted, &present) : withdraw(job, setting));
-    return true;
+    if (!job->import->replaces_settings || job->import->is_dry_run ||
+        !job->source.endpoint.is_minio)
+        return true;
+
+    if (!fetch(job, &job->larder, setting, &present) || !present.len)
+        return true;
+    if (!fetch(job, &job->source, setting, &wanted))
+        return true;
+    if (!denies(setting, &present) && !denies(setting, &wanted))
+        return true;
+
+    if (!import_translate_policy(job, &wanted, false))
+        return false;
+    if (wanted.len)
+        return apply(job, setting, &wanted, &present);
+    return withdraw(job, setting);
 }
 
 bool import_lift_quota(struct import_job *job)
@@ -379,10 +400,15 @@ bool import_lift_quota(struct import_job *job)
     SCOPED_BUF wanted = BUF_INIT;
     while (setting->treatment != LATE)
         setting++;
+
+    if (!job->import->replaces_settings)
+        return false;
+    if (!fetch(job, &job->source, setting, &wanted) || !is_supported(&job->source, setting))
+        return false;
+
     const struct remote_request request = {
         .method = "DELETE", .bucket = job->bucket, .query = setting->query};
-    return job->import->replaces_settings && fetch(job, &job->source, setting, &wanted) &&
-           is_supported(&job->source, setting) && remote_send(&job->larder, &request);
+    return remote_send(&job->larder, &request);
 }
 
 bool import_settings(struct import_job *job, enum import_phase phase)
@@ -395,7 +421,12 @@ bool import_settings(struct import_job *job, enum import_phase phase)
 
 bool import_fetch_policy(struct import_job *job, struct remote *remote, struct buf *out)
 {
-    return fetch(job, remote, policy_setting(), out) &&
-           (out->len || xml_has_text(remote->error, "Code", "NoSuchBucketPolicy") ||
-            (remote->http / 100 == 2 && remote_reject(remote, "its response is not a policy")));
+    if (!fetch(job, remote, policy_setting(), out))
+        return false;
+    if (out->len || xml_has_text(remote->error, "Code", "NoSuchBucketPolicy"))
+        return true;
+
+    if (remote->http / 100 == 2)
+        return remote_reject(remote, "its response is not a policy");
+    return false;
 }

@@ -68,12 +68,15 @@ static bool measure_parts(struct transfer *transfer)
     uint64_t end = 0, size;
     for (uint64_t i = 0; i + 1 < transfer->parts; i++) {
         (void)snprintf(query, sizeof query, "partNumber=%" PRIu64, i + 1);
-        if (!remote_send(transfer->source, &request) ||
-            !*remote_header(transfer->source, "x-amz-mp-parts-count") ||
+        if (!remote_send(transfer->source, &request))
+            return false;
+        if (!*remote_header(transfer->source, "x-amz-mp-parts-count") ||
             !decimal_parse(remote_header(transfer->source, "Content-Length"), &size) ||
             size > order->original->size - end)
             return false;
-        transfer->part_ends[i] = end += size;
+
+        end += size;
+        transfer->part_ends[i] = end;
     }
 
     transfer->part_ends[transfer->parts - 1] = order->original->size;
@@ -169,8 +172,10 @@ static bool fetch_piece(struct transfer *transfer)
     transfer->unsent_len = piece->len;
     transfer->offset += len;
     progress_share_update(&order->job->share, transfer->offset);
-    return !transfer->part_ends || verify_parts(transfer) ||
-           remote_reject(transfer->source, MISMATCH);
+
+    if (transfer->part_ends && !verify_parts(transfer))
+        return remote_reject(transfer->source, MISMATCH);
+    return true;
 }
 
 struct remote *transfer_compare(const struct transfer_order *order, const char *md5, bool *matches)
@@ -178,9 +183,15 @@ struct remote *transfer_compare(const struct transfer_order *order, const char *
     char hex[MD5_HEX + 1];
     struct transfer transfer = {.order = order, .source = &order->job->source};
     struct md5 *digest = md5_new();
-    bool ok = digest || remote_reject(transfer.source, status_text(ST_NO_MEMORY));
-    while (ok && transfer.offset < order->original->size && (ok = fetch_piece(&transfer)))
-        md5_update(digest, transfer.unsent, transfer.unsent_len);
+    bool ok = true;
+    if (!digest)
+        ok = remote_reject(transfer.source, status_text(ST_NO_MEMORY));
+
+    while (ok && transfer.offset < order->original->size) {
+        ok = fetch_piece(&transfer);
+        if (ok)
+            md5_update(digest, transfer.unsent, transfer.unsent_len);
+    }
 
     *matches = ok && !md5_finish_hex(digest, hex) && !strcmp(hex, md5);
     md5_free(digest);
@@ -253,11 +264,14 @@ static bool put(struct transfer *transfer, const char *conditions)
     }
 
     request.headers = lines.data;
-    bool ok = buf_ok(&lines) ? remote_send(&job->larder, &request)
-                             : remote_reject(&job->larder, status_text(ST_NO_MEMORY));
-    return xml_has_text(job->larder.error, "Code", "BadDigest")
-               ? remote_reject(&job->larder, MISMATCH)
-               : ok;
+    bool ok;
+    if (buf_ok(&lines))
+        ok = remote_send(&job->larder, &request);
+    else
+        ok = remote_reject(&job->larder, status_text(ST_NO_MEMORY));
+    if (xml_has_text(job->larder.error, "Code", "BadDigest"))
+        return remote_reject(&job->larder, MISMATCH);
+    return ok;
 }
 
 struct remote *transfer_store(const struct transfer_order *order, const char *conditions)

@@ -94,7 +94,11 @@ static bool send_request(struct step *step, const char *query, const struct buf 
 
     int status = call.was_unavailable ? 0 : client_status(run->client);
     bool ok = response != NULL;
-    if (!ok && !((status == 400 || status == 412) && client_reason(run->client, why)))
+    bool is_refused = !ok && (status == 400 || status == 412);
+    bool has_reason = false;
+    if (is_refused)
+        has_reason = client_reason(run->client, why);
+    if (!ok && !has_reason)
         stop(run, buf_text(&failure));
 
     if (json_member(response, "ignored") && !builtin_policy(step->name))
@@ -148,8 +152,13 @@ static bool finish_addition(struct step *step, struct buf *body, bool exists)
         step->run->added_bytes += users_size_of_request(body);
     }
 
-    bool ok = step->run->is_dry_run || post(step, body, &step->why);
-    *(exists ? &step->present : &step->added) += ok;
+    bool ok = true;
+    if (!step->run->is_dry_run)
+        ok = post(step, body, &step->why);
+    if (exists)
+        step->present += ok;
+    else
+        step->added += ok;
     buf_free(body);
     return ok;
 }
@@ -196,8 +205,10 @@ static void report_conflict(void *arg, const char *original, const struct json *
     bool has_subject = json_bool(json_member(stored, "has_subject"), false);
 
     json_add_value(&document, policy);
-    if (has_document(stored, buf_text(&document)) ||
-        (!holder && (is_custom(stored) ? has_document(stored, PLACEHOLDER) : !has_subject)))
+    if (has_document(stored, buf_text(&document)))
+        return;
+    bool is_replaceable = is_custom(stored) ? has_document(stored, PLACEHOLDER) : !has_subject;
+    if (!holder && is_replaceable)
         return;
 
     if (holder)
@@ -309,7 +320,10 @@ static bool import_policy(struct step *step, const struct json *policy)
     if (warning)
         NOTE(step->run, say, "WARNING for the policy '%s': %s\n", name, warning);
 
-    *(is_present ? &step->present : &step->added) += 1;
+    if (is_present)
+        step->present++;
+    else
+        step->added++;
     prefer_earlier_copy(step, policy, document);
     return !step->run->has_stopped;
 }
@@ -322,7 +336,9 @@ static bool change_group(struct step *step, const struct group_change *change, s
     group_change_write(&body, change);
     if (step->run->is_measuring && change->action == GROUP_ADD)
         step->run->added_bytes += users_size_of_request(&body);
-    return step->run->is_dry_run || send_request(step, GROUP_QUERY, &body, why);
+    if (step->run->is_dry_run)
+        return true;
+    return send_request(step, GROUP_QUERY, &body, why);
 }
 
 /* Creates a group without members. It is no error if the store cannot have the group, because the
@@ -344,7 +360,9 @@ static bool add_group(struct step *step, const char *status, struct name_set *po
     const char *fault = step->run->stored_groups.is_supported
                             ? account_text_check_name(step->name)
                             : "the master's release has no groups";
-    bool ok = !fault && change_group(step, &change, why);
+    bool ok = false;
+    if (!fault)
+        ok = change_group(step, &change, why);
     if (!ok && !step->run->has_stopped)
         NOTE(step->run, say,
              "The group '%s' is not imported, so each member gets its policies instead: %s.\n",
@@ -463,7 +481,10 @@ static bool move_into_groups(struct step *step, const struct grants *wanted)
     json_put_text(&body, "action", "update");
     json_put_text(&body, "access_key", step->name);
     grants_put(&body, wanted);
-    bool ok = step->run->is_dry_run || post(step, &body, &step->why);
+
+    bool ok = true;
+    if (!step->run->is_dry_run)
+        ok = post(step, &body, &step->why);
     if (ok)
         NOTE(step->run, say, "The user '%s' joins its groups, and keeps the same permissions.\n",
              step->name);
@@ -509,7 +530,9 @@ static bool store_account(struct step *step, const struct json *entry, struct bu
         option = "--policy LIST";
     }
 
-    bool ok = !difference && finish_addition(step, body, stored != NULL);
+    bool ok = false;
+    if (!difference)
+        ok = finish_addition(step, body, stored != NULL);
     if (!ok && stored) {
         buf_clear(&step->why);
         buf_addf(&step->why,
@@ -572,8 +595,11 @@ static bool import_user(struct step *step, const struct json *user)
     struct buf body = BUF_INIT;
     begin_addition(&body, step->name);
     grants_put(&body, is_same ? &old : &wanted);
-    bool ok = store_account(step, user, &body, stored, is_same) &&
-              end_memberships(step, &leaving) && (!moves || move_into_groups(step, &wanted));
+    bool ok = store_account(step, user, &body, stored, is_same);
+    if (ok)
+        ok = end_memberships(step, &leaving);
+    if (ok && moves)
+        ok = move_into_groups(step, &wanted);
 
     if (stored && !is_same)
         advise(&step->why, &wanted, &old);
@@ -679,8 +705,8 @@ static bool import_service_account(struct step *step, const struct json *entry)
     if (account.expires_ms)
         json_put_text(&body, "expires", account_text_time(account.expires_ms, expires));
 
-    bool is_same = put_inline_policy(step, &body, account.policy, stored, has_new_parent) &&
-                   strcmp(string_member(stored, "parent"), parent) == 0 &&
+    bool has_same_policy = put_inline_policy(step, &body, account.policy, stored, has_new_parent);
+    bool is_same = has_same_policy && strcmp(string_member(stored, "parent"), parent) == 0 &&
                    strcmp(string_member(stored, "expires"), expires) == 0;
     bool ok = store_account(step, entry, &body, stored, is_same);
     if (ok && has_new_parent)
@@ -779,18 +805,35 @@ static void report_surplus(const struct run *run)
                 run->stored_groups.groups[i].name);
 }
 
+/* Reads the file, and the store's accounts, groups and policies. On failure, it appends the reason
+ * to `why`. */
+static bool read_inputs(struct run *run, const char *path, struct buf *why)
+{
+    if (!users_export_read(&run->file, path, why)) {
+        buf_adds(why, ". Create the file with 'mc admin cluster iam export ALIAS'");
+        return false;
+    }
+
+    struct accounts_call call = {.is_repeatable = true, .retries = true};
+    run->store = accounts_call(run->client, &call, why);
+    if (!run->store)
+        return false;
+    if (!json_is_list(json_member(run->store, "policies"))) {
+        buf_adds(why, "the master's release does not support policies; upgrade all masters first");
+        return false;
+    }
+
+    if (!group_list_read(&run->stored_groups, run->store)) {
+        buf_adds(why, status_text(ST_NO_MEMORY));
+        return false;
+    }
+    return true;
+}
+
 static bool load(struct run *run, const char *path)
 {
-    struct accounts_call call = {.is_repeatable = true, .retries = true};
     SCOPED_BUF why = BUF_INIT;
-    bool ok = false;
-    if (!users_export_read(&run->file, path, &why))
-        buf_adds(&why, ". Create the file with 'mc admin cluster iam export ALIAS'");
-    else if ((run->store = accounts_call(run->client, &call, &why)) &&
-             !(ok = json_is_list(json_member(run->store, "policies"))))
-        buf_adds(&why, "the master's release does not support policies; upgrade all masters first");
-    if (ok && !(ok = group_list_read(&run->stored_groups, run->store)))
-        buf_adds(&why, status_text(ST_NO_MEMORY));
+    bool ok = read_inputs(run, path, &why);
     if (!ok)
         output_file_error("cannot import users from", path, buf_text(&why));
     return ok;
@@ -829,7 +872,9 @@ bool import_users_check(struct client *client, const char *path, bool trusts_sou
         ok = false;
     }
 
-    ok = ok && !run.has_stopped && users_size_check(run.store, &run.file, run.added_bytes);
+    ok = ok && !run.has_stopped;
+    if (ok)
+        ok = users_size_check(run.store, &run.file, run.added_bytes);
     run_free(&run);
     return ok;
 }

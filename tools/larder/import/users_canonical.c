@@ -63,7 +63,8 @@ void users_canonical_add(struct buf *out, const struct json *value)
     /* Count the elements, and then compute and sort their forms. */
     struct elements elements = {0};
     add_elements(&elements, value);
-    struct buf *forms = elements.forms = calloc(elements.count + 1, sizeof *forms);
+    struct buf *forms = calloc(elements.count + 1, sizeof *forms);
+    elements.forms = forms;
     if (!forms) {
         out->failed = true;
         return;

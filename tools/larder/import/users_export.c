@@ -61,9 +61,12 @@ static const char *unpack(zip_t *archive, const char *path, struct buf *text)
     if (!member)
         return "is missing or unreadable";
 
-    while (buf_ok(text) && text->len <= EXPORT_SIZE_MAX &&
-           (len = zip_fread(member, piece, sizeof piece)) > 0)
+    while (buf_ok(text) && text->len <= EXPORT_SIZE_MAX) {
+        len = zip_fread(member, piece, sizeof piece);
+        if (len <= 0)
+            break;
         buf_add(text, piece, (size_t)len);
+    }
     zip_fclose(member);
 
     if (len > 0)
@@ -190,7 +193,9 @@ static bool read_expiry(const struct json *entry, uint64_t *ms)
     bool is_unset =
         !time || is_literally(time, "null") || strcmp(text, "0001-01-01T00:00:00Z") == 0;
     *ms = 0;
-    return (is_unset || iso_time_parse(text, ms)) && (*ms || !claim || json_int(claim, 1) <= 0);
+    if (!is_unset && !iso_time_parse(text, ms))
+        return false;
+    return *ms || !claim || json_int(claim, 1) <= 0;
 }
 
 const char *users_export_service_account(const struct json *entry,

@@ -122,8 +122,12 @@ static void review_user(void *arg, const char *user, const struct json *entry UN
 
     for (char *rest = names.data, *name; has_rights && (name = strsep(&rest, ","));) {
         const char *stored = string_member(report->imported, name);
-        if (!*name || !(has_rights = *stored))
+        if (!*name)
             continue;
+        has_rights = *stored;
+        if (!has_rights)
+            break;
+
         buf_addf(&subject, "%s'%s'", subject.len ? " with " : "  the policy ", stored);
         buf_addc(&policies, policies.len ? ',' : '[');
         json_add_value(&policies, json_member(report->file->parts[EXPORT_POLICIES], name));

@@ -28,10 +28,12 @@ static bool decode_name(struct key *name, const char *at)
 
 bool ciphertext_find_name(const char *path, struct key *name, bool (*fits)(void *), void *arg)
 {
-    for (const char *at = strchr(path, '/'); at; at = strchr(at + 1, '/'))
-        if ((decode_name(name, at + 1) && fits(arg)) ||
-            (!key_from_bytes(name, at, strlen(at)) && fits(arg)))
+    for (const char *at = strchr(path, '/'); at; at = strchr(at + 1, '/')) {
+        if (decode_name(name, at + 1) && fits(arg))
             return true;
+        if (!key_from_bytes(name, at, strlen(at)) && fits(arg))
+            return true;
+    }
     return false;
 }
 
@@ -82,7 +84,8 @@ size_t ciphertext_read(struct ciphertext *input, unsigned char *to, size_t len)
             input->file = strcmp(path, "-") == 0 ? stdin : fopen(path, "rbe");
         }
 
-        done += input->file ? fread(to + done, 1, len - done, input->file) : 0;
+        if (input->file)
+            done += fread(to + done, 1, len - done, input->file);
         input->failed = !input->file || ferror(input->file);
         if (input->failed)
             output_file_error("could not read", input->paths[input->opened - 1], strerror(errno));
