@@ -93,10 +93,12 @@ static void add_finding(struct comparison *comparison, enum problem problem,
         comparison->st = ST_NO_MEMORY;
         return;
     }
+
     findings->list = list;
     struct finding *finding = &list[findings->count++];
     *finding = (struct finding){.problem = problem, .generation = generation, .label = file.label};
     (void)snprintf(finding->location, sizeof finding->location, "%s", file.location);
+
     va_list args;
     va_start(args, format);
     (void)vsnprintf(finding->detail, sizeof finding->detail, format, args);
@@ -118,6 +120,7 @@ static bool check_file(struct comparison *comparison, const struct scan_file *fi
     uint64_t expected = file->has_expected ? file->expected : file->size;
     if (manifest && expected == file->size)
         expected = label_file_size(file->label, manifest->size);
+
     if (expected != file->size)
         add_finding(comparison, PROBLEM_SIZE, scan_object_file(file), file->generation,
                     "%" PRIu64 " bytes, but should have %" PRIu64, file->size, expected);
@@ -190,6 +193,7 @@ static void find_lacking(struct comparison *comparison)
     findings->lacking = group->store_labels;
     for (size_t i = 0; i < record->location_count; i++)
         label_set_add_code(&findings->lacking, record->labels[i].code);
+
     for (size_t i = 0; i < group->files.count; i++) {
         const struct scan_file *file = &group->files.items[i];
         uint64_t bit = record_file_bit(record, scan_object_file(file));
@@ -245,6 +249,7 @@ static void check_files(struct comparison *comparison)
         comparison->st = ST_NO_MEMORY;
         return;
     }
+
     for (size_t i = 0; i < record->location_count; i++) {
         const char *location = record->locations[i];
         uint64_t bit = record_file_bit(record, record_file(record, i));
@@ -254,6 +259,7 @@ static void check_files(struct comparison *comparison)
             bad->corrupt |= record->bad.corrupt & bit;
             continue;
         }
+
         const struct scan_file *file = find_file(comparison->group, record, i);
         const char *why = why_missing(record, record->labels[i], file);
         if (why) {
@@ -271,12 +277,14 @@ static void check_files(struct comparison *comparison)
                 inventory_volume(comparison->inventory, file->volume)->is_larder;
         }
     }
+
     /* A difference between two replicas does not show which is corrupt, so neither is marked as
      * bad. */
     const struct scan_file *reference = most_common(intact, intact_count);
     for (size_t i = 0; i < intact_count; i++)
         check_against(comparison, intact[i], reference);
     free(intact);
+
     comparison->findings->unreadable =
         !form_is_readable(record->labels, record->location_count, usable);
     comparison->findings->is_acknowledged =
@@ -343,6 +351,7 @@ enum status examine_compare(const struct inventory *inventory, struct version_re
     struct comparison comparison = {inventory, history_find(&group->key, records), group, findings,
                                     ST_OK};
     *findings = (struct findings){.list = findings->list, .capacity = findings->capacity};
+
     if (comparison.record) {
         findings->at_alternate = comparison.record != records.home;
         check_files(&comparison);
@@ -350,6 +359,8 @@ enum status examine_compare(const struct inventory *inventory, struct version_re
         check_label(&comparison);
         check_tombstones(&comparison);
     }
+
+    /* Any file that neither record lists is extra. */
     for (size_t i = 0; i < group->files.count; i++) {
         const struct scan_file *file = &group->files.items[i];
         if (!is_accounted_for(&group->key, records.home, file) &&
@@ -380,12 +391,14 @@ struct examiner *examiner_new(const struct examine_options *options)
     struct examiner *examiner = calloc(1, sizeof *examiner);
     if (!examiner)
         return NULL;
+
     examiner->options = *options;
     examiner->client = client_new(options->masters);
     examiner->fetcher = http_fetcher_new();
     examiner->reader = scan_reader_new(options->scan);
     if (examiner->client && examiner->fetcher && examiner->reader)
         return examiner;
+
     examiner_free(examiner);
     return NULL;
 }
@@ -425,6 +438,7 @@ static enum status refresh_file(struct examiner *examiner, struct scan_file *fil
     const struct key *key = &examiner->fresh.key;
     inventory_address(examiner->options.inventory, file->location, address);
     const struct volume_file stored = {address, key, file->generation, file->naming, file->label};
+
     enum status st = deep ? volume_file_read(examiner->fetcher, &stored, &copy, throttle_read,
                                              examiner->options.throttle, why)
                           : volume_file_head(examiner->fetcher, &stored, false, &copy, why);
@@ -432,6 +446,7 @@ static enum status refresh_file(struct examiner *examiner, struct scan_file *fil
         output_error("could not check a replica: %s", why);
     if (st)
         return st;
+
     *exists = copy.exists || (file->has_expected && file->expected != file->size);
     if (copy.exists) {
         file->size = copy.size;
@@ -464,6 +479,8 @@ static enum status refresh_files(struct examiner *examiner, const struct record 
     struct scan_group *fresh = &examiner->fresh;
     size_t kept = 0;
     enum status st = ST_OK;
+
+    /* Start with the scanned files, and add the record's files that the scan did not find. */
     fresh->files.count = 0;
     fresh->store_labels = examiner->scanned.store_labels;
     for (size_t i = 0; i < examiner->scanned.files.count && !st; i++)
@@ -476,6 +493,8 @@ static enum status refresh_files(struct examiner *examiner, const struct record 
         if (may_check(examiner, record, copy.location) && !find_file(fresh, record, i))
             st = scan_list_add(&fresh->files, &copy);
     }
+
+    /* Check each file on its volume, and keep only those that exist. */
     for (size_t i = 0; i < fresh->files.count && !st; i++) {
         struct scan_file file = fresh->files.items[i];
         bool is_replica = is_version(&fresh->key, &file, record->generation, record->naming) &&
@@ -531,12 +550,14 @@ static enum status refresh_tombstones(struct examiner *examiner, const struct re
     const struct inventory *inventory = examiner->options.inventory;
     const struct scan_list *list = &examiner->scanned.tombstones;
     enum status st = ST_OK;
+
     for (size_t i = 0; i < list->count && info_is_visible(record) && !st; i++) {
         struct tombstone_search search = {&examiner->fresh.key, list->items[i], false};
         size_t volume = search.tombstone.volume;
         char why[VOLUME_WHY];
         if (search.tombstone.generation < record->generation)
             continue;
+
         st = tombstones_read(examiner->fetcher, inventory_volume(inventory, volume),
                              inventory_disk(inventory, volume, search.tombstone.location),
                              compare_tombstone, &search, why);
@@ -620,6 +641,7 @@ static enum status examine_once(struct examiner *examiner, const struct key *key
     enum status st = fetch_records(examiner, key, &before);
     const struct record *record = history_find(key, records_of(&before));
     record = record ? record : &absent;
+
     if (!st)
         st = refresh_files(examiner, record, examiner->options.deep);
     if (!st && !examiner->options.deep && needs_reading(&examiner->fresh, record))
@@ -654,6 +676,7 @@ enum status examiner_run(struct examiner *examiner, const struct key *key,
     enum status st = scan_lookup(examiner->reader, key, &examiner->scanned);
     if (st)
         return st;
+
     st = ST_BUSY;
     for (int i = 0; i < TRIES && st == ST_BUSY && !interrupt_seen(); i++) {
         if (i)
@@ -682,6 +705,7 @@ bool examiner_report(struct examiner *examiner, const struct key *key,
     url_put_uint(&path, "corrupt", findings->bad.corrupt);
     url_put_text(&path, "fingerprint", findings->fingerprint);
     url_put_bytes(&path, "key", key->bytes, key->len);
+
     enum status st =
         buf_ok(&path) ? client_post(examiner->client, buf_text(&path), NULL) : ST_NO_MEMORY;
     bool accepted = !st && client_status(examiner->client) == 204;
@@ -714,6 +738,7 @@ bool examiner_drop_superseded(struct examiner *examiner, const struct key *key,
             (file->naming != NAMING_LARDER &&
              !(file->naming == NAMING_MKV && name_is_same_in_both(key))))
             continue;
+
         SCOPED_BUF path = BUF_INIT;
         buf_adds(&path, ROUTE_FINDINGS);
         url_put_text(&path, "extra", file->location);
@@ -723,6 +748,7 @@ bool examiner_drop_superseded(struct examiner *examiner, const struct key *key,
         url_put_uint(&path, "generation", file->generation);
         url_put_uint(&path, "written", file->written_ms);
         url_put_bytes(&path, "key", key->bytes, key->len);
+
         dropped |= buf_ok(&path) && !client_post(examiner->client, buf_text(&path), NULL) &&
                    client_status(examiner->client) == 204;
     }
@@ -757,13 +783,14 @@ static bool drop_tombstone(struct examiner *examiner, const struct key *key, con
     buf_adds(&path, ROUTE_FINDINGS);
     url_put_text(&path, "tombstone", location);
     url_put_bytes(&path, "key", key->bytes, key->len);
+
     enum status st =
         buf_ok(&path) ? client_post(examiner->client, buf_text(&path), NULL) : ST_NO_MEMORY;
     return !st && client_status(examiner->client) == 204;
 }
 
-/* A tombstone that covers nothing must go too. A key that is written again starts at generation 0,
- * so a rebuild would take the new object for deleted. */
+/* A tombstone that covers nothing is removed too. A key that is written again starts at generation
+ * 0, so a rebuild would treat the new object as deleted. */
 bool examiner_drop_tombstones(struct examiner *examiner, const struct key *key,
                               const struct findings *findings)
 {

@@ -38,6 +38,7 @@ const struct record *history_find(const struct key *home, struct version_records
     struct version_parts parts;
     if (!version_key_split(home->bytes, home->len, &parts) || parts.id.kind == VERSION_SIDECAR)
         parts.id = null_id;
+
     const struct record *const both[] = {records.home, records.alternate};
     for (size_t i = 0; i < 2; i++)
         if (info_is_visible(both[i]) &&
@@ -85,6 +86,7 @@ static struct record earlier_record(const struct key *home, struct version_recor
     const struct record work = records.home ? *records.home : (struct record){0};
     if (version == records.home)
         return view;
+
     view.garbage = work.garbage;
     view.has_tombstone = work.has_tombstone;
     view.tombstone = work.tombstone;
@@ -113,12 +115,14 @@ static enum status move_version(struct record *to, struct record *from)
     to->suspect = from->suspect;
     to->loss_acknowledged = from->loss_acknowledged;
     to->md5_pending = from->md5_pending;
+
     for (size_t i = from->garbage.count; i-- > 0 && !st;) {
         const struct garbage_entry *file = &from->garbage.list[i];
         if (file->generation == to->generation &&
             !(st = record_add_garbage(to, file->generation, file->naming, garbage_file(file))))
             record_drop_file(from, file);
     }
+
     from->under_replicated = from->suspect = false;
     from->md5_pending = 0;
     from->state = from->has_tombstone ? KEY_DELETED : KEY_ABSENT;
@@ -142,6 +146,7 @@ static enum status displace_null(struct history *history)
         history->own.changed = history->own.reread = true;
         return record_mark_deleted(&history->own.record);
     }
+
     history->null.changed = history->own.changed || !history->had_null;
     history->null.reread = history->own.reread || !history->had_null;
     history->null.is_known = history->own.is_known;
@@ -157,6 +162,7 @@ static enum status store_held(struct history *history)
     enum status st = naming_is_marker(own->record.naming) ? displace_null(history) : ST_OK;
     if (history->had_null && !info_is_visible(&null->record))
         null->changed = own->changed = own->reread = true;
+
     if (!st && history->vacated.len)
         st = store(history,
                    (struct history_entry){&history->vacated, &(struct record){0}, .more = true});
@@ -199,6 +205,7 @@ static void drop_earlier_sidecars(const struct history *history, struct scan_gro
     if (parts->id.generation ||
         key_order(parts->key, parts->len, history->object.bytes, history->object.len) != 0)
         return;
+
     for (size_t i = 0; i < list->count; i++)
         if (!list->items[i].modified || list->items[i].modified >= history->first_written_ms)
             list->items[kept++] = list->items[i];
@@ -215,6 +222,7 @@ static enum status store_sidecar(struct history *history, const struct record *n
     enum status st = ST_OK;
     if (!key->len)
         return ST_OK;
+
     (void)version_key_split(key->bytes, key->len, &parts);
     if (!has_generation(next, parts.id.generation) &&
         !has_generation(&history->own.record, parts.id.generation) &&
@@ -224,6 +232,7 @@ static enum status store_sidecar(struct history *history, const struct record *n
         history->lost_count++;
     else
         history->report_uncertain(history->arg, key);
+
     if (!st)
         st = store(history, (struct history_entry){key, record, .reread = history->sidecar.reread});
     record_free(record);
@@ -235,6 +244,7 @@ enum status history_finish(struct history *history, enum status st)
 {
     if (!st && !(st = store_sidecar(history, NULL)))
         st = store_held(history);
+
     record_free(&history->own.record);
     record_free(&history->null.record);
     record_free(&history->sidecar.record);
@@ -252,6 +262,10 @@ static enum status location(struct history *history, const struct key *home,
     struct held_record *own = &history->own;
     struct record *record = &version->record;
     bool was_current = history_find(home, (struct version_records){NULL, stored.alternate});
+
+    /*
+     * The first version that exists is the newest, unless the null version has a higher generation.
+     */
     bool is_newest = false;
     if (!history->found_newest && info_is_visible(record) && !naming_is_null(record->naming)) {
         history->found_newest = true;
@@ -260,6 +274,7 @@ static enum status location(struct history *history, const struct key *home,
     enum status st = is_newest ? displace_null(history) : ST_OK;
     if (st)
         return st;
+
     if (is_newest && !naming_is_marker(record->naming)) {
         if (stored.home)
             history->vacated = *home;
@@ -268,6 +283,7 @@ static enum status location(struct history *history, const struct key *home,
         own->is_known = version->is_known;
         return move_version(&own->record, record);
     }
+
     own->changed |= was_current;
     if (version->changed || was_current)
         st = store(history,
@@ -307,6 +323,7 @@ enum status history_add(struct history *history, struct scan_group *group,
     struct version_parts parts;
     bool is_history = version_key_split(group->key.bytes, group->key.len, &parts);
     bool is_sidecar = key_is_sidecar(&group->key);
+
     if (is_sidecar)
         drop_earlier_sidecars(history, group, &parts);
     enum status st = resolve(history->resolver, group, earlier ? &known : NULL, resolution);
@@ -318,20 +335,25 @@ enum status history_add(struct history *history, struct scan_group *group,
                        has_generation(&version.record, known.generation) &&
                        strcmp(known.md5, version.record.md5) == 0;
     record_init(&resolution->record);
+
     if (!st && resolution->may_hide_newer)
         name_hidden(&group->key);
     if (!st && resolution->lacks_fragments && ++history->unreadable_count <= UNREADABLE_SHOWN)
         name_unreadable(&group->key, resolution->unproven && !version.record.manifest_count);
     if (!st && resolution->change == RESOLVE_KEPT)
         version.changed = resolution->may_hide_newer;
+
+    /* If this group belongs to the next object, store what was held back for the previous one. */
     if (!st && key_order(parts.key, parts.len, history->object.bytes, history->object.len) != 0) {
         st = history_finish(history, ST_OK);
         (void)version_key_object(&history->object, &group->key);
     }
     if (!st)
         st = store_sidecar(history, is_sidecar ? NULL : &version.record);
-    /* A delete is acknowledged before its sidecar has a tombstone, so one that may be old often
-     * just has not been removed yet. */
+
+    /* Hold back a sidecar that is lost or may be old, until its version is known. A delete is
+     * acknowledged before its sidecar has a tombstone, so a sidecar that may be old has often just
+     * not been removed yet. */
     bool may_be_leftover = resolution->may_be_old && !history->has_exclusions;
     if (!st && is_sidecar && (resolution->lost || may_be_leftover)) {
         history->sidecar_key = group->key;
@@ -339,9 +361,14 @@ enum status history_add(struct history *history, struct scan_group *group,
         history->sidecar_is_lost = resolution->lost;
         return ST_OK;
     }
+
     if (!st && resolution->may_be_old)
         history->report_uncertain(history->arg, &group->key);
     history->lost_count += resolution->lost;
+
+    /*
+     * Hold back the entry for the object's key, because a newer version may still take its place.
+     */
     if (!st && !is_history) {
         history->own = version;
         history->first_written_ms = first_written(&group->files);
@@ -350,6 +377,7 @@ enum status history_add(struct history *history, struct scan_group *group,
             history->own.changed = history->own.reread = true;
         return ST_OK;
     }
+
     if (!st)
         st = location(history, &group->key, stored, &version);
     record_free(&version.record);

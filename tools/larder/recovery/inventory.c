@@ -154,6 +154,7 @@ static enum status add_volume(struct inventory *inventory, const char *text)
         .host = "",
         .dir = "",
         .why = ""};
+
     struct inventory_volume *volume = &inventory->volumes[inventory->count];
     if (!arguments_volume(text, volume->name))
         return ST_BAD_REQUEST;
@@ -162,6 +163,7 @@ static enum status add_volume(struct inventory *inventory, const char *text)
             output_error("the volume %s is listed twice", volume->name);
             return ST_BAD_REQUEST;
         }
+
     volume->listed = &unlisted;
     memcpy(volume->address, volume->name, sizeof volume->address);
     inventory->names[inventory->count++] = volume->name;
@@ -186,15 +188,18 @@ enum status inventory_new(struct inventory **created, const struct option_list *
     struct inventory *inventory = *created = calloc(1, sizeof *inventory);
     if (!inventory)
         return ST_NO_MEMORY;
+
     inventory->volumes = calloc(volumes->count + 1, sizeof *inventory->volumes);
     inventory->names = calloc(volumes->count + 1, sizeof *inventory->names);
     inventory->excluded = calloc(without->count + 1, sizeof *inventory->excluded);
     bool allocated = inventory->volumes && inventory->names && inventory->excluded;
     enum status st = allocated ? ST_OK : ST_NO_MEMORY;
+
     for (size_t i = 0; i < volumes->count && !st; i++)
         st = add_volume(inventory, volumes->items[i]);
     for (size_t i = 0; i < without->count && !st; i++)
         st = add_exclusion(inventory, without->items[i]);
+
     if (st) {
         inventory_free(inventory);
         *created = NULL;
@@ -243,18 +248,21 @@ enum status inventory_add_known(struct inventory *inventory, const char *name, c
     struct inventory_volume *volume = find_volume(inventory, name, address);
     if (strlen(name) > VOLUME_NAME_MAX || strlen(address) > VOLUME_NAME_MAX)
         return ST_OK;
+
     if (volume) {
         memcpy(volume->name, name, strlen(name) + 1);
         memcpy(volume->address, address, strlen(address) + 1);
         volume->name_confirmed = true;
         return ST_OK;
     }
+
     if (is_among(inventory->unlisted, inventory->unlisted_count, name))
         return ST_OK;
     struct name *unlisted = grow_list(inventory->unlisted, inventory->unlisted_count,
                                       &inventory->unlisted_capacity, sizeof *unlisted);
     if (!unlisted)
         return ST_NO_MEMORY;
+
     inventory->unlisted = unlisted;
     memcpy(unlisted[inventory->unlisted_count++].text, name, strlen(name) + 1);
     return ST_OK;
@@ -322,11 +330,13 @@ enum status inventory_fetch_list(struct volume_list *list, struct client *client
     st = response_expect(client, st, 200, "list the volumes");
     if (st)
         return st;
+
     bool valid = volume_list_read(list, client_json(client));
     for (size_t i = 0; valid && i < list->count; i++)
         valid = *list->items[i].name;
     if (valid)
         return ST_OK;
+
     output_error("could not parse the master's list of volumes");
     volume_list_free(list);
     return ST_PEER;
@@ -341,11 +351,13 @@ enum status inventory_fetch(struct inventory **created, struct client *client,
     enum status st = inventory_fetch_list(&reported, client);
     if (st)
         return st;
+
     struct option_list names = {calloc(reported.count + 1, sizeof *names.items), 0};
     for (; names.items && names.count < reported.count; names.count++)
         names.items[names.count] = (char *)reported.items[names.count].name;
     st = names.items ? inventory_new(created, &names, without ? without : &none)
                      : client_explain(client, ST_NO_MEMORY, "list the volumes", NULL);
+
     for (size_t i = 0; *created && i < names.count; i++)
         copy_master_entry(&(*created)->volumes[i], &reported.items[i]);
     if (*created)
@@ -421,6 +433,7 @@ static void check_disk(struct probe *probe, const struct disk_health *disk)
     char location[INVENTORY_LOCATION];
     (void)snprintf(location, sizeof location, "%s%s%.40s", probe->volume->name, *name ? "/" : "",
                    name);
+
     struct owner owner;
     bool is_missing = disk->state == SUBVOLUME_MISSING;
     bool is_given_up = listed && listed->given_up;
@@ -430,6 +443,7 @@ static void check_disk(struct probe *probe, const struct disk_health *disk)
         is_given_up |= inventory_is_given_up(probe->inventory, owner.location);
     if ((!is_missing && !is_given_up) || inventory_excludes(probe->inventory, location))
         return;
+
     if (is_given_up)
         output_error(
             "the store has given up the disk %s, so its files are outdated. Add '--without %s'",
@@ -454,10 +468,12 @@ static enum status apply_health(struct probe *probe, const struct volume_health 
         output_error("the volume at %s is named %s in the store", volume->address, name);
         memcpy(volume->name, name, sizeof name);
     }
+
     (void)zoning_merge(&volume->zoning, &health->zoning);
     const char *id = health->id;
     if (strlen(id) == IDENTITY_SIZE && strspn(id, "0123456789abcdef") == IDENTITY_SIZE)
         memcpy(volume->identity, id, sizeof volume->identity);
+
     for (size_t i = 0; i < health->disk_count; i++)
         check_disk(probe, &health->disks[i]);
     return probe->st;
@@ -472,6 +488,7 @@ static enum status add_location(struct inventory *inventory, size_t volume, cons
                    *subvolume ? "/" : "", subvolume);
     if (inventory_excludes(inventory, location.name))
         return ST_OK;
+
     struct location *locations = grow_list(inventory->locations, inventory->location_count,
                                            &inventory->location_capacity, sizeof *locations);
     if (!locations)
@@ -500,6 +517,7 @@ static enum status add_epoch(struct inventory *inventory, const struct epoch *ep
                 inventory->epochs[i].number = epoch->number;
             return ST_OK;
         }
+
     struct epoch *epochs = grow_list(inventory->epochs, inventory->epoch_count,
                                      &inventory->epoch_capacity, sizeof *epochs);
     if (!epochs)
@@ -518,10 +536,12 @@ static void add_owner(struct probe *probe, const char *text, bool active)
     char *store = probe->inventory->store;
     if (probe->st || !owner_parse(&owner, text))
         return;
+
     if (active)
         probe->busy = owner;
     if (!store[0])
         memcpy(store, owner.store, sizeof owner.store);
+
     if (strcmp(store, owner.store) == 0) {
         probe->st = add_epoch(probe->inventory, &owner.epoch);
         return;
@@ -541,6 +561,7 @@ static enum status read_webdav_file(const struct probe *probe, const char *file,
     SCOPED_BUF url = BUF_INIT;
     url_begin(&url, volume->address, "/.larder/");
     buf_adds(&url, file);
+
     const struct http_call_spec spec = {
         .method = "GET", .url = buf_text(&url), .timeout_ms = WEBDAV_TIMEOUT_MS};
     enum status st = buf_ok(&url) ? http_fetch(fetcher, &spec) : ST_NO_MEMORY;
@@ -549,6 +570,7 @@ static enum status read_webdav_file(const struct probe *probe, const char *file,
                      http_fetch_why(fetcher));
         return st;
     }
+
     if (http_fetch_status(fetcher) == 200) {
         size_t len;
         const char *body = http_fetch_body(fetcher, &len);
@@ -565,6 +587,7 @@ static enum status read_shards(const struct probe *probe, const struct volume_he
     SCOPED_BUF text = BUF_INIT;
     enum status st = health ? ST_OK : read_webdav_file(probe, OWNER_LIST_FILE, &text);
     (void)!owner_parse_list(list, health ? health->shard_list : buf_text(&text));
+
     for (size_t i = 0; i < list->count; i++)
         list->shards[i] = (struct owner_shard){.name = list->shards[i].name};
     if (list->count && list->number >= probe->inventory->shards.number)
@@ -593,6 +616,7 @@ static bool read_owners(struct probe *probe, const struct owner_list *list, cons
         if (!only)
             shard = i == 0 ? 1 : list->shards[i - 1].name;
         owner_file(shard, file);
+
         probe->st = read_webdav_file(probe, file, lines);
         buf_addc(lines, '\n');
         const char *line = buf_text(lines) + start;
@@ -629,6 +653,7 @@ static enum status fetch_health(struct probe *probe, struct volume_health *healt
             volume_get_health(probe->fetcher, volume->address, inventory->shard, health, why);
         if (st && st != ST_NOT_FOUND)
             return st;
+
         volume->is_larder = !st;
         for (size_t j = 0; j < health->disk_count; j++)
             volume->has_owner |= health->disks[j].owner[0] != '\0';
@@ -636,6 +661,8 @@ static enum status fetch_health(struct probe *probe, struct volume_health *healt
         st = read_shards(probe, volume->is_larder ? health : NULL, &list);
         if (st || (inventory->reported.memory.json && !inventory->shard))
             return st;
+
+        /* Record the volume's owners, and find out whether the master of any is still running. */
         probe->busy.store[0] = 0;
         if (!volume->is_larder)
             check_webdav_owners(probe, &list);
@@ -648,6 +675,7 @@ static enum status fetch_health(struct probe *probe, struct volume_health *healt
         if (!volume->is_larder)
             break; /* check_webdav_owners() has already waited. */
     }
+
     if (!interrupt_seen())
         output_error("%s is in use by the master %s; stop it first%s", volume->name,
                      probe->busy.master,
@@ -669,16 +697,19 @@ static enum status probe_volume(struct inventory *inventory, size_t i, struct ht
     struct listing *root = NULL;
     struct inventory_volume *volume = &inventory->volumes[i];
     struct probe probe = {.inventory = inventory, .volume = volume, .fetcher = fetcher};
+
     enum status st = fetch_health(&probe, &health, why);
     if (!st)
         st = volume_list(fetcher, volume->address, "", 0, &root, why);
     enum http_fault fault = http_fetch_fault(fetcher);
+
     if (st && (fault == HTTP_FAULT_PROXY || http_fault_is_rejection(fault)))
         output_error("the volume %s cannot be read: %s", volume->name, why);
     else if (st && *why)
         output_error("the volume %s cannot be read: %s. Start it, or add '--without %s' if it is "
                      "lost for good",
                      volume->name, why, volume->name);
+
     if (!st && volume->is_larder)
         st = apply_health(&probe, &health);
     if (!st)
@@ -688,6 +719,7 @@ static enum status probe_volume(struct inventory *inventory, size_t i, struct ht
         if (listing_item(root, j, &item) && item.directory && inventory_is_disk_name(item.name))
             st = add_location(inventory, i, item.name);
     }
+
     listing_free(root);
     return st;
 }
@@ -742,6 +774,7 @@ enum status inventory_probe(struct inventory *inventory)
         first = check_owners(inventory);
     if (first)
         return first;
+
     struct http_fetcher *fetcher = http_fetcher_new();
     if (!fetcher)
         return ST_NO_MEMORY;
@@ -753,6 +786,7 @@ enum status inventory_probe(struct inventory *inventory)
             first = st;
     }
     http_fetcher_free(fetcher);
+
     if (!first)
         first = check_duplicates(inventory);
     return first ? first : check_unlisted(inventory);
@@ -778,6 +812,7 @@ enum status inventory_confirm(const struct inventory *inventory, struct client *
                          client_masters(client)[0], reported->name);
             st = ST_CONFLICT;
         }
+
         if (same || inventory_excludes(inventory, reported->name))
             continue;
         output_error("a different volume responds at the address of %s. If its disk was replaced, "
@@ -786,6 +821,7 @@ enum status inventory_confirm(const struct inventory *inventory, struct client *
                      reported->name, reported->address, reported->name);
         st = ST_CONFLICT;
     }
+
     inventory_free(now);
     return st;
 }

@@ -61,6 +61,7 @@ static enum status copy_records(struct keylist *list, struct scan *scan, bool wo
     enum status st = list ? ST_OK : ST_NO_MEMORY;
     if (list && !work)
         keylist_seek(list, KEY_HISTORY);
+
     while (!st) {
         st = interrupt_seen() ? ST_CLOSED : read_record(list, scan, &info);
         if (st || (!work && !is_history(&info.key)))
@@ -68,6 +69,7 @@ static enum status copy_records(struct keylist *list, struct scan *scan, bool wo
         if (!work || !info_is_visible(&info.record))
             st = scan_add_record(scan, &info.key, &info.record);
     }
+
     keylist_free(list);
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
@@ -111,6 +113,8 @@ static enum status visit_object(struct merger *merger, const struct key *object,
 {
     struct scan_group *group = &merger->group;
     enum status st = ST_OK;
+
+    /* The group of the object's own key comes first. */
     if (!merger->scan_ended && compare_keys(&group->key, object) == 0) {
         const struct version_records records = {current ? current : if_present(&group->record),
                                                 if_present(&group->null_record)};
@@ -120,11 +124,17 @@ static enum status visit_object(struct merger *merger, const struct key *object,
     } else if (current) {
         st = visit_unscanned(merger, object, (struct version_records){current, NULL});
     }
+
     /* The current version must be visited even if all its files are gone. */
     struct key home;
     bool unvisited = info_is_visible(current) && !naming_is_null(current->naming);
     if (!st && unvisited)
         st = version_key(&home, object, version_id_of(current->generation, current->naming));
+
+    /*
+     * Visit the object's other groups. If the current version has none, visit it at its place in
+     * their order.
+     */
     while (!st) {
         bool more = !merger->scan_ended && compare_keys(&merger->object, object) == 0;
         bool lacks_files = false;
@@ -137,6 +147,7 @@ static enum status visit_object(struct merger *merger, const struct key *object,
             st = visit_unscanned(merger, &home, (struct version_records){NULL, current});
         if (st || !more)
             break;
+
         struct key alternate;
         const struct version_records records = {
             if_present(&group->record),
@@ -173,16 +184,20 @@ enum status merge_run(struct client *client, bool restored, struct scan *scan, m
                       void *arg)
 {
     struct merger merger = {.scan = scan, .visit = visit, .arg = arg};
+
+    /* Copy the records that the main listing does not supply in the scan's order. */
     scan_forget_records(scan);
     enum status st = copy_records(list_keys(client, restored), scan, false);
     if (!st && restored)
         st = copy_records(keylist_new_restored(client, true), scan, true);
     if (st || (st = scan_flush(scan)))
         return st;
+
     info_init(&merger.info);
     merger.list = list_keys(client, restored);
     merger.reader = scan_reader_new(scan);
     st = merger.list && merger.reader ? visit_all(&merger) : ST_NO_MEMORY;
+
     info_free(&merger.info);
     scan_group_free(&merger.group);
     scan_reader_free(merger.reader);

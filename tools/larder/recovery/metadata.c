@@ -31,16 +31,15 @@ struct evidence {
  * Works out from the times of the objects how far a rebuilt store has certainly come. The master
  * starts from that time (master/index/clock.h).
  *
- * The newest object will not do, because a clock that was ahead may have dated it. The result is
- * therefore the last time before the first pause of more than 31 days. After a real pause, that
- * only means that an operator has to confirm the clock.
+ * The newest object's time is not reliable, because a clock that was ahead may have set it. The
+ * result is therefore the last time before the first pause of more than 31 days. After a real
+ * pause, that only means that an operator has to confirm the clock.
  */
 enum { LAST_TIME_DAYS = 1 << 16 };
 
 /* A zeroed struct is empty. */
 struct last_time {
-    /* For each day since 1970, the latest millisecond of an object plus one, or 0 if it has none.
-     */
+    /* For each day since 1970, one more than the latest millisecond of an object, or 0. */
     uint32_t days[LAST_TIME_DAYS];
 };
 
@@ -62,7 +61,8 @@ struct metadata {
     struct buf notes;
 };
 
-/* The owners alone would not do, because a copy of a disk may lack its hidden directory. */
+/* Returns whether a master has used the disks. It checks the files' names as well as the owners,
+ * because a copy of a disk may lack its hidden directory. */
 static bool has_had_master(const struct inventory *inventory, const struct scan *scan)
 {
     size_t count;
@@ -78,12 +78,14 @@ struct metadata *metadata_new(const struct inventory *inventory, const struct sc
     struct metadata *metadata = calloc(1, sizeof *metadata);
     if (!metadata)
         return NULL;
+
     metadata->inventory = inventory;
     metadata->is_from_mkv = !has_had_master(inventory, scan);
     metadata->reader = scan_reader_new(scan);
     metadata->settings = stored_settings_new(inventory, scan);
     if (metadata->reader && metadata->settings)
         return metadata;
+
     metadata_free(metadata);
     return NULL;
 }
@@ -182,6 +184,7 @@ static void note_loss(struct metadata *metadata, const struct key *object,
     metadata->held += held;
     if (++metadata->lost > LOST_SHOWN)
         return;
+
     buf_adds(notes, "  ");
     key_encode(notes, object->bytes, object->len);
     if (!naming_is_null(record->naming))
@@ -261,6 +264,7 @@ enum status metadata_find(struct metadata *metadata, const struct key *key,
     metadata->evidence = (struct evidence){0};
     metadata->record = record;
     metadata->is_empty = strcmp(record->md5, MD5_OF_EMPTY) == 0;
+
     enum status st = measure_object(metadata, key);
     if (!st)
         st = scan_each_replica(metadata->reader, key, record, add_vote, metadata);
@@ -268,6 +272,7 @@ enum status metadata_find(struct metadata *metadata, const struct key *key,
         st = meta_votes_count(&metadata->votes, record, &metadata->text, &metadata->meta, &verdict);
     if (st)
         return st == ST_NOT_FOUND ? ST_OK : st;
+
     last_time_add(&metadata->times, metadata->meta.time_ms);
     if (metadata->evidence.unlisted)
         return ST_OK;
@@ -284,6 +289,7 @@ enum status metadata_put_json(struct metadata *metadata, const struct key *key,
     enum status st = info_is_visible(record) ? metadata_find(metadata, key, record, &meta) : ST_OK;
     if (!meta)
         return st;
+
     SCOPED_BUF text = BUF_INIT, encoded = BUF_INIT;
     meta_encode(&text, meta, record->generation, record->md5);
     key_encode(&encoded, buf_text(&text), text.len);
@@ -309,6 +315,7 @@ void metadata_report(const struct metadata *metadata)
                  "objects without headers, from minikeyvalue or copied without attributes");
     progress_row(16, "metadata lost", metadata->lost,
                  "objects whose headers, tags, ACL or lock could not be recovered");
+
     if (metadata->lost)
         say("Objects whose metadata is lost%s:\n%s",
             metadata->lost > LOST_SHOWN ? " (first 20)" : "", buf_text(&metadata->notes));

@@ -57,6 +57,7 @@ static struct json *read_list(struct http_fetcher *fetcher, const char *address)
             .method = "GET", .url = url, .headers = headers, .timeout_ms = TIMEOUT_MS};
         if (http_fetch(fetcher, &spec))
             return NULL;
+
         const char *body = http_fetch_body(fetcher, &len);
         if (http_fetch_status(fetcher) == 200)
             return json_parse(body, len, NULL);
@@ -81,6 +82,7 @@ static enum status lists_read(struct lists *lists, const struct inventory *inven
                             .by_volume = (struct json **)calloc(count + 1, sizeof(struct json *))};
     if (!lists->fetcher || !lists->by_volume)
         return ST_NO_MEMORY;
+
     for (; lists->count < count; lists->count++) {
         const struct inventory_volume *volume = inventory_volume(inventory, lists->count);
         if (inventory_excludes(inventory, volume->name))
@@ -157,6 +159,7 @@ static bool has_no_files(struct http_fetcher *fetcher, const char *address, cons
     if (depth > DEPTH_MAX ||
         (!known && volume_list(fetcher, address, directory, LIST_BELOW, &fetched, why)))
         return false;
+
     const struct listing *listing = known ? known : fetched;
     bool empty = true;
     for (size_t i = 0; i < listing_count(listing) && empty; i++) {
@@ -167,10 +170,12 @@ static bool has_no_files(struct http_fetcher *fetcher, const char *address, cons
             (item.name[0] == '.' && !isdigit((unsigned char)item.name[1])) ||
             strcmp(item.name, "lost+found") == 0)
             continue;
+
         buf_addf(&path, "%s%s/", directory, item.name);
         empty = item.directory && buf_ok(&path) &&
                 has_no_files(fetcher, address, buf_text(&path), item.below, depth + 1);
     }
+
     listing_free(fetched);
     return empty;
 }
@@ -202,6 +207,7 @@ static enum status collect_given_up(const struct lists *lists, struct inventory 
         const char *text = json_text(json_item(names, i));
         if (!text || placement_volume_name(text, strlen(text), name) || is_scanned(lists, name))
             continue;
+
         buf_add(given_up, name, strlen(name) + 1);
         if (inventory_excludes(inventory, name))
             st = inventory_add_known(inventory, name, name);
@@ -228,6 +234,8 @@ enum status members_require(struct inventory *inventory, struct buf *given_up)
         st = refuse_former_members(&lists);
     if (!st)
         st = collect_given_up(&lists, inventory, given_up);
+
+    /* A member that the inventory lacks is required, unless it is known to have no files. */
     const struct json *members = json_member(lists.newest, "volumes");
     for (size_t i = 0; i < json_count(members) && !st; i++) {
         const struct json *member = json_item(members, i);
@@ -238,10 +246,12 @@ enum status members_require(struct inventory *inventory, struct buf *given_up)
             inventory_set_zoning(inventory, volume->name, volume->address, member);
         else if (!has_no_files(lists.fetcher, address, "", NULL, 0))
             st = inventory_add_known(inventory, name, address);
+
         char location[INVENTORY_LOCATION];
         for (size_t j = 0; !st && given_up_disk(member, j, location); j++)
             st = inventory_add_given_up(inventory, location);
     }
+
     lists_free(&lists);
     return st;
 }
@@ -299,6 +309,7 @@ static enum status remove_unlisted(struct client *client, const struct lists *li
         /* The list has a former member again if --volumes names its new address. */
         if (is_listed(members, volume) && !is_former_member(lists, i))
             continue;
+
         int64_t added_ms = (int64_t)volume->listed->added_ms;
         bool was_added_earlier = added_ms && added_ms < version_of(lists->newest);
         if ((was_added_earlier || is_former_member(lists, i)) &&
@@ -335,6 +346,7 @@ static enum status refuse_old_disks(const struct lists *lists, const struct json
     if (!volume || !json_member(member, "given_up") ||
         volume_get_health(lists->fetcher, volume->address, 0, &health, why))
         return ST_OK;
+
     const char *name;
     for (size_t i = 0; (name = given_up_disk(member, i, location)); i++) {
         const struct disk_health *disk = volume_health_disk(&health, name);
@@ -362,6 +374,7 @@ static enum status restore_zoning(struct client *client, const struct lists *lis
     zoning_read(&listed, member);
     if (!volume || zoning_equal(&listed, &volume->zoning))
         return ST_OK;
+
     buf_adds(&path, ROUTE_ADD_VOLUME);
     url_put_text(&path, "zone", listed.zone);
     url_put_text(&path, "weight", zoning_weight_text(&listed, weight));
@@ -382,6 +395,7 @@ static enum status update_once(struct client *client, const struct option_list *
     enum status st = inventory_fetch(&inventory, client, without);
     if (st)
         return st;
+
     st = lists_read(&lists, inventory, store);
     const struct json *members = json_member(lists.newest, "volumes");
     for (size_t i = 0; i < json_count(members) && !st; i++)
@@ -389,6 +403,11 @@ static enum status update_once(struct client *client, const struct option_list *
             st = add_volume(client, string_member(json_item(members, i), "address"));
             ++*added;
         }
+
+    /*
+     * A volume that was just added may have a newer list, so the rest waits for a round that adds
+     * none.
+     */
     for (size_t i = 0; i < json_count(members) && !st && !*added; i++)
         if (!(st = restore_zoning(client, &lists, json_item(members, i))))
             st = refuse_old_disks(&lists, json_item(members, i));
@@ -396,6 +415,7 @@ static enum status update_once(struct client *client, const struct option_list *
         st = remove_unlisted(client, &lists);
     if (!st && !*added)
         st = remember_given_up(client, &lists);
+
     lists_free(&lists);
     inventory_free(inventory);
     return st;
@@ -411,12 +431,14 @@ enum status members_update(struct client *client, const struct option_list *with
         return ST_OK;
     if (!report)
         return client_explain(client, st, "get the ID of the store", NULL);
+
     const char *store = string_member(report, "store");
     size_t added = *store != '\0';
     for (int i = 0; i < ROUNDS && added && !st; i++) {
         added = 0;
         st = update_once(client, without, store, &added);
     }
+
     if (st || !added)
         return st;
     output_error("the master does not list the volumes that were added; see 'larder status'");
@@ -435,6 +457,7 @@ static enum status send_disks(struct client *client, const struct json *member)
         json_put_text(&body, NULL, disk);
     json_close_array(&body);
     json_close_object(&body);
+
     enum status st =
         buf_ok(&body) ? client_post(client, ROUTE_RECONCILE, buf_text(&body)) : ST_NO_MEMORY;
     if (!st && client_status(client) == 400) /* An older master refuses no disks. */
@@ -451,6 +474,7 @@ enum status members_update_disks(struct client *client, const struct inventory *
         st = send_disks(client, json_item(members, i));
     for (size_t i = 0; i < json_count(members) && !st; i++)
         st = refuse_old_disks(&lists, json_item(members, i));
+
     lists_free(&lists);
     return st;
 }

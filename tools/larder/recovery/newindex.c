@@ -105,6 +105,7 @@ static enum status classify_files(const char *dir, bool *fresh)
     DIR *list = opendir(dir);
     if (!list)
         return status_of_errno(errno);
+
     *fresh = true;
     const struct dirent *entry;
     while ((errno = 0, entry = readdir(list))) {
@@ -112,11 +113,13 @@ static enum status classify_files(const char *dir, bool *fresh)
         bool lock = strcmp(name, "LOCK") == 0; /* A killed run also leaves this file. */
         if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
             continue;
+
         any = true;
         index = index || lock || is_table(name) || strcmp(name, "CURRENT") == 0 ||
                 strncmp(name, "MANIFEST-", 9) == 0;
         *fresh = *fresh && (lock || is_info_log(name));
     }
+
     enum status st = ST_OK;
     if (errno)
         st = status_of_errno(errno);
@@ -138,6 +141,7 @@ static enum status inspect_directory(struct newindex *index)
         st = classify_files(index->dir, &index->fresh);
     else
         st = ST_EXISTS;
+
     if (st == ST_EXISTS)
         output_error("%s exists and cannot be read as an index, so it will not be replaced; move "
                      "it away, or choose a different --db",
@@ -173,6 +177,7 @@ static enum status lock(struct newindex *index)
         index->lock = fd;
     else if (fd >= 0)
         (void)close(fd);
+
     if (st == ST_LOCKED || (!st && !lock_is_current(index))) {
         output_error("the index %s is in use: stop its master first (larder or minikeyvalue), or "
                      "wait for the other rebuild or restore to finish",
@@ -202,6 +207,7 @@ static enum status acquire(struct newindex *index)
         output_error("could not create %s: %s", index->dir, strerror(errno));
         return st;
     }
+
     enum status st = inspect_directory(index);
     if (!st)
         st = lock(index);
@@ -221,6 +227,7 @@ static void clean_up(struct newindex *index)
         (void)unlinkat(dir, names[i], 0);
     if (dir >= 0)
         (void)close(dir);
+
     unlock(index);
     if (index->made)
         (void)rmdir(index->dir); /* This fails if another process has added files. */
@@ -239,6 +246,7 @@ static enum status copy_file(int from_dir, int to_dir, const char *name)
             n = sendfile(to, from, NULL, 1 << 20);
         while (n > 0 || (n < 0 && errno == EINTR));
     enum status st = n < 0 ? status_of_errno(errno) : ST_OK;
+
     if (from >= 0)
         (void)close(from);
     if (to >= 0)
@@ -261,6 +269,7 @@ static enum status make_shadow(const char *dir, const char *shadow)
             !(is_table(name) && linkat(dirfd(list), name, to, name, 0) == 0))
             st = copy_file(dirfd(list), to, name);
     }
+
     if (to >= 0)
         (void)close(to);
     if (list)
@@ -290,17 +299,20 @@ static enum status read_old(const struct newindex *index,
     struct ldb *db = NULL;
     if (asprintf(&shadow, "%s.rebuild-old", index->dir) < 0)
         return ST_NO_MEMORY;
+
     remove_shadow(shadow);
     enum status st = make_shadow(index->dir, shadow);
     if (!st)
         st = ldb_open(&db, shadow, &options, NULL);
     if (st == ST_NOT_FOUND)
         st = ST_CORRUPT; /* The files do not form a complete index. */
+
     struct ldb_iter *iter = st ? NULL : ldb_iter_new(db);
     if (!st)
         st = iter ? read(iter, to) : ST_NO_MEMORY;
     if (!st)
         st = ldb_iter_status(iter);
+
     ldb_iter_free(iter);
     ldb_close(db);
     remove_shadow(shadow);
@@ -334,6 +346,7 @@ static enum status read_volumes(struct ldb_iter *iter, void *to)
         const char *value = ldb_iter_value(iter, &len);
         SCOPED_JSON *json = json_parse(value, len, NULL);
         const char *address = json_text(json_member(json, "address"));
+
         /* A volume that was removed is not required, but --without may name it. */
         if (!json_bool(json_member(json, "removed"), false) || inventory_excludes(to, name))
             st = inventory_add_known(to, name, address ? address : name);
@@ -367,6 +380,7 @@ static enum status check_no_keys(const struct newindex *index)
 {
     bool any = false;
     enum status st = index->fresh ? ST_OK : read_old(index, read_any_key, &any);
+
     if (st)
         output_error("%s exists and cannot be read as an index (%s); move it away, or choose a "
                      "different --db",
@@ -386,6 +400,7 @@ static enum status begin(struct newindex **made, const char *dir, bool restores)
     size_t len = strlen(dir);
     if (!index)
         return ST_NO_MEMORY;
+
     while (len > 1 && dir[len - 1] == '/')
         len--;
     index->lock = -1;
@@ -394,6 +409,7 @@ static enum status begin(struct newindex **made, const char *dir, bool restores)
     index->dir = strndup(dir, len);
     if (index->dir && asprintf(&index->lock_path, "%s/LOCK", index->dir) < 0)
         index->lock_path = NULL;
+
     enum status st = index->lock_path ? acquire(index) : ST_NO_MEMORY;
     if (!st)
         st = restores ? check_no_keys(index) : durable_new_identity(index->id);
@@ -402,6 +418,7 @@ static enum status begin(struct newindex **made, const char *dir, bool restores)
             checkpoint_load_begin(&index->load, dir,
                                   restores ? CHECKPOINT_LOAD_RESTORE : CHECKPOINT_LOAD_COPY, &why),
             &why);
+
     if (st) {
         newindex_free(index);
         *made = NULL;
@@ -425,6 +442,7 @@ void newindex_free(struct newindex *index)
 {
     if (!index)
         return;
+
     checkpoint_load_free(index->load);
     if (index->lock_path && !index->in_place)
         clean_up(index);
@@ -452,6 +470,7 @@ static enum status put(struct newindex *index, const char *prefix, const void *n
         return ST_NO_MEMORY;
     if (prefix_len + len > sizeof key)
         return ST_INTERNAL;
+
     memcpy(key + prefix_len, name, len);
     enum status st =
         checkpoint_load_sink.entry(index->load, key, prefix_len + len, buf_text(value), value->len);
@@ -481,6 +500,8 @@ enum status newindex_add(struct newindex *index, const struct key *key, const st
     enum status st = ST_OK;
     if (record_encode(record, key, &value))
         st = put(index, "", key->bytes, key->len, &value);
+
+    /* Note the format marks that these entries need. */
     const struct entry_op op = {key->bytes, key->len, buf_text(&value), value.len};
     if (entry_op_uses_versions(&op))
         index->marks |= FORMAT_VERSIONS;
@@ -492,6 +513,7 @@ enum status newindex_add(struct newindex *index, const struct key *key, const st
         if (label_is_fragment(record->garbage.list[i].label))
             index->marks |= FORMAT_FRAGMENTS;
     }
+
     buf_clear(&value);
     if (!st && record_encode_work(record, &value))
         st = put(index, INDEX_WORK, key->bytes, key->len, &value);
@@ -545,6 +567,7 @@ enum status newindex_add_volume(struct newindex *index, const struct inventory *
     zoning_describe(&value, &volume->zoning);
     inventory_describe_given_up(inventory, name, &value);
     json_close_object(&value);
+
     return put(index, INDEX_VOLUME, name, strlen(name), &value);
 }
 
@@ -606,6 +629,7 @@ static char *old_name(const char *dir)
     char stamp[32];
     if (!gmtime_r(&now, &parts) || !strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", &parts))
         return NULL;
+
     for (int i = 1;; i++) {
         char *name = NULL;
         int len = i == 1 ? asprintf(&name, "%s.old-%s", dir, stamp)
@@ -627,6 +651,7 @@ static enum status swap(struct newindex *index, char **old)
     *old = old_name(index->dir);
     if (!*old || asprintf(&new, "%s.checkpoint-new", index->dir) < 0)
         return ST_NO_MEMORY;
+
     index->in_place = swap_exchange(index->dir, new, *old);
     enum status st = index->in_place ? swap_sync_parent(index->dir) : ST_IO;
     if (index->in_place)
@@ -635,6 +660,7 @@ static enum status swap(struct newindex *index, char **old)
         output_error("the new index is complete, but could not be moved to %s: %s. Move it there "
                      "from %s before you start a master, which would delete it",
                      index->dir, strerror(errno), new);
+
     if (index->in_place && (index->fresh || index->restores))
         (void)!ldb_destroy(*old);
     if (!index->in_place || index->fresh || index->restores) {
