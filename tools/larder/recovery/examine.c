@@ -272,9 +272,9 @@ static void check_files(struct comparison *comparison)
             usable |= bit;
             if (!label_is_fragment(file->label))
                 intact[intact_count++] = file;
-            comparison->findings->without_attributes +=
-                record->md5[0] && !file->md5[0] && !file->has_expected && !file->unreadable &&
-                inventory_volume(comparison->inventory, file->volume)->is_larder;
+            if (record->md5[0] && !file->md5[0] && !file->has_expected && !file->unreadable &&
+                inventory_volume(comparison->inventory, file->volume)->is_larder)
+                comparison->findings->without_attributes++;
         }
     }
 
@@ -285,18 +285,16 @@ static void check_files(struct comparison *comparison)
         check_against(comparison, intact[i], reference);
     free(intact);
 
-    comparison->findings->unreadable =
-        !form_is_readable(record->labels, record->location_count, usable);
-    comparison->findings->is_acknowledged =
-        comparison->findings->unreadable && record->loss_acknowledged;
-    comparison->findings->has_fragments = record_has_fragments(record);
-    comparison->findings->naming = record->naming;
-    comparison->findings->generation = record->generation;
-    if (record_fingerprint(record, comparison->findings->fingerprint))
-        comparison->findings->fingerprint[0] = '\0'; /* The master will refuse the report. */
-    comparison->findings->differs_from_record =
-        !bad_replicas_equal(comparison->findings->bad, record->bad);
-    if (comparison->findings->unreadable)
+    struct findings *findings = comparison->findings;
+    findings->unreadable = !form_is_readable(record->labels, record->location_count, usable);
+    findings->is_acknowledged = findings->unreadable && record->loss_acknowledged;
+    findings->has_fragments = record_has_fragments(record);
+    findings->naming = record->naming;
+    findings->generation = record->generation;
+    if (record_fingerprint(record, findings->fingerprint))
+        findings->fingerprint[0] = '\0'; /* The master will refuse the report. */
+    findings->differs_from_record = !bad_replicas_equal(findings->bad, record->bad);
+    if (findings->unreadable)
         find_lacking(comparison);
 }
 
@@ -439,9 +437,12 @@ static enum status refresh_file(struct examiner *examiner, struct scan_file *fil
     inventory_address(examiner->options.inventory, file->location, address);
     const struct volume_file stored = {address, key, file->generation, file->naming, file->label};
 
-    enum status st = deep ? volume_file_read(examiner->fetcher, &stored, &copy, throttle_read,
-                                             examiner->options.throttle, why)
-                          : volume_file_head(examiner->fetcher, &stored, false, &copy, why);
+    enum status st;
+    if (deep)
+        st = volume_file_read(examiner->fetcher, &stored, &copy, throttle_read,
+                              examiner->options.throttle, why);
+    else
+        st = volume_file_head(examiner->fetcher, &stored, false, &copy, why);
     if (st && !interrupt_seen())
         output_error("could not check a replica: %s", why);
     if (st)
@@ -706,8 +707,9 @@ bool examiner_report(struct examiner *examiner, const struct key *key,
     url_put_text(&path, "fingerprint", findings->fingerprint);
     url_put_bytes(&path, "key", key->bytes, key->len);
 
-    enum status st =
-        buf_ok(&path) ? client_post(examiner->client, buf_text(&path), NULL) : ST_NO_MEMORY;
+    enum status st = ST_NO_MEMORY;
+    if (buf_ok(&path))
+        st = client_post(examiner->client, buf_text(&path), NULL);
     bool accepted = !st && client_status(examiner->client) == 204;
     if (!accepted && print_error)
         client_explain(examiner->client, st, "report the findings for", key);
@@ -724,8 +726,11 @@ bool examiner_repair(struct examiner *examiner, const struct key *key,
         repairable |= findings->list[i].problem != PROBLEM_EXTRA &&
                       findings->list[i].problem != PROBLEM_LABEL &&
                       findings->list[i].problem != PROBLEM_TOMBSTONE;
-    return repairable && !client_key_request(examiner->client, "REBALANCE", key, "") &&
-           client_status(examiner->client) == 204;
+    if (!repairable)
+        return false;
+
+    enum status st = client_key_request(examiner->client, "REBALANCE", key, "");
+    return !st && client_status(examiner->client) == 204;
 }
 
 bool examiner_drop_superseded(struct examiner *examiner, const struct key *key,
@@ -734,9 +739,11 @@ bool examiner_drop_superseded(struct examiner *examiner, const struct key *key,
     bool dropped = false;
     for (size_t i = 0; i < findings->count && !findings->unreadable; i++) {
         const struct finding *file = &findings->list[i];
-        if (!file->written_ms || file->generation >= findings->generation ||
-            (file->naming != NAMING_LARDER &&
-             !(file->naming == NAMING_MKV && name_is_same_in_both(key))))
+        if (!file->written_ms || file->generation >= findings->generation)
+            continue;
+        bool has_larder_name = file->naming == NAMING_LARDER ||
+                               (file->naming == NAMING_MKV && name_is_same_in_both(key));
+        if (!has_larder_name)
             continue;
 
         SCOPED_BUF path = BUF_INIT;
@@ -749,8 +756,10 @@ bool examiner_drop_superseded(struct examiner *examiner, const struct key *key,
         url_put_uint(&path, "written", file->written_ms);
         url_put_bytes(&path, "key", key->bytes, key->len);
 
-        dropped |= buf_ok(&path) && !client_post(examiner->client, buf_text(&path), NULL) &&
-                   client_status(examiner->client) == 204;
+        if (!buf_ok(&path))
+            continue;
+        enum status st = client_post(examiner->client, buf_text(&path), NULL);
+        dropped |= !st && client_status(examiner->client) == 204;
     }
     return dropped;
 }
@@ -784,8 +793,9 @@ static bool drop_tombstone(struct examiner *examiner, const struct key *key, con
     url_put_text(&path, "tombstone", location);
     url_put_bytes(&path, "key", key->bytes, key->len);
 
-    enum status st =
-        buf_ok(&path) ? client_post(examiner->client, buf_text(&path), NULL) : ST_NO_MEMORY;
+    enum status st = ST_NO_MEMORY;
+    if (buf_ok(&path))
+        st = client_post(examiner->client, buf_text(&path), NULL);
     return !st && client_status(examiner->client) == 204;
 }
 

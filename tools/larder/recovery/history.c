@@ -118,15 +118,19 @@ static enum status move_version(struct record *to, struct record *from)
 
     for (size_t i = from->garbage.count; i-- > 0 && !st;) {
         const struct garbage_entry *file = &from->garbage.list[i];
-        if (file->generation == to->generation &&
-            !(st = record_add_garbage(to, file->generation, file->naming, garbage_file(file))))
+        if (file->generation != to->generation)
+            continue;
+        st = record_add_garbage(to, file->generation, file->naming, garbage_file(file));
+        if (!st)
             record_drop_file(from, file);
     }
 
     from->under_replicated = from->suspect = false;
     from->md5_pending = 0;
     from->state = from->has_tombstone ? KEY_DELETED : KEY_ABSENT;
-    return st ? st : record_set_replicas(from, NULL, 0);
+    if (st)
+        return st;
+    return record_set_replicas(from, NULL, 0);
 }
 
 static enum status store(const struct history *history, struct history_entry entry)
@@ -159,17 +163,22 @@ static enum status store_held(struct history *history)
 {
     struct held_record *own = &history->own;
     struct held_record *null = &history->null;
-    enum status st = naming_is_marker(own->record.naming) ? displace_null(history) : ST_OK;
+    enum status st = ST_OK;
+    if (naming_is_marker(own->record.naming))
+        st = displace_null(history);
     if (history->had_null && !info_is_visible(&null->record))
         null->changed = own->changed = own->reread = true;
 
     if (!st && history->vacated.len)
         st = store(history,
                    (struct history_entry){&history->vacated, &(struct record){0}, .more = true});
-    struct key key;
-    if (!st && null->changed && !(st = version_key(&key, &history->object, null_id)))
-        st = store(history, (struct history_entry){&key, &null->record, null->reread, own->changed,
-                                                   null->is_known});
+    if (!st && null->changed) {
+        struct key key;
+        st = version_key(&key, &history->object, null_id);
+        if (!st)
+            st = store(history, (struct history_entry){&key, &null->record, null->reread,
+                                                       own->changed, null->is_known});
+    }
     if (!st && own->changed)
         st = store(history, (struct history_entry){&history->object, &own->record, own->reread,
                                                    false, own->is_known});
@@ -224,9 +233,10 @@ static enum status store_sidecar(struct history *history, const struct record *n
         return ST_OK;
 
     (void)version_key_split(key->bytes, key->len, &parts);
-    if (!has_generation(next, parts.id.generation) &&
-        !has_generation(&history->own.record, parts.id.generation) &&
-        !has_generation(&history->null.record, parts.id.generation))
+    bool has_version = has_generation(next, parts.id.generation) ||
+                       has_generation(&history->own.record, parts.id.generation) ||
+                       has_generation(&history->null.record, parts.id.generation);
+    if (!has_version)
         st = record_mark_deleted(record);
     else if (history->sidecar_is_lost)
         history->lost_count++;
@@ -242,7 +252,9 @@ static enum status store_sidecar(struct history *history, const struct record *n
 
 enum status history_finish(struct history *history, enum status st)
 {
-    if (!st && !(st = store_sidecar(history, NULL)))
+    if (!st)
+        st = store_sidecar(history, NULL);
+    if (!st)
         st = store_held(history);
 
     record_free(&history->own.record);
@@ -256,8 +268,8 @@ enum status history_finish(struct history *history, enum status st)
 }
 
 /* Places a version other than the null version, or a sidecar. `stored` are its earlier records. */
-static enum status location(struct history *history, const struct key *home,
-                            struct version_records stored, struct held_record *version)
+static enum status place_version(struct history *history, const struct key *home,
+                                 struct version_records stored, struct held_record *version)
 {
     struct held_record *own = &history->own;
     struct record *record = &version->record;
@@ -271,7 +283,9 @@ static enum status location(struct history *history, const struct key *home,
         history->found_newest = true;
         is_newest = !info_is_visible(&own->record) || own->record.generation < record->generation;
     }
-    enum status st = is_newest ? displace_null(history) : ST_OK;
+    enum status st = ST_OK;
+    if (is_newest)
+        st = displace_null(history);
     if (st)
         return st;
 
@@ -338,8 +352,11 @@ enum status history_add(struct history *history, struct scan_group *group,
 
     if (!st && resolution->may_hide_newer)
         name_hidden(&group->key);
-    if (!st && resolution->lacks_fragments && ++history->unreadable_count <= UNREADABLE_SHOWN)
-        name_unreadable(&group->key, resolution->unproven && !version.record.manifest_count);
+    if (!st && resolution->lacks_fragments) {
+        history->unreadable_count++;
+        if (history->unreadable_count <= UNREADABLE_SHOWN)
+            name_unreadable(&group->key, resolution->unproven && !version.record.manifest_count);
+    }
     if (!st && resolution->change == RESOLVE_KEPT)
         version.changed = resolution->may_hide_newer;
 
@@ -379,7 +396,7 @@ enum status history_add(struct history *history, struct scan_group *group,
     }
 
     if (!st)
-        st = location(history, &group->key, stored, &version);
+        st = place_version(history, &group->key, stored, &version);
     record_free(&version.record);
     return st;
 }

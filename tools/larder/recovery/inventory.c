@@ -185,7 +185,8 @@ static enum status add_exclusion(struct inventory *inventory, const char *text)
 enum status inventory_new(struct inventory **created, const struct option_list *volumes,
                           const struct option_list *without)
 {
-    struct inventory *inventory = *created = calloc(1, sizeof *inventory);
+    struct inventory *inventory = calloc(1, sizeof *inventory);
+    *created = inventory;
     if (!inventory)
         return ST_NO_MEMORY;
 
@@ -292,9 +293,10 @@ void inventory_describe_given_up(const struct inventory *inventory, const char *
         const char *location = inventory->given_up[i].text;
         if (!is_on(location, volume) || !location[len])
             continue;
-        if (count++ == 0)
+        if (!count)
             json_open_array(out, "given_up");
         json_put_text(out, NULL, location + len + 1);
+        count++;
     }
     if (count)
         json_close_array(out);
@@ -355,8 +357,10 @@ enum status inventory_fetch(struct inventory **created, struct client *client,
     struct option_list names = {calloc(reported.count + 1, sizeof *names.items), 0};
     for (; names.items && names.count < reported.count; names.count++)
         names.items[names.count] = (char *)reported.items[names.count].name;
-    st = names.items ? inventory_new(created, &names, without ? without : &none)
-                     : client_explain(client, ST_NO_MEMORY, "list the volumes", NULL);
+    if (names.items)
+        st = inventory_new(created, &names, without ? without : &none);
+    else
+        st = client_explain(client, ST_NO_MEMORY, "list the volumes", NULL);
 
     for (size_t i = 0; *created && i < names.count; i++)
         copy_master_entry(&(*created)->volumes[i], &reported.items[i]);
@@ -564,7 +568,9 @@ static enum status read_webdav_file(const struct probe *probe, const char *file,
 
     const struct http_call_spec spec = {
         .method = "GET", .url = buf_text(&url), .timeout_ms = WEBDAV_TIMEOUT_MS};
-    enum status st = buf_ok(&url) ? http_fetch(fetcher, &spec) : ST_NO_MEMORY;
+    enum status st = ST_NO_MEMORY;
+    if (buf_ok(&url))
+        st = http_fetch(fetcher, &spec);
     if (st) {
         output_error("%s: could not read /.larder/%s: %s", volume->name, file,
                      http_fetch_why(fetcher));
@@ -585,7 +591,9 @@ static enum status read_shards(const struct probe *probe, const struct volume_he
                                struct owner_list *list)
 {
     SCOPED_BUF text = BUF_INIT;
-    enum status st = health ? ST_OK : read_webdav_file(probe, OWNER_LIST_FILE, &text);
+    enum status st = ST_OK;
+    if (!health)
+        st = read_webdav_file(probe, OWNER_LIST_FILE, &text);
     (void)!owner_parse_list(list, health ? health->shard_list : buf_text(&text));
 
     for (size_t i = 0; i < list->count; i++)
@@ -659,7 +667,8 @@ static enum status fetch_health(struct probe *probe, struct volume_health *healt
             volume->has_owner |= health->disks[j].owner[0] != '\0';
         why[0] = '\0'; /* A WebDAV server's 404 for the health check is not a failure. */
         st = read_shards(probe, volume->is_larder ? health : NULL, &list);
-        if (st || (inventory->reported.memory.json && !inventory->shard))
+        bool is_for_rebuild = !inventory->reported.memory.json || inventory->shard;
+        if (st || !is_for_rebuild)
             return st;
 
         /* Record the volume's owners, and find out whether the master of any is still running. */
@@ -676,13 +685,14 @@ static enum status fetch_health(struct probe *probe, struct volume_health *healt
             break; /* check_webdav_owners() has already waited. */
     }
 
+    bool is_whole_sharded_store = !inventory->shard && inventory->shards.count >= 2;
     if (!interrupt_seen())
         output_error("%s is in use by the master %s; stop it first%s", volume->name,
                      probe->busy.master,
-                     inventory->shard || inventory->shards.count < 2
-                         ? ""
-                         : ". To rebuild the whole store, stop all shards. To rebuild one shard, "
-                           "leave the others running and use 'larder rebuild --db DIR --join URL'");
+                     is_whole_sharded_store
+                         ? ". To rebuild the whole store, stop all shards. To rebuild one shard, "
+                           "leave the others running and use 'larder rebuild --db DIR --join URL'"
+                         : "");
     return ST_BUSY;
 }
 
@@ -789,7 +799,9 @@ enum status inventory_probe(struct inventory *inventory)
 
     if (!first)
         first = check_duplicates(inventory);
-    return first ? first : check_unlisted(inventory);
+    if (!first)
+        first = check_unlisted(inventory);
+    return first;
 }
 
 /* The identities are compared because the scan would see the wrong files if two volumes have

@@ -63,7 +63,10 @@ static enum status copy_records(struct keylist *list, struct scan *scan, bool wo
         keylist_seek(list, KEY_HISTORY);
 
     while (!st) {
-        st = interrupt_seen() ? ST_CLOSED : read_record(list, scan, &info);
+        if (interrupt_seen())
+            st = ST_CLOSED;
+        else
+            st = read_record(list, scan, &info);
         if (st || (!work && !is_history(&info.key)))
             break;
         if (!work || !info_is_visible(&info.record))
@@ -190,13 +193,18 @@ enum status merge_run(struct client *client, bool restored, struct scan *scan, m
     enum status st = copy_records(list_keys(client, restored), scan, false);
     if (!st && restored)
         st = copy_records(keylist_new_restored(client, true), scan, true);
-    if (st || (st = scan_flush(scan)))
+    if (!st)
+        st = scan_flush(scan);
+    if (st)
         return st;
 
     info_init(&merger.info);
     merger.list = list_keys(client, restored);
     merger.reader = scan_reader_new(scan);
-    st = merger.list && merger.reader ? visit_all(&merger) : ST_NO_MEMORY;
+    if (merger.list && merger.reader)
+        st = visit_all(&merger);
+    else
+        st = ST_NO_MEMORY;
 
     info_free(&merger.info);
     scan_group_free(&merger.group);

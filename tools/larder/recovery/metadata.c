@@ -141,12 +141,18 @@ static void add_vote(void *arg, const struct scan_file *file)
 {
     struct metadata *metadata = arg;
     uint64_t size = file->size;
-    if (label_is_fragment(file->label) && !(size = coded_size(metadata, file->label.code)))
-        return;
+    if (label_is_fragment(file->label)) {
+        size = coded_size(metadata, file->label.code);
+        if (!size)
+            return;
+    }
+
     struct meta meta = {size, file->modified, file->headers ? file->headers : ""};
     bool has_attributes = file->md5[0] || file->has_expected || meta.headers[0];
-    if (file->has_expected ? file->expected != file->size
-                           : !file->size && !metadata->is_empty && !file->is_needed)
+    bool has_wrong_size = file->has_expected
+                              ? file->expected != file->size
+                              : !file->size && !metadata->is_empty && !file->is_needed;
+    if (has_wrong_size)
         return;
 
     if (file->lost_label && !lost_label_is_in(meta.headers))
@@ -162,8 +168,11 @@ static bool has_sidecar(struct metadata *metadata, const struct key *object, uin
 {
     struct key key;
     struct scan_group group = {0};
-    bool found = !version_sidecar_key(&key, object, generation) &&
-                 !scan_lookup(metadata->reader, &key, &group) && group.files.count;
+    if (version_sidecar_key(&key, object, generation))
+        return false;
+
+    enum status st = scan_lookup(metadata->reader, &key, &group);
+    bool found = !st && group.files.count;
     scan_group_free(&group);
     return found;
 }
@@ -182,7 +191,8 @@ static void note_loss(struct metadata *metadata, const struct key *object,
     char id[VERSION_ID_TEXT];
     struct buf *notes = &metadata->notes;
     metadata->held += held;
-    if (++metadata->lost > LOST_SHOWN)
+    metadata->lost++;
+    if (metadata->lost > LOST_SHOWN)
         return;
 
     buf_adds(notes, "  ");
@@ -227,7 +237,9 @@ static enum status handle_doubt(struct metadata *metadata, const struct key *key
                 stored_settings_may_lock(metadata->settings, &object) &&
                 !has_sidecar(metadata, &object, record->generation);
     note_loss(metadata, &object, record, verdict, held);
-    return held ? meta_add_hold(&metadata->meta, &metadata->text) : ST_OK;
+    if (held)
+        return meta_add_hold(&metadata->meta, &metadata->text);
+    return ST_OK;
 }
 
 enum {
@@ -276,8 +288,11 @@ enum status metadata_find(struct metadata *metadata, const struct key *key,
     last_time_add(&metadata->times, metadata->meta.time_ms);
     if (metadata->evidence.unlisted)
         return ST_OK;
-    if (verdict != META_CERTAIN && (st = handle_doubt(metadata, key, record, verdict)))
+    if (verdict != META_CERTAIN)
+        st = handle_doubt(metadata, key, record, verdict);
+    if (st)
         return st;
+
     *meta = &metadata->meta;
     return ST_OK;
 }
@@ -286,7 +301,9 @@ enum status metadata_put_json(struct metadata *metadata, const struct key *key,
                               const struct record *record, struct buf *out)
 {
     const struct meta *meta = NULL;
-    enum status st = info_is_visible(record) ? metadata_find(metadata, key, record, &meta) : ST_OK;
+    if (!info_is_visible(record))
+        return ST_OK;
+    enum status st = metadata_find(metadata, key, record, &meta);
     if (!meta)
         return st;
 

@@ -87,8 +87,8 @@ static enum status lists_read(struct lists *lists, const struct inventory *inven
         const struct inventory_volume *volume = inventory_volume(inventory, lists->count);
         if (inventory_excludes(inventory, volume->name))
             continue;
-        struct json *list = lists->by_volume[lists->count] =
-            read_list(lists->fetcher, volume->address);
+        struct json *list = read_list(lists->fetcher, volume->address);
+        lists->by_volume[lists->count] = list;
         if (version_of(list) > version_of(lists->newest) &&
             (!store || strcmp(string_member(list, "store"), store) == 0))
             lists->newest = list;
@@ -156,8 +156,9 @@ static bool has_no_files(struct http_fetcher *fetcher, const char *address, cons
 {
     char why[VOLUME_WHY];
     struct listing *fetched = NULL;
-    if (depth > DEPTH_MAX ||
-        (!known && volume_list(fetcher, address, directory, LIST_BELOW, &fetched, why)))
+    if (depth > DEPTH_MAX)
+        return false;
+    if (!known && volume_list(fetcher, address, directory, LIST_BELOW, &fetched, why))
         return false;
 
     const struct listing *listing = known ? known : fetched;
@@ -172,8 +173,10 @@ static bool has_no_files(struct http_fetcher *fetcher, const char *address, cons
             continue;
 
         buf_addf(&path, "%s%s/", directory, item.name);
-        empty = item.directory && buf_ok(&path) &&
-                has_no_files(fetcher, address, buf_text(&path), item.below, depth + 1);
+        if (item.directory && buf_ok(&path))
+            empty = has_no_files(fetcher, address, buf_text(&path), item.below, depth + 1);
+        else
+            empty = false;
     }
 
     listing_free(fetched);
@@ -212,7 +215,10 @@ static enum status collect_given_up(const struct lists *lists, struct inventory 
         if (inventory_excludes(inventory, name))
             st = inventory_add_known(inventory, name, name);
     }
-    return st || buf_ok(given_up) ? st : ST_NO_MEMORY;
+
+    if (!st && !buf_ok(given_up))
+        return ST_NO_MEMORY;
+    return st;
 }
 
 /* Returns the name of the member's `i`th disk that was given up, and writes its location. Returns
@@ -239,8 +245,8 @@ enum status members_require(struct inventory *inventory, struct buf *given_up)
     const struct json *members = json_member(lists.newest, "volumes");
     for (size_t i = 0; i < json_count(members) && !st; i++) {
         const struct json *member = json_item(members, i);
-        const char *name = string_member(member, "name"),
-                   *address = string_member(member, "address");
+        const char *name = string_member(member, "name");
+        const char *address = string_member(member, "address");
         const struct inventory_volume *volume = find_member(&lists, member);
         if (volume)
             inventory_set_zoning(inventory, volume->name, volume->address, member);
@@ -343,8 +349,9 @@ static enum status refuse_old_disks(const struct lists *lists, const struct json
     char location[INVENTORY_LOCATION], why[VOLUME_WHY];
     const struct inventory_volume *volume = find_member(lists, member);
     SCOPED_VOLUME_HEALTH health = {0};
-    if (!volume || !json_member(member, "given_up") ||
-        volume_get_health(lists->fetcher, volume->address, 0, &health, why))
+    if (!volume || !json_member(member, "given_up"))
+        return ST_OK;
+    if (volume_get_health(lists->fetcher, volume->address, 0, &health, why))
         return ST_OK;
 
     const char *name;
@@ -378,8 +385,9 @@ static enum status restore_zoning(struct client *client, const struct lists *lis
     buf_adds(&path, ROUTE_ADD_VOLUME);
     url_put_text(&path, "zone", listed.zone);
     url_put_text(&path, "weight", zoning_weight_text(&listed, weight));
-    enum status st =
-        buf_ok(&path) ? client_post(client, buf_text(&path), volume->address) : ST_NO_MEMORY;
+    enum status st = ST_NO_MEMORY;
+    if (buf_ok(&path))
+        st = client_post(client, buf_text(&path), volume->address);
     if (!st && client_status(client) == 409)
         return ST_OK;
     return response_expect(client, st, 200, "restore the zone and weight of a volume");
@@ -408,9 +416,11 @@ static enum status update_once(struct client *client, const struct option_list *
      * A volume that was just added may have a newer list, so the rest waits for a round that adds
      * none.
      */
-    for (size_t i = 0; i < json_count(members) && !st && !*added; i++)
-        if (!(st = restore_zoning(client, &lists, json_item(members, i))))
+    for (size_t i = 0; i < json_count(members) && !st && !*added; i++) {
+        st = restore_zoning(client, &lists, json_item(members, i));
+        if (!st)
             st = refuse_old_disks(&lists, json_item(members, i));
+    }
     if (!st && !*added)
         st = remove_unlisted(client, &lists);
     if (!st && !*added)
@@ -458,8 +468,9 @@ static enum status send_disks(struct client *client, const struct json *member)
     json_close_array(&body);
     json_close_object(&body);
 
-    enum status st =
-        buf_ok(&body) ? client_post(client, ROUTE_RECONCILE, buf_text(&body)) : ST_NO_MEMORY;
+    enum status st = ST_NO_MEMORY;
+    if (buf_ok(&body))
+        st = client_post(client, ROUTE_RECONCILE, buf_text(&body));
     if (!st && client_status(client) == 400) /* An older master refuses no disks. */
         return ST_OK;
     return response_expect(client, st, 204, "record which disks were given up");

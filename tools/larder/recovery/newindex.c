@@ -107,8 +107,12 @@ static enum status classify_files(const char *dir, bool *fresh)
         return status_of_errno(errno);
 
     *fresh = true;
-    const struct dirent *entry;
-    while ((errno = 0, entry = readdir(list))) {
+    for (;;) {
+        errno = 0;
+        const struct dirent *entry = readdir(list);
+        if (!entry)
+            break;
+
         const char *name = entry->d_name;
         bool lock = strcmp(name, "LOCK") == 0; /* A killed run also leaves this file. */
         if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
@@ -211,7 +215,9 @@ static enum status acquire(struct newindex *index)
     enum status st = inspect_directory(index);
     if (!st)
         st = lock(index);
-    return st ? st : inspect_directory(index);
+    if (!st)
+        st = inspect_directory(index);
+    return st;
 }
 
 /* Removes what this run created in a directory that held no index. LOCK is removed last, while it
@@ -220,13 +226,14 @@ static enum status acquire(struct newindex *index)
 static void clean_up(struct newindex *index)
 {
     static const char *const names[] = {"LOG", "LOG.old", "LOCK"};
-    int dir = index->fresh && index->lock >= 0 && lock_is_current(index)
-                  ? open(index->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-                  : -1;
-    for (size_t i = 0; dir >= 0 && i < sizeof names / sizeof names[0]; i++)
-        (void)unlinkat(dir, names[i], 0);
-    if (dir >= 0)
+    int dir = -1;
+    if (index->fresh && index->lock >= 0 && lock_is_current(index))
+        dir = open(index->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (dir >= 0) {
+        for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+            (void)unlinkat(dir, names[i], 0);
         (void)close(dir);
+    }
 
     unlock(index);
     if (index->made)
@@ -240,11 +247,15 @@ static enum status copy_file(int from_dir, int to_dir, const char *name)
 {
     ssize_t n = -1;
     int from = openat(from_dir, name, O_RDONLY | O_CLOEXEC);
-    int to = from < 0 ? -1 : openat(to_dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
-    if (to >= 0)
+    int to = -1;
+    if (from >= 0)
+        to = openat(to_dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+
+    if (to >= 0) {
         do
             n = sendfile(to, from, NULL, 1 << 20);
         while (n > 0 || (n < 0 && errno == EINTR));
+    }
     enum status st = n < 0 ? status_of_errno(errno) : ST_OK;
 
     if (from >= 0)
@@ -259,21 +270,27 @@ static enum status copy_file(int from_dir, int to_dir, const char *name)
  * because an incomplete shadow could look like a valid index with different content. */
 static enum status make_shadow(const char *dir, const char *shadow)
 {
-    DIR *list = mkdir(shadow, 0755) == 0 ? opendir(dir) : NULL;
-    int to = list ? open(shadow, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    if (mkdir(shadow, 0755) != 0)
+        return status_of_errno(errno);
+    DIR *list = opendir(dir);
+    if (!list)
+        return status_of_errno(errno);
+    int to = open(shadow, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     enum status st = to < 0 ? status_of_errno(errno) : ST_OK;
+
     const struct dirent *entry;
-    while (list && !st && (entry = readdir(list))) {
+    while (!st && (entry = readdir(list))) {
         const char *name = entry->d_name;
-        if (name[0] != '.' && strcmp(name, "LOCK") != 0 && !is_info_log(name) &&
-            !(is_table(name) && linkat(dirfd(list), name, to, name, 0) == 0))
-            st = copy_file(dirfd(list), to, name);
+        if (name[0] == '.' || strcmp(name, "LOCK") == 0 || is_info_log(name))
+            continue;
+        if (is_table(name) && linkat(dirfd(list), name, to, name, 0) == 0)
+            continue;
+        st = copy_file(dirfd(list), to, name);
     }
 
     if (to >= 0)
         (void)close(to);
-    if (list)
-        (void)closedir(list);
+    (void)closedir(list);
     return st;
 }
 
@@ -307,9 +324,11 @@ static enum status read_old(const struct newindex *index,
     if (st == ST_NOT_FOUND)
         st = ST_CORRUPT; /* The files do not form a complete index. */
 
-    struct ldb_iter *iter = st ? NULL : ldb_iter_new(db);
-    if (!st)
+    struct ldb_iter *iter = NULL;
+    if (!st) {
+        iter = ldb_iter_new(db);
         st = iter ? read(iter, to) : ST_NO_MEMORY;
+    }
     if (!st)
         st = ldb_iter_status(iter);
 
@@ -379,7 +398,9 @@ static enum status read_any_key(struct ldb_iter *iter, void *to)
 static enum status check_no_keys(const struct newindex *index)
 {
     bool any = false;
-    enum status st = index->fresh ? ST_OK : read_old(index, read_any_key, &any);
+    enum status st = ST_OK;
+    if (!index->fresh)
+        st = read_old(index, read_any_key, &any);
 
     if (st)
         output_error("%s exists and cannot be read as an index (%s); move it away, or choose a "
@@ -396,11 +417,12 @@ static enum status check_no_keys(const struct newindex *index)
 static enum status begin(struct newindex **made, const char *dir, bool restores)
 {
     struct buf why = BUF_INIT;
-    struct newindex *index = *made = calloc(1, sizeof *index);
-    size_t len = strlen(dir);
+    struct newindex *index = calloc(1, sizeof *index);
+    *made = index;
     if (!index)
         return ST_NO_MEMORY;
 
+    size_t len = strlen(dir);
     while (len > 1 && dir[len - 1] == '/')
         len--;
     index->lock = -1;
@@ -410,14 +432,18 @@ static enum status begin(struct newindex **made, const char *dir, bool restores)
     if (index->dir && asprintf(&index->lock_path, "%s/LOCK", index->dir) < 0)
         index->lock_path = NULL;
 
-    enum status st = index->lock_path ? acquire(index) : ST_NO_MEMORY;
-    if (!st)
-        st = restores ? check_no_keys(index) : durable_new_identity(index->id);
-    if (!st)
-        st = print_error(
-            checkpoint_load_begin(&index->load, dir,
-                                  restores ? CHECKPOINT_LOAD_RESTORE : CHECKPOINT_LOAD_COPY, &why),
-            &why);
+    enum status st = ST_NO_MEMORY;
+    if (index->lock_path)
+        st = acquire(index);
+    if (!st && restores)
+        st = check_no_keys(index);
+    else if (!st)
+        st = durable_new_identity(index->id);
+    if (!st) {
+        st = checkpoint_load_begin(&index->load, dir,
+                                   restores ? CHECKPOINT_LOAD_RESTORE : CHECKPOINT_LOAD_COPY, &why);
+        st = print_error(st, &why);
+    }
 
     if (st) {
         newindex_free(index);
@@ -579,7 +605,10 @@ enum status newindex_add_given_up(struct newindex *index, const char *name)
 enum status newindex_add_owners(struct newindex *index, const char *store,
                                 const struct epoch *epochs, size_t count)
 {
-    enum status st = store[0] ? put_text(index, INDEX_STORE, "", store) : ST_OK;
+    enum status st = ST_OK;
+    if (store[0])
+        st = put_text(index, INDEX_STORE, "", store);
+
     for (size_t i = 0; i < count && !st; i++) {
         st = put_number(index, INDEX_EPOCHS, epochs[i].id, epochs[i].number);
         if (epochs[i].number > index->reported)
@@ -594,7 +623,9 @@ enum status newindex_add_volume_list(struct newindex *index, const struct json *
     for (size_t i = 0; i < json_count(volumes) && !st; i++) {
         const char *name = json_text(json_item(json_item(volumes, i), 0));
         const char *facts = json_text(json_item(json_item(volumes, i), 1));
-        st = name && facts ? put_text(index, INDEX_VOLUME, name, facts) : ST_INTERNAL;
+        if (!name || !facts)
+            return ST_INTERNAL;
+        st = put_text(index, INDEX_VOLUME, name, facts);
     }
     return st;
 }
@@ -604,8 +635,9 @@ enum status newindex_add_map(struct newindex *index, const struct shard_map *map
     SCOPED_BUF value = BUF_INIT;
     shard_map_write(map, &value);
     enum status st = put(index, SHARD_MAP_ENTRY, "", 0, &value);
-    return st || map->state == SHARD_NORMAL ? st
-                                            : put_text(index, INDEX_RESTORED, "", INDEX_OUTDATED);
+    if (!st && map->state != SHARD_NORMAL)
+        st = put_text(index, INDEX_RESTORED, "", INDEX_OUTDATED);
+    return st;
 }
 
 enum status newindex_await_settings(struct newindex *index)
@@ -653,13 +685,15 @@ static enum status swap(struct newindex *index, char **old)
         return ST_NO_MEMORY;
 
     index->in_place = swap_exchange(index->dir, new, *old);
-    enum status st = index->in_place ? swap_sync_parent(index->dir) : ST_IO;
-    if (index->in_place)
+    enum status st = ST_IO;
+    if (index->in_place) {
+        st = swap_sync_parent(index->dir);
         unlock(index);
-    else
+    } else {
         output_error("the new index is complete, but could not be moved to %s: %s. Move it there "
                      "from %s before you start a master, which would delete it",
                      index->dir, strerror(errno), new);
+    }
 
     if (index->in_place && (index->fresh || index->restores))
         (void)!ldb_destroy(*old);
@@ -680,10 +714,12 @@ static enum status add_identity(struct newindex *index)
     char marks[FORMAT_MARKS_TEXT], id[IDENTITY_SIZE + sizeof marks];
     (void)snprintf(id, sizeof id, "%s%s", index->id, format_marks_text(index->marks, ' ', marks));
     enum status st = put_text(index, INDEX_ID, "", id);
+    if (st)
+        return st;
+
     uint64_t by_clock = index->now_ms * 1000 + 1;
     uint64_t by_disks = index->reported + SEQUENCE_UNREPORTED_MAX;
-    return st ? st
-              : put_number(index, INDEX_SEQUENCE, "", by_clock > by_disks ? by_clock : by_disks);
+    return put_number(index, INDEX_SEQUENCE, "", by_clock > by_disks ? by_clock : by_disks);
 }
 
 /* A restore checks for a signal one last time before the swap, because afterwards it cannot be
@@ -692,10 +728,15 @@ enum status newindex_finish(struct newindex *index, char **old)
 {
     struct buf why = BUF_INIT;
     *old = NULL;
-    enum status st = index->restores ? ST_OK : add_identity(index);
+    enum status st = ST_OK;
+    if (!index->restores)
+        st = add_identity(index);
     if (!st)
         st = print_error(checkpoint_load_finish(index->load, &why), &why);
     if (!st && index->restores && interrupt_seen())
         st = ST_CLOSED;
-    return st ? st : swap(index, old);
+    if (st)
+        return st;
+
+    return swap(index, old);
 }
