@@ -104,8 +104,8 @@ static bool is_known(const struct scan_group *store, const struct scan_file *old
     return false;
 }
 
-/* Returns true if `ours` lacks a header that `theirs` has. Replicas need not agree on the checksum.
- */
+/* Returns true if `ours` lacks a header that `theirs` has. It ignores the checksum, on which
+ * replicas need not agree. */
 static bool lacks_header(const char *ours, const char *theirs)
 {
     for (const char *end; (end = strchr(theirs, '\n')); theirs = end + 1) {
@@ -145,8 +145,8 @@ static enum status compare_headers(struct comparison *comparison, const struct s
     if (!old->headers[0] || !is_same_version)
         return ST_OK;
 
-    /* If both namings give the same path, a decoded record has minikeyvalue's, but a scan does not.
-     */
+    /* If both naming schemes give the same path, a decoded record has minikeyvalue's scheme, but a
+     * scan has larder's. */
     struct record listed = store->record;
     if (listed.naming == NAMING_MKV && name_is_same_in_both(&store->key))
         listed.naming = NAMING_LARDER;
@@ -168,6 +168,7 @@ static enum status enter_location(struct comparison *comparison, const char *pat
                      location.name, LOCATIONS_MAX - 1, VOLUME_NAME_MAX);
         return ST_BAD_REQUEST;
     }
+
     if (!count || strcmp(comparison->locations[count - 1].name, location.name) != 0)
         comparison->locations[comparison->location_count++] = location;
     return ST_OK;
@@ -258,7 +259,8 @@ static enum status compare_quarantined(struct comparison *comparison, const FTSE
     return st ? st : compare_object(comparison, &key, &file);
 }
 
-/* Each tail of the file's path is tried as "/aa/bb/NAME". */
+/* Compares one file with the store. To find its key, it tries each tail of the file's path as
+ * "/aa/bb/NAME". */
 static enum status compare_file(struct comparison *comparison, const FTSENT *entry)
 {
     struct scan_file file = file_of(entry);
@@ -345,10 +347,12 @@ static enum status walk(struct comparison *comparison, char *dir)
     FTS *tree = fts_open((char *[]){dir, NULL}, FTS_LOGICAL, NULL);
     if (!tree)
         return skip(comparison, dir, strerror(errno));
+
     comparison->has_objects = comparison->has_volume = false;
     comparison->dir_len = strlen(dir);
     while (comparison->dir_len && dir[comparison->dir_len - 1] == '/')
         comparison->dir_len--;
+
     enum status st = ST_OK;
     FTSENT *entry;
     while (!st && (entry = fts_read(tree)))
@@ -356,6 +360,7 @@ static enum status walk(struct comparison *comparison, char *dir)
     if (!st && errno) /* At the end of the tree, fts_read() clears errno. */
         st = skip(comparison, dir, strerror(errno));
     (void)fts_close(tree);
+
     if (st || comparison->has_objects || comparison->is_incomplete)
         return st;
     if (comparison->hooks && comparison->has_volume) {
@@ -541,12 +546,14 @@ enum status old_disks_compare(const struct old_disks *disks, struct client *clie
     struct comparison *comparison = calloc(1, sizeof *comparison);
     if (!comparison)
         return ST_NO_MEMORY;
+
     comparison->hooks = disks->hooks;
     comparison->inventory = inventory;
     comparison->client = client;
     comparison->fetcher = http_fetcher_new();
     comparison->store = scan_reader_new(store);
     comparison->settings = stored_settings_new(inventory, store);
+
     enum status st = ST_NO_MEMORY;
     if (comparison->fetcher && comparison->store && comparison->settings)
         st = scan_open_temporary(&comparison->unknown, disks->scratch, comparison->locations,
@@ -555,6 +562,7 @@ enum status old_disks_compare(const struct old_disks *disks, struct client *clie
         st = walk(comparison, disks->dirs[i]);
     if (!st && !(st = scan_flush(comparison->unknown)))
         st = report(disks, comparison);
+
     scan_group_free(&comparison->group);
     stored_settings_free(comparison->settings);
     scan_reader_free(comparison->store);

@@ -27,7 +27,8 @@ static bool is_replaced(const char *disk, const struct buf *former)
     return access(buf_text(&path), F_OK) == 0;
 }
 
-/* The mark names the last file before the deletion, and the names sort by time. */
+/* Returns true if the file's object was deleted after the file was quarantined. A mark names the
+ * last file before the deletion, and the names sort by time. */
 static bool is_deleted(const char *disk, const char *name, const struct buf *former)
 {
     SCOPED_BUF path = BUF_INIT, last = BUF_INIT;

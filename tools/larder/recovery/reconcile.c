@@ -108,6 +108,7 @@ enum status reconcile_is_needed(struct client *client, struct topology *topology
         *needed |= !topology_is_current(&topology->reports[i]);
     if (st || topology->map)
         return st;
+
     st = fetch_status(client, &status);
     *needed = status.restored;
     return st;
@@ -127,6 +128,7 @@ static enum status post(struct client *client, const char *path, const char *tex
         if (in_progress && interrupt_seen())
             st = ST_CLOSED;
     } while (in_progress && !st);
+
     enum status result = response_expect(client, st, 204, doing);
     return !st && client_status(client) == 409 ? ST_CONFLICT : result;
 }
@@ -165,6 +167,7 @@ static enum status wait_until_idle(struct client *client)
             return st;
         interrupt_sleep(POLL_MS);
     }
+
     if (!interrupt_seen())
         output_error("writes in progress did not finish within a minute; try again");
     return ST_BUSY;
@@ -198,12 +201,14 @@ static enum status prepare(struct reconciler *reconciler)
     if (st)
         return st;
     (void)snprintf(reconciler->header, sizeof reconciler->header, HEADER_REPAIR ": %s", id);
+
     if (!topology->map)
         st = add_target(reconciler, 0, reconciler->options.masters);
     for (size_t i = 0; topology->map && i < topology->map->count && !st; i++)
         if (reconciler->options.all || !topology_is_current(&topology->reports[i]))
             st = add_target(reconciler, topology->map->shards[i].name,
                             topology->map->shards[i].masters);
+
     if (st)
         return st;
     return thread_spawn(&reconciler->thread, renew, reconciler) ? ST_OK : ST_NO_MEMORY;
@@ -255,6 +260,7 @@ static enum status wait_for_positions(struct reconciler *reconciler)
         }
         interrupt_sleep(POLL_MS);
     }
+
     for (size_t i = 0; i < reconciler->count && !st; i++)
         if (!(st = stop_writes(reconciler->targets[i].client)))
             st = inventory_confirm(options->inventory, reconciler->targets[i].client);
@@ -279,6 +285,7 @@ enum status reconcile_begin(struct reconciler **created, const struct reconcile_
         reconciler_free(reconciler);
         return st;
     }
+
     size_t asked = 0;
     while (asked < reconciler->count && !st)
         st = stop_writes(reconciler->targets[asked++].client);
@@ -286,6 +293,7 @@ enum status reconcile_begin(struct reconciler **created, const struct reconcile_
         reconcile_end(reconciler);
         return st;
     }
+
     *created = reconciler;
     for (size_t i = 0; i < reconciler->count && !st; i++)
         st = wait_until_idle(reconciler->targets[i].client);
@@ -312,11 +320,13 @@ static enum status send_batch(struct reconciler *reconciler)
     SCOPED_BUF text = BUF_INIT;
     if (!reconciler->batch.len && buf_ok(&reconciler->batch))
         return ST_OK;
+
     json_begin(&text);
     json_open_array(&text, "records");
     json_put_raw(&text, NULL, buf_text(&reconciler->batch));
     json_close_array(&text);
     json_close_object(&text);
+
     enum status st = buf_ok(&text) && buf_ok(&reconciler->batch)
                          ? post(reconciler->client, ROUTE_RECONCILE, buf_text(&text),
                                 "send the recovered records")
@@ -345,12 +355,14 @@ static enum status add_record(void *arg, const struct history_entry *entry)
     const struct record *record = entry->record;
     struct buf *out = &reconciler->batch;
     struct buf value = BUF_INIT, work = BUF_INIT;
+
     json_open_object(out, NULL);
     json_put_key(out, "key", key->bytes, key->len);
     bool present = record_encode(record, key, &value);
     add_text(out, "value", present, &value);
     present = record_encode_work(record, &work);
     add_text(out, "work", present, &work);
+
     if (entry->reread)
         json_put_bool(out, "reread", true);
     /* If the master keeps its metadata, it does not matter what the replicas have lost. */
@@ -361,6 +373,7 @@ static enum status add_record(void *arg, const struct history_entry *entry)
     if (st)
         return st;
     json_close_object(out);
+
     bool may_wait = out->len < BATCH_BYTES || entry->more;
     if (may_wait && buf_ok(out))
         return ST_OK;
@@ -397,6 +410,7 @@ static bool has_other_content(struct http_fetcher *fetcher, const struct invento
     bool differs = false;
     struct label matching[RECORD_REPLICAS_MAX];
     size_t count = 0;
+
     for (size_t i = 0; i < group->files.count && count < RECORD_REPLICAS_MAX; i++) {
         const struct scan_file *file = &group->files.items[i];
         struct volume_copy copy;
@@ -406,6 +420,7 @@ static bool has_other_content(struct http_fetcher *fetcher, const struct invento
         const char *md5 = record_file_md5(known, file->label);
         if (!md5[0] || volume_file_read(fetcher, &stored, &copy, NULL, NULL, why) || !copy.exists)
             continue;
+
         if (strcmp(copy.md5, md5) != 0) {
             differs = true;
             continue;
@@ -426,6 +441,7 @@ static void copied_files_recognize(struct http_fetcher *fetcher, const struct in
     if (!known || known->generation || !known->md5[0] || !are_copies(inventory, &group->files) ||
         has_other_content(fetcher, inventory, group, known))
         return;
+
     for (size_t i = 0; i < group->files.count; i++)
         group->files.items[i].created = 0;
 }
@@ -439,6 +455,7 @@ static void count_quarantined(struct reconciler *reconciler, const struct scan_g
     SCOPED_BUF key = BUF_INIT;
     if (++reconciler->quarantined > KEYS_SHOWN)
         return;
+
     history_full_name(&key, &group->key);
     output_error("%s: its last replicas are corrupt; one is in quarantine on %s", buf_text(&key),
                  group->quarantined.items[group->quarantined.count - 1].location);
@@ -451,6 +468,7 @@ static void name_in_doubt(struct reconciler *reconciler, const struct key *home,
     SCOPED_BUF key = BUF_INIT;
     if (key_is_sidecar(home) || key_is_settings(home))
         return;
+
     const char *why = "it may have been deleted after the backup, or be only on a skipped volume";
     if (reconciler->is_takeover)
         why = "only the lost disks may have it";
@@ -460,6 +478,7 @@ static void name_in_doubt(struct reconciler *reconciler, const struct key *home,
         reconciler->stranded++;
     else
         reconciler->may_be_deleted = true;
+
     history_full_name(&key, home);
     output_error("%s: in doubt; %s", buf_text(&key), why);
 }
@@ -482,6 +501,7 @@ static void count_uncertain(void *arg, const struct key *uncertain)
     SCOPED_BUF key = BUF_INIT;
     if (++reconciler->may_be_old > KEYS_SHOWN)
         return;
+
     key_encode(&key, uncertain->bytes, uncertain->len);
     output_error("%s: kept, but it may be an object that was deleted or overwritten before the "
                  "backup. Check it",
@@ -494,12 +514,15 @@ static enum status visit(void *arg, struct version_records records, struct scan_
     struct reconciler *reconciler = arg;
     struct resolution resolution;
     progress_add(reconciler->progress, group->files.count);
+
     /* Other shards' keys are skipped. The master drops them from this index at the end. */
     if (!history_is_held(reconciler->history.map, &group->key))
         return interrupt_seen() ? ST_CLOSED : ST_OK;
+
     copied_files_recognize(reconciler->fetcher, reconciler->options.inventory,
                            history_find(&group->key, records), group);
     enum status st = history_add(&reconciler->history, group, &records, &resolution);
+
     /* An object's key is visited even if the object never had a null version. */
     bool exists = resolution.change != RESOLVE_SAME || history_find(&group->key, records);
     if (!st && resolution.quarantined)
@@ -507,15 +530,18 @@ static enum status visit(void *arg, struct version_records records, struct scan_
     else if (!st && exists && !resolution.lost &&
              !(resolution.may_be_old && key_is_sidecar(&group->key)))
         reconciler->counts[resolution.change]++;
+
     if (!st && resolution.change == RESOLVE_KEPT && !resolution.quarantined)
         name_in_doubt(reconciler, &group->key, resolution.was_lost);
     if (!st && resolution.presumed_deleted)
         name_dropped(reconciler, &group->key);
+
     reconciler->hidden += resolution.may_hide_newer;
     reconciler->corrupt += resolution.corrupt;
     reconciler->unreadable += resolution.lacks_fragments;
     reconciler->unproven += resolution.unproven;
     reconciler->conflicts += resolution.conflict;
+
     if (st)
         return st;
     return interrupt_seen() ? ST_CLOSED : ST_OK;
@@ -542,6 +568,7 @@ static void report(const struct reconciler *reconciler, bool writes)
     const uint64_t *counts = reconciler->counts;
     say("The index is reconciled with the volumes; %s.\n",
         writes ? "writes are accepted" : "'larder status' shows why writes are not accepted yet");
+
     progress_row(12, "new", counts[RESOLVE_NEW], "keys written after the backup");
     progress_row(12, "overwritten", counts[RESOLVE_OVERWRITTEN], "keys that have a newer version");
     progress_row(12, "unlinked", counts[RESOLVE_UNLINKED], "keys unlinked after the backup");
@@ -566,6 +593,7 @@ static void report(const struct reconciler *reconciler, bool writes)
                  "keys that were kept, but may be outdated");
     progress_row(12, "corrupt", reconciler->corrupt, "replicas with the wrong size or MD5");
     progress_row(12, "conflicts", reconciler->conflicts, "keys whose replicas differ");
+
     if (reconciler->is_takeover)
         say("Changes that reached only the lost machines are undone. Check 'larder key list', and "
             "repeat\nrecent revocations of access keys, deletions, and changes to policies.\n");
@@ -595,6 +623,7 @@ static enum status make_resolver(struct reconciler *reconciler)
                                             .is_takeover = status.takeover};
     reconciler->is_takeover |= options.is_takeover;
     bool sweeping = !status.has_sweep || status.sweep.running;
+
     /* The master may not have checked its disks yet when the inventory was fetched. */
     if (!st && options.is_takeover)
         st = inventory_update_unswept(reconciler->options.inventory, reconciler->client, sweeping);
@@ -614,21 +643,25 @@ static enum status repair(struct reconciler *reconciler, const struct target *ta
     reconciler->history.has_exclusions = inventory_has_exclusions(reconciler->options.inventory);
     reconciler->history.map =
         target->shard ? topology_report(reconciler->options.topology, target->shard)->map : NULL;
+
     enum status st = make_resolver(reconciler);
     if (!st)
         st = members_update_disks(reconciler->client, reconciler->options.inventory);
     if (!st)
         st = merge_run(reconciler->client, true, scan, visit, reconciler);
+
     st = history_finish(&reconciler->history, st);
     reconciler->lost += reconciler->history.lost_count;
     if (!st)
         st = send_batch(reconciler);
+
     if (!st) /* A disk that was given up may have been mounted in the meantime. */
         st = members_update_disks(reconciler->client, reconciler->options.inventory);
     if (!st)
         st = post(reconciler->client, ROUTE_RECONCILE "?end", NULL, "enable writes");
     if (!st && target->shard)
         say("Shard %u has recovered its keys.\n", target->shard);
+
     resolver_free(reconciler->history.resolver);
     return st;
 }
@@ -640,11 +673,13 @@ enum status reconcile_run(struct reconciler *reconciler, struct scan *scan, uint
     reconciler->progress = progress_new("comparing", "files", files * reconciler->count + 1);
     reconciler->metadata = metadata_new(reconciler->options.inventory, scan);
     reconciler->fetcher = http_fetcher_new();
+
     enum status st =
         reconciler->progress && reconciler->metadata && reconciler->fetcher ? ST_OK : ST_NO_MEMORY;
     for (size_t i = 0; i < reconciler->count && !st; i++)
         st = repair(reconciler, &reconciler->targets[i], scan);
     progress_free(reconciler->progress);
+
     *healthy = !reconciler->quarantined && !reconciler->lost && !reconciler->may_be_old &&
                !reconciler->stranded && !reconciler->hidden && !reconciler->unreadable;
     for (size_t i = 0; i < reconciler->count && !st && writes; i++)
@@ -653,6 +688,7 @@ enum status reconcile_run(struct reconciler *reconciler, struct scan *scan, uint
         report(reconciler, writes);
     metadata_report(reconciler->metadata);
     *healthy = *healthy && !metadata_any_lost(reconciler->metadata);
+
     metadata_free(reconciler->metadata);
     http_fetcher_free(reconciler->fetcher);
     buf_free(&reconciler->batch);

@@ -51,11 +51,13 @@ static bool set_weights(struct resolver *resolver)
     struct share *shares = calloc(resolver->volume_count + 1, sizeof *shares);
     if (!shares)
         return false;
+
     for (size_t i = 0; i < resolver->volume_count; i++) {
         shares[i].volume = i;
         shares[i].name = resolver->volumes[i];
         shares[i].zoning = &inventory_volume(resolver->options.inventory, i)->zoning;
     }
+
     shares_compute(shares, resolver->volume_count, resolver->options.replicas);
     for (size_t i = 0; i < resolver->volume_count; i++)
         resolver->weights[shares[i].volume] = shares[i].effective_weight;
@@ -68,6 +70,7 @@ struct resolver *resolver_new(const struct resolve_options *options)
     struct resolver *resolver = calloc(1, sizeof *resolver);
     if (!resolver)
         return NULL;
+
     resolver->options = *options;
     resolver->volumes = inventory_volumes(options->inventory, &resolver->volume_count);
     resolver->ranked = calloc(resolver->volume_count + 1, sizeof *resolver->ranked);
@@ -75,6 +78,7 @@ struct resolver *resolver_new(const struct resolve_options *options)
     resolver->weights = calloc(resolver->volume_count + 1, sizeof *resolver->weights);
     if (resolver->ranked && resolver->ranks && resolver->weights && set_weights(resolver))
         return resolver;
+
     resolver_free(resolver);
     return NULL;
 }
@@ -113,6 +117,7 @@ static int compare_files(const void *a, const void *b, void *arg)
         return x->generation > y->generation ? -1 : 1;
     if (p != q)
         return p < q ? -1 : 1;
+
     const char *wanted = resolver->ranked[p].name;
     int order = (strcmp(x->location, wanted) != 0) - (strcmp(y->location, wanted) != 0);
     if (order == 0)
@@ -140,11 +145,13 @@ static bool is_empty_object(const struct resolver *resolver, const struct scan_f
     const struct record *known = resolver->known;
     if (is_marker_key(&group->key))
         return true;
+
     for (size_t i = 0; i < group->files.count; i++) {
         const struct scan_file *other = &group->files.items[i];
         if (other->generation == file->generation && (other->size || other->expected))
             return false;
     }
+
     if (info_is_visible(known) && known->generation == file->generation && known->md5[0])
         return strcmp(known->md5, MD5_OF_EMPTY) == 0;
 
@@ -255,6 +262,7 @@ static bool is_known(const struct resolver *resolver, const struct version *vers
         return false;
     if (generation == 0 && has_other_content(version, resolver->known->md5))
         return false;
+
     for (size_t i = 0; i < version->count && resolver->recreated && generation == 0; i++)
         if (!is_newer(&version->files[i], resolver->options.index_ms))
             return true;
@@ -330,6 +338,7 @@ static bool may_be_later(const struct resolver *resolver, uint64_t generation)
     if (!resolver->options.index_ms ||
         (has_version && find_generation(&group->files, known->generation)))
         return false;
+
     bool in_doubt = may_be_elsewhere(resolver) ||
                     (has_version && find_generation(&group->quarantined, known->generation));
     if (!was_garbage(known, generation))
@@ -369,6 +378,7 @@ static struct version choose_version(const struct resolver *resolver, const stru
         while (start + version.count < files->count &&
                version.files[version.count].generation == version.files[0].generation)
             any_intact = content_is_intact(&version.files[version.count++]) || any_intact;
+
         if (is_obsolete(resolver, version.files[0].generation))
             continue;
         if (any_intact || resolve_forms_apply_to(&version)) {
@@ -378,6 +388,7 @@ static struct version choose_version(const struct resolver *resolver, const stru
         if (newest.count == 0)
             newest = version;
     }
+
     resolution->none_intact = newest.count > 0;
     return newest;
 }
@@ -408,8 +419,10 @@ static enum naming choose_naming(const struct resolver *resolver, const struct v
         mkv_names += counts && file->naming == NAMING_MKV;
         larder_names += counts && file->naming == NAMING_LARDER;
     }
+
     if (mkv_names + larder_names)
         return mkv_names > larder_names ? NAMING_MKV : NAMING_LARDER;
+
     if (chosen->generation || !label_is_fragment(chosen->label))
         return chosen->naming;
     if (info_is_visible(known) && !known->generation)
@@ -429,11 +442,13 @@ static const struct scan_file *apply_version(const struct resolver *resolver,
     const struct record *known = is_known(resolver, version) ? resolver->known : NULL;
     const struct scan_file *chosen =
         content_vote(version, known ? known->md5 : "", may_be_elsewhere(resolver));
+
     /* A PUT replaces the replicas of an earlier object with its generation, but no fragments. What
      * is known about that object does not apply to the winner. */
     bool has_fragments = resolve_forms_apply_to(version);
     if (known && has_fragments && has_other_content(&(struct version){chosen, 1}, known->md5))
         known = NULL;
+
     bool is_unlinked = known && known->state == KEY_UNLINKED;
     /* An UNLINK would have marked a replica, so the same content may have been stored again. */
     resolution->may_hide_newer = is_unlinked && chosen->generation == 0;
@@ -444,15 +459,18 @@ static const struct scan_file *apply_version(const struct resolver *resolver,
         resolution->may_hide_newer &= file->md5[0] && !file->unlinked;
         resolution->conflict = resolution->conflict || differs;
     }
+
     record->state = is_unlinked ? KEY_UNLINKED : KEY_LIVE;
     record->generation = chosen->generation;
     record->naming = choose_naming(resolver, version, chosen);
+
     /* A key that was deleted and written again can have the same generation and MD5 as before, but
      * different stored headers. So the headers must be read again, unless some replica is older
      * than the earlier index. */
     resolution->reread = chosen->md5[0] && info_is_visible(resolver->known);
     for (size_t i = 0; i < version->count; i++)
         resolution->reread &= is_newer(&version->files[i], resolver->options.index_ms);
+
     const char *md5 = scan_object_md5(chosen)[0] || !known ? scan_object_md5(chosen) : known->md5;
     if (naming_is_marker(record->naming) || chosen->is_empty_object)
         md5 = MD5_OF_EMPTY; /* The file may have no attributes. */
@@ -477,6 +495,7 @@ static enum status assign_files(const struct resolver *resolver, const struct sc
     bool none_is_sound = resolution->none_intact;
     enum status st = ST_OK;
     size_t volumes = 0, last = SIZE_MAX;
+
     for (size_t i = 0; i < files->count && !st; i++) {
         const struct scan_file *file = &files->items[i];
         bool is_replica = chosen && file->generation == chosen->generation;
@@ -487,11 +506,13 @@ static enum status assign_files(const struct resolver *resolver, const struct sc
             volumes += file->volume != last; /* The files of one volume are adjacent. */
             last = file->volume;
         }
+
         if (is_location && record->location_count < RECORD_REPLICAS_MAX)
             st = record_add_file(record, scan_object_file(file));
         else if (!none_is_sound || is_obsolete(resolver, file->generation))
             st = record_add_garbage(record, file->generation, file->naming, scan_object_file(file));
     }
+
     record->under_replicated = chosen && (none_is_sound || volumes < resolver->options.replicas);
     return st;
 }
@@ -511,6 +532,7 @@ static enum status list_quarantined(const struct scan_list *quarantined, struct 
             record_has_file(record, scan_object_file(file)) ||
             record->location_count == RECORD_REPLICAS_MAX)
             continue;
+
         record->bad.missing |= UINT64_C(1) << record->location_count;
         record->suspect = true;
         st = record_add_file(record, scan_object_file(file));
@@ -527,6 +549,7 @@ static enum status assign_forms(const struct resolver *resolver, const struct ve
                                           resolver->options.replicas, resolution);
     if (!st && resolution->lacks_fragments)
         st = list_quarantined(&resolver->group->quarantined, &resolution->record);
+
     for (size_t i = 0; i < files->count && !st; i++) {
         const struct scan_file *file = &files->items[i];
         if (file->generation != chosen->generation &&
@@ -548,6 +571,7 @@ static enum status apply_tombstones(const struct resolver *resolver, const struc
     bool had_tombstone = resolver->known && resolver->known->has_tombstone;
     record->has_tombstone = list->count || had_tombstone;
     record->tombstone = had_tombstone ? resolver->known->tombstone : 0;
+
     for (size_t i = 0; i < list->count && !st; i++) {
         if (list->items[i].generation > record->tombstone)
             record->tombstone = list->items[i].generation;
@@ -575,6 +599,7 @@ static void set_absent(const struct resolver *resolver, struct record *record)
         if (record->tombstone && may_be_elsewhere(resolver))
             record->tombstone--;
     }
+
     if (record->garbage.count + record->holder_count == 0)
         record->has_tombstone = false;
     record->state = record->has_tombstone ? KEY_DELETED : KEY_ABSENT;
@@ -665,6 +690,7 @@ static bool is_quarantined(const struct scan_group *group, const struct record *
     if (!count || is_deleted(group, generation) ||
         (known && known->has_tombstone && known->tombstone >= generation))
         return false;
+
     if (info_is_visible(record))
         return generation > record->generation &&
                !is_replaced(&group->files, &group->quarantined.items[count - 1], true);
@@ -686,16 +712,19 @@ static enum status add_excluded_garbage(const struct resolver *resolver, const s
         naming = NAMING_VERSION;
     else if (parts.id.kind == VERSION_MARKER)
         naming = NAMING_MARKER;
+
     enum status st = ST_OK;
     for (size_t i = 0; i < resolver->volume_count && record->has_tombstone && !st; i++) {
         const char *location = resolver->ranked[i].name;
         if (!is_excluded(resolver, location))
             continue;
         st = record_add_garbage(record, record->tombstone, naming, replica_at(location));
+
         /* The volume may also have a file with a minikeyvalue name, which only generation 0 can
          * have. */
         if (!st && !is_history && !name_is_same_in_both(key))
             st = record_add_garbage(record, 0, NAMING_MKV, replica_at(location));
+
         struct label_set labels = resolver->group->store_labels;
         struct object_file fragment = {.location = location};
         while (!st && !naming_is_marker(naming) && label_set_take(&labels, &fragment.label))
@@ -720,6 +749,7 @@ static enum status keep_excluded(const struct resolver *resolver, const struct k
     bool is_internal = key_is_internal(key->bytes, key->len);
     enum status st = ST_OK;
     bool visible = info_is_visible(record);
+
     for (size_t i = 0; i < known->location_count && info_is_visible(known) && !st; i++) {
         if (!is_excluded(resolver, known->locations[i]))
             continue;
@@ -729,6 +759,7 @@ static enum status keep_excluded(const struct resolver *resolver, const struct k
         else
             st = resolve_forms_keep(record, known, i);
     }
+
     for (size_t i = 0; i < known->garbage.count && !st; i++) {
         const struct garbage_entry *copy = &known->garbage.list[i];
         if (is_excluded(resolver, copy->location) &&
@@ -736,6 +767,7 @@ static enum status keep_excluded(const struct resolver *resolver, const struct k
             !(visible && copy->generation == record->generation))
             st = record_add_garbage(record, copy->generation, copy->naming, garbage_file(copy));
     }
+
     for (size_t i = 0; i < known->holder_count + known->maybe_count && !st; i++) {
         const char *location =
             i < known->holder_count ? known->holders[i] : known->maybes[i - known->holder_count];
@@ -765,10 +797,12 @@ static bool may_be_newest(const struct resolver *resolver, const struct scan_fil
     const struct record *known = resolver->known;
     if (!content_is_intact(file) || is_deleted(resolver->group, file->generation))
         return false;
+
     /* The higher generation may be a deleted object, on an older copy of a disk. */
     if (chosen && file->generation <= chosen->generation)
         return file->generation < chosen->generation && file->md5[0] &&
                file->modified > chosen->modified && file->modified > chosen->generation;
+
     /* Otherwise may_be_later() has ruled the file out, perhaps only because of its time. */
     return known && resolver->options.index_ms &&
            (!was_garbage(known, file->generation) ||
@@ -842,6 +876,7 @@ static void spare_files(const struct resolver *resolver, const struct scan_file 
             resolution->may_hide_newer = true;
         }
     }
+
     if (!known || !may_be_elsewhere(resolver))
         return;
     for (size_t i = 0; i < known->garbage.count; i++) {
@@ -850,10 +885,12 @@ static void spare_files(const struct resolver *resolver, const struct scan_file 
             resolution->may_hide_newer = true;
         }
     }
+
     if (was_garbage(&resolution->record, 0) && deletion_has_ended(resolver)) {
         spare(group, &resolution->record, 0);
         resolution->may_hide_newer = true;
     }
+
     if (info_is_visible(known) && resolution->change != RESOLVE_KEPT &&
         !is_deleted(group, known->generation) &&
         (!chosen || chosen->generation < known->generation))
@@ -882,6 +919,7 @@ static enum resolve_change classify_change(const struct key *key, const struct r
 {
     bool same_names =
         record->naming == known->naming || (record->generation == 0 && name_is_same_in_both(key));
+
     if (info_is_visible(record) && !info_is_visible(known))
         return RESOLVE_NEW;
     if (!info_is_visible(record) && info_is_visible(known))
@@ -914,6 +952,7 @@ static bool was_lost(const struct resolver *resolver)
         return true;
     if (!record_is_lost(known) || known->bad.corrupt || key_is_sidecar(&resolver->group->key))
         return false;
+
     for (size_t i = 0; i < known->location_count; i++)
         if (inventory_find(resolver->options.inventory, known->locations[i]))
             return true;
@@ -948,15 +987,18 @@ static enum status merge_known(const struct resolver *resolver, const struct sca
                     !missed_deletion(resolver, &group->key);
     bool is_unexplained = is_gone && !is_deleted(group, known->generation);
     resolution->was_lost = is_unexplained && was_lost(resolver);
+
     if (is_gone && (resolution->quarantined || in_doubt || resolution->was_lost)) {
         resolution->change = RESOLVE_KEPT;
         record_free(record);
         return copy_record(record, &group->key, known);
     }
+
     resolution->presumed_deleted = is_unexplained;
     if (known->loss_acknowledged && record->generation == known->generation &&
         record_is_lost(record))
         record->loss_acknowledged = record->suspect = true;
+
     enum status st = keep_excluded(resolver, &group->key, known, record);
     /* A KEY_ABSENT record is not stored, so a record that still has work for the janitor must be
      * KEY_PENDING instead. */
@@ -1002,10 +1044,13 @@ static enum status record_loss(const struct resolver *resolver, const struct sca
     const struct record *known = resolver->known;
     struct record *record = &resolution->record;
     enum status st = ST_OK;
+
+    /* Any files of the version that was chosen become garbage. */
     for (size_t i = 0; i < record->location_count && !st; i++)
         st = record_add_garbage(record, record->generation, record->naming, record_file(record, i));
     if (st || (st = record_set_replicas(record, NULL, 0)))
         return st;
+
     if (resolution->quarantined) {
         record->generation = list->items[list->count - 1].generation;
         record->naming = list->items[list->count - 1].naming;
@@ -1018,10 +1063,12 @@ static enum status record_loss(const struct resolver *resolver, const struct sca
         record->naming = NAMING_LARDER;
         st = record_copy_files(record, known);
     }
+
     for (size_t i = 0; i < record->location_count; i++) {
         record_drop_garbage(record, record->generation, record_file(record, i));
         record->bad.missing |= UINT64_C(1) << i;
     }
+
     bool is_same = info_is_visible(known) && known->generation == record->generation;
     (void)snprintf(record->md5, sizeof record->md5, "%s", is_same ? known->md5 : "");
     record->state = KEY_LIVE;
@@ -1040,6 +1087,7 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
     record_init(record);
     resolver->known = known;
     resolver->group = group;
+
     enum status st = rank_volumes(resolver, &group->key);
     if (!st)
         st = apply_tombstones(resolver, &group->tombstones, record);
@@ -1049,6 +1097,7 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
         st = add_stand_ins(group);
     if (st)
         return st;
+
     resolver->recreated = was_recreated(resolver, group);
     if (group->files.count)
         qsort_r(group->files.items, group->files.count, sizeof *group->files.items, compare_files,
@@ -1057,6 +1106,7 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
     struct version version = choose_version(resolver, &group->files, resolution);
     if (version.count)
         chosen = apply_version(resolver, &version, resolution);
+
     if (chosen && resolve_forms_apply_to(&version))
         st = assign_forms(resolver, &version, chosen, resolution);
     else
@@ -1065,6 +1115,7 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
         forget_earlier_tombstone(&group->tombstones, record);
         resolution->may_be_old = !is_dated_later(resolver, chosen->generation);
     }
+
     if (!st)
         st = add_excluded_garbage(resolver, &group->key, record);
     if (!st && chosen && record->under_replicated && !record_has_fragments(record))
@@ -1073,6 +1124,7 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
         st = retire_quarantined(group, record);
     if (!st && !chosen)
         set_absent(resolver, record);
+
     resolution->quarantined = is_quarantined(group, known, record);
     if (chosen && chosen->is_needed)
         remember_loss(resolution);
@@ -1081,6 +1133,7 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
         if (resolution->quarantined || has_vanished(resolver, group, record))
             st = record_loss(resolver, group, resolution);
     }
+
     if (!st && known)
         st = merge_known(resolver, group, known, resolution);
     if (!st && !resolution->lost)

@@ -39,6 +39,7 @@ static bool may_be_needed(const struct scan_list *files, const struct scan_file 
         if (content_is_shown(other) && count < RECORD_REPLICAS_MAX)
             shown[count++] = other->label;
     }
+
     if (count)
         return !form_is_readable(shown, count, ALL_FILES);
     return is_partial || !has_only_drafts;
@@ -112,6 +113,7 @@ static enum status choose_manifests(const struct version *version, const struct 
         if (st || !file->has_manifest || !content_matches(file, chosen) ||
             strcmp(file->manifest.md5, record->md5) != 0)
             continue;
+
         const struct manifest *best = record_manifest(record, file->label.code);
         if (!best || (!manifest_equal(best, &file->manifest) &&
                       count_support(version, &file->manifest) > count_support(version, best)))
@@ -143,18 +145,22 @@ static enum verdict judge_fragment(const struct scan_file *file, const struct sc
                                    const struct record *known, const struct record *record)
 {
     const struct manifest *manifest = record_manifest(record, file->label.code);
+
     if (!content_is_intact(file))
         return CORRUPT;
     if (file->has_manifest && (!manifest || !content_matches(file, chosen)))
         return OTHER_OBJECT;
+
     if (!manifest)
         return content_is_shown(chosen) &&
                        file->size != label_file_size(file->label, scan_object_size(chosen))
                    ? OTHER_OBJECT
                    : UNPROVEN;
+
     if (file->size != label_file_size(file->label, manifest->size) ||
         (file->md5[0] && strcmp(file->md5, record_file_md5(record, file->label)) != 0))
         return CORRUPT;
+
     bool is_vouched_for =
         !file->is_unsealed && was_listed(known, file) && strcmp(known->md5, record->md5) == 0;
     return file->has_manifest || is_vouched_for ? GOOD : UNPROVEN;
@@ -181,6 +187,7 @@ static bool has_complete_form(const struct record *record, const size_t *volumes
                 last = volumes[i];
             }
         }
+
         if (spread >= wanted &&
             form_count(record->labels, record->location_count, form, code) >= wanted)
             return true;
@@ -203,6 +210,7 @@ enum status resolve_forms_assign(const struct version *version, const struct sca
     size_t volumes[RECORD_REPLICAS_MAX] = {0};
     uint64_t usable = 0;
     enum status st = choose_manifests(version, chosen, known, record);
+
     for (size_t i = 0; i < version->count && !st; i++) {
         const struct scan_file *file = &version->files[i];
         enum verdict verdict = label_is_fragment(file->label)
@@ -210,6 +218,7 @@ enum status resolve_forms_assign(const struct version *version, const struct sca
                                    : judge_replica(file, chosen, record);
         resolution->corrupt += verdict == CORRUPT;
         resolution->unproven += verdict == UNPROVEN;
+
         if (verdict == OTHER_OBJECT && may_be_newer(file, chosen)) {
             resolution->may_hide_newer = true;
         } else if (verdict == OTHER_OBJECT || record->location_count == RECORD_REPLICAS_MAX ||
@@ -227,6 +236,7 @@ enum status resolve_forms_assign(const struct version *version, const struct sca
     }
     if (st)
         return st;
+
     assert(record->location_count > 0);
     resolution->lacks_fragments = !form_is_readable(record->labels, record->location_count, usable);
     record->under_replicated = !has_complete_form(record, volumes, replicas);
@@ -242,6 +252,7 @@ enum status resolve_forms_keep(struct record *record, const struct record *known
     if (record->location_count == RECORD_REPLICAS_MAX ||
         (label_is_fragment(file.label) && strcmp(known->md5, record->md5) != 0))
         return record_add_garbage(record, known->generation, known->naming, file);
+
     enum status st = record_add_file(record, file);
     record->suspect |= has_surplus(record);
     return st ? st : inherit_manifest(record, known, file.label.code);

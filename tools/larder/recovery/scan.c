@@ -1,5 +1,5 @@
 /*
- * Implements the scratch database that scan.h describes.
+ * Stores the entries of a scan in a scratch LevelDB database, and reads them back (scan.h).
  *
  * A store may have more files than fit in memory. The walk finds them in the order of their
  * directories, which are hashes of the keys, but the commands need them in key order. LevelDB does
@@ -111,6 +111,7 @@ static enum status create(struct scan **created, char *path, const struct locati
     struct ldb *db = NULL;
     struct scan *scan = malloc(sizeof *scan);
     struct ldb_batch *batch = ldb_batch_new();
+
     enum status st = scan && batch ? ldb_open(&db, path, &options, &why) : ST_NO_MEMORY;
     if (st) {
         ldb_batch_free(batch);
@@ -119,6 +120,7 @@ static enum status create(struct scan **created, char *path, const struct locati
         free(path);
         return st;
     }
+
     *scan = (struct scan){
         .db = db, .path = path, .locations = locations, .location_count = count, .batch = batch};
     (void)pthread_mutex_init(&scan->lock, NULL);
@@ -135,6 +137,7 @@ enum status scan_open(struct scan **created, const char *path, const struct loca
     enum status st = stat(path, &file_stat) == 0 ? ldb_destroy(path) : ST_OK;
     if (st)
         return report_error("could not remove the old scratch database", path, st, NULL);
+
     char *copy = strdup(path);
     return copy ? create(created, copy, locations, count) : ST_NO_MEMORY;
 }
@@ -149,10 +152,12 @@ enum status scan_open_temporary(struct scan **created, const char *dir,
         dir = getenv("TMPDIR");
     if (!dir || !*dir)
         dir = "/tmp";
+
     if (asprintf(&path, "%s/larder-verify-XXXXXX", dir) < 0)
         return ST_NO_MEMORY;
     if (mkdtemp(path))
         return create(created, path, locations, count);
+
     output_error("could not create a scratch directory in %s: %s; choose another with --scratch",
                  dir, strerror(errno));
     free(path);
@@ -163,12 +168,14 @@ void scan_discard(struct scan *scan)
 {
     if (!scan)
         return;
+
     ldb_batch_free(scan->batch);
     ldb_close(scan->db);
     enum status st = ldb_destroy(scan->path);
     if (st)
         output_error("could not remove the scratch database %s (%s); remove it manually",
                      scan->path, status_text(st));
+
     (void)pthread_mutex_destroy(&scan->lock);
     free(scan->path);
     free(scan);
@@ -186,6 +193,7 @@ static enum status write_batch(struct scan *scan)
     ldb_batch_clear(scan->batch);
     scan->entries = 0;
     scan->failed = reported || st;
+
     if (st && !reported)
         return report_error("could not write to the scratch database", scan->path, st, why);
     free(why);
@@ -220,6 +228,7 @@ static size_t write_group(unsigned char entry[ENTRY_MAX], const struct key *key)
     entry[parts.len] = 0;
     if (!is_history || parts.id.kind == VERSION_NULL)
         return parts.len + 1;
+
     entry[parts.len + 1] = HISTORY;
     memcpy(entry + parts.len + 2, key->bytes + key->len - VERSION_TAIL, VERSION_TAIL);
     return parts.len + 2 + VERSION_TAIL;
@@ -233,6 +242,7 @@ static size_t write_entry(unsigned char entry[ENTRY_MAX], const struct key *key,
     size_t len = write_group(entry, key);
     generation = htobe64(generation);
     location = htobe32(location);
+
     entry[len] = (unsigned char)kind;
     memcpy(entry + len + 1, &generation, sizeof generation);
     memcpy(entry + len + 9, &location, sizeof location);
@@ -264,10 +274,12 @@ enum status scan_add(struct scan *scan, enum scan_kind kind, const struct key *k
     key = scan_home_key(&home, key, file->generation, file->naming);
     size_t len = write_entry(entry, key, (int)kind, file->generation, location, (int)file->naming,
                              file->label);
+
     char value[sizeof *file + SCAN_HEADERS_MAX + 1];
     size_t headers_size = file->headers ? strlen(file->headers) + 1 : 0;
     if (headers_size > SCAN_HEADERS_MAX + 1)
         return ST_INTERNAL;
+
     if (label_is_fragment(file->label)) {
         (void)pthread_mutex_lock(&scan->lock);
         label_set_add_code(&scan->labels, file->label.code);
@@ -296,6 +308,7 @@ enum status scan_add_record(struct scan *scan, const struct key *key, const stru
     (void)version_key_split(key->bytes, key->len, &parts);
     size_t len = write_entry(entry, key, RECORD, scan->round, 0, parts.id.kind == VERSION_NULL,
                              REPLICA_LABEL);
+
     (void)!record_encode(record, key, &value);
     buf_addc(&value, 0);
     (void)!record_encode_work(record, &value);
@@ -371,6 +384,7 @@ static enum status read_record(const struct scan_reader *reader, const char *tai
         return ST_CORRUPT;
     if (be64toh(round) != reader->scan->round)
         return ST_OK;
+
     size_t work_len = len - value_len - 1;
     return record_decode(tail[13] ? &group->null_record : &group->record, value_len ? value : NULL,
                          value_len, work_len ? value + value_len + 1 : NULL, work_len);
@@ -386,11 +400,13 @@ static enum status read_file(const struct scan_reader *reader, const char *tail,
     const char *value = ldb_iter_value(reader->iter, &len);
     if (tail_len != TAIL || len < stored_size(false))
         return ST_CORRUPT;
+
     size_t size = stored_size(value[offsetof(struct scan_file, has_manifest)]);
     if (len < size || (len > size && value[len - 1]))
         return ST_CORRUPT;
     memcpy(file, value, size);
     file->headers = len > size ? value + size : NULL;
+
     memcpy(&location, tail + 9, sizeof location);
     location = be32toh(location);
     if (location >= reader->scan->location_count)
@@ -410,6 +426,7 @@ static enum status read_entry(const struct scan_reader *reader, const char *tail
     enum status st = read_file(reader, tail, tail_len, &file);
     if (st)
         return st;
+
     file.headers = NULL;
     if (tail[0] == SCAN_FILE)
         return scan_list_add(&group->files, &file);
@@ -429,6 +446,7 @@ static enum status read_group(const struct scan_reader *reader, struct scan_grou
     size_t prefix_len = write_group(prefix, &group->key);
     scan_group_clear(group);
     group->store_labels = reader->scan->labels;
+
     for (; !(st = current_entry(reader, &entry, &len)); ldb_iter_next(reader->iter)) {
         if (len <= prefix_len || memcmp(entry, prefix, prefix_len) != 0 ||
             (unsigned char)entry[prefix_len] == HISTORY)
@@ -448,6 +466,7 @@ static enum status read_key(const char *entry, size_t len, struct key *key)
         return ST_CORRUPT;
     if (len == key_len + 1 + TAIL)
         return ST_OK;
+
     if (len != key_len + 2 + VERSION_TAIL + TAIL ||
         version_key(key, key, (struct version_id){VERSION_NULL, 0}))
         return ST_CORRUPT;
@@ -470,6 +489,7 @@ enum status scan_next(struct scan_reader *reader, struct scan_group *group)
     if (!reader->started)
         ldb_iter_seek(reader->iter, "/", 1);
     reader->started = true;
+
     while (!(st = current_entry(reader, &entry, &len)) &&
            !(st = read_key(entry, len, &group->key)) && !(st = read_group(reader, group)) &&
            is_empty(group))
@@ -487,8 +507,7 @@ enum status scan_lookup(struct scan_reader *reader, const struct key *key, struc
     return check_read(read_group(reader, group));
 }
 
-/* Returns true if the iterator is at an entry with the same GROUP, kind and generation as `first`.
- */
+/* Returns true if the iterator's entry has the same GROUP, kind and generation as `first`. */
 static bool is_at_generation(const struct scan_reader *reader, const unsigned char *first,
                              size_t first_len)
 {
@@ -498,8 +517,9 @@ static bool is_at_generation(const struct scan_reader *reader, const unsigned ch
            memcmp(entry, first, len - FILE_ID) == 0;
 }
 
-/* A reader always stops at the first entry of a generation. Callers ask in key order, so that is
- * usually the one they want next, which saves a seek. */
+/* Visits the files of one kind that `record` lists, and sets *found if there is any. A reader
+ * always stops at the first entry of a generation. Callers ask in key order, so that is usually the
+ * entry that they want next, which saves a seek. */
 static enum status each_listed(struct scan_reader *reader, enum scan_kind kind,
                                const struct key *key, const struct record *record,
                                void (*visit)(void *arg, const struct scan_file *file), void *arg,
@@ -510,8 +530,10 @@ static enum status each_listed(struct scan_reader *reader, enum scan_kind kind,
     if (!key_is_internal(key->bytes, key->len))
         key = scan_home_key(&home, key, record->generation, record->naming);
     size_t first_len = write_entry(first, key, (int)kind, record->generation, 0, 0, REPLICA_LABEL);
+
     if (!is_at_generation(reader, first, first_len))
         ldb_iter_seek(reader->iter, first, first_len);
+
     for (; is_at_generation(reader, first, first_len); ldb_iter_next(reader->iter)) {
         struct scan_file file;
         size_t len;
@@ -549,6 +571,7 @@ enum status scan_next_suspect(struct scan_reader *reader, struct key *key)
     else
         ldb_iter_seek(reader->iter, suspect_prefix, sizeof suspect_prefix);
     reader->started = true;
+
     enum status st = current_entry(reader, &entry, &len);
     if (!st &&
         (len < sizeof suspect_prefix || memcmp(entry, suspect_prefix, sizeof suspect_prefix) != 0))

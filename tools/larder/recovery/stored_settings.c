@@ -30,11 +30,13 @@ struct stored_settings *stored_settings_new(const struct inventory *inventory,
     struct stored_settings *settings = calloc(1, sizeof *settings);
     if (!settings)
         return NULL;
+
     settings->inventory = inventory;
     settings->fetcher = http_fetcher_new();
     settings->reader = scan_reader_new(scan);
     if (settings->fetcher && settings->reader)
         return settings;
+
     stored_settings_free(settings);
     return NULL;
 }
@@ -62,6 +64,7 @@ static struct json *read_replica(struct stored_settings *settings, const struct 
     if (volume_file_get(settings->fetcher, &replica, text, why) ||
         md5_pair(buf_text(text), text->len, "", 0, digest))
         return NULL;
+
     md5_hex(digest, hex);
     struct json *json =
         md5[0] && strcmp(md5, hex) != 0 ? NULL : json_parse(buf_text(text), text->len, NULL);
@@ -106,6 +109,7 @@ bool stored_settings_may_lock(struct stored_settings *settings, const struct key
     size_t len = strcspn(bucket, "/");
     if (len > KEY_BUCKET_MAX)
         return false;
+
     name.len =
         (size_t)snprintf(name.bytes, sizeof name.bytes, KEY_SETTINGS "%.*s", (int)len, bucket);
     if (strcmp(name.bytes, settings->group.key.bytes) != 0)

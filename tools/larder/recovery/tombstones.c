@@ -65,6 +65,7 @@ static void parse_item(struct parser *parser)
     enum naming naming;
     struct label label;
     parser->bad = !item;
+
     enum status st = ST_NOT_FOUND;
     if (path && generation >= 0)
         st = name_parse(path, strlen(path), &key, &name_generation, &naming, &label);
@@ -80,6 +81,7 @@ static bool parse_bytes(void *arg, const char *data, size_t len)
     struct parser *parser = arg;
     if (http_fetch_status(parser->fetcher) != 200)
         return true;
+
     for (size_t i = 0; i < len && !parser->bad && !parser->st; i++) {
         unsigned before = parser->depth;
         count_braces(parser, data[i]);
@@ -87,6 +89,7 @@ static bool parse_bytes(void *arg, const char *data, size_t len)
             buf_addc(&parser->item, data[i]);
         if (before == 2 && parser->depth == 1)
             parse_item(parser);
+
         parser->bad = parser->bad || parser->item.len > ITEM_MAX ||
                       (parser->complete && parser->depth > 0) ||
                       (before == 0 && parser->depth == 0 && data[i] > ' ');
@@ -113,6 +116,7 @@ enum status tombstones_read(struct http_fetcher *fetcher, const struct inventory
     why[0] = 0;
     if (!volume->is_larder)
         return ST_OK;
+
     (void)snprintf(path, sizeof path, ROUTE_TOMBSTONES "?place=/%.20s", disk);
     enum status st = volume_stream(fetcher, volume->address, path, &sink, why);
     if (parser.st) {
@@ -123,6 +127,7 @@ enum status tombstones_read(struct http_fetcher *fetcher, const struct inventory
         (void)snprintf(why, VOLUME_WHY, "GET %s%s%s: the response is not a list", url_scheme(),
                        volume->address, path);
     }
+
     buf_free(&parser.item);
     return st;
 }

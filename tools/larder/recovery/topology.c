@@ -58,6 +58,7 @@ static const char *fetch_report(struct topology *topology, struct http_fetcher *
     url_begin(&url, address, ROUTE_SHARDS);
     if (!buf_ok(&url))
         return status_text(ST_NO_MEMORY);
+
     const struct http_call_spec spec = {.method = heartbeat ? "PUT" : "GET",
                                         .url = buf_text(&url),
                                         .has_body = heartbeat != NULL,
@@ -66,23 +67,27 @@ static const char *fetch_report(struct topology *topology, struct http_fetcher *
                                         .timeout_ms = TIMEOUT_MS};
     if (http_fetch(fetcher, &spec))
         return http_fetch_why(fetcher);
+
     const char *body = http_fetch_body(fetcher, &len);
     if (proxy_sent_error(fetcher))
         return "no connection (" HTTP_PROXY_FAULT "it responded with an error)";
     if (http_fetch_status(fetcher) != 200)
         return body;
+
     struct json *json = json_parse(body, len, NULL);
     bool matches = shard_report_read(report, json) && report->map->number &&
                    report->map->self == topology->map->shards[i].name &&
                    !strcmp(report->store, topology->store);
     if (!matches || !report->is_leader)
         clear_report(report);
+
     if (report->map && json_member(json, "volumes")) {
         json_free(topology->volume_list);
         topology->volume_list = json;
     } else {
         json_free(json);
     }
+
     if (report->map)
         return NULL;
     return matches ? "none of its masters is the leader"
@@ -98,6 +103,7 @@ static enum status fetch_reports(struct topology *topology, const struct buf *he
     struct http_fetcher *fetcher = http_fetcher_new();
     if (!fetcher)
         return ST_NO_MEMORY;
+
     for (size_t next = 0; next < map->count && !interrupt_seen();) {
         char address[SHARD_ADDRESS];
         const char *why = "its address is not known";
@@ -110,6 +116,7 @@ static enum status fetch_reports(struct topology *topology, const struct buf *he
             topology->why[0] = 0;
         if (heartbeat && shard->name == map->self)
             continue;
+
         for (size_t j = 0; why && shard_master(shard, j, address); j++) {
             why = fetch_report(topology, fetcher, i, address, heartbeat);
             fault = proxy_sent_error(fetcher) ? HTTP_FAULT_PROXY : http_fetch_fault(fetcher);
@@ -121,6 +128,8 @@ static enum status fetch_reports(struct topology *topology, const struct buf *he
         }
         if (!report->map)
             continue;
+
+        /* Compare the shard's incarnations, and adopt whatever is newer in its report. */
         const struct shard *itself = shard_map_find(report->map, shard->name);
         report->stale |= itself && itself->incarnation < shard->incarnation;
         if (itself && itself->incarnation > shard->incarnation)
@@ -130,6 +139,7 @@ static enum status fetch_reports(struct topology *topology, const struct buf *he
             next = 0;
         }
     }
+
     http_fetcher_free(fetcher);
     return interrupt_seen() ? ST_CLOSED : ST_OK;
 }
@@ -143,6 +153,7 @@ enum status topology_fetch(struct topology *topology, struct client *client)
     topology_free(topology);
     if (!sharded)
         return ST_OK;
+
     enum status st = client_request(client, "GET", ROUTE_SHARDS);
     SCOPED_JSON *json = st ? NULL : client_json(client);
     bool valid = shard_report_read(&report, json);
@@ -150,6 +161,7 @@ enum status topology_fetch(struct topology *topology, struct client *client)
         client_explain(client, st, "list the shards", NULL);
         return st ? st : ST_PEER;
     }
+
     memcpy(topology->store, report.store, sizeof topology->store);
     topology->map = shard_map_copy(report.map, SHARDS_MAX);
     topology->reports = calloc(SHARDS_MAX, sizeof *topology->reports);
@@ -166,6 +178,7 @@ enum status topology_require_all(struct topology *topology, struct client *clien
         interrupt_sleep(RETRY_MS);
     if (st || !topology->why[0])
         return st;
+
     if (!topology->map->number)
         output_error("could not %s: this master has not joined the store yet; use another one",
                      doing);
@@ -196,6 +209,7 @@ enum status topology_check(const struct topology *topology, const struct owner_l
         (map ? list->number && list->number <= map->number + (list->count == map->count)
              : list->count == 1 && !owner_has_left(list, 1)))
         return ST_OK;
+
     output_error(
         "the volumes show that shards have joined or left, but this master has no record of that. "
         "Restart it with --join URL of a current shard. If there is none, stop all masters and run "
@@ -240,6 +254,7 @@ static enum status send_heartbeats(struct topology *topology, const struct shard
     struct shard_report report = {.map = topology->map, .is_leader = true, .stale = true};
     memcpy(report.store, topology->store, sizeof report.store);
     memcpy(report.id, self->id, sizeof report.id);
+
     json_begin(&text);
     shard_report_write(&report, &text);
     json_close_object(&text);
@@ -270,6 +285,7 @@ enum status topology_announce(struct topology *topology)
     enum status st = peers ? ST_OK : ST_NO_MEMORY;
     uint64_t until = loop_now_ms() + ANNOUNCE_MS;
     self->incarnation = next_incarnation(topology);
+
     while (!st && !(st = send_heartbeats(topology, self))) {
         shard_map_begin(map, map->number, map->joins, map->leaves);
         for (size_t i = 0; i < map->count; i++) {
@@ -277,6 +293,7 @@ enum status topology_announce(struct topology *topology)
             if (topology_is_current(&topology->reports[i]))
                 peer_status_from_report(&peers[i], &topology->reports[i], map->self);
         }
+
         unsigned awaited = shard_map_recover_positions(map, peers);
         if (!(self = shard_map_find(map, map->self))) {
             output_error("shard %u has just left the store, so it no longer needs an index",
@@ -293,6 +310,7 @@ enum status topology_announce(struct topology *topology)
         }
         interrupt_sleep(RETRY_MS);
     }
+
     free(peers);
     return st;
 }

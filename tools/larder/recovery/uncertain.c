@@ -69,10 +69,13 @@ static enum status check_entry(struct search *search, const char *location,
         name_parse(path, strlen(path), &key, &file.generation, &file.naming, &file.label) ||
         key_is_internal(key.bytes, key.len))
         return ST_OK;
+
+    /* An index cannot have forgotten a file that was quarantined after the last recovery. */
     if (!search->recovered_ms)
         search->recovered_ms = fetch_recovery_time(search->client);
     if ((uint64_t)json_int(json_member(entry, "found"), 0) > search->recovered_ms)
         return ST_OK;
+
     SCOPED_INFO at_home = {0}, at_alternate = {0};
     const struct key *home = scan_home_key(&space, &key, file.generation, file.naming);
     enum status st = info_fetch(search->client, home, &at_home);
@@ -80,6 +83,7 @@ static enum status check_entry(struct search *search, const char *location,
         st = info_fetch(search->client, &alternate, &at_alternate);
     if (st && st != ST_NOT_FOUND)
         return st;
+
     const struct version_records records = {&at_home.record, &at_alternate.record};
     if (!uncertain_is_explained(home, records, &file))
         search->visit(search->arg, home, &file);
@@ -96,6 +100,7 @@ static enum status check_disk(struct search *search, const struct listed_volume 
         output_error("could not check the quarantine of %s: %s. Keep its files, and try again "
                      "from a machine that can reach the volume",
                      location, why);
+
     const struct json *list = json_member(json, "quarantine");
     for (size_t i = 0; i < json_count(list) && !st; i++)
         st = check_entry(search, location, json_item(list, i));
@@ -108,6 +113,7 @@ enum status uncertain_find(struct client *client, const struct inventory *invent
     SCOPED_VOLUME_LIST volumes = {0};
     struct search search = {client, http_fetcher_new(), 0, visit, arg};
     enum status st = search.fetcher ? inventory_fetch_list(&volumes, client) : ST_NO_MEMORY;
+
     for (size_t i = 0; i < volumes.count; i++) {
         const struct listed_volume *volume = &volumes.items[i];
         for (size_t j = 0; j < volume->disk_count; j++) {
@@ -122,6 +128,7 @@ enum status uncertain_find(struct client *client, const struct inventory *invent
             }
         }
     }
+
     http_fetcher_free(search.fetcher);
     return st;
 }

@@ -51,7 +51,7 @@ enum {
      * all descriptors. */
     DESCRIPTORS_PER_THREAD = 64,
     /* The maximum length of a directory path. It is more than any key needs, and it stops the walk
-       in a loop of symbolic links. */
+     * in a loop of symbolic links. */
     DIRECTORY_MAX = 4096
 };
 
@@ -179,6 +179,7 @@ static void describe_file(struct scan_file *file, const struct listing_item *ite
     file->lost_label = item->lost_label;
     file->unreadable = item->unreadable;
     memcpy(file->md5, item->md5, sizeof file->md5);
+
     if (label_is_fragment(file->label))
         read_seal(file, item->manifest);
     long decoded = item->headers
@@ -201,6 +202,7 @@ static bool add_file(struct walker *walker, const char *directory, const struct 
     struct scan_file file = {0};
     if (len < 0 || (size_t)len >= sizeof path)
         return false;
+
     enum status parsed =
         name_parse(path, (size_t)len, &key, &file.generation, &file.naming, &file.label);
     if (parsed == ST_NOT_FOUND)
@@ -209,6 +211,7 @@ static bool add_file(struct walker *walker, const char *directory, const struct 
         *st = parsed;
         return true;
     }
+
     if (item->unreadable)
         count_unreadable(walker, directory, item->name);
     describe_file(&file, item, headers);
@@ -251,6 +254,7 @@ static enum status add_listing(struct walker *walker, const char *directory,
     size_t level = strlen(directory);
     enum status st = ST_OK;
     uint64_t files = 0, bytes = 0;
+
     for (size_t i = 0; i < listing_count(listing) && !st; i++) {
         struct listing_item item;
         char *below = NULL;
@@ -275,6 +279,7 @@ static enum status add_listing(struct walker *walker, const char *directory,
             count_stray(walker, directory, item.name);
         }
     }
+
     walk->result->files += files;
     walk->result->bytes += bytes;
     progress_add(walk->progress, files);
@@ -293,6 +298,7 @@ static void warn_if_hidden(const struct walker *walker, const char *directory)
     if (!strchr(directory, '-') ||
         inventory_volume(walker->walk->inventory, location->volume)->is_larder)
         return;
+
     (void)snprintf(path, sizeof path, "%s.%" PRId64, directory, INT64_MAX);
     if (!name_parse(path, strlen(path), &key, &file.generation, &file.naming, &file.label))
         output_error("%s may be hiding a replica in %s, because nginx lists no name that begins "
@@ -310,12 +316,14 @@ static enum status walk_directory(struct walker *walker, const char *directory)
     enum status st = walk_status(walk);
     if (st)
         return st;
+
     inventory_address(walk->inventory, walk->locations[walker->location].name, address);
     unsigned extras = (strlen(directory) == AT_AA ? LIST_BELOW : 0) |
                       (walk->with_headers && directory[0] ? LIST_HEADERS : 0);
     st = volume_list(walker->fetcher, address, directory, extras, &listing, why);
     if (st == ST_NOT_FOUND && directory[0])
         return ST_OK;
+
     warn_if_hidden(walker, directory);
     st = st ? report_failure(walker, st, why) : add_listing(walker, directory, listing);
     listing_free(listing);
@@ -378,6 +386,7 @@ static enum status add_quarantined(const struct walker *walker, const struct jso
             st = st == ST_NOT_FOUND ? ST_OK : st;
             continue;
         }
+
         listing_item_of_quarantine(entry, &item);
         if (item.has_expected || naming_is_marker(file.naming))
             item.size = item.expected;
@@ -386,6 +395,7 @@ static enum status add_quarantined(const struct walker *walker, const struct jso
                          (json_bool(json_member(entry, "needed"), false) || is_undeletable(&file));
         if (key_is_sidecar(&key))
             file.modified = last_quarantined(list, path);
+
         st = scan_add(walker->walk->scan, SCAN_QUARANTINED, &key, walker->location, &file);
     }
     return st;
@@ -399,6 +409,7 @@ static enum status walk_metadata(struct walker *walker)
     const char *disk = inventory_disk(walker->walk->inventory, location->volume, location->name);
     char why[VOLUME_WHY];
     SCOPED_JSON *quarantine = NULL;
+
     enum status st = tombstones_read(walker->fetcher, volume, disk, add_tombstone, walker, why);
     if (!st && volume->is_larder)
         st = volume_quarantine(walker->fetcher, volume->address, disk, &quarantine, why);
@@ -445,11 +456,13 @@ static void find_starts(void *state, void *item)
 static struct starts *take_start(struct walk *walk, char directory[AT_AA + 1])
 {
     struct starts *best = NULL;
+
     (void)pthread_mutex_lock(&walk->lock);
     for (struct starts *at = walk->starts; at < walk->starts + walk->location_count; at++)
         if (at->next < at->count && (!best || at->threads < best->threads ||
                                      (at->threads == best->threads && at->next < best->next)))
             best = at;
+
     if (best) {
         best->threads++;
         (void)snprintf(directory, AT_AA + 1, "%02x/", best->list[best->next++]);
@@ -469,6 +482,7 @@ static void walk_starts(void *state, void *item UNUSED)
         walker->location = (uint32_t)(starts - walk->starts);
         (void)fail(walk, walk_directory(walker, directory));
         progress_advance(walk->progress, 1.0 / (double)walk->start_count);
+
         (void)pthread_mutex_lock(&walk->lock);
         starts->threads--;
         (void)pthread_mutex_unlock(&walk->lock);
@@ -479,12 +493,14 @@ static enum status walk_locations(struct walk *walk, unsigned threads)
 {
     const struct workers_callbacks finding = {walker_begin, find_starts, walker_end, walk};
     const struct workers_callbacks walking = {walker_begin, walk_starts, walker_end, walk};
+
     struct workers *workers = workers_new(threads, &finding);
     for (size_t i = 0; workers && i < walk->location_count; i++)
         workers_submit(workers, &walk->starts[i]);
     workers_finish(workers);
     if (!workers)
         return ST_NO_MEMORY;
+
     for (size_t i = 0; i < walk->location_count; i++)
         walk->start_count += walk->starts[i].count;
     workers = workers_new(threads, &walking);
@@ -526,9 +542,11 @@ enum status walk_run(const struct inventory *inventory, unsigned threads, bool w
                         .result = result};
     walk.locations = inventory_locations(inventory, &walk.location_count);
     memset(result, 0, sizeof *result);
+
     keep_freed_memory();
     client_raise_fd_limit();
     walk.starts = calloc(walk.location_count + 1, sizeof *walk.starts);
+
     enum status st = walk.progress && walk.starts ? ST_OK : ST_NO_MEMORY;
     if (!st)
         st = walk_locations(&walk, threads ? threads : default_threads(walk.location_count));
@@ -537,6 +555,7 @@ enum status walk_run(const struct inventory *inventory, unsigned threads, bool w
     if (!st && result->unreadable > UNREADABLE_SHOWN)
         output_error("in total, %" PRIu64 " files cannot be read by their volumes",
                      result->unreadable);
+
     progress_free(walk.progress);
     free(walk.starts);
     return st;

@@ -39,10 +39,12 @@ static enum status add_if_local(struct live_disks *disks, struct live_disk *disk
     if (!list)
         return ST_NO_MEMORY;
     disks->local = list;
+
     buf_addf(&path, "%s/%s", dir, health->name);
     disk->fd = open(buf_text(&path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (disk->fd < 0)
         return ST_OK;
+
     disk->reserve = health->free > health->usable ? health->free - health->usable : 0;
     if (*health->id && !fstat(disk->fd, &disk->stat) &&
         !durable_read(disk->fd, ".larder/id", &id) &&
@@ -64,6 +66,7 @@ static enum status add_volume(struct live_disks *disks, struct http_fetcher *fet
     disks->has_webdav |= st == ST_NOT_FOUND; /* Such a volume has no health report. */
     if (st)
         return st == ST_NOT_FOUND ? ST_OK : skip(disks, volume->name, false);
+
     for (size_t i = 0; i < health.disk_count && !st; i++) {
         const struct disk_health *reported = &health.disks[i];
         const struct listed_disk *listed = volume_list_disk(volume, reported->name);
@@ -73,19 +76,24 @@ static enum status add_volume(struct live_disks *disks, struct http_fetcher *fet
         struct owner owner;
         (void)snprintf(disk.location, sizeof disk.location, "%s%s%s", volume->name,
                        *reported->name ? "/" : "", reported->name);
+
         if (reported->state == SUBVOLUME_MISSING ||
             (listed && (listed->given_up || !volume_readable(listed->now.state)))) {
             st = skip(disks, disk.location, listed && listed->given_up);
             continue;
         }
+
         if (owner_parse(&owner, *reported->owner ? reported->owner : reported->other))
             memcpy(disks->store, owner.store, sizeof disks->store);
+
+        /* The disk can be local only if a running server has locked its volume's directory here. */
         size_t before = disks->count;
         if (old_disk_is_locked(health.dir, "."))
             st = add_if_local(disks, &disk, health.dir, reported);
         if (disks->count == before)
             buf_addf(&disks->remote_ids, "%s ", reported->id);
     }
+
     return buf_ok(&disks->remote_ids) ? st : ST_NO_MEMORY;
 }
 

@@ -120,17 +120,20 @@ static const char *place(const struct survey *survey, const struct live_disks *l
         const struct live_disk *disk = &live->local[n];
         if (live_disk_space(disk) <= size || !has_free_paths(survey, disk))
             continue;
+
         for (size_t i = 0; i < survey->count; i++)
             if (record_add_file(survey->rec,
                                 (struct object_file){disk->location, survey->labels[i]}))
                 return status_text(ST_NO_MEMORY);
         return NULL;
     }
+
     return "no disk of this machine can accept it. Run this command as root, on a machine with a "
            "volume that is up and has free space";
 }
 
-/* Generation 0 is used again after a deletion, so the generation alone does not decide this. */
+/* Returns whether two files belong to the same object. Generation 0 is used again after a deletion,
+ * so their times must then match too. */
 static bool is_same_object(const struct scan_file *a, const struct scan_file *b)
 {
     return a->generation == b->generation && (a->generation || a->modified == b->modified);

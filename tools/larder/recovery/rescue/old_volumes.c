@@ -50,6 +50,7 @@ static bool is_open_index(const FTSENT *dir)
     int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
     if (fd < 0)
         return false;
+
     bool is_held = !fcntl(fd, F_GETLK, &lock) && lock.l_type != F_UNLCK;
     (void)close(fd);
     return is_held;
@@ -80,8 +81,10 @@ static void add_volume(struct search *search, FTSENT *dir, const char *path)
     int len = (int)dir->fts_pathlen;
     if (dir->fts_number++)
         return;
+
     buf_addf(&search->old->paths, "%.*s%c", len, path, 0);
     search->is_found = true;
+
     buf_addf(&name, "%.*s", len, path);
     int fd, error = trusted_path_open(buf_text(&name), &fd);
     if (error) {
@@ -92,9 +95,12 @@ static void add_volume(struct search *search, FTSENT *dir, const char *path)
         search->is_refused = true;
         return;
     }
+
     check_identity(search, fd);
     enum status st = durable_read(fd, ".larder/" OWNER_FILE, &text);
     (void)close(fd);
+
+    /* Refuse the volume only if both stores are known, and differ. */
     if (st || !owner_parse(&owner, buf_text(&text)) || !*search->live->store ||
         !strcmp(owner.store, search->live->store))
         return;
@@ -143,6 +149,7 @@ bool old_volumes_add(struct old_volumes *old, char *dir, const struct live_disks
     struct search search = {.old = old, .live = live};
     FTS *tree = fts_open((char *[]){dir, NULL}, FTS_LOGICAL, NULL);
     search.error = tree ? 0 : errno;
+
     for (FTSENT *entry; tree && !search.is_refused && (entry = fts_read(tree));) {
         if (entry->fts_info == FTS_D && !visit(&search, entry))
             (void)fts_set(tree, entry, FTS_SKIP);
@@ -154,6 +161,7 @@ bool old_volumes_add(struct old_volumes *old, char *dir, const struct live_disks
     }
     if (tree)
         (void)fts_close(tree);
+
     if (!search.is_found)
         explain_none(&search, dir);
     return search.is_found && !search.is_refused;

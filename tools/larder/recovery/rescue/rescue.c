@@ -62,9 +62,11 @@ static const char *judge(const struct record *rec, const struct rescued_file *fi
         if (strcmp(manifest.fragments[label.number - 1], file->md5) != 0)
             return "the fragment is corrupt";
     }
+
     const char *expected = rec->md5[0] ? rec->md5 : seen->md5;
     if (*expected && strcmp(expected, manifest.md5) != 0)
         return "the file is corrupt, or holds an earlier object with this key";
+
     memcpy(seen->md5, manifest.md5, sizeof seen->md5);
     seen->generation = rec->generation;
     seen->code = label.code;
@@ -87,6 +89,7 @@ static bool find_file(struct job *job, const char *volume, struct label label)
                     : rescued_file_read(&file, dir);
         (void)close(dir);
     }
+
     const char *why = error ? strerror(error) : judge(rec, &file, label, &job->arrival);
     if (why) {
         if (error != ENOENT && error != EINTR)
@@ -95,6 +98,7 @@ static bool find_file(struct job *job, const char *volume, struct label label)
         rescued_file_close(&file);
         return false;
     }
+
     job->bytes += (uint64_t)file.stat.st_size;
     job->labels[job->count] = label;
     job->files[job->count++] = file;
@@ -113,6 +117,7 @@ static bool may_use_path(struct job *job, const struct live_disk *disk, size_t i
     int error = buf_ok(&present.path) ? rescued_file_read(&present, disk->fd) : ENOMEM;
     bool is_same = !error && !strcmp(present.md5, file->md5);
     rescued_file_close(&present);
+
     file->replaces = error != ENOENT;
     return !file->replaces || is_same ||
            (rec->md5[0] &&
@@ -156,9 +161,11 @@ static uint64_t announce(struct job *job)
     unsigned tries = 0;
     enum status st;
     int http;
+
     buf_adds(&path, ROUTE_FINDINGS);
     url_put_bytes(&path, "key", job->info.key.bytes, job->info.key.len);
     arrival_write(&path, &job->arrival);
+
     do {
         uint64_t sent_ms = loop_now_ms();
         st = buf_ok(&path) ? client_send(job->client, &spec, buf_text(&path)) : ST_NO_MEMORY;
@@ -166,6 +173,7 @@ static uint64_t announce(struct job *job)
         if (http == 204)
             return sent_ms + ARRIVAL_MS - MARGIN_MS;
     } while (client_should_retry(job->client, st, &tries));
+
     if (http == 412)
         say("skipped   %s: the index does not confirm that %s holds the current object\n",
             buf_text(&job->name), buf_text(&job->files[0].path) + 1);
@@ -179,7 +187,8 @@ static uint64_t announce(struct job *job)
     return 0;
 }
 
-/* A master that crashes loses the lock, so a DELETE may have come before the files. */
+/* Returns whether the index still has the version that was announced. A master that crashes loses
+ * the lock, so a DELETE may have come before the files. */
 static bool is_still_wanted(const struct job *job)
 {
     struct info now = {0};
@@ -200,13 +209,18 @@ static int deliver(struct job *job, const struct live_disk *disk)
         error = rescued_file_copy(&job->files[i], disk, job->info.record.state == KEY_UNLINKED);
     if (error)
         return error;
+
     uint64_t deadline_ms = announce(job);
     if (!deadline_ms)
         return ECANCELED;
+
+    /* Give the copies their names while the master's lock lasts. */
     for (size_t i = 0; i < job->count && !error; i++)
         error = loop_now_ms() < deadline_ms ? rescued_file_link(&job->files[i]) : ETIMEDOUT;
     if (!error && (loop_now_ms() >= deadline_ms || !is_still_wanted(job)))
         error = ETIMEDOUT;
+
+    /* After a failure, remove the names again. Otherwise, make them durable. */
     for (size_t i = 0; i < job->count && error; i++) {
         int failure = rescued_file_withdraw(&job->files[i]);
         error = failure ? failure : error;
@@ -229,11 +243,13 @@ static bool deliver_patiently(struct job *job)
                 buf_text(&job->name));
             return false;
         }
+
         int error = job->rescue->dry_run ? 0 : deliver(job, disk);
         if ((error == ETIMEDOUT || error == ENOENT) && tries < TRIES) {
             interrupt_sleep(ARRIVAL_MS); /* Waiting for the last lock would use up the next. */
             continue;
         }
+
         if (error && error != ECANCELED && error != EINTR)
             output_error(
                 "could not copy %s to %s: %s. Check both disks, and run this command again",
@@ -252,6 +268,7 @@ static bool finish_form(struct job *job)
         job->rescue->bytes += job->bytes;
         job->is_rescued |= form_is_readable(job->labels, job->count, ALL_FILES);
     }
+
     while (job->count)
         rescued_file_close(&job->files[--job->count]);
     job->arrival = (struct arrival){0};
@@ -264,9 +281,15 @@ static void rescue_forms(struct job *job, struct label_set lacking)
 {
     const char *first = buf_text(&job->rescue->old.paths), *volume;
     const char *end = first + job->rescue->old.paths.len;
+
+    /* One intact replica is enough. */
     for (volume = first; volume < end; volume += strlen(volume) + 1)
         if (find_file(job, volume, REPLICA_LABEL) && finish_form(job))
             return;
+
+    /*
+     * Otherwise, take each lacking fragment from the first volume that has it, one code at a time.
+     */
     for (struct label label; label_set_take(&lacking, &label);) {
         if (!code_equal(label.code, job->arrival.code))
             (void)finish_form(job);

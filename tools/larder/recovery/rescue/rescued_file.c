@@ -64,6 +64,7 @@ static int transfer(const struct rescued_file *file, int to, char hex[MD5_HEX + 
     struct md5 *md5 = md5_new();
     int error = md5 ? 0 : ENOMEM;
     ssize_t len;
+
     for (off_t at = 0; !error && (len = read_chunk(file, chunk, at)); at += len) {
         if (len < 0 || (to >= 0 && durable_write_all(to, chunk, (size_t)len)))
             error = errno;
@@ -72,6 +73,7 @@ static int transfer(const struct rescued_file *file, int to, char hex[MD5_HEX + 
         else
             md5_update(md5, chunk, (size_t)len);
     }
+
     if (!error && md5_finish_hex(md5, hex))
         error = ENOMEM;
     md5_free(md5);
@@ -96,7 +98,8 @@ int rescued_file_read(struct rescued_file *file, int dir)
     return error ? error : transfer(file, -1, file->md5);
 }
 
-/* The object may have been unlinked since the old disk left, so the index decides that mark. */
+/* Copies larder's attributes. The object may have been unlinked since the old disk left, so the
+ * index decides whether the copy gets that mark. */
 static int copy_attributes(int from, int to, bool is_unlinked)
 {
     static const char unlinked[] = ATTRIBUTE_PREFIX "unlinked";
@@ -104,6 +107,7 @@ static int copy_attributes(int from, int to, bool is_unlinked)
     ssize_t total = flistxattr(from, names, sizeof names);
     if (total < 0 && errno != EOPNOTSUPP)
         return errno;
+
     for (const char *name = names; name - names < total; name += strlen(name) + 1) {
         if (strncmp(name, ATTRIBUTE_PREFIX, strlen(ATTRIBUTE_PREFIX)) != 0 ||
             !strcmp(name, unlinked) || !strcmp(name, PART_STUB_ATTRIBUTE))
@@ -120,11 +124,13 @@ static int create_copy(struct rescued_file *file, const struct live_disk *disk)
 {
     gid_t gid = (gid_t)setfsgid(disk->stat.st_gid);
     uid_t uid = (uid_t)setfsuid(disk->stat.st_uid);
+
     replace_fd(&file->parent, open_parent(file, disk->fd, true));
     if (file->parent >= 0)
         replace_fd(&file->copy, openat(file->parent, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC,
                                        0600 | (file->stat.st_mode & 0044)));
     int error = file->parent < 0 || file->copy < 0 ? errno : 0;
+
     (void)setfsuid(uid);
     (void)setfsgid(gid);
     return error;
@@ -138,6 +144,7 @@ int rescued_file_copy(struct rescued_file *file, const struct live_disk *disk, b
     if (error || (error = transfer(file, file->copy, md5)) ||
         (error = copy_attributes(file->source, file->copy, is_unlinked)))
         return error;
+
     if (strcmp(md5, file->md5) != 0) /* A failing disk can return other bytes on each read. */
         return EIO;
     return futimens(file->copy, times) || fsync(file->copy) ? errno : 0;
@@ -148,6 +155,7 @@ int rescued_file_link(struct rescued_file *file)
     const char *name = name_of(file);
     char copy[32];
     (void)snprintf(copy, sizeof copy, "/proc/self/fd/%d", file->copy);
+
     if (file->replaces)
         (void)unlinkat(file->parent, name, 0);
     return linkat(AT_FDCWD, copy, file->parent, name, AT_SYMLINK_FOLLOW) ? errno : 0;

@@ -85,6 +85,7 @@ static enum status offer(struct reviver *reviver, const struct key *home,
 {
     SCOPED_BUF text = BUF_INIT;
     enum status st = post(reviver, revival);
+
     switch (st ? 0 : client_status(reviver->client)) {
     case 200:
         say_if_public(reviver, home);
@@ -115,6 +116,7 @@ static const char *add_sidecar(struct reviver *reviver, struct revival *revival)
     struct key key;
     if (!key_is_client_object(&reviver->object))
         return NULL;
+
     enum status st = version_sidecar_key(&key, &reviver->object, revival->generation);
     if (!st)
         st = scan_lookup(reviver->lookup, &key, group);
@@ -149,6 +151,7 @@ static const char *describe(struct reviver *reviver, const struct scan_group *gr
     if (reviver->newest == NEWEST_SKIPPED && !reviver->is_named)
         return "a newer version was skipped, so this one could become current. To accept that, "
                "name its key with --unknown";
+
     const char *why = old_version_describe(&revival->version, group, live);
     revival->generation = revival->version.rec.generation;
     return why ? why : add_sidecar(reviver, revival);

@@ -71,7 +71,8 @@ static size_t add_owner(struct unbroken_span *span, struct client *client, int d
     return 0;
 }
 
-/* A shard that has left took its lineage with it, and may have lost keys while it had them. */
+/* Returns true if no shard has ever left the store. A shard that has left took its lineage with it,
+ * and may have lost keys while it had them. */
 static bool has_every_shard(struct client *client)
 {
     struct topology topology = {0};
