@@ -256,7 +256,9 @@ static enum status compare_quarantined(struct comparison *comparison, const FTSE
 
     comparison->has_objects = true;
     enum status st = enter_location(comparison, buf_text(&disk), disk.len);
-    return st ? st : compare_object(comparison, &key, &file);
+    if (st)
+        return st;
+    return compare_object(comparison, &key, &file);
 }
 
 /* Compares one file with the store. To find its key, it tries each tail of the file's path as
@@ -267,9 +269,11 @@ static enum status compare_file(struct comparison *comparison, const FTSENT *ent
     struct key key;
     enum status st = ST_NOT_FOUND;
     const char *path = entry->fts_path, *tail = strchr(path + comparison->dir_len, '/');
-    while (tail && (st = name_parse(tail, strlen(tail), &key, &file.generation, &file.naming,
-                                    &file.label)) == ST_NOT_FOUND)
-        tail = strchr(tail + 1, '/');
+    for (; tail; tail = strchr(tail + 1, '/')) {
+        st = name_parse(tail, strlen(tail), &key, &file.generation, &file.naming, &file.label);
+        if (st != ST_NOT_FOUND)
+            break;
+    }
     if (!tail)
         return note_stray(comparison, path);
 
@@ -355,8 +359,12 @@ static enum status walk(struct comparison *comparison, char *dir)
 
     enum status st = ST_OK;
     FTSENT *entry;
-    while (!st && (entry = fts_read(tree)))
-        st = interrupt_seen() ? ST_CLOSED : visit(comparison, tree, entry);
+    while (!st && (entry = fts_read(tree))) {
+        if (interrupt_seen())
+            st = ST_CLOSED;
+        else
+            st = visit(comparison, tree, entry);
+    }
     if (!st && errno) /* At the end of the tree, fts_read() clears errno. */
         st = skip(comparison, dir, strerror(errno));
     (void)fts_close(tree);
@@ -528,9 +536,11 @@ static enum status report(const struct old_disks *disks, struct comparison *comp
     struct scan_reader *lookup = scan_reader_new(comparison->unknown);
     struct scan_group group = {0};
     enum status st = reader && lookup ? ST_OK : ST_NO_MEMORY;
-    while (!st && !(st = scan_next(reader, &group)))
-        if (!is_replaced_sidecar(comparison, lookup, &group))
+    while (!st) {
+        st = scan_next(reader, &group);
+        if (!st && !is_replaced_sidecar(comparison, lookup, &group))
             st = report_group(disks, comparison, lookup, &group);
+    }
 
     scan_group_free(&group);
     scan_reader_free(lookup);
@@ -560,7 +570,9 @@ enum status old_disks_compare(const struct old_disks *disks, struct client *clie
                                  LOCATIONS_MAX);
     for (size_t i = 0; i < disks->count && !st; i++)
         st = walk(comparison, disks->dirs[i]);
-    if (!st && !(st = scan_flush(comparison->unknown)))
+    if (!st)
+        st = scan_flush(comparison->unknown);
+    if (!st)
         st = report(disks, comparison);
 
     scan_group_free(&comparison->group);

@@ -35,7 +35,9 @@ static bool is_deleted(const char *disk, const char *name, const struct buf *for
     char hash[BLOCK_DIGEST_HEX + 1];
     block_digest_hash128(buf_text(former), former->len, hash);
     buf_addf(&path, "%s" OLD_QUARANTINE "/.%s.deleted", disk, hash);
-    return !durable_read(AT_FDCWD, buf_text(&path), &last) && strcmp(name, buf_text(&last)) <= 0;
+    if (durable_read(AT_FDCWD, buf_text(&path), &last))
+        return false;
+    return strcmp(name, buf_text(&last)) <= 0;
 }
 
 bool old_quarantine_identify(const char *disk, const char *name, struct buf *former)

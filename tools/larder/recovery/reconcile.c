@@ -94,9 +94,10 @@ static enum status fetch_status(struct client *client, struct store_status *stat
     static const char action[] = "get the master's status";
     enum status st;
     struct json *json = client_expect_json(client, ROUTE_STATUS "?own", action, &st);
-    return store_status_take(status, json) || st
-               ? st
-               : client_explain(client, ST_NO_MEMORY, action, NULL);
+    bool is_taken = store_status_take(status, json);
+    if (!is_taken && !st)
+        return client_explain(client, ST_NO_MEMORY, action, NULL);
+    return st;
 }
 
 enum status reconcile_is_needed(struct client *client, struct topology *topology, bool *needed)
@@ -211,7 +212,9 @@ static enum status prepare(struct reconciler *reconciler)
 
     if (st)
         return st;
-    return thread_spawn(&reconciler->thread, renew, reconciler) ? ST_OK : ST_NO_MEMORY;
+    if (!thread_spawn(&reconciler->thread, renew, reconciler))
+        return ST_NO_MEMORY;
+    return ST_OK;
 }
 
 static enum status stop_writes(struct client *client)
@@ -248,10 +251,15 @@ static enum status wait_for_positions(struct reconciler *reconciler)
 {
     const struct reconcile_options *options = &reconciler->options;
     uint64_t until_ms = loop_now_ms() + POSITIONS_MS;
-    unsigned unready;
-    enum status st;
-    while (!(st = topology_require_all(options->topology, options->client, "repair the store")) &&
-           (unready = find_unready(reconciler))) {
+    for (;;) {
+        enum status st =
+            topology_require_all(options->topology, options->client, "repair the store");
+        if (st)
+            return st;
+        unsigned unready = find_unready(reconciler);
+        if (!unready)
+            break;
+
         if (loop_now_ms() > until_ms) {
             output_error("shard %u cannot determine which keys it owns. Check its log, and that it "
                          "can reach all other shards",
@@ -261,9 +269,12 @@ static enum status wait_for_positions(struct reconciler *reconciler)
         interrupt_sleep(POLL_MS);
     }
 
-    for (size_t i = 0; i < reconciler->count && !st; i++)
-        if (!(st = stop_writes(reconciler->targets[i].client)))
+    enum status st = ST_OK;
+    for (size_t i = 0; i < reconciler->count && !st; i++) {
+        st = stop_writes(reconciler->targets[i].client);
+        if (!st)
             st = inventory_confirm(options->inventory, reconciler->targets[i].client);
+    }
     return st;
 }
 
@@ -275,9 +286,12 @@ enum status reconcile_begin(struct reconciler **created, const struct reconcile_
 {
     *created = NULL;
     enum status st = topology_check(options->topology, inventory_shards(options->inventory));
-    struct reconciler *reconciler = st ? NULL : calloc(1, sizeof *reconciler);
+    if (st)
+        return st;
+
+    struct reconciler *reconciler = calloc(1, sizeof *reconciler);
     if (!reconciler)
-        return st ? st : ST_NO_MEMORY;
+        return ST_NO_MEMORY;
     reconciler->options = *options;
     st = prepare(reconciler);
     if (st) {
@@ -297,7 +311,9 @@ enum status reconcile_begin(struct reconciler **created, const struct reconcile_
     *created = reconciler;
     for (size_t i = 0; i < reconciler->count && !st; i++)
         st = wait_until_idle(reconciler->targets[i].client);
-    return st || !options->topology->map ? st : wait_for_positions(reconciler);
+    if (!st && options->topology->map)
+        st = wait_for_positions(reconciler);
+    return st;
 }
 
 /* If a master is unreachable, its lease simply expires. */
@@ -327,10 +343,10 @@ static enum status send_batch(struct reconciler *reconciler)
     json_close_array(&text);
     json_close_object(&text);
 
-    enum status st = buf_ok(&text) && buf_ok(&reconciler->batch)
-                         ? post(reconciler->client, ROUTE_RECONCILE, buf_text(&text),
-                                "send the recovered records")
-                         : ST_NO_MEMORY;
+    enum status st = ST_NO_MEMORY;
+    if (buf_ok(&text) && buf_ok(&reconciler->batch))
+        st = post(reconciler->client, ROUTE_RECONCILE, buf_text(&text),
+                  "send the recovered records");
     buf_clear(&reconciler->batch);
     return st;
 }
@@ -366,12 +382,13 @@ static enum status add_record(void *arg, const struct history_entry *entry)
     if (entry->reread)
         json_put_bool(out, "reread", true);
     /* If the master keeps its metadata, it does not matter what the replicas have lost. */
-    if (entry->is_known)
+    if (entry->is_known) {
         json_put_bool(out, "known", true);
-    enum status st =
-        entry->is_known ? ST_OK : metadata_put_json(reconciler->metadata, key, record, out);
-    if (st)
-        return st;
+    } else {
+        enum status st = metadata_put_json(reconciler->metadata, key, record, out);
+        if (st)
+            return st;
+    }
     json_close_object(out);
 
     bool may_wait = out->len < BATCH_BYTES || entry->more;
@@ -418,7 +435,9 @@ static bool has_other_content(struct http_fetcher *fetcher, const struct invento
         inventory_address(inventory, file->location, address);
         const struct volume_file stored = {address, &group->key, 0, file->naming, file->label};
         const char *md5 = record_file_md5(known, file->label);
-        if (!md5[0] || volume_file_read(fetcher, &stored, &copy, NULL, NULL, why) || !copy.exists)
+        if (!md5[0])
+            continue;
+        if (volume_file_read(fetcher, &stored, &copy, NULL, NULL, why) || !copy.exists)
             continue;
 
         if (strcmp(copy.md5, md5) != 0) {
@@ -438,8 +457,9 @@ static bool has_other_content(struct http_fetcher *fetcher, const struct invento
 static void copied_files_recognize(struct http_fetcher *fetcher, const struct inventory *inventory,
                                    const struct record *known, struct scan_group *group)
 {
-    if (!known || known->generation || !known->md5[0] || !are_copies(inventory, &group->files) ||
-        has_other_content(fetcher, inventory, group, known))
+    if (!known || known->generation || !known->md5[0] || !are_copies(inventory, &group->files))
+        return;
+    if (has_other_content(fetcher, inventory, group, known))
         return;
 
     for (size_t i = 0; i < group->files.count; i++)
@@ -453,7 +473,8 @@ static void copied_files_recognize(struct http_fetcher *fetcher, const struct in
 static void count_quarantined(struct reconciler *reconciler, const struct scan_group *group)
 {
     SCOPED_BUF key = BUF_INIT;
-    if (++reconciler->quarantined > KEYS_SHOWN)
+    reconciler->quarantined++;
+    if (reconciler->quarantined > KEYS_SHOWN)
         return;
 
     history_full_name(&key, &group->key);
@@ -499,7 +520,8 @@ static void count_uncertain(void *arg, const struct key *uncertain)
 {
     struct reconciler *reconciler = arg;
     SCOPED_BUF key = BUF_INIT;
-    if (++reconciler->may_be_old > KEYS_SHOWN)
+    reconciler->may_be_old++;
+    if (reconciler->may_be_old > KEYS_SHOWN)
         return;
 
     key_encode(&key, uncertain->bytes, uncertain->len);
@@ -555,7 +577,8 @@ static bool wait_for_writes(struct client *client)
 {
     uint64_t until_ms = loop_now_ms() + READY_MS;
     while (loop_now_ms() < until_ms && !interrupt_seen()) {
-        if (!client_request(client, "GET", ROUTE_READY) && client_status(client) == 200)
+        enum status st = client_request(client, "GET", ROUTE_READY);
+        if (!st && client_status(client) == 200)
             return true;
         interrupt_sleep(POLL_MS);
     }
@@ -627,9 +650,12 @@ static enum status make_resolver(struct reconciler *reconciler)
     /* The master may not have checked its disks yet when the inventory was fetched. */
     if (!st && options.is_takeover)
         st = inventory_update_unswept(reconciler->options.inventory, reconciler->client, sweeping);
-    reconciler->history.resolver = st ? NULL : resolver_new(&options);
-    if (st)
+    if (st) {
+        reconciler->history.resolver = NULL;
         return st;
+    }
+
+    reconciler->history.resolver = resolver_new(&options);
     return reconciler->history.resolver ? ST_OK : ST_NO_MEMORY;
 }
 

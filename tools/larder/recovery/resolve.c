@@ -310,9 +310,11 @@ static bool is_dated_later(const struct resolver *resolver, uint64_t generation)
     for (size_t i = 0; i < files->count; i++) {
         const struct scan_file *file = &files->items[i];
         bool on_larder = inventory_volume(resolver->options.inventory, file->volume)->is_larder;
-        if (file->generation == generation &&
-            ((on_larder && !file->md5[0] && !file->has_expected) ||
-             file->created + (on_larder ? 0 : 999) < resolver->options.index_ms))
+        if (file->generation != generation)
+            continue;
+
+        bool lacks_attributes = on_larder && !file->md5[0] && !file->has_expected;
+        if (lacks_attributes || file->created + (on_larder ? 0 : 999) < resolver->options.index_ms)
             return false;
     }
     return true;
@@ -376,8 +378,10 @@ static struct version choose_version(const struct resolver *resolver, const stru
         bool any_intact = false;
         version = (struct version){files->items + start, 0};
         while (start + version.count < files->count &&
-               version.files[version.count].generation == version.files[0].generation)
-            any_intact = content_is_intact(&version.files[version.count++]) || any_intact;
+               version.files[version.count].generation == version.files[0].generation) {
+            any_intact |= content_is_intact(&version.files[version.count]);
+            version.count++;
+        }
 
         if (is_obsolete(resolver, version.files[0].generation))
             continue;
@@ -671,9 +675,10 @@ static enum status retire_quarantined(const struct scan_group *group, struct rec
         const struct scan_file *file = &group->quarantined.items[i];
         bool is_listed = file->generation == record->generation &&
                          record_has_file(record, scan_object_file(file));
-        if (!is_listed && !is_path_in_use(&group->files, file) &&
-            (is_deleted(group, file->generation) ||
-             is_replaced(&group->files, file, !file->is_needed)))
+        if (is_listed || is_path_in_use(&group->files, file))
+            continue;
+        if (is_deleted(group, file->generation) ||
+            is_replaced(&group->files, file, !file->is_needed))
             st = record_add_garbage(record, file->generation, file->naming, scan_object_file(file));
     }
     return st;
@@ -930,8 +935,9 @@ static enum resolve_change classify_change(const struct key *key, const struct r
         return RESOLVE_UNLINKED;
     if (!same_files(known, record) || !same_names || strcmp(record->md5, known->md5) != 0)
         return RESOLVE_MOVED;
-    return has_work(known) || has_work(record) || known->state != record->state ? RESOLVE_WORK
-                                                                                : RESOLVE_SAME;
+    if (has_work(known) || has_work(record) || known->state != record->state)
+        return RESOLVE_WORK;
+    return RESOLVE_SAME;
 }
 
 /* Returns whether the survivor of a takeover seems to have missed the deletion of a version that
@@ -1048,7 +1054,9 @@ static enum status record_loss(const struct resolver *resolver, const struct sca
     /* Any files of the version that was chosen become garbage. */
     for (size_t i = 0; i < record->location_count && !st; i++)
         st = record_add_garbage(record, record->generation, record->naming, record_file(record, i));
-    if (st || (st = record_set_replicas(record, NULL, 0)))
+    if (!st)
+        st = record_set_replicas(record, NULL, 0);
+    if (st)
         return st;
 
     if (resolution->quarantined) {

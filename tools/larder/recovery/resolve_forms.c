@@ -151,11 +151,11 @@ static enum verdict judge_fragment(const struct scan_file *file, const struct sc
     if (file->has_manifest && (!manifest || !content_matches(file, chosen)))
         return OTHER_OBJECT;
 
-    if (!manifest)
-        return content_is_shown(chosen) &&
-                       file->size != label_file_size(file->label, scan_object_size(chosen))
-                   ? OTHER_OBJECT
-                   : UNPROVEN;
+    if (!manifest) {
+        bool has_other_size = content_is_shown(chosen) &&
+                              file->size != label_file_size(file->label, scan_object_size(chosen));
+        return has_other_size ? OTHER_OBJECT : UNPROVEN;
+    }
 
     if (file->size != label_file_size(file->label, manifest->size) ||
         (file->md5[0] && strcmp(file->md5, record_file_md5(record, file->label)) != 0))
@@ -227,9 +227,12 @@ enum status resolve_forms_assign(const struct version *version, const struct sca
         } else {
             uint64_t bit = UINT64_C(1) << record->location_count;
             bool is_restorable = verdict == UNPROVEN && record_manifest(record, file->label.code);
-            usable |= verdict == GOOD || is_restorable ? bit : 0;
-            record->bad.missing |= verdict == UNPROVEN ? bit : 0;
-            record->bad.corrupt |= verdict == CORRUPT ? bit : 0;
+            if (verdict == GOOD || is_restorable)
+                usable |= bit;
+            if (verdict == UNPROVEN)
+                record->bad.missing |= bit;
+            if (verdict == CORRUPT)
+                record->bad.corrupt |= bit;
             volumes[record->location_count] = file->volume;
             st = record_add_file(record, scan_object_file(file));
         }
@@ -255,5 +258,7 @@ enum status resolve_forms_keep(struct record *record, const struct record *known
 
     enum status st = record_add_file(record, file);
     record->suspect |= has_surplus(record);
-    return st ? st : inherit_manifest(record, known, file.label.code);
+    if (st)
+        return st;
+    return inherit_manifest(record, known, file.label.code);
 }

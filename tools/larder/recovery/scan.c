@@ -112,7 +112,9 @@ static enum status create(struct scan **created, char *path, const struct locati
     struct scan *scan = malloc(sizeof *scan);
     struct ldb_batch *batch = ldb_batch_new();
 
-    enum status st = scan && batch ? ldb_open(&db, path, &options, &why) : ST_NO_MEMORY;
+    enum status st = ST_NO_MEMORY;
+    if (scan && batch)
+        st = ldb_open(&db, path, &options, &why);
     if (st) {
         ldb_batch_free(batch);
         free(scan);
@@ -134,12 +136,16 @@ enum status scan_open(struct scan **created, const char *path, const struct loca
 {
     struct stat file_stat;
     *created = NULL;
-    enum status st = stat(path, &file_stat) == 0 ? ldb_destroy(path) : ST_OK;
+    enum status st = ST_OK;
+    if (stat(path, &file_stat) == 0)
+        st = ldb_destroy(path);
     if (st)
         return report_error("could not remove the old scratch database", path, st, NULL);
 
     char *copy = strdup(path);
-    return copy ? create(created, copy, locations, count) : ST_NO_MEMORY;
+    if (!copy)
+        return ST_NO_MEMORY;
+    return create(created, copy, locations, count);
 }
 
 /* The directory gets a random name, because other users can write to /tmp. */
@@ -205,7 +211,10 @@ static enum status put(struct scan *scan, const void *entry, size_t len, const v
 {
     (void)pthread_mutex_lock(&scan->lock);
     ldb_batch_put(scan->batch, entry, len, value, value_len);
-    enum status st = ++scan->entries < BATCH_ENTRIES ? ST_OK : write_batch(scan);
+    scan->entries++;
+    enum status st = ST_OK;
+    if (scan->entries >= BATCH_ENTRIES)
+        st = write_batch(scan);
     (void)pthread_mutex_unlock(&scan->lock);
     return st;
 }
@@ -312,7 +321,9 @@ enum status scan_add_record(struct scan *scan, const struct key *key, const stru
     (void)!record_encode(record, key, &value);
     buf_addc(&value, 0);
     (void)!record_encode_work(record, &value);
-    return buf_ok(&value) ? put(scan, entry, len, value.data, value.len) : ST_NO_MEMORY;
+    if (!buf_ok(&value))
+        return ST_NO_MEMORY;
+    return put(scan, entry, len, value.data, value.len);
 }
 
 void scan_forget_records(struct scan *scan)
@@ -490,10 +501,13 @@ enum status scan_next(struct scan_reader *reader, struct scan_group *group)
         ldb_iter_seek(reader->iter, "/", 1);
     reader->started = true;
 
-    while (!(st = current_entry(reader, &entry, &len)) &&
-           !(st = read_key(entry, len, &group->key)) && !(st = read_group(reader, group)) &&
-           is_empty(group))
-        continue;
+    do {
+        st = current_entry(reader, &entry, &len);
+        if (!st)
+            st = read_key(entry, len, &group->key);
+        if (!st)
+            st = read_group(reader, group);
+    } while (!st && is_empty(group));
     return check_read(st);
 }
 
@@ -541,9 +555,10 @@ static enum status each_listed(struct scan_reader *reader, enum scan_kind kind,
         enum status st = read_file(reader, entry + len - TAIL, TAIL, &file);
         if (st)
             return check_read(st);
-        if ((file.naming == record->naming || label_is_fragment(file.label)) &&
-            record_has_file(record, scan_object_file(&file)) &&
-            (kind == SCAN_FILE || file.is_needed)) {
+
+        bool is_listed = (file.naming == record->naming || label_is_fragment(file.label)) &&
+                         record_has_file(record, scan_object_file(&file));
+        if (is_listed && (kind == SCAN_FILE || file.is_needed)) {
             visit(arg, &file);
             *found = true;
         }
@@ -557,8 +572,9 @@ enum status scan_each_replica(struct scan_reader *reader, const struct key *key,
 {
     bool found = false;
     enum status st = each_listed(reader, SCAN_FILE, key, record, visit, arg, &found);
-    return st || found ? st
-                       : each_listed(reader, SCAN_QUARANTINED, key, record, visit, arg, &found);
+    if (!st && !found)
+        st = each_listed(reader, SCAN_QUARANTINED, key, record, visit, arg, &found);
+    return st;
 }
 
 /* Suspects sort first, so the first entry without their prefix ends the list. */

@@ -66,8 +66,10 @@ static struct json *read_replica(struct stored_settings *settings, const struct 
         return NULL;
 
     md5_hex(digest, hex);
-    struct json *json =
-        md5[0] && strcmp(md5, hex) != 0 ? NULL : json_parse(buf_text(text), text->len, NULL);
+    if (md5[0] && strcmp(md5, hex) != 0)
+        return NULL;
+
+    struct json *json = json_parse(buf_text(text), text->len, NULL);
     if (json_int(json_member(json, "number"), 0) > 0)
         return json;
     json_free(json);
@@ -112,8 +114,9 @@ bool stored_settings_may_lock(struct stored_settings *settings, const struct key
 
     name.len =
         (size_t)snprintf(name.bytes, sizeof name.bytes, KEY_SETTINGS "%.*s", (int)len, bucket);
-    if (strcmp(name.bytes, settings->group.key.bytes) != 0)
-        settings->may_lock =
-            scan_lookup(settings->reader, &name, &settings->group) || newest_may_lock(settings);
+    if (strcmp(name.bytes, settings->group.key.bytes) != 0) {
+        enum status st = scan_lookup(settings->reader, &name, &settings->group);
+        settings->may_lock = st || newest_may_lock(settings);
+    }
     return settings->may_lock;
 }

@@ -69,8 +69,10 @@ static void parse_item(struct parser *parser)
     enum status st = ST_NOT_FOUND;
     if (path && generation >= 0)
         st = name_parse(path, strlen(path), &key, &name_generation, &naming, &label);
-    if (st != ST_NOT_FOUND)
-        parser->st = st ? st : parser->visit(parser->arg, &key, (uint64_t)generation);
+    if (!st)
+        parser->st = parser->visit(parser->arg, &key, (uint64_t)generation);
+    else if (st != ST_NOT_FOUND)
+        parser->st = st;
     buf_clear(&parser->item);
 }
 
@@ -90,9 +92,10 @@ static bool parse_bytes(void *arg, const char *data, size_t len)
         if (before == 2 && parser->depth == 1)
             parse_item(parser);
 
-        parser->bad = parser->bad || parser->item.len > ITEM_MAX ||
-                      (parser->complete && parser->depth > 0) ||
-                      (before == 0 && parser->depth == 0 && data[i] > ' ');
+        bool is_second_object = parser->complete && parser->depth > 0;
+        bool is_stray_text = before == 0 && parser->depth == 0 && data[i] > ' ';
+        parser->bad =
+            parser->bad || parser->item.len > ITEM_MAX || is_second_object || is_stray_text;
         parser->complete = parser->complete || (before == 1 && parser->depth == 0);
     }
     return !parser->bad && !parser->st;

@@ -166,16 +166,20 @@ enum status topology_fetch(struct topology *topology, struct client *client)
     topology->map = shard_map_copy(report.map, SHARDS_MAX);
     topology->reports = calloc(SHARDS_MAX, sizeof *topology->reports);
     free(report.map);
-    return topology->map && topology->reports ? fetch_reports(topology, NULL) : ST_NO_MEMORY;
+    if (!topology->map || !topology->reports)
+        return ST_NO_MEMORY;
+    return fetch_reports(topology, NULL);
 }
 
 enum status topology_require_all(struct topology *topology, struct client *client,
                                  const char *doing)
 {
-    enum status st;
     uint64_t until = loop_now_ms() + FIND_MS;
-    while (!(st = topology_fetch(topology, client)) && topology->why[0] && loop_now_ms() < until)
+    enum status st = topology_fetch(topology, client);
+    while (!st && topology->why[0] && loop_now_ms() < until) {
         interrupt_sleep(RETRY_MS);
+        st = topology_fetch(topology, client);
+    }
     if (st || !topology->why[0])
         return st;
 
@@ -205,9 +209,11 @@ enum status topology_require_all(struct topology *topology, struct client *clien
 enum status topology_check(const struct topology *topology, const struct owner_list *list)
 {
     const struct shard_map *map = topology->map;
-    if (!list->count ||
-        (map ? list->number && list->number <= map->number + (list->count == map->count)
-             : list->count == 1 && !owner_has_left(list, 1)))
+    if (!list->count)
+        return ST_OK;
+    if (map && list->number && list->number <= map->number + (list->count == map->count))
+        return ST_OK;
+    if (!map && list->count == 1 && !owner_has_left(list, 1))
         return ST_OK;
 
     output_error(
@@ -258,7 +264,9 @@ static enum status send_heartbeats(struct topology *topology, const struct shard
     json_begin(&text);
     shard_report_write(&report, &text);
     json_close_object(&text);
-    return buf_ok(&text) ? fetch_reports(topology, &text) : ST_NO_MEMORY;
+    if (!buf_ok(&text))
+        return ST_NO_MEMORY;
+    return fetch_reports(topology, &text);
 }
 
 /* Returns a new incarnation for this shard. An incarnation is a number that must increase whenever
@@ -286,7 +294,11 @@ enum status topology_announce(struct topology *topology)
     uint64_t until = loop_now_ms() + ANNOUNCE_MS;
     self->incarnation = next_incarnation(topology);
 
-    while (!st && !(st = send_heartbeats(topology, self))) {
+    while (!st) {
+        st = send_heartbeats(topology, self);
+        if (st)
+            break;
+
         shard_map_begin(map, map->number, map->joins, map->leaves);
         for (size_t i = 0; i < map->count; i++) {
             peers[i].number = 0;
@@ -295,7 +307,8 @@ enum status topology_announce(struct topology *topology)
         }
 
         unsigned awaited = shard_map_recover_positions(map, peers);
-        if (!(self = shard_map_find(map, map->self))) {
+        self = shard_map_find(map, map->self);
+        if (!self) {
             output_error("shard %u has just left the store, so it no longer needs an index",
                          map->self);
             st = ST_GONE;

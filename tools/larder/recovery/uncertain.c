@@ -112,7 +112,9 @@ enum status uncertain_find(struct client *client, const struct inventory *invent
 {
     SCOPED_VOLUME_LIST volumes = {0};
     struct search search = {client, http_fetcher_new(), 0, visit, arg};
-    enum status st = search.fetcher ? inventory_fetch_list(&volumes, client) : ST_NO_MEMORY;
+    if (!search.fetcher)
+        return ST_NO_MEMORY;
+    enum status st = inventory_fetch_list(&volumes, client);
 
     for (size_t i = 0; i < volumes.count; i++) {
         const struct listed_volume *volume = &volumes.items[i];
@@ -121,11 +123,14 @@ enum status uncertain_find(struct client *client, const struct inventory *invent
             char location[INVENTORY_LOCATION];
             (void)snprintf(location, sizeof location, "%s%s%s", volume->name,
                            disk->name[0] ? "/" : "", disk->name);
-            if (volume_can_scrub(volume) && volume_readable(disk->now.state) && !disk->given_up &&
-                !(inventory && inventory_excludes(inventory, location))) {
-                enum status checked = check_disk(&search, volume, disk->name, location);
-                st = st ? st : checked;
-            }
+            if (!volume_can_scrub(volume) || !volume_readable(disk->now.state) || disk->given_up ||
+                (inventory && inventory_excludes(inventory, location)))
+                continue;
+
+            /* Continue after a failure, and return the first one. */
+            enum status checked = check_disk(&search, volume, disk->name, location);
+            if (!st)
+                st = checked;
         }
     }
 

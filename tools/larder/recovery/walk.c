@@ -112,7 +112,8 @@ static enum status walk_status(struct walk *walk)
 static enum status report_failure(struct walker *walker, enum status st, const char *why)
 {
     const char *name = walker->walk->locations[walker->location].name;
-    if (st && fail(walker->walk, st) && *why && !interrupt_seen())
+    bool is_first = fail(walker->walk, st);
+    if (is_first && *why && !interrupt_seen())
         output_error("could not read all of %s: %s. Fix the volume and try again, or add "
                      "'--without %s' if it is lost for good",
                      name, why, name);
@@ -129,7 +130,9 @@ static char *url_of(const struct walker *walker, const char *directory, const ch
     char *url;
     inventory_address(walker->walk->inventory, walker->walk->locations[walker->location].name,
                       address);
-    return asprintf(&url, "%s%s/%s%s", url_scheme(), address, directory, name) < 0 ? NULL : url;
+    if (asprintf(&url, "%s%s/%s%s", url_scheme(), address, directory, name) < 0)
+        return NULL;
+    return url;
 }
 
 /* Counts a stray file. The URLs of the first few are kept for the summary. */
@@ -182,9 +185,10 @@ static void describe_file(struct scan_file *file, const struct listing_item *ite
 
     if (label_is_fragment(file->label))
         read_seal(file, item->manifest);
-    long decoded = item->headers
-                       ? key_decode(headers, SCAN_HEADERS_MAX, item->headers, strlen(item->headers))
-                       : -1;
+
+    if (!item->headers)
+        return;
+    long decoded = key_decode(headers, SCAN_HEADERS_MAX, item->headers, strlen(item->headers));
     if (decoded >= 0) {
         headers[decoded] = '\0';
         file->headers = headers;
@@ -235,8 +239,9 @@ static bool is_object_directory(const char *directory, const struct listing_item
     size_t len = strlen(directory);
     if (!item->directory)
         return false;
-    return len > AT_AA ? len + strlen(item->name) + 1 < DIRECTORY_MAX
-                       : strlen(item->name) == 2 && strspn(item->name, "0123456789abcdef") == 2;
+    if (len > AT_AA)
+        return len + strlen(item->name) + 1 < DIRECTORY_MAX;
+    return strlen(item->name) == 2 && strspn(item->name, "0123456789abcdef") == 2;
 }
 
 /*
@@ -265,8 +270,10 @@ static enum status add_listing(struct walker *walker, const char *directory,
         } else if (is_object_directory(directory, &item)) {
             if (asprintf(&below, "%s%s/", directory, item.name) < 0)
                 return ST_NO_MEMORY;
-            st = level == AT_AA && item.below ? add_listing(walker, below, item.below)
-                                              : walk_directory(walker, below);
+            if (level == AT_AA && item.below)
+                st = add_listing(walker, below, item.below);
+            else
+                st = walk_directory(walker, below);
             free(below);
         } else if (level > AT_AA && !item.directory && add_file(walker, directory, &item, &st)) {
             files++;
@@ -325,7 +332,10 @@ static enum status walk_directory(struct walker *walker, const char *directory)
         return ST_OK;
 
     warn_if_hidden(walker, directory);
-    st = st ? report_failure(walker, st, why) : add_listing(walker, directory, listing);
+    if (st)
+        st = report_failure(walker, st, why);
+    else
+        st = add_listing(walker, directory, listing);
     listing_free(listing);
     return st;
 }

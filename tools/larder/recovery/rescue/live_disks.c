@@ -24,7 +24,8 @@ static enum status skip(struct live_disks *disks, const char *location, bool is_
     if (!items)
         return ST_NO_MEMORY;
     list->items = items;
-    char *copy = items[list->count++] = strdup(location);
+    char *copy = strdup(location);
+    items[list->count++] = copy;
     if (!is_given_up)
         disks->unavailable = copy;
     return copy ? ST_OK : ST_NO_MEMORY;
@@ -46,9 +47,9 @@ static enum status add_if_local(struct live_disks *disks, struct live_disk *disk
         return ST_OK;
 
     disk->reserve = health->free > health->usable ? health->free - health->usable : 0;
-    if (*health->id && !fstat(disk->fd, &disk->stat) &&
-        !durable_read(disk->fd, ".larder/id", &id) &&
-        !strncmp(buf_text(&id), health->id, IDENTITY_SIZE))
+    bool is_read =
+        *health->id && !fstat(disk->fd, &disk->stat) && !durable_read(disk->fd, ".larder/id", &id);
+    if (is_read && !strncmp(buf_text(&id), health->id, IDENTITY_SIZE))
         list[disks->count++] = *disk;
     else
         (void)close(disk->fd);
@@ -60,12 +61,15 @@ static enum status add_volume(struct live_disks *disks, struct http_fetcher *fet
 {
     SCOPED_VOLUME_HEALTH health = {0};
     char why[VOLUME_WHY];
-    enum status st = volume_readable(volume->now.state)
-                         ? volume_get_health(fetcher, volume->address, 0, &health, why)
-                         : ST_UNAVAILABLE;
-    disks->has_webdav |= st == ST_NOT_FOUND; /* Such a volume has no health report. */
+    enum status st = ST_UNAVAILABLE;
+    if (volume_readable(volume->now.state))
+        st = volume_get_health(fetcher, volume->address, 0, &health, why);
+    if (st == ST_NOT_FOUND) {
+        disks->has_webdav = true; /* Such a volume has no health report. */
+        return ST_OK;
+    }
     if (st)
-        return st == ST_NOT_FOUND ? ST_OK : skip(disks, volume->name, false);
+        return skip(disks, volume->name, false);
 
     for (size_t i = 0; i < health.disk_count && !st; i++) {
         const struct disk_health *reported = &health.disks[i];
@@ -101,7 +105,10 @@ enum status live_disks_find(struct live_disks *disks, struct client *client)
 {
     SCOPED_VOLUME_LIST volumes = {0};
     struct http_fetcher *fetcher = http_fetcher_new();
-    enum status st = fetcher ? inventory_fetch_list(&volumes, client) : ST_NO_MEMORY;
+    if (!fetcher)
+        return ST_NO_MEMORY;
+
+    enum status st = inventory_fetch_list(&volumes, client);
     for (size_t i = 0; i < volumes.count && !st; i++)
         st = add_volume(disks, fetcher, &volumes.items[i]);
     http_fetcher_free(fetcher);
@@ -123,7 +130,9 @@ uint64_t live_disk_space(const struct live_disk *disk)
 {
     struct statvfs fs;
     bool may_write = disk->accepts_files && (!geteuid() || geteuid() == disk->stat.st_uid);
-    uint64_t bytes =
-        may_write && !fstatvfs(disk->fd, &fs) ? (uint64_t)fs.f_bavail * fs.f_frsize : 0;
+    if (!may_write || fstatvfs(disk->fd, &fs))
+        return 0;
+
+    uint64_t bytes = (uint64_t)fs.f_bavail * fs.f_frsize;
     return bytes > disk->reserve ? bytes - disk->reserve : 0;
 }

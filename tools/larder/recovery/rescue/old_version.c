@@ -97,7 +97,9 @@ static const char *examine(struct survey *survey, struct scan_file file)
     old_attributes_read(path, &file, &headers);
     const char *why = verify(survey->home, &file, &source);
     rescued_file_close(&source);
-    return why ? why : add_intact(survey, &file);
+    if (why)
+        return why;
+    return add_intact(survey, &file);
 }
 
 /* Returns false if the record would make the store serve or replace another file on this disk. */
@@ -151,7 +153,9 @@ const char *old_version_describe(struct revival_part *part, const struct scan_gr
     const char *why = "these disks have too few of its fragments. Give all old disks at once";
     for (size_t i = 0; i < group->files.count; i++) {
         const struct scan_file *file = &group->files.items[i];
-        const char *flaw = is_same_object(file, newest) ? examine(&survey, *file) : NULL;
+        if (!is_same_object(file, newest))
+            continue;
+        const char *flaw = examine(&survey, *file);
         if (flaw)
             why = flaw;
     }

@@ -79,8 +79,9 @@ static void add_volume(struct search *search, FTSENT *dir, const char *path)
     SCOPED_BUF name = BUF_INIT, text = BUF_INIT;
     struct owner owner;
     int len = (int)dir->fts_pathlen;
-    if (dir->fts_number++)
+    if (dir->fts_number)
         return;
+    dir->fts_number = 1;
 
     buf_addf(&search->old->paths, "%.*s%c", len, path, 0);
     search->is_found = true;

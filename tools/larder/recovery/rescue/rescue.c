@@ -84,9 +84,10 @@ static bool find_file(struct job *job, const char *volume, struct label label)
     struct rescued_file file = RESCUED_FILE_INIT;
     int dir, error = trusted_path_open(volume, &dir);
     if (!error) {
-        error = name_path(&file.path, &job->info.key, rec->generation, rec->naming, label)
-                    ? ENOMEM
-                    : rescued_file_read(&file, dir);
+        if (name_path(&file.path, &job->info.key, rec->generation, rec->naming, label))
+            error = ENOMEM;
+        else
+            error = rescued_file_read(&file, dir);
         (void)close(dir);
     }
 
@@ -114,7 +115,9 @@ static bool may_use_path(struct job *job, const struct live_disk *disk, size_t i
     const struct record *rec = &job->info.record;
     struct rescued_file *file = &job->files[i], present = RESCUED_FILE_INIT;
     buf_adds(&present.path, buf_text(&file->path));
-    int error = buf_ok(&present.path) ? rescued_file_read(&present, disk->fd) : ENOMEM;
+    int error = ENOMEM;
+    if (buf_ok(&present.path))
+        error = rescued_file_read(&present, disk->fd);
     bool is_same = !error && !strcmp(present.md5, file->md5);
     rescued_file_close(&present);
 
@@ -168,18 +171,25 @@ static uint64_t announce(struct job *job)
 
     do {
         uint64_t sent_ms = loop_now_ms();
-        st = buf_ok(&path) ? client_send(job->client, &spec, buf_text(&path)) : ST_NO_MEMORY;
+        st = ST_NO_MEMORY;
+        if (buf_ok(&path))
+            st = client_send(job->client, &spec, buf_text(&path));
         http = st ? 0 : client_status(job->client);
         if (http == 204)
             return sent_ms + ARRIVAL_MS - MARGIN_MS;
     } while (client_should_retry(job->client, st, &tries));
 
-    if (http == 412)
+    if (http == 412) {
         say("skipped   %s: the index does not confirm that %s holds the current object\n",
             buf_text(&job->name), buf_text(&job->files[0].path) + 1);
-    else if (atomic_exchange(&job->rescue->is_refused, true))
         return 0;
-    else if (http == 400)
+    }
+
+    /* Any other failure ends the rescue, and only the first thread to meet one reports it. */
+    bool was_refused = atomic_exchange(&job->rescue->is_refused, true);
+    if (was_refused)
+        return 0;
+    if (http == 400)
         output_error("the master does not accept recovered files. If it runs release 1.4.0 or "
                      "earlier, upgrade it, and run this command again");
     else
@@ -192,8 +202,8 @@ static uint64_t announce(struct job *job)
 static bool is_still_wanted(const struct job *job)
 {
     struct info now = {0};
-    bool is_wanted = !info_fetch(job->client, &job->info.key, &now) &&
-                     info_is_visible(&now.record) &&
+    enum status st = info_fetch(job->client, &job->info.key, &now);
+    bool is_wanted = !st && info_is_visible(&now.record) &&
                      now.record.generation == job->arrival.generation &&
                      (!now.record.md5[0] || !strcmp(now.record.md5, job->arrival.md5));
     info_free(&now);
@@ -215,8 +225,12 @@ static int deliver(struct job *job, const struct live_disk *disk)
         return ECANCELED;
 
     /* Give the copies their names while the master's lock lasts. */
-    for (size_t i = 0; i < job->count && !error; i++)
-        error = loop_now_ms() < deadline_ms ? rescued_file_link(&job->files[i]) : ETIMEDOUT;
+    for (size_t i = 0; i < job->count && !error; i++) {
+        if (loop_now_ms() < deadline_ms)
+            error = rescued_file_link(&job->files[i]);
+        else
+            error = ETIMEDOUT;
+    }
     if (!error && (loop_now_ms() >= deadline_ms || !is_still_wanted(job)))
         error = ETIMEDOUT;
 
@@ -226,7 +240,8 @@ static int deliver(struct job *job, const struct live_disk *disk)
         error = failure ? failure : error;
     }
     for (size_t i = 0; i < job->count && !error; i++)
-        error = fsync(job->files[i].copy) || fsync(job->files[i].parent) ? errno : 0;
+        if (fsync(job->files[i].copy) || fsync(job->files[i].parent))
+            error = errno;
     return error;
 }
 
@@ -244,7 +259,9 @@ static bool deliver_patiently(struct job *job)
             return false;
         }
 
-        int error = job->rescue->dry_run ? 0 : deliver(job, disk);
+        int error = 0;
+        if (!job->rescue->dry_run)
+            error = deliver(job, disk);
         if ((error == ETIMEDOUT || error == ENOENT) && tries < TRIES) {
             interrupt_sleep(ARRIVAL_MS); /* Waiting for the last lock would use up the next. */
             continue;
@@ -261,7 +278,9 @@ static bool deliver_patiently(struct job *job)
 /* Delivers any files that have been found, and empties the job for the next form. */
 static bool finish_form(struct job *job)
 {
-    bool is_delivered = job->count && deliver_patiently(job);
+    bool is_delivered = false;
+    if (job->count)
+        is_delivered = deliver_patiently(job);
     if (is_delivered) {
         say("%-9s %s\n", job->rescue->dry_run ? "found" : "copied", buf_text(&job->name));
         job->rescue->files += job->count;
@@ -293,8 +312,9 @@ static void rescue_forms(struct job *job, struct label_set lacking)
     for (struct label label; label_set_take(&lacking, &label);) {
         if (!code_equal(label.code, job->arrival.code))
             (void)finish_form(job);
-        for (volume = first; volume < end && !find_file(job, volume, label);)
-            volume += strlen(volume) + 1;
+        for (volume = first; volume < end; volume += strlen(volume) + 1)
+            if (find_file(job, volume, label))
+                break;
     }
     (void)finish_form(job);
 }
@@ -306,9 +326,13 @@ void rescue_version(void *arg, struct client *client, const struct key *home,
     struct key alternate;
     bool is_moved = findings->at_alternate && history_alternate_key(&alternate, home);
     old_sidecar_name(&job.name, home);
-    if (!job.rescue->is_refused && !info_fetch(client, is_moved ? &alternate : home, &job.info) &&
-        info_is_visible(&job.info.record) && job.info.record.generation == findings->generation)
-        rescue_forms(&job, findings->lacking);
+
+    if (!job.rescue->is_refused) {
+        enum status st = info_fetch(client, is_moved ? &alternate : home, &job.info);
+        if (!st && info_is_visible(&job.info.record) &&
+            job.info.record.generation == findings->generation)
+            rescue_forms(&job, findings->lacking);
+    }
     if (!job.is_rescued)
         say("%s", buf_text(&job.flaws));
 

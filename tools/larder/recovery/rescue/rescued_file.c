@@ -42,8 +42,13 @@ static int open_parent(const struct rescued_file *file, int dir, bool creates)
          at = end + 1) {
         char name[NAME_MAX + 1];
         (void)snprintf(name, sizeof name, "%.*s", (int)(end - at), at);
-        if (*name)
-            replace_fd(&fd, creates && durable_mkdir(fd, name) ? -1 : openat(fd, name, flags));
+        if (!*name)
+            continue;
+
+        if (creates && durable_mkdir(fd, name))
+            replace_fd(&fd, -1);
+        else
+            replace_fd(&fd, openat(fd, name, flags));
     }
     return fd;
 }
@@ -95,7 +100,9 @@ int rescued_file_read(struct rescued_file *file, int dir)
     replace_fd(&file->shared, -1);
     int error = part_stub_follow(dir, buf_text(&file->path), file->source,
                                  (uint64_t)file->stat.st_size, &file->shared, &file->base);
-    return error ? error : transfer(file, -1, file->md5);
+    if (error)
+        return error;
+    return transfer(file, -1, file->md5);
 }
 
 /* Copies larder's attributes. The object may have been unlinked since the old disk left, so the
@@ -116,7 +123,10 @@ static int copy_attributes(int from, int to, bool is_unlinked)
         if (len < 0 || fsetxattr(to, name, value, (size_t)len, 0))
             return errno;
     }
-    return is_unlinked && fsetxattr(to, unlinked, "1", 1, 0) && errno != EOPNOTSUPP ? errno : 0;
+
+    if (is_unlinked && fsetxattr(to, unlinked, "1", 1, 0) && errno != EOPNOTSUPP)
+        return errno;
+    return 0;
 }
 
 /* Creates the directories and the empty copy. setfsuid() affects only the calling thread. */
@@ -141,13 +151,18 @@ int rescued_file_copy(struct rescued_file *file, const struct live_disk *disk, b
     const struct timespec times[2] = {file->stat.st_mtim, file->stat.st_mtim};
     char md5[MD5_HEX + 1] = "";
     int error = create_copy(file, disk);
-    if (error || (error = transfer(file, file->copy, md5)) ||
-        (error = copy_attributes(file->source, file->copy, is_unlinked)))
+    if (!error)
+        error = transfer(file, file->copy, md5);
+    if (!error)
+        error = copy_attributes(file->source, file->copy, is_unlinked);
+    if (error)
         return error;
 
     if (strcmp(md5, file->md5) != 0) /* A failing disk can return other bytes on each read. */
         return EIO;
-    return futimens(file->copy, times) || fsync(file->copy) ? errno : 0;
+    if (futimens(file->copy, times) || fsync(file->copy))
+        return errno;
+    return 0;
 }
 
 int rescued_file_link(struct rescued_file *file)
@@ -158,15 +173,20 @@ int rescued_file_link(struct rescued_file *file)
 
     if (file->replaces)
         (void)unlinkat(file->parent, name, 0);
-    return linkat(AT_FDCWD, copy, file->parent, name, AT_SYMLINK_FOLLOW) ? errno : 0;
+    if (linkat(AT_FDCWD, copy, file->parent, name, AT_SYMLINK_FOLLOW))
+        return errno;
+    return 0;
 }
 
 int rescued_file_withdraw(struct rescued_file *file)
 {
     const char *name = name_of(file);
     struct stat ours, named;
-    if (!fstat(file->copy, &ours) && !fstatat(file->parent, name, &named, AT_SYMLINK_NOFOLLOW) &&
-        ours.st_ino == named.st_ino && (unlinkat(file->parent, name, 0) || fsync(file->parent)))
+    if (fstat(file->copy, &ours) || fstatat(file->parent, name, &named, AT_SYMLINK_NOFOLLOW) ||
+        ours.st_ino != named.st_ino)
+        return 0;
+
+    if (unlinkat(file->parent, name, 0) || fsync(file->parent))
         return errno;
     return 0;
 }

@@ -154,7 +154,9 @@ static const char *describe(struct reviver *reviver, const struct scan_group *gr
 
     const char *why = old_version_describe(&revival->version, group, live);
     revival->generation = revival->version.rec.generation;
-    return why ? why : add_sidecar(reviver, revival);
+    if (why)
+        return why;
+    return add_sidecar(reviver, revival);
 }
 
 static enum status revive_group(struct reviver *reviver, const struct scan_group *group)
@@ -235,8 +237,11 @@ enum status revive_run(const struct rescue *rescue, struct client *client,
     struct scan_group group = {0};
 
     enum status st = reader && reviver.lookup ? ST_OK : ST_NO_MEMORY;
-    while (!st && !(st = scan_next(reader, &group)))
-        st = visit(&reviver, &group);
+    while (!st) {
+        st = scan_next(reader, &group);
+        if (!st)
+            st = visit(&reviver, &group);
+    }
     if (st == ST_NOT_FOUND)
         st = revive_null(&reviver, 0);
 

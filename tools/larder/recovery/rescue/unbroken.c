@@ -100,7 +100,10 @@ struct unbroken_span unbroken_find(struct client *client, const char *volume)
         shards = add_owner(&span, client, dirfd(dir), entry->d_name);
     }
     (void)closedir(dir);
-    return owners == shards && has_every_shard(client) ? span : (struct unbroken_span){0};
+
+    if (owners != shards || !has_every_shard(client))
+        return (struct unbroken_span){0};
+    return span;
 }
 
 bool unbroken_covers(struct unbroken_span span, const struct scan_file *file)
