@@ -384,9 +384,7 @@ static void compare_listings(struct import_job *job, struct workers *workers)
     bool has_original = advance(job, &originals);
     bool has_copy = advance(job, &copies);
     while ((has_original || has_copy) && !originals.has_failed && !copies.has_failed) {
-        /*
-         * The order is negative if only the source lists the key, and positive if only larder does.
-         */
+        /* This is negative if only the source lists the key, and positive if only larder does. */
         int order =
             has_original && has_copy ? strcmp(original->key, copy->key) : has_copy - has_original;
         bool is_same =

@@ -275,9 +275,7 @@ static enum status place_version(struct history *history, const struct key *home
     struct record *record = &version->record;
     bool was_current = history_find(home, (struct version_records){NULL, stored.alternate});
 
-    /*
-     * The first version that exists is the newest, unless the null version has a higher generation.
-     */
+    /* The first version that exists is the newest, unless the null version is newer. */
     bool is_newest = false;
     if (!history->found_newest && info_is_visible(record) && !naming_is_null(record->naming)) {
         history->found_newest = true;
@@ -383,9 +381,7 @@ enum status history_add(struct history *history, struct scan_group *group,
         history->report_uncertain(history->arg, &group->key);
     history->lost_count += resolution->lost;
 
-    /*
-     * Hold back the entry for the object's key, because a newer version may still take its place.
-     */
+    /* Hold back the entry for the object's key, because a newer version may take its place. */
     if (!st && !is_history) {
         history->own = version;
         history->first_written_ms = first_written(&group->files);

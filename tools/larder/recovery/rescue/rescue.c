@@ -306,9 +306,7 @@ static void rescue_forms(struct job *job, struct label_set lacking)
         if (find_file(job, volume, REPLICA_LABEL) && finish_form(job))
             return;
 
-    /*
-     * Otherwise, take each lacking fragment from the first volume that has it, one code at a time.
-     */
+    /* Otherwise, take each lacking fragment from the first volume that has it. */
     for (struct label label; label_set_take(&lacking, &label);) {
         if (!code_equal(label.code, job->arrival.code))
             (void)finish_form(job);
