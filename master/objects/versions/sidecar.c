@@ -220,12 +220,14 @@ void sidecar_apply_eager(struct worker *worker, struct stored *object,
         if (!st)
             st = override_if_lost(worker->master, object, &key);
     }
-
-    struct loading *loading = NULL;
-    if (st == ST_NO_METADATA)
-        loading = malloc(sizeof *loading);
-    if (!loading) {
+    if (st != ST_NO_METADATA) {
         done(arg, st);
+        return;
+    }
+
+    struct loading *loading = malloc(sizeof *loading);
+    if (!loading) {
+        done(arg, ST_NO_MEMORY);
         return;
     }
 

@@ -55,6 +55,7 @@ static const struct row {
     enum status st, lookup_error, index_error, settle_error, write_error;
     unsigned failing_reads;
     bool bypass, is_null, is_marker, has_failed_write;
+    bool lacks_memory; /* The first allocation after index_get_all() fails. */
     bool only_in_body, is_lost, is_on_its_way; /* These describe the sidecar. */
 } * row;
 
@@ -151,6 +152,8 @@ enum status index_get_all(struct index *index UNUSED, const struct key *key, str
     *rec = (struct record){.state = KEY_LIVE, .suspect = row->is_lost};
     ck_assert_int_eq(record_add_file(rec, replica_at("v1:1")), ST_OK);
     rec->bad.corrupt = row->is_lost;
+    if (row->lacks_memory)
+        memory_arm(1);
     return row->index_error == ST_IO ? ST_IO : ST_OK;
 }
 
@@ -410,6 +413,8 @@ START_TEST(a_sidecar_overrides_the_version)
         {"the index fails", "", .sidecar = HELD, .index_error = ST_IO, .st = ST_IO},
         {"in a volume's headers", "", .sidecar = HELD, .index_error = ST_NO_METADATA,
          .result = HELD},
+        {"no memory to ask a volume", "", .sidecar = HELD, .index_error = ST_NO_METADATA,
+         .lacks_memory = true, .st = ST_NO_MEMORY},
         {"in the body", OTHER TAGGED, .sidecar = HELD, .only_in_body = true, .result = OTHER HELD},
         {"replaced twice", "", .sidecar = HELD, .only_in_body = true, .failing_reads = 2,
          .result = HELD},
