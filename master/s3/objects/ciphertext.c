@@ -122,6 +122,9 @@ struct restore ciphertext_restore(const struct s3 *s3, struct buf *lines, const 
                        "access key without the permission 'ciphertext'");
 
     enum status st = s3_may_encrypt(s3, why);
+    if (st == ST_DENIED)
+        return refusal(S3_AccessDenied,
+                       "the bucket blocks SSE-C. Change its BlockedEncryptionTypes");
     if (st)
         return refusal(s3_error_of(st), why);
 
