@@ -38,7 +38,7 @@ struct job {
 
 /* --- The list of buckets as a table --- */
 
-/* `mark` precedes a known figure. */
+/* Appends a cell of the table: `mark` and the figure, or "?" if the figure is not known. */
 static void add_figure(struct buf *out, uint64_t figure, const char *mark,
                        void (*format)(struct buf *out, uint64_t figure))
 {
@@ -46,6 +46,7 @@ static void add_figure(struct buf *out, uint64_t figure, const char *mark,
     buf_adds(&cell, figure == BUCKET_NO_FIGURE ? "?" : mark);
     if (figure != BUCKET_NO_FIGURE)
         format(&cell, figure);
+
     buf_addf(out, " %*s", format == progress_number ? 12 : 8, buf_text(&cell));
     out->failed |= !buf_ok(&cell);
 }
@@ -64,12 +65,15 @@ static void bucket_table_add(struct buf *out, const struct bucket_list *list)
     for (size_t i = 0; i < list->count; i++)
         if (width < strlen(list->items[i].name))
             width = strlen(list->items[i].name);
+
     buf_addf(out, "%-*s %12s %8s %8s %8s %8s  VERSIONING  PUBLIC\n", (int)width, "BUCKET",
              "OBJECTS", "SIZE", "OLD", "UPLOADS", "QUOTA");
+
     for (size_t i = 0; i < list->count; i++) {
         const struct bucket_summary *bucket = &list->items[i];
         const char *versioning = buckets_versioning_name(bucket->versioning);
         const char *mark = list->is_current && !bucket->has_unsized ? "" : "~";
+
         buf_addf(out, "%-*s", (int)width, bucket->name);
         add_figure(out, bucket->objects, list->is_current ? "" : "~", progress_number);
         add_figure(out, bucket->bytes, mark, progress_bytes);
@@ -100,6 +104,7 @@ static void bucket_table_put_public(struct buf *out, const struct bucket_summary
         json_put_raw(out, "public_writes", "null");
         return;
     }
+
     json_open_array(out, "public");
     for (size_t i = 0; i < BUCKET_PUBLIC_REASONS; i++)
         if (bucket->public_by & bucket_public_reasons[i].bit)
@@ -113,6 +118,7 @@ static void bucket_table_add_json(struct buf *out, const struct bucket_list *lis
     json_begin(out);
     json_put_bool(out, "current", list->is_current);
     put_figure(out, "age_seconds", list->is_counted ? list->age_seconds : BUCKET_NO_FIGURE);
+
     json_open_array(out, "buckets");
     for (size_t i = 0; i < list->count; i++) {
         const struct bucket_summary *bucket = &list->items[i];
@@ -129,6 +135,7 @@ static void bucket_table_add_json(struct buf *out, const struct bucket_list *lis
         bucket_table_put_public(out, bucket);
         json_close_object(out);
     }
+
     json_close_array(out);
     json_close_object(out);
     json_break(out);
@@ -140,6 +147,7 @@ static bool list_buckets(struct job *job)
 {
     struct bucket_list list;
     job->action = "list the buckets";
+
     bool listed = buckets_summarize(job->client, NULL, &list, &job->why);
     if (listed && list.is_too_old) {
         buf_adds(&job->why, ": the master is too old for this request. Upgrade it");
@@ -152,47 +160,56 @@ static bool list_buckets(struct job *job)
         if (!list.count)
             buf_adds(&job->note, "To create a bucket, run 'larder bucket NAME --create'.");
     }
+
     buckets_free(&list);
     return listed;
 }
 
-/* The usage comes from the last count, so it is marked as in the table unless that is current. */
+/* Appends the quota and the usage. The usage comes from the master's last count, so it gets the
+ * mark "~" unless that count is current. */
 static void add_quota(struct buf *out, const struct bucket_summary *summary, bool is_current)
 {
     buf_adds(out, "Quota: ");
     bucket_values_format(out, &(struct bucket_values){.quota = summary->quota}, BUCKET_QUOTA);
+
     if (summary->bytes == BUCKET_NO_FIGURE || summary->version_bytes == BUCKET_NO_FIGURE ||
         summary->upload_bytes == BUCKET_NO_FIGURE) {
         buf_adds(out, " (usage not known)\n");
         return;
     }
+
     uint64_t used = summary->bytes + summary->version_bytes + summary->upload_bytes;
     buf_adds(out, is_current ? " (" : " (~");
     progress_bytes(out, used);
     buf_addf(out, " used%s)\n", used > summary->quota ? ", over the quota" : "");
 }
 
-/* `summary` is NULL if it could not be fetched. */
+/* Appends a bucket's settings as text. `summary` is NULL if it could not be fetched. */
 static void add_text(struct buf *out, const struct shown_settings *settings,
                      const struct bucket_summary *summary, bool is_current)
 {
     bool has_quota = summary && summary->quota && summary->quota != BUCKET_NO_FIGURE;
     bool by_account =
         summary && summary->public_by & (PUBLIC_BY_ANONYMOUS | PUBLIC_BY_ANONYMOUS_PREFIX);
+
     for (size_t i = 0; i < BUCKET_SETTINGS; i++) {
         const struct shown_setting *setting = &settings->list[i];
         bool configured = setting->document.len > 0;
         const char *text = buf_text(&setting->text);
+
         if (has_quota && !strcmp(setting->name, "quota")) {
             add_quota(out, summary, is_current);
             continue;
         }
+
         if (by_account && !strcmp(text, "private\n"))
             text = "only the owner, but the access key 'anonymous' needs no ACL\n";
+
         buf_addf(out, "%s:%s", setting->title, configured ? "\n" : "");
         for (const char *line = text, *end; (end = strchr(line, '\n')); line = end + 1)
             buf_addf(out, "%s%.*s\n", configured ? "  " : " ", (int)(end - line), line);
     }
+
     buf_adds(out, "Public: ");
     if (summary && summary->is_public_known)
         buckets_add_public(out, summary);
@@ -208,6 +225,7 @@ static void add_json(struct buf *out, const char *bucket, const struct shown_set
     json_put_text(out, "bucket", bucket);
     if (summary)
         bucket_table_put_public(out, summary);
+
     json_open_object(out, "settings");
     for (size_t i = 0; i < BUCKET_SETTINGS; i++) {
         const struct shown_setting *setting = &settings->list[i];
@@ -220,6 +238,7 @@ static void add_json(struct buf *out, const char *bucket, const struct shown_set
             json_put_raw(out, setting->name, "null");
     }
     json_break(out);
+
     json_close_object(out);
     json_close_object(out);
     json_break(out);
@@ -252,10 +271,12 @@ static bool show_bucket(struct job *job)
 {
     struct shown_settings settings;
     struct bucket_list list = {0};
+
     job->action = "read the settings of ";
     bool fetched = settings_fetch(job->client, job->bucket, &settings);
     bool listed = fetched && buckets_summarize(job->client, job->bucket, &list, &job->why);
     const struct bucket_summary *summary = listed && list.count ? list.items : NULL;
+
     if (!fetched) {
         buf_adds(&job->why, buf_text(&settings.why));
         if (client_status(job->client) == 404 && s3_url_bucket_is_missing(job->client, job->bucket))
@@ -269,6 +290,7 @@ static bool show_bucket(struct job *job)
             buf_adds(&job->note, "The ACLs of single objects were not examined. To close any that "
                                  "are public, use '--public off'.");
     }
+
     buckets_free(&list);
     settings_free(&settings);
     return fetched;
@@ -284,6 +306,7 @@ static bool create_bucket(struct job *job)
     job->action = "create ";
     if (!buckets_exists(job->client, job->bucket, &exists, &job->why))
         return false;
+
     if (exists)
         buf_addf(&job->why, ": the bucket already exists%s",
                  job->has_changes ? ". Nothing was changed; to change it, leave out --create" : "");
@@ -297,6 +320,7 @@ static bool change_bucket(struct job *job)
 {
     if (job->options->create && !create_bucket(job))
         return false;
+
     job->action = "change ";
     bool changed = !job->has_changes || bucket_changes_apply(job->client, job->bucket, &job->wanted,
                                                              &job->out, &job->why);
@@ -343,6 +367,7 @@ static bool read_changes(struct job *job)
         }
         job->has_changes |= text != NULL;
     }
+
     bool valid = bucket_changes_check(&job->wanted, &job->why);
     if (!valid)
         output_error("the options contradict each other%s", buf_text(&job->why));
@@ -363,6 +388,7 @@ static bool check_options(const struct job *job, char *const *args, int count)
 {
     const struct bucket_options *options = job->options;
     bool changes = options->create || job->has_changes;
+
     if (count == 2 && option_for(args[0]))
         output_error("there are no subcommands; run 'larder bucket %s%s'", args[1],
                      option_for(args[0]));
@@ -380,7 +406,8 @@ static bool check_options(const struct job *job, char *const *args, int count)
     return false;
 }
 
-/* A store that has just started responds with 503 for a moment. */
+/* Repeats the attempt while the store responds with 503, as it does for a moment after its start.
+ * An attempt that has produced output is not repeated. */
 static bool keep_trying(struct job *job, bool (*attempt)(struct job *job))
 {
     for (unsigned tries = 0; !attempt(job);)
@@ -402,8 +429,10 @@ static int run_job(struct job *job)
 {
     const struct bucket_options *options = job->options;
     bool done;
+
     if (means_list(job))
         *job->bucket = 0;
+
     if (!*job->bucket)
         done = keep_trying(job, list_buckets);
     else if (options->remove)
@@ -412,12 +441,14 @@ static int run_job(struct job *job)
         done = keep_trying(job, change_bucket);
     else
         done = show_bucket(job);
+
     bool complete = buf_ok(&job->out);
     if (complete)
         output_bytes(buf_text(&job->out), job->out.len);
     else
         output_error("%s", status_text(ST_NO_MEMORY));
     complete &= output_flush();
+
     if (job->note.len)
         output_note(buf_text(&job->note));
     if (!done)
@@ -428,10 +459,12 @@ static int run_job(struct job *job)
 static int run(void *arg, char *const *args, int count)
 {
     struct job job = {.options = arg};
+
     if (read_changes(&job) && check_options(&job, args, count) &&
         (!count || read_name(args[0], job.bucket)))
         job.client = client_new(job.options->master);
     int status = job.client ? run_job(&job) : EXIT_TROUBLE;
+
     client_free(job.client);
     buf_free(&job.out);
     buf_free(&job.note);
@@ -498,8 +531,10 @@ int bucket_run(int argc, char **argv)
         FIELD_OPTION(BUCKET_QUOTA, "SIZE", "limit the bucket's size, such as 10G"),
         FIELD_OPTION(BUCKET_NOTIFY, "TARGET,...", "send events to these webhook targets"),
     };
+
     const struct option_program program = {"larder bucket", "[NAME]", summary, options,
                                            sizeof options / sizeof options[0]};
+
     complete_switches(argc, argv);
     return arguments_run(&program, argc, argv, 0, argc, run, &bucket);
 }

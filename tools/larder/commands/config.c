@@ -55,13 +55,15 @@ static void print_rows(const struct settings_report *report, const char *name, b
     }
 }
 
-/* The setting may be relative to the server's directory, so only the last names are compared. */
+/* Returns whether the setting's value is this file. The value may be relative to the server's
+ * directory, so only the base names are compared. */
 static bool names_file(const struct settings_report *report, const char *setting, const char *file)
 {
     return strcmp(basename(setting_row_read(find_row(report, setting)).value), basename(file)) == 0;
 }
 
-/* Only the master and the volume server can check the lines of their own files. */
+/* Returns whether the server could start with this file. The files of the master and the volume
+ * server need only be readable, because only those programs can check their lines. */
 static bool is_usable(const struct settings_report *report, const char *file)
 {
     return given_stamp(file) &&
@@ -76,11 +78,13 @@ static void warn_if_outdated(const struct settings_report *report)
                      "These are the settings of its last run");
         return;
     }
+
     const char *changed = "";
     for (size_t i = 0; i < json_count(report->rows); i++) {
         struct setting_row row = setting_row_read(json_item(report->rows, i));
         if (!row.stamp || strcmp(row.file, changed) == 0 || row.stamp == given_stamp(row.file))
             continue;
+
         changed = row.file;
         if (!is_usable(report, changed)) {
             output_error(
@@ -89,6 +93,7 @@ static void warn_if_outdated(const struct settings_report *report)
             return;
         }
     }
+
     if (*changed)
         output_error("warning: %s has changed since the start. Restart the server to apply it",
                      changed);
@@ -105,6 +110,7 @@ static int show(const struct settings_report *report, const char *name, bool as_
         print_rows(report, name, false);
         print_rows(report, name, true);
     }
+
     bool ok = output_flush() && buf_ok(&text);
     settings_report_warn(report);
     warn_if_outdated(report);
@@ -131,6 +137,7 @@ static bool announce(const struct settings_report *report, const struct setting_
             other.name, other.value, other.place);
         is_harmless = false;
     }
+
     if (row->origin == FROM_STORE)
         say("If another machine is configured with this setting, its next start sets it again.\n");
     return is_harmless;
@@ -170,6 +177,7 @@ static int await_server(struct settings_report *report, const char *name)
         }
         interrupt_sleep(POLL_MS);
     }
+
     int error = settings_report_reload(report);
     struct setting_row row = setting_row_read(find_row(report, name));
     if (error || (row.origin != FROM_DEFAULT && row.origin != FROM_VARIABLE)) {
@@ -177,6 +185,7 @@ static int await_server(struct settings_report *report, const char *name)
                      error ? "reported the new value of" : "dropped", name);
         return EXIT_FAILED;
     }
+
     say("Done. The setting is now:\n");
     print_row(&row);
     return EXIT_OK;
@@ -186,25 +195,31 @@ static int unset(struct settings_report *report, const char *name,
                  const struct config_options *options)
 {
     struct setting_row row = setting_row_read(find_row(report, name));
+
     if (is_pending(report, name) && !options->dry_run) {
         output_note("Waiting for the server, which has already been asked to drop the setting.");
         return await_server(report, name);
     }
+
     if (!can_unset(report, &row))
         return EXIT_FAILED;
     if (row.origin == FROM_DEFAULT) {
         say("%s already has its default: %s\n", name, row.value);
         return EXIT_OK;
     }
+
     bool is_confirmed = announce(report, &row) || options->yes;
     if (!output_flush())
         return EXIT_FAILED;
     if (options->dry_run)
         return EXIT_OK;
+
     if (!is_confirmed && !(question_can_ask() && question_ask("Drop the setting?"))) {
         output_error("nothing was changed. To confirm the change, add --yes");
         return EXIT_FAILED;
     }
+
+    /* The request to the server is a symbolic link whose target is the setting's name. */
     if (symlinkat(name, report->dir, UNSET_REQUEST) == 0)
         return await_server(report, name);
     output_error("cannot ask the server to drop %s: %s", name,
@@ -223,10 +238,12 @@ static bool find_directory(const char *store, struct buf *dir)
         local_config_discover();
     else if (!local_config_load_store(store))
         return false;
+
     if (local_config_disk())
         buf_adds(dir, local_config_disk());
     if (dir->len || running_store_find(dir))
         return true;
+
     output_error("found no store that 'larder server' has run on this machine. %s one of its "
                  "directories with --store DIR",
                  geteuid() ? "Run the command with sudo, or name" : "Name");
@@ -259,11 +276,14 @@ static int run(const struct config_options *options, char **args, int count)
             "set a value, edit server.conf or the server's command line, and restart it");
         return EXIT_TROUBLE;
     }
+
+    /* Accept the name in any case, with underscores, and with the prefix "no-". */
     char *name = count ? args[count - 1] : NULL;
     for (char *at = name; at && *at; at++)
         *at = (char)(*at == '_' ? '-' : tolower((unsigned char)*at));
     if (name && strncmp(name, "no-", strlen("no-")) == 0)
         name += strlen("no-");
+
     struct settings_report report = {.dir = -1};
     int result = EXIT_TROUBLE;
     if (!find_directory(options->store, &dir) || !open_report(&report, buf_text(&dir)))
@@ -275,6 +295,7 @@ static int run(const struct config_options *options, char **args, int count)
         result =
             name && unsets ? unset(&report, name, options) : show(&report, name, options->json);
     settings_report_close(&report);
+
     return result == EXIT_OK && !output_flush() ? EXIT_FAILED : result;
 }
 
@@ -291,6 +312,7 @@ int config_run(int argc, char **argv)
         {"yes", 'y', OPTION_FLAG, &o.yes, 0, 0, NULL, NULL,
          "with unset, do not ask for confirmation"},
     };
+
     const struct option_program program = {
         "larder config", "[OPTION]... [NAME | unset NAME]",
         "Shows the settings with which 'larder server' runs on this machine, and the origin of\n"
@@ -307,6 +329,7 @@ int config_run(int argc, char **argv)
         "  # Stop trusting a proxy whose line you have deleted.\n"
         "  larder config unset trusted-proxy",
         options, sizeof options / sizeof options[0]};
+
     int rest = argc;
     enum options_result parsed = options_parse(&program, argc, argv, &rest);
     int result = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;

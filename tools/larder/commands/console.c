@@ -53,15 +53,19 @@ static void open_browser(char *url)
     posix_spawn_file_actions_t files;
     posix_spawnattr_t attributes;
     pid_t child;
+
     (void)signal(SIGCHLD, SIG_IGN); /* Reap the child automatically. */
+
     sigset_t all;
     (void)sigfillset(&all);
     (void)posix_spawnattr_init(&attributes);
     (void)posix_spawnattr_setsigdefault(&attributes, &all);
     (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGDEF);
+
     (void)posix_spawn_file_actions_init(&files);
     for (int fd = 0; fd <= 2; fd++)
         (void)posix_spawn_file_actions_addopen(&files, fd, "/dev/null", O_RDWR, 0);
+
     (void)posix_spawnp(&child, argv[0], &files, &attributes, argv, environ);
     (void)posix_spawn_file_actions_destroy(&files);
     (void)posix_spawnattr_destroy(&attributes);
@@ -77,6 +81,7 @@ static void *renew_certificate(void *arg)
         tls_expiry_log();
         if (!file_watch_is_due(&options->certificate))
             continue;
+
         file_watch_mark(&options->certificate);
         if (!http_tls_load_certificate(&options->files, why))
             output_error("%s. The old certificate stays in use", why);
@@ -90,6 +95,7 @@ static void format_url(char url[ADDRESS_URL_SIZE], const struct web_options *web
     char name[ADDRESS_HOST_SIZE] = "";
     bool everywhere = address_is_wildcard(web->listen);
     const char *host = everywhere && !gethostname(name, sizeof name - 1) ? name : web->listen;
+
     char address[ADDRESS_HOST_SIZE + 16];
     (void)address_format(address, sizeof address, host, port);
     (void)snprintf(url, ADDRESS_URL_SIZE, "%s://%s/", web->tls ? "https" : "http", address);
@@ -104,8 +110,10 @@ static int run_server(struct web *web, struct console_options *options)
         output_error("could not start a thread: %s", strerror(error));
         return EXIT_FAILED;
     }
+
     notify_manager("READY=1");
     web_run(web);
+
     if (options->files.cert)
         (void)pthread_join(renewer, NULL);
     return EXIT_OK;
@@ -122,6 +130,7 @@ static int serve(struct console *console, struct console_options *options, const
         .names = &options->names,
         .handler = routes_respond,
         .arg = console};
+
     SCOPED_BUF why = BUF_INIT;
     struct web *web = web_new(&settings, &why);
     if (!web) {
@@ -129,6 +138,7 @@ static int serve(struct console *console, struct console_options *options, const
         output_error("could not listen at %s: %s", url, buf_text(&why));
         return EXIT_FAILED;
     }
+
     console->port = web_port(web);
     format_url(url, &settings, console->port);
     say("%s\n", url);
@@ -138,6 +148,7 @@ static int serve(struct console *console, struct console_options *options, const
         if (options->open && (is_set("DISPLAY") || is_set("WAYLAND_DISPLAY")))
             open_browser(url);
     }
+
     int result = printed ? run_server(web, options) : EXIT_FAILED;
     web_free(web);
     return result;
@@ -167,12 +178,14 @@ static int run(void *arg, char *const *none UNUSED, int count UNUSED)
     struct console_options *options = arg;
     struct console console = {0};
     char why[HTTP_TLS_WHY_SIZE];
+
     if (!network_check_names(&options->names))
         return EXIT_TROUBLE;
     if (options->listen)
         address_trim_host(options->listen);
     const char *listen = options->listen && *options->listen ? options->listen : "127.0.0.1";
     const char *conflict = find_conflict(options, listen);
+
     options->certificate = (struct file_watch){.paths = {options->files.cert, options->files.key}};
     file_watch_mark(&options->certificate);
     if (conflict || (options->files.cert && !http_tls_load_certificate(&options->files, why))) {
@@ -186,16 +199,19 @@ static int run(void *arg, char *const *none UNUSED, int count UNUSED)
         uploads_free(console.uploads);
         return EXIT_FAILED;
     }
+
     /* The HTTP server may write to a connection that the browser has closed. */
     (void)signal(SIGPIPE, SIG_IGN);
     log_set_level(LOG_WARN);
     client_raise_fd_limit();
     interrupt_watch();
+
     int result = EXIT_TROUBLE;
     if ((console.store = store_new(options->master))) {
         result = serve(&console, options, listen);
         store_free(console.store);
     }
+
     uploads_free(console.uploads);
     logins_free(console.logins);
     return result;
@@ -225,6 +241,7 @@ int console_run(int argc, char **argv)
         {"open", 0, OPTION_FLAG, &settings.open, 0, 0, NULL, NULL,
          "open a browser; --no-open prevents that (default: on in a terminal with a display)"},
     };
+
     const struct option_program program = {
         "larder console", "[OPTION]...",
         "Serves a web console and prints its URL. It shows the store's health, starts repairs,\n"

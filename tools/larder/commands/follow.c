@@ -162,6 +162,7 @@ static void add_event(struct news *news, char kind, const char *name)
 {
     buf_addc(&news->events, kind);
     buf_add(&news->events, name, strlen(name) + 1);
+
     if (++news->count > WAITING_KEYS_MAX || news->events.len > WAITING_BYTES_MAX ||
         !buf_ok(&news->events)) {
         buf_free(&news->events);
@@ -176,10 +177,12 @@ static bool on_change(void *arg, const struct json *json)
     const char *path = json_text(json_member(json, "key"));
     const char *event = buf_text(&follower->stream.event);
     bool deleted = !strcmp(event, "delete") || !strcmp(event, "unlink");
+
     struct key key;
     if (key_from_path(&key, path, strlen(path)) ||
         strncmp(key.bytes, follower->prefix.data, follower->prefix.len) != 0)
         return true;
+
     const char *name = key.bytes + follower->prefix.len;
     uint64_t size = (uint64_t)json_int(json_member(json, "size"), 0);
     enum source_key kind = source_classify(&follower->prefix, name, size);
@@ -189,6 +192,7 @@ static bool on_change(void *arg, const struct json *json)
                            "rclone spells this name differently; left to a comparison");
     else if (!deleted && (is_impossible || kind == SOURCE_KEY_OUTSIDE))
         source_log_skipped(&follower->prefix, name, SOURCE_RENAME_ADVICE);
+
     pthread_mutex_lock(&follower->lock);
     if (kind == SOURCE_KEY_PLAIN)
         add_event(&follower->news, deleted ? DELETED : WRITTEN, name);
@@ -209,6 +213,7 @@ static void *watch(void *arg)
         expect_gap(follower);
         interrupt_sleep(IDLE_MS);
     }
+
     pthread_mutex_lock(&follower->lock);
     follower->news.has_ended = true;
     pthread_mutex_unlock(&follower->lock);
@@ -264,12 +269,15 @@ static bool may_change(void *arg, bool is_running)
 
     struct history *history = &follower->history;
     struct buf epochs = BUF_INIT;
+
     bool may = (history_check(history, is_running) || is_running) && !history->has_changed;
+
     if (!follower->listings_disagree)
         history_add_epochs(history, &epochs);
     bool is_same = !strcmp(buf_text(&epochs), buf_text(&follower->remotes.epochs));
     buf_free(&follower->remotes.epochs);
     follower->remotes.epochs = epochs;
+
     return may && buf_ok(&epochs) && (is_same || !is_running);
 }
 
@@ -291,27 +299,32 @@ static size_t find_last_events(const struct news *news, const char **events)
     for (size_t i = 0; i < news->count; i++, at += strlen(at) + 1)
         events[i] = at;
     qsort((void *)events, news->count, sizeof *events, event_order);
+
     for (size_t i = 0; i < news->count; i++)
         if (i + 1 == news->count || strcmp(events[i] + 1, events[i + 1] + 1) != 0)
             events[count++] = events[i];
     return count;
 }
 
-/* Deletions come first, because in a file system a file and a directory cannot share a name. */
+/* Applies the events to the target, and requests a comparison if that fails. Deletions come first,
+ * because in a file system a file and a directory cannot share a name. */
 static void apply_batch(struct follower *follower, const char *const *events, size_t count,
                         bool is_withheld)
 {
     SCOPED_BUF written = BUF_INIT, deleted = BUF_INIT;
     for (size_t i = 0; i < count; i++)
         buf_addf(*events[i] == DELETED ? &deleted : &written, "%s\n", events[i] + 1);
+
     bool has_deleted = !deleted.len && buf_ok(&deleted), has_copied = false, only_adds = false;
     for (unsigned tries = 0; tries < BATCH_TRIES && !((has_deleted || only_adds) && has_copied);
          tries++) {
         interrupt_sleep(tries ? (unsigned)RETRY_MS << (tries - 1) : 0);
         if (!update_history(follower))
             continue;
+
         only_adds = current_verdict(follower) != HISTORY_UNBROKEN &&
                     (is_withheld || !follows_others(follower));
+
         if (!has_deleted && !only_adds)
             has_deleted = buf_ok(&deleted) && rclone_delete(&follower->remotes, &deleted);
         if (!has_copied && buf_ok(&written)) {
@@ -320,11 +333,14 @@ static void apply_batch(struct follower *follower, const char *const *events, si
                                      only_adds ? RCLONE_KEEP : RCLONE_OVERWRITE);
         }
     }
+
     if (has_deleted && has_copied && !only_adds &&
         (!follower->has_encrypted || rclone_check_labels(&follower->remotes, &written)))
         log_event(LOG_INFO, "follow", "event=batch keys=%zu", count);
     else
         follower->needs_comparison = true;
+
+    /* Log the keys that have failed, and keep the events that the next comparison needs. */
     for (size_t i = 0; i < count && !interrupt_seen(); i++) {
         if (*events[i] == DELETED ? !has_deleted && !only_adds : !has_copied)
             source_log_skipped(&follower->prefix, events[i] + 1,
@@ -354,7 +370,10 @@ static void apply_events(struct follower *follower, const struct news *news)
     const char **events = (const char **)calloc(news->count, sizeof *events);
     size_t count = events ? find_last_events(news, events) : 0;
     follower->needs_comparison |= !events;
+
     interrupt_sleep(SETTLE_MS);
+
+    /* A batch has either only withheld keys, or none. */
     size_t max = follower->remotes.names_max ? follower->remotes.names_max : BATCH_KEYS;
     size_t others = put_withheld_last(&follower->withheld, events, count);
     for (size_t at = 0, len; at < count && !interrupt_seen(); at += len) {
@@ -369,8 +388,7 @@ static void apply_events(struct follower *follower, const struct news *news)
 
 enum comparison { COMPARED, COMPARISON_FAILED, COMPARISON_REFUSED };
 
-/* The events that the target does not reflect yet, because they have failed or are still waiting.
- */
+/* The events that the target does not reflect yet, because they failed or are still waiting. */
 struct backlog {
     struct follower *follower;
     const struct extras *extras;
@@ -386,15 +404,18 @@ static void add_all_events(struct news *to, const struct news *from)
     to->count += from->count;
 }
 
-/* The pause lets the events of the latest deletions arrive. Without memory, none counts as seen. */
+/* Collects the backlog, after a pause that lets the events of the latest deletions arrive. If
+ * memory runs out, no event counts as seen. */
 static void load_backlog(struct backlog *backlog)
 {
     struct follower *follower = backlog->follower;
     interrupt_sleep(SETTLE_MS);
+
     add_all_events(&backlog->news, &follower->unapplied);
     pthread_mutex_lock(&follower->lock);
     add_all_events(&backlog->news, &follower->news);
     pthread_mutex_unlock(&follower->lock);
+
     if (backlog->news.count && buf_ok(&backlog->news.events))
         backlog->events = (const char **)calloc(backlog->news.count, sizeof *backlog->events);
     backlog->count = backlog->events ? find_last_events(&backlog->news, backlog->events) : 0;
@@ -416,10 +437,12 @@ static bool saw(struct backlog *backlog, char kind, const char *name)
 {
     if (backlog->follower->history.verdict == HISTORY_BROKEN)
         return false; /* The object may only have had the same name as the copy's. */
+
     if (!backlog->is_loaded)
         load_backlog(backlog);
     if (!backlog->count)
         return false;
+
     const char *const *event = (const char *const *)bsearch(
         name, (const void *)backlog->events, backlog->count, sizeof *event, name_order);
     return event && **event == kind;
@@ -455,10 +478,12 @@ static size_t count_allowed(const struct follower *follower, bool is_empty)
     const struct history *history = &follower->history;
     if (verdict == HISTORY_UNBROKEN && (!is_empty || history->allow_empty))
         return SIZE_MAX;
+
     if (!follower->is_starting)
         return 0;
     if (verdict == HISTORY_UNKNOWN && is_empty && history->allow_empty && !history->is_empty_spent)
         return SIZE_MAX;
+
     if (!history_has_spent(history, history->allow_deletions))
         return history->allow_deletions;
     log_event(LOG_WARN, "follow",
@@ -503,9 +528,11 @@ static void find_withheld(struct follower *follower, const struct extras *extras
     struct backlog backlog = {.follower = follower};
     if (!withheld_begin(&follower->withheld, extras, &follower->remotes))
         return;
+
     load_backlog(&backlog);
     for (size_t i = 0; i < backlog.count; i++)
         withheld_add(&follower->withheld, extras, backlog.events[i] + 1);
+
     pthread_mutex_lock(&follower->lock);
     bool has_gap = has_unnamed_changes(follower);
     pthread_mutex_unlock(&follower->lock);
@@ -528,6 +555,7 @@ static void follow_others(struct follower *follower, const struct extras *extras
 static bool add_missing(struct follower *follower, struct extras *extras)
 {
     follow_others(follower, extras);
+
     size_t count = extras->unseen_count;
     const char *doubt = current_verdict(follower) == HISTORY_BROKEN
                             ? "SOURCE was replaced or restored"
@@ -541,6 +569,7 @@ static bool add_missing(struct follower *follower, struct extras *extras)
             "that differ, run %s once with --allow-deletions %zu or more\"",
             count, doubt, command_name(follower), advised_count(follower, count));
     extras_log_unseen(extras, &follower->prefix, "only_in_target");
+
     bool is_same = !extras->source_count || rclone_copy_all(&follower->remotes, RCLONE_KEEP);
     if (!is_same && !interrupt_seen())
         extras_log_differing(extras, &follower->remotes, &follower->prefix, "differs");
@@ -559,6 +588,7 @@ static bool has_withheld_news(struct follower *follower, const struct extras *ex
 {
     if (!follower->history.is_withholding || extras->allowed)
         return false;
+
     interrupt_sleep(SETTLE_MS);
     pthread_mutex_lock(&follower->lock);
     bool has = has_unnamed_changes(follower);
@@ -574,6 +604,7 @@ static bool accept_source(struct follower *follower, const struct extras *extras
 {
     if (has_withheld_news(follower, extras) || !may_change(follower, false))
         return false;
+
     history_accept(&follower->history);
     withheld_forget(&follower->withheld);
     follower->is_accepted = true;
@@ -586,7 +617,8 @@ static void add_encoded_name(void *names, const char *name)
         buf_addf(names, "%s\n", name);
 }
 
-/* If the survey fails, nothing is copied either, because the index may serve outdated objects. */
+/* Does the work of one comparison. If the survey fails, nothing is copied either, because the index
+ * may serve outdated objects. */
 static enum comparison make_equal(struct follower *follower, struct extras *extras,
                                   struct source_survey *survey)
 {
@@ -596,6 +628,7 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
         (survey->has_encoded_encrypted &&
          !rclone_list(follower->remotes.source, add_encoded_name, survey->encrypted)))
         return COMPARISON_FAILED;
+
     follower->has_encrypted = survey->encrypted->len > 0;
     follower->has_impossible_key = survey->impossible_keys > 0;
     follower->outside_keys = survey->outside_keys;
@@ -603,6 +636,8 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
     follower->is_accepted = false;
     if (!history_is_reported(&follower->history))
         history_doubt(&follower->history);
+
+    /* Find the objects that only the target has, and decide how many of them may be deleted. */
     bool is_empty = !extras->source_count;
     if (is_empty)
         log_event(LOG_WARN, "follow",
@@ -611,13 +646,14 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
     if (!extras_list_target(extras, follower->remotes.target))
         return COMPARISON_FAILED;
     spend_options(follower);
+
     bool has_too_many = extras->unseen_count > extras->allowed;
     if (has_too_many)
         history_withhold(&follower->history);
     if (is_empty && has_too_many)
         return refuse_empty(follower, extras->unseen_count);
-    /* A source of unknown history is believed if it has every key of a target that is just stale.
-     */
+
+    /* Trust a source of unknown history if it has every key of a target that is merely stale. */
     const struct age_evidence evidence = {history_may_be_stranger(&follower->history), saw_write,
                                           is_withheld_key, extras->arg};
     size_t suspects = 0;
@@ -626,12 +662,15 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
         return COMPARISON_FAILED;
     if (suspects)
         history_withhold(&follower->history);
+
+    /* Only add objects if the target could otherwise lose some without permission. */
     if (has_too_many || suspects ||
         (current_verdict(follower) == HISTORY_BROKEN && !extras->allowed)) {
         job_before_copy(follower, NULL, false);
         return add_missing(follower, extras) && accept_source(follower, extras) ? COMPARED
                                                                                 : COMPARISON_FAILED;
     }
+
     if (current_verdict(follower) != HISTORY_UNBROKEN && extras->allowed) {
         extras_log_unseen(extras, &follower->prefix, "deleting");
         extras_log_differing(extras, &follower->remotes, &follower->prefix, "replacing");
@@ -657,6 +696,7 @@ static enum comparison compare(struct follower *follower)
 {
     uint64_t start_ms = loop_now_ms();
     log_event(LOG_INFO, "follow", "event=comparing");
+
     struct backlog backlog = {.follower = follower};
     struct extras extras = {
         .saw_deletion = saw_deletion, .arg = &backlog, .is_whole_store = follower->prefix.len == 1};
@@ -666,8 +706,10 @@ static enum comparison compare(struct follower *follower)
     buf_free(survey.encrypted);
     extras_free(&extras);
     free_backlog(&backlog);
+
     uint64_t now_ms = loop_now_ms(), rest_ms = (now_ms - start_ms) * REST_FACTOR;
     rest_ms = rest_ms < REST_MAX_MS ? rest_ms : REST_MAX_MS;
+
     follower->needs_comparison = result != COMPARED;
     if (result == COMPARED) {
         follower->retry_ms = 0;
@@ -681,6 +723,7 @@ static enum comparison compare(struct follower *follower)
         log_event(LOG_ERROR, "follow", "event=comparison_failed retry_seconds=%u",
                   (unsigned)(rest_ms / 1000));
     }
+
     follower->rest_until_ms = now_ms + rest_ms;
     follower->daily_ms = now_ms + DAY_MS;
     return result;
@@ -705,6 +748,7 @@ static bool update_stamp(struct follower *follower)
         output_file_error("cannot update the stamp", follower->stamp, strerror(errno));
     if (file >= 0)
         (void)close(file);
+
     follower->unstamped = (struct timespec){0};
     return is_updated;
 }
@@ -730,21 +774,24 @@ static struct news apply_news(struct follower *follower)
     struct news news = follower->news;
     follower->news = (struct news){0};
     pthread_mutex_unlock(&follower->lock);
+
     if (news.has_gap && !history_is_reported(&follower->history))
         history_doubt(&follower->history);
+
     if (news.count && !job_may_begin(follower))
         news.has_ended = true;
     else if (news.count)
         apply_events(follower, &news);
     buf_free(&news.events);
+
     follower->has_impossible_key |= news.has_impossible_key;
     follower->needs_comparison |= news.has_gap || news.has_encoded_name ||
                                   (news.has_freed_key && follower->has_impossible_key);
     return news;
 }
 
-/* Returns false if the watch has not opened. Its first news has a gap, and so needs a comparison.
- */
+/* Waits until the watch is open, and returns false if it does not open. The first news of a watch
+ * has a gap, and so requests a comparison. */
 static bool await_watch(struct follower *follower)
 {
     uint64_t until_ms = loop_now_ms() + ONCE_WATCH_MS;
@@ -775,6 +822,7 @@ static int copy_once(struct follower *follower)
     if (!await_watch(follower))
         return report_incomplete("SOURCE's master did not accept a watch. Check that store with "
                                  "'larder status'");
+
     for (unsigned tries = 1;; tries++) {
         if (!job_may_begin(follower))
             return EXIT_FAILED;
@@ -787,6 +835,7 @@ static int copy_once(struct follower *follower)
             return EXIT_FAILED;
         if (is_checked && !follower->needs_comparison && !interrupt_seen())
             break;
+
         interrupt_sleep(tries < ONCE_TRIES ? tries * RETRY_MS : 0);
         if (tries == ONCE_TRIES || interrupt_seen() || apply_news(follower).has_ended) {
             if (follower->has_impossible_key)
@@ -794,8 +843,10 @@ static int copy_once(struct follower *follower)
             return report_incomplete("changes failed or were withheld. See the messages above");
         }
     }
+
     if (follower->has_impossible_key)
         return report_incomplete(SKIPPED_ADVICE);
+
     log_event(LOG_INFO, "follow", "event=complete");
     return !follower->stamp || update_stamp(follower) ? EXIT_OK : EXIT_FAILED;
 }
@@ -807,6 +858,7 @@ static int keep_up(struct follower *follower)
         struct news news = apply_news(follower);
         if (news.has_ended && !interrupt_seen())
             return EXIT_FAILED;
+
         if (news.has_gap && !follower->retry_ms)
             follower->rest_until_ms = 0;
         bool compares = is_comparison_due(follower);
@@ -814,6 +866,7 @@ static int keep_up(struct follower *follower)
             return EXIT_FAILED;
         if (compares && compare(follower) == COMPARISON_REFUSED)
             return EXIT_TROUBLE;
+
         if (news.time.tv_sec)
             follower->unstamped = news.time;
         /* This also remembers a point in the history that includes all that was just copied. */
@@ -824,6 +877,7 @@ static int keep_up(struct follower *follower)
         if (follower->stamp && follower->unstamped.tv_sec && !follower->needs_comparison &&
             !follower->has_impossible_key && !interrupt_seen())
             (void)update_stamp(follower);
+
         interrupt_sleep(IDLE_MS);
     }
     return EXIT_OK;
@@ -833,26 +887,32 @@ static int watch_and_keep_up(struct follower *follower)
 {
     pthread_t thread;
     struct watch_stream *stream = &follower->stream;
+
     if (follower->job)
         history_apply_seal(&follower->history, follower->job->seal);
     (void)rclone_settle(&follower->remotes); /* The source may be gone for good. */
+
     key_encode(&stream->prefix, follower->prefix.data, follower->prefix.len);
     stream->client = client_new(follower->master);
     if (!stream->client)
         return EXIT_FAILED;
+
     log_event(LOG_INFO, "follow", "event=watching master=%s", arguments_master(follower->master));
     if (!buf_ok(&stream->prefix) || !thread_start(&thread, watch, follower)) {
         output_error("cannot start the watch: out of memory or threads");
         return EXIT_FAILED;
     }
+
     int result = follower->once ? copy_once(follower) : keep_up(follower);
+
     if (!interrupt_seen())
         (void)raise(SIGTERM); /* This ends the watch. */
     pthread_join(thread, NULL);
     return result;
 }
 
-/* Does not create the stamp, because its existence means that the first copy is complete. */
+/* Checks that the stamp can be written. It does not create the stamp, because its existence means
+ * that the first copy is complete. */
 static bool check_stamp(const char *stamp)
 {
     char path[PATH_MAX];
@@ -870,23 +930,28 @@ static int follow(void *arg, char *const *args, int count UNUSED)
         output_error("SOURCE and TARGET must be rclone paths, such as store:BUCKET and vault:");
         return EXIT_TROUBLE;
     }
+
     const char *target = args[1];
     if (target[strcspn(target, ":/")] != ':' && *target != '/' && strncmp(target, "./", 2) != 0) {
         output_error("TARGET needs a colon after the name of its remote, as in vault:. A local "
                      "directory must begin with / or ./");
         return EXIT_TROUBLE;
     }
+
     if (follower->stamp && !check_stamp(follower->stamp))
         return EXIT_TROUBLE;
+
     const char *master = follower->master ? follower->master : getenv("LARDER_MASTER");
     if (!master || !*master) {
         output_error("specify the master of SOURCE's store with -m URL or LARDER_MASTER, because "
                      "the default may belong to another store");
         return EXIT_TROUBLE;
     }
+
     /* Without a final slash, rclone would copy only an object that has the name of the folder. */
     SCOPED_BUF source = BUF_INIT;
     buf_addf(&source, "%s%s", args[0], strchr(":/", args[0][strlen(args[0]) - 1]) ? "" : "/");
+
     follower->remotes = (struct rclone_remotes){
         .source = buf_text(&source), .target = target, .may_change = may_change, .arg = follower};
     follower->remotes.counts = follower->job ? follower->job->counts : NULL;
@@ -894,6 +959,7 @@ static int follow(void *arg, char *const *args, int count UNUSED)
                                              .on_heartbeat = on_heartbeat,
                                              .arg = follower,
                                              .renew_ms = RENEW_MS};
+
     interrupt_watch();
     int result = EXIT_FAILED;
     if (buf_ok(&source) && rclone_check_version(&follower->remotes) &&
@@ -902,6 +968,7 @@ static int follow(void *arg, char *const *args, int count UNUSED)
         result = watch_and_keep_up(follower);
     else if (interrupt_seen() && !follower->once)
         result = EXIT_OK;
+
     history_close(&follower->history);
     withheld_forget(&follower->withheld);
     client_free(follower->stream.client);
@@ -943,6 +1010,7 @@ int follow_run(int argc, char **argv)
          "after SOURCE was replaced or restored, delete up to N objects from TARGET, and overwrite "
          "all that differ; this applies only once (default: 0, which only adds objects)"},
     };
+
     const struct option_program program = {
         "larder follow", "SOURCE TARGET",
         "Keeps TARGET equal to the store's current objects, until it is stopped. It deletes\n"

@@ -48,6 +48,7 @@ static bool describe_source(struct endpoint *source, const char *url)
                                 .token = variable("AWS_SESSION_TOKEN"),
                                 .tls.ca = variable("AWS_CA_BUNDLE")};
     (void)snprintf(source->region, sizeof source->region, "%s", region ? region : "");
+
     const char *why = endpoint_set_url(source, url);
     if (why)
         output_error("the source's URL is invalid: %s. Write it like http://HOST:9000, and name "
@@ -91,6 +92,7 @@ static bool check_account(const struct account_report *account, bool has_users)
 {
     if (account->admin && (!has_users || account->keys || (secret_is_set() && account->has_name)))
         return true;
+
     const char *fault = "none is set";
     if (account->admin && !account->has_name)
         fault = "the store is open to everyone, and so has no users yet";
@@ -112,13 +114,16 @@ static bool describe_larder(struct endpoint *larder, struct client *client, cons
     access_key_use_alone();
     *larder = (struct endpoint){.access_key = access_key_is_set() ? access_key_name() : NULL,
                                 .secret_key = access_key_secret()};
+
     enum status st = client_request(client, "GET", ROUTE_ACCOUNT);
     http_signing_override(NULL, NULL); /* Later requests to the master may use the secret. */
+
     int http = st ? 0 : client_status(client);
     if (http != 200 && (larder->access_key || (http != 401 && http != 403))) {
         client_explain(client, st, "start the import", NULL);
         return false;
     }
+
     SCOPED_JSON *json = client_json(client);
     struct account_report account;
     const char *why = NULL;
@@ -130,6 +135,7 @@ static bool describe_larder(struct endpoint *larder, struct client *client, cons
     wire_memory_free(&account.memory);
     if (!ok)
         return false;
+
     if (!*url)
         output_error("this master has no S3 endpoint. Restart it with --s3 PORT, or name another "
                      "master's with --endpoint");
@@ -151,6 +157,7 @@ static struct xml *list_buckets(struct remote *remote, const char *advice)
         }
         (void)remote_reject(remote, "its response is not a complete list of buckets");
     }
+
     output_error("could not list the buckets: %s. %s", remote->why, advice);
     xml_free(root);
     return NULL;
@@ -193,6 +200,7 @@ static void compare_buckets(struct import_job *job, const struct xml *listed, co
     struct bucket_check check = {import, listed};
     if (import->drives && !drives_find_buckets(import->drives, check_is_listed, &check))
         import->counts[COUNT_ERRORS]++;
+
     for (const struct xml *bucket = first_bucket(own); bucket; bucket = xml_next(bucket)) {
         const char *name = xml_text(bucket, "Name");
         if (!name || has_bucket(listed, name))
@@ -220,12 +228,14 @@ static bool import_buckets(struct import_job *job, const struct xml *own, char *
                      job->larder.endpoint.url);
         return false;
     }
+
     void (*import_one)(struct import_job *, const char *) =
         job->import->is_policies_only ? import_policy : import_bucket;
     for (int i = 0; i < count; i++)
         import_one(job, buckets[i]);
     if (count)
         return true;
+
     SCOPED_XML *root = list_buckets(
         &job->source, "Check that the URL is the source's S3 endpoint, and check AWS_ACCESS_KEY_ID "
                       "and AWS_SECRET_ACCESS_KEY. For a private CA, set AWS_CA_BUNDLE");
@@ -233,6 +243,7 @@ static bool import_buckets(struct import_job *job, const struct xml *own, char *
         return false;
     job->import->has_read_source = true;
     job->import->is_from_minio = job->source.endpoint.is_minio;
+
     const struct xml *first = first_bucket(root);
     if (!first)
         output_error("warning: the source shows no buckets to this access key");
@@ -251,10 +262,12 @@ static bool import_objects(struct import *import, const struct endpoint *source,
               (!uses_tls || http_tls_load_system_cas());
     if (!ok)
         output_error("could not start the import: %s", status_text(ST_NO_MEMORY));
+
     const char *advice =
         "If larder's S3 endpoint has another address from here, name it with --endpoint";
     SCOPED_XML *own = ok ? list_buckets(&job.larder, advice) : NULL;
     ok = own && import_buckets(&job, own, buckets, count) && import_report(import);
+
     buf_free(&job.settings);
     buf_free(&import->buckets);
     remote_close(&job.source);
@@ -282,6 +295,7 @@ static int run(void *arg, char *const *args, int count)
     struct import_command *command = arg;
     struct endpoint source, larder;
     struct client *client;
+
     if (!check_options(command))
         return EXIT_TROUBLE;
     if (command->users && access(command->users, R_OK)) {
@@ -293,12 +307,15 @@ static int run(void *arg, char *const *args, int count)
         return EXIT_TROUBLE;
     client_raise_fd_limit();
     interrupt_watch();
+
     struct import *import = &command->import;
     bool ok =
         (!command->minio_data.count || (import->drives = drives_open(&command->minio_data))) &&
         describe_larder(&larder, client, command->endpoint, command->users != NULL) &&
         (!command->users || import_users_check(client, command->users, import->trusts_source_ip)) &&
         import_objects(import, &source, &larder, args + 1, count - 1);
+
+    /* The users are imported even if some objects have failed. */
     if (command->users && import->has_read_source && !interrupt_seen()) {
         ok = import_users(client, command->users, import->is_dry_run,
                           buf_text(&import->locked_buckets)) &&
@@ -307,6 +324,7 @@ static int run(void *arg, char *const *args, int count)
         output_error("no users were imported, because the import ended early");
         ok = false;
     }
+
     buf_free(&import->locked_buckets);
     drives_free(import->drives);
     client_free(client);
@@ -364,6 +382,7 @@ int import_run(int argc, char **argv)
         {"jobs", 0, OPTION_UNSIGNED, &import->jobs, 1, 256, NULL, "N",
          "objects to copy at a time (default: 16)"},
     };
+
     const struct option_program program = {"larder import", "URL [BUCKET]...", summary, options,
                                            sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 1, INT_MAX, run, &command);

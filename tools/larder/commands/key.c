@@ -102,8 +102,7 @@ static bool is_anonymous(const char *name)
     return strcasecmp(name, ANONYMOUS) == 0;
 }
 
-/* --- Reading and writing the file. On failure, these functions append a message to key->why. ---
- */
+/* --- Reading and writing the file. On failure, these functions append to key->why. --- */
 
 static void survey_account(void *arg, const struct account_line *line)
 {
@@ -112,14 +111,17 @@ static void survey_account(void *arg, const struct account_line *line)
     const char *name = account_name(account);
     if (policy_entry_name(name))
         return;
+
     const char *parent = account_detail(account, DETAIL_PARENT);
     if (parent && survey->name && strcmp(parent, survey->name) == 0)
         survey->child_line = line->number;
+
     survey->accounts++;
     survey->any_expires |= account_expires_ms(account) || account_is_disabled(account);
     survey->admins += account_may(account, RIGHT_ADMIN, "/", 1);
     if (strlen(name) > survey->name_width)
         survey->name_width = strlen(name);
+
     if (!survey->name || strcmp(name, survey->name) != 0)
         return;
     survey->line = line->number;
@@ -189,23 +191,27 @@ static bool is_acceptable(struct key_command *key, bool removing)
     return false;
 }
 
-/* The store can keep a root password revoked only if it has received that password. */
+/* Checks that the account's secret key can be revoked. The store can keep a root password revoked
+ * only if it has received that password. */
 static bool can_revoke(struct key_command *key)
 {
     const struct account_text *account = &key->before.account;
     if (strcmp(buf_text(&account->comment), ACCOUNT_ROOT_MARK) != 0)
         return true;
+
     struct account_stamp stamp = {0};
     SCOPED_BUF line = BUF_INIT;
     account_text_compose(&line, key->name, account, account);
     bool is_stored = account_stamp_parse(&stamp, buf_text(&key->edited.content)) &&
                      account_stamp_has(&stamp, buf_text(&line), ACCOUNT_SECRET);
+
     if (!is_stored)
         buf_adds(
             &key->why,
             "the store has not received this root access key yet, so its next start would undo the "
             "change. Start the store first, or change the password where 'larder server' gets it: "
             "in --root-password-file, LARDER_ROOT_PASSWORD or MINIO_ROOT_PASSWORD");
+
     account_stamp_free(&stamp);
     return is_stored;
 }
@@ -215,6 +221,7 @@ static bool save(struct key_command *key, const char *line)
 {
     if ((!line || key->wanted.secret.len) && !can_revoke(key))
         return false;
+
     SCOPED_BUF content = BUF_INIT;
     return (credentials_edit_line(&content, &key->edited.content, key->before.line, line) ||
             out_of_memory(key)) &&
@@ -240,6 +247,7 @@ static bool has_other_machines(void)
     struct membership *members = durable_read(AT_FDCWD, buf_text(&path), &text)
                                      ? NULL
                                      : membership_parse(buf_text(&text), text.len, self, &why);
+
     bool has_others = !members || (members->roster ? members->roster->count > 1 : members->joined);
     membership_free(members);
     return has_others;
@@ -264,6 +272,7 @@ static void turn_to_file(struct key_command *key)
     client_free(key->client);
     key->client = NULL;
     buf_clear(&key->why);
+
     if (key->name && is_mirror(key->path))
         output_note("The store cannot be changed at present, so this command edits the credentials "
                     "file. Other machines get the change once the store accepts writes.");
@@ -291,8 +300,9 @@ static bool post(void *client, const char *path, const char *body, struct buf *r
     return ok;
 }
 
-/* `larder server` would do this within a second or two, but the user may have edited the file just
- * before this command, and may read it just after. Only a file with a stamp is surely a mirror. */
+/* Synchronizes the credentials file with the store. `larder server` would do this within a second
+ * or two, but the user may have edited the file just before this command, and may read it just
+ * after. Only a file with a stamp is surely a mirror. */
 static void exchange_file(const struct key_command *key)
 {
     struct mirror mirror = {.path = key->path, .post = post, .arg = key->client};
@@ -304,7 +314,8 @@ static void exchange_file(const struct key_command *key)
     mirror_free(&mirror);
 }
 
-/* The operator's own file is not written, so it may keep a secret key that has been given up. */
+/* Warns if the operator's own credentials file has a line for this access key. That file is never
+ * written, so it may keep a secret key that has been revoked. */
 static void warn_of_own_line(const struct key_command *key)
 {
     struct mirror own = {.path = key->path};
@@ -328,9 +339,11 @@ static bool change_store(struct key_command *key, enum account_action action)
                                               key->wanted.secret.len && !key->import_secret,
                                           .force = key->force};
     struct accounts_call call = {.retries = !key->path};
+
     bool ok = accounts_apply(key->client, &change, &call, &key->after.account, &key->why);
     if (call.was_unavailable && key->path)
         turn_to_file(key);
+
     if (ok) {
         exchange_file(key);
         warn_of_own_line(key);
@@ -351,6 +364,7 @@ static bool load_list(struct key_command *key, const struct json *json)
                              &account);
         buf_addc(lines, '\n');
     }
+
     if (!buf_ok(lines))
         buf_adds(&key->why, "the master's list of access keys is invalid");
     return json && buf_ok(lines) && survey_content(key, lines, &key->before);
@@ -362,6 +376,7 @@ static const char *shown_prefixes(const struct account_text *account)
 {
     if (account->permissions == RIGHT_POLICY)
         return "(what its policies or its parent allow)";
+
     /* A pipe gets the word "keys", which scripts may match. People take it for access keys. */
     bool on_terminal = isatty(STDOUT_FILENO);
     if (account->permissions == RIGHT_METRICS)
@@ -410,10 +425,12 @@ static void list_account(void *arg, const struct account_line *line)
     SCOPED_BUF out = BUF_INIT, scope = BUF_INIT;
     char time[ISO_TIME_TEXT];
     const char *name = account_name(line->account);
+
     if (line->is_mistyped)
         output_error("warning: %s, line %u: '%s' " MISTYPED_MARK, place(key), line->number, name);
     if (policy_entry_name(name))
         return;
+
     account_text_read(&account, line);
     if (key->json) {
         if (key->listed++)
@@ -425,17 +442,20 @@ static void list_account(void *arg, const struct account_line *line)
         say("%s", buf_text(&out));
     } else {
         credentials_add_permissions(&out, account.permissions);
+
         const char *expires = account_text_time(account.expires_ms, time);
         if (account.expires_ms <= loop_wall_ms())
             expires = account.expires_ms ? "expired" : "never";
         if (account.details[DETAIL_STATUS])
             expires = STATUS_DISABLED;
+
         SCOPED_BUF marked = BUF_INIT;
         buf_adds(&marked, shown_scope(&account, &scope));
         mark_disabled_groups(key, account.details[DETAIL_GROUPS], &marked);
         out.failed |= !buf_ok(&marked);
         list_row(key, name, buf_text(&out), expires, buf_text(&marked));
     }
+
     if (!account_text_ok(&account) || !buf_ok(&out))
         (void)out_of_memory(key);
 }
@@ -445,6 +465,7 @@ static bool print_accounts(struct key_command *key)
     static const char heading[] = "ACCESS KEY";
     if (key->before.name_width < strlen(heading))
         key->before.name_width = strlen(heading);
+
     if (key->json)
         say("[");
     else
@@ -462,6 +483,7 @@ static bool list_accounts(struct key_command *key)
     key->stored_groups = json_member(list, "groups");
     bool ok = (key->client ? load_list(key, list) : load(key, true)) && print_accounts(key);
     key->stored_groups = NULL;
+
     if (ok && key->json)
         say("\n");
     return ok;
@@ -561,12 +583,14 @@ static bool manage_groups(struct key_command *key)
 
 /* --- larder key add --- */
 
-/* The configuration of a local store is preferred, because it needs no request. */
+/* Finds the S3 endpoint. The configuration of a local store is preferred, because it needs no
+ * request. */
 static void find_endpoint(const struct key_command *key, char endpoint[ADDRESS_URL_SIZE])
 {
     const char *url = local_config_s3();
     SCOPED_JSON *json =
         !url && key->client ? client_get_json(key->client, ROUTE_ACCOUNT, NULL) : NULL;
+
     struct account_report account;
     (void)!account_report_read(&account, json); /* Only the list of prefixes needs memory. */
     url = url ? url : account.s3;
@@ -582,6 +606,7 @@ static bool print_account(struct key_command *key, const char *secret, const cha
     char time[ISO_TIME_TEXT];
     bool changes = key->update || key->rotate;
     credentials_add_permissions(&permissions, account->permissions);
+
     if (key->json) {
         json_begin(&out);
         json_put_text(&out, "access_key", key->name);
@@ -600,12 +625,14 @@ static bool print_account(struct key_command *key, const char *secret, const cha
         if (account->expires_ms)
             buf_addf(&out, "  Expires:      %s\n", account_text_time(account->expires_ms, time));
     }
+
     if (secret && !key->json)
         buf_addf(&out,
                  "  Access key:   %s\n  Secret key:   %s\n  Region:       " REGION "\n"
                  "  S3 endpoint:  %s\n"
                  "Save the secret key now, because larder does not show it again.\n",
                  key->name, secret, endpoint);
+
     say("%s", buf_text(&out));
     return (buf_ok(&permissions) && buf_ok(&out)) || out_of_memory(key);
 }
@@ -647,6 +674,7 @@ static void note_missing_buckets(const struct key_command *key)
 {
     SCOPED_BUF names = BUF_INIT, note = BUF_INIT;
     bool known = key->client && accounts_add_missing_buckets(key->client, &key->wanted, &names);
+
     if (names.len)
         buf_addf(&note, "These buckets do not exist yet: %s. ", names.data);
     buf_adds(&note, "This command creates no bucket. Create one with 'larder bucket NAME --create");
@@ -670,8 +698,10 @@ static void print_notes(const struct key_command *key)
         note_store_option(key);
     if (is_whole && !key->before.accounts && !key->after.admins)
         note_missing_admin(key);
+
     if (key->buckets.count && !key->json)
         note_missing_buckets(key);
+
     const char *prefixes = buf_text(&key->wanted.prefixes);
     for (const char *at = prefixes; *at; at++)
         if (*at != '/' && (at[1] == ' ' || !at[1])) {
@@ -710,11 +740,13 @@ static bool add_to_file(struct key_command *key, bool changes)
     if (!load(key, changes) || !(changes ? require_account(key) : check_is_new(key)) ||
         !check_links_in_file(key))
         return false;
+
     const char *conflict = account_text_check_change(&key->wanted, &key->before.account);
     if (conflict) {
         buf_adds(&key->why, conflict);
         return false;
     }
+
     SCOPED_BUF line = BUF_INIT;
     account_text_compose(&line, key->name, &key->wanted, &key->before.account);
     return (buf_ok(&line) || out_of_memory(key)) && save(key, buf_text(&line));
@@ -729,15 +761,19 @@ static bool add_account(struct key_command *key)
     const char *generated = generates ? key->wanted.secret.data : NULL;
     if (!account_text_ok(&key->wanted))
         return out_of_memory(key);
+
     /* Ask first, because a rotation may revoke the caller's own secret key. */
     char endpoint[ADDRESS_URL_SIZE] = "";
     if (generates && !key->json)
         find_endpoint(key, endpoint);
+
+    /* change_store() switches to the file if the store is unavailable. */
     bool ok = key->client && change_store(key, changes ? ACCOUNT_UPDATE : ACCOUNT_ADD);
     if (!key->client)
         ok = add_to_file(key, changes);
     if (!ok)
         return false;
+
     if (print_account(key, generated, endpoint) && output_flush()) {
         print_notes(key);
         return !changes || check_is_everywhere(key);
@@ -763,6 +799,7 @@ static bool has_empty_option(const struct option_program *program)
         const struct option_spec *option = &program->options[i];
         if (!options_was_set(program, option->name))
             continue;
+
         if ((option->kind == OPTION_LIST && !((struct option_list *)option->target)->count) ||
             (option->kind == OPTION_TEXT &&
              (!*(char **)option->target || !**(char **)option->target))) {
@@ -793,10 +830,12 @@ static bool parse_detail_options(struct key_command *key)
     if (key->status && strcmp(key->status, STATUS_ENABLED) != 0 &&
         strcmp(key->status, STATUS_DISABLED) != 0)
         return refuse("--status must be 'enabled' or 'disabled'");
+
     account_text_set(&key->wanted, DETAIL_PARENT, key->parent);
     account_text_set(&key->wanted, DETAIL_STATUS, key->status);
     if (key->groups.count && !key->update && !key->rotate && !has_permissions && !key->parent)
         account_text_set(&key->wanted, DETAIL_POLICIES, "");
+
     return (account_options_policies(&key->policies, &key->wanted, &key->why) &&
             account_options_groups(&key->groups, &key->wanted, &key->why)) ||
            refuse_value(key);
@@ -807,6 +846,7 @@ static bool parse_add_options(struct key_command *key)
     struct account_text *wanted = &key->wanted;
     struct buf *why = &key->why;
     bool changes = key->update || key->rotate;
+
     const char *bad_name = changes ? NULL : account_text_check_name(key->name);
     if (bad_name)
         buf_adds(why, bad_name);
@@ -816,6 +856,7 @@ static bool parse_add_options(struct key_command *key)
         (key->expires &&
          !account_options_expiry("--expires", key->expires, &wanted->expires_ms, why)))
         return refuse_value(key);
+
     if (is_anonymous(key->name) && key->expires)
         return refuse("the access key 'anonymous' cannot expire");
     if (is_anonymous(key->name) && (key->rotate || key->import_secret))
@@ -824,10 +865,12 @@ static bool parse_add_options(struct key_command *key)
         wanted->permissions != RIGHT_METRICS)
         return refuse("name what becomes public with --bucket or --prefix ('--prefix /' for the "
                       "whole store)");
+
     if (key->update && !key->rotate && !key->import_secret && !wanted->permissions &&
         !wanted->prefixes.len && !key->expires && !has_detail_options(key))
         return refuse("--update needs --permissions, --bucket, --prefix, --policy, --status, "
                       "--group, --expires or --import-secret");
+
     if (key->import_secret && !account_options_secret(key->import_secret, &wanted->secret, why))
         return refuse_value(key);
     return (buf_ok(&wanted->secret) && buf_ok(&wanted->prefixes)) || refuse("out of memory");
@@ -840,6 +883,7 @@ static bool parse_group_options(struct key_command *key)
         return refuse("a group has only members, --policy and --status");
     if (!parse_detail_options(key))
         return false;
+
     const char *fault =
         account_text_ok(&key->wanted) ? key_group_check(&key->group) : "out of memory";
     return !fault || refuse(fault);
@@ -853,9 +897,11 @@ static bool check_options(struct key_command *key, key_action *action)
         return parse_detail_options(key) && parse_add_options(key);
     if (action == manage_groups)
         return parse_group_options(key);
+
     if (key->permissions.count || key->prefixes.count || key->buckets.count || key->update ||
         key->rotate || key->import_secret || key->expires || has_detail_options(key))
         return refuse("the options that describe an access key apply only to 'add'");
+
     if (action == manage_policies)
         return !key->force || refuse("'policy' has no --force");
     if (action == rotate_all)
@@ -886,6 +932,7 @@ static int connect_to(struct key_command *key, const char *master)
 {
     if (!arguments_connect(master, key->ca, key->secret))
         return EXIT_TROUBLE;
+
     bool can_sign = secret_is_set() || access_key_is_set();
     key->is_local = local_config_lists(master);
     if (!can_sign && key->is_local && local_config_disk() && !local_config_secret())
@@ -899,19 +946,23 @@ static int connect_to(struct key_command *key, const char *master)
             "a master accepts this command only with an access key that has the keys "
             "permission. Set LARDER_ACCESS_KEY and LARDER_SECRET_KEY, or name a local file "
             "with --file FILE or --store DIR");
+
     return (key->client = client_new(master)) ? EXIT_OK : EXIT_TROUBLE;
 }
 
-/* The file is used if the store is open or stopped, or if its master was started separately. */
+/* Connects to the store on this machine if possible. The file is used instead if the store is open
+ * or stopped, or if its master was started separately. */
 static int try_local_store(struct key_command *key)
 {
     if (!local_config_secret())
         return EXIT_OK;
+
     key->is_partial = local_config_disk() && has_other_machines();
     if (!arguments_connect(local_config_master(), key->ca, key->secret))
         return EXIT_TROUBLE;
     if (secret_is_set() || access_key_is_set())
         key->client = client_new(local_config_master());
+
     SCOPED_JSON *state =
         key->client ? call_store(key, (struct accounts_call){.query = "revision"}) : NULL;
     if (key->client && json_bool(json_member(state, "separate_file"), true))
@@ -928,9 +979,11 @@ static bool load_local_store(struct key_command *key, const char *store, bool na
     key->used_store = store;
     if (store && *store)
         return local_config_load_store(store);
+
     local_config_discover();
     if (local_config_master() || names_master)
         return true;
+
     if (!proxy_setup(NULL))
         return false;
     if (proxy_is_used() || !running_store_find(&key->found_store))
@@ -944,6 +997,7 @@ static int choose_location(struct key_command *key, bool needs_store)
     key->path = key->file ? key->file : default_file;
     if (!!key->path + !!key->store + !!key->master > 1)
         return usage("--file, --store and --master each select the access keys; use only one");
+
     if (key->path && needs_store) {
         buf_addf(&key->why, "'%s' applies to a store, not to a file", key->verb);
         return usage(buf_text(&key->why));
@@ -952,10 +1006,12 @@ static int choose_location(struct key_command *key, bool needs_store)
         return *key->path ? EXIT_OK : usage("--credentials is empty");
     if (key->master)
         return connect_to(key, key->master);
+
     const char *store = key->store ? key->store : getenv("LARDER_STORE");
     const char *master = key->store ? NULL : getenv("LARDER_MASTER");
     if (!load_local_store(key, store, master && *master))
         return EXIT_TROUBLE;
+
     const char *local = local_config_master();
     if (master && *master && !local_config_lists(master)) {
         key->used_store = NULL;
@@ -963,6 +1019,7 @@ static int choose_location(struct key_command *key, bool needs_store)
     }
     if (local && (needs_store || !local_config_accounts()))
         return connect_to(key, local);
+
     if ((key->path = local_config_accounts()))
         return try_local_store(key);
     return usage("no credentials file is configured on this machine. If 'larder server' runs the "
@@ -978,6 +1035,7 @@ static int refuse_verb(const char *word)
     for (size_t i = 0; i < sizeof synonyms / sizeof *synonyms; i++)
         if (text_is_one_of(synonyms[i][0], word))
             buf_addf(&hint, ". Did you mean 'larder key %s'?", synonyms[i][1]);
+
     output_error("key: the first argument must be add, list, remove, policy, group, rotate-all, "
                  "export, import, end-sessions or discard; see 'larder key --help'%s",
                  buf_text(&hint));
@@ -1009,6 +1067,7 @@ static int run(struct key_command *key, char *const *args, int count)
             "write it to a file and run 'larder key add NAME --import-secret FILE'");
         return EXIT_TROUBLE;
     }
+
     if (action == manage_policies) {
         key->policy_args = args + 1;
         const char *fault = key_policy_check(key->policy_args, count - 1, key->json);
@@ -1023,10 +1082,12 @@ static int run(struct key_command *key, char *const *args, int count)
     } else if (count == 2) {
         key->name = is_anonymous(args[1]) ? ANONYMOUS : args[1];
     }
+
     if (!check_options(key, action) ||
         choose_location(key, action == discard_accounts || action == manage_policies ||
                                  action == manage_groups || action == end_sessions || takes_file))
         return EXIT_TROUBLE;
+
     bool ok = action(key);
     edited_file_close(&key->edited);
     if (!ok)
@@ -1080,6 +1141,7 @@ int key_run(int argc, char **argv)
         {"json", 0, OPTION_FLAG, &key.json, 0, 0, NULL, NULL,
          "print JSON (add, list and rotate-all)"},
     };
+
     const struct option_program program = {
         "larder key",
         "add NAME [OPTION]...\n   or: larder key list [--json]\n   or: larder key remove NAME\n"
@@ -1112,11 +1174,13 @@ int key_run(int argc, char **argv)
         "  # Create a read-only access key that expires in 90 days.\n"
         "  larder key add auditor --permissions read --expires 90d",
         options, sizeof options / sizeof options[0]};
+
     int rest = 0;
     enum options_result parsed = options_parse(&program, argc, argv, &rest);
     int result = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
     if (parsed == OPTIONS_OK && !has_empty_option(&program))
         result = run(&key, argv + rest, argc - rest);
+
     options_free(&program);
     client_free(key.client);
     account_text_free(&key.wanted);

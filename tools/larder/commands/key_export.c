@@ -32,8 +32,8 @@ static struct json *call_store(struct client *client, const char *query, const s
     return json;
 }
 
-/* On a new store, 'export' instead of 'import' must not destroy the only copy of the access keys.
- */
+/* Refuses to overwrite an earlier export. On a new store, 'export' instead of 'import' must not
+ * destroy the only copy of the access keys. */
 static bool check_is_new(const struct edited_file *file, struct buf *why)
 {
     if (file->content.len)

@@ -1,4 +1,4 @@
-/* Implements `larder key group`; see key_group.h. */
+/* Implements `larder key group`, which lists, shows, changes and removes groups of access keys. */
 #include "tools/larder/commands/key_group.h"
 
 #include <string.h>
@@ -21,17 +21,20 @@ const char *key_group_check(const struct key_group *command)
 {
     int verb = verb_of(command), least = verb == LIST ? 1 : 2;
     char *const *details = command->wanted->details;
+
     if (command->count && text_is_one_of("disable|enable", command->args[0]))
         return "to disable or enable a group, use 'group add NAME' with '--status disabled' or "
                "'--status enabled'";
     if (verb < 0 || command->count < least || (verb <= SHOW && command->count > least))
         return "'group' must be followed by 'add NAME [USER]...', 'remove NAME [USER]...', 'show "
                "NAME' or 'list'";
+
     if (verb != ADD && (details[DETAIL_POLICIES] || details[DETAIL_STATUS] || command->update))
         return "to change a group's policies or status, use 'group add NAME' with --policy or "
                "--status";
     if (verb == REMOVE && command->json)
         return "'group remove' has no --json";
+
     if (verb == ADD && strcmp(command->args[1], NO_POLICIES) == 0)
         return "'--group " NO_POLICIES "' means no groups, so choose another name";
     for (int i = 2; i < command->count; i++)
@@ -79,8 +82,10 @@ static bool print(const struct key_group *command, const struct json *response, 
     const struct json *groups = json_member(response, "groups");
     struct group_list list;
     SCOPED_BUF out = BUF_INIT;
+
     out.failed = !group_list_read(&list, response);
     const struct group *group = name ? group_list_find(&list, name) : NULL;
+
     if (command->json && (group || !name))
         json_add_value(&out, name ? json_find(groups, "group", name) : groups);
     else if (group)
@@ -88,6 +93,7 @@ static bool print(const struct key_group *command, const struct json *response, 
     else if (!name)
         add_table(&out, &list);
     wire_memory_free(&list.memory);
+
     if (!buf_ok(&out))
         buf_adds(why, status_text(ST_NO_MEMORY));
     else if (name && !out.len)
@@ -107,8 +113,10 @@ static bool change_group(struct client *client, const struct key_group *command,
                                   .status = command->wanted->details[DETAIL_STATUS],
                                   .has_policies = rest != NULL,
                                   .policies.names = policies};
+
     while (rest && *rest && change.policies.count <= POLICIES_ATTACHED_MAX)
         policies[change.policies.count++] = strsep(&rest, ",");
+
     if (verb_of(command) == ADD) {
         bool is_status_only = change.status && !change.has_policies && !users.count;
         change.action = exists || is_status_only || command->update ? GROUP_UPDATE : GROUP_ADD;
@@ -117,10 +125,12 @@ static bool change_group(struct client *client, const struct key_group *command,
         change.action = users.count ? GROUP_UPDATE : GROUP_REMOVE;
         change.remove_members = users;
     }
+
     SCOPED_JSON *result =
         groups_change(client, &change, &(struct accounts_call){.retries = true}, why);
     if (!result)
         return false;
+
     if (change.action != GROUP_REMOVE)
         return print(command, result, exists ? "Changed the group" : "Added the group", why);
     say("Removed the group '%s'.\n", change.name);
@@ -135,6 +145,7 @@ bool key_group_run(struct client *client, const struct key_group *command, struc
         buf_adds(why, "the master's release has no groups; upgrade all masters first");
     if (!groups)
         return false;
+
     if (verb_of(command) <= SHOW)
         return print(command, list, "Group", why);
     return change_group(client, command, json_find(groups, "group", command->args[1]) != NULL, why);

@@ -1,5 +1,5 @@
-/* Implements `larder key policy`; see key_policy.h. These commands never edit a credentials file,
- * because only a master can check a policy. */
+/* Implements `larder key policy`, which lists, shows, sets and removes named policies. These
+ * commands never edit a credentials file, because only a master can check a policy. */
 #include "tools/larder/commands/key_policy.h"
 
 #include <errno.h>
@@ -26,6 +26,7 @@ const char *key_policy_check(char *const *args, int count, bool json)
 {
     static const int counts[] = {[LIST] = 1, [SHOW] = 2, [REMOVE] = 2, [SET] = 3};
     int verb = count ? verb_of(args[0]) : -1;
+
     if (count && strcmp(args[0], "attach") == 0)
         return "there is no 'policy attach'. To set the policies of an access key, run 'larder key "
                "add NAME --update --policy LIST'";
@@ -72,6 +73,7 @@ static bool show(const struct json *list, const char *name, bool json, struct bu
         buf_addf(why, "there is no policy '%s'; see 'larder key policy list'", name);
         return false;
     }
+
     if (!json)
         say("%s\n", string_member(policy, "document"));
     return !json || print_json(policy, why);
@@ -82,6 +84,7 @@ static bool read_document(const char *path, struct buf *text, struct buf *why)
     char bytes[POLICY_DOCUMENT_MAX + 1];
     FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
     size_t len = file ? fread(bytes, 1, sizeof bytes, file) : 0;
+
     const char *fault = NULL;
     if (!file || ferror(file))
         fault = file_advice_unreadable(path, errno);
@@ -91,6 +94,7 @@ static bool read_document(const char *path, struct buf *text, struct buf *why)
         fault = "it is empty, or is not text";
     if (fault)
         buf_addf(why, "cannot read the policy in %s: %s", path, fault);
+
     if (file && file != stdin)
         (void)fclose(file);
     return !fault;
@@ -110,7 +114,9 @@ static bool change(struct client *client, const struct json *list, const char *n
                                         document.data, list, &call, why);
     if (!result)
         return false;
+
     say("%s the policy '%s'.\n", !path ? "Removed" : old ? "Replaced" : "Added", name);
+
     if (json_member(result, "ignored"))
         say("These actions have no effect here: %s\n", string_member(result, "ignored"));
     const char *warning = rename_warning(buf_text(&document));
@@ -127,6 +133,7 @@ bool key_policy_run(struct client *client, char *const *args, bool json, struct 
     const struct json *policies = json_member(list, "policies");
     char alias[POLICY_ALIAS_SIZE];
     int verb = verb_of(args[0]);
+
     if (!list)
         return false;
     if (!policies) {
@@ -134,6 +141,7 @@ bool key_policy_run(struct client *client, char *const *args, bool json, struct 
                  "the master's release has no policies for access keys; upgrade all masters first");
         return false;
     }
+
     if (verb == LIST)
         return json ? print_json(policies, why) : print_list(policies);
     const char *stored = web_session_policy_name(args[1], alias);
