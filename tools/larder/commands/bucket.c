@@ -152,7 +152,9 @@ static bool list_buckets(struct job *job)
     if (listed && list.is_too_old) {
         buf_adds(&job->why, ": the master is too old for this request. Upgrade it");
         listed = false;
-    } else if (listed && job->options->json) {
+    }
+
+    if (listed && job->options->json) {
         bucket_table_add_json(&job->out, &list);
     } else if (listed) {
         bucket_table_add(&job->out, &list);
@@ -274,8 +276,12 @@ static bool show_bucket(struct job *job)
 
     job->action = "read the settings of ";
     bool fetched = settings_fetch(job->client, job->bucket, &settings);
-    bool listed = fetched && buckets_summarize(job->client, job->bucket, &list, &job->why);
-    const struct bucket_summary *summary = listed && list.count ? list.items : NULL;
+    const struct bucket_summary *summary = NULL;
+    if (fetched) {
+        bool listed = buckets_summarize(job->client, job->bucket, &list, &job->why);
+        if (listed && list.count)
+            summary = list.items;
+    }
 
     if (!fetched) {
         buf_adds(&job->why, buf_text(&settings.why));
@@ -307,10 +313,13 @@ static bool create_bucket(struct job *job)
     if (!buckets_exists(job->client, job->bucket, &exists, &job->why))
         return false;
 
-    if (exists)
+    if (exists) {
         buf_addf(&job->why, ": the bucket already exists%s",
                  job->has_changes ? ". Nothing was changed; to change it, leave out --create" : "");
-    if (exists || !buckets_make(job->client, job->bucket, &job->why))
+        return false;
+    }
+
+    if (!buckets_make(job->client, job->bucket, &job->why))
         return false;
     buf_addf(&job->out, "created the bucket %s\n", job->bucket);
     return true;
@@ -322,8 +331,11 @@ static bool change_bucket(struct job *job)
         return false;
 
     job->action = "change ";
-    bool changed = !job->has_changes || bucket_changes_apply(job->client, job->bucket, &job->wanted,
-                                                             &job->out, &job->why);
+    if (!job->has_changes)
+        return true;
+
+    bool changed =
+        bucket_changes_apply(job->client, job->bucket, &job->wanted, &job->out, &job->why);
     if (!changed && job->options->create)
         buf_adds(&job->why, ". The bucket exists now, so try again without --create");
     return changed;
@@ -349,7 +361,8 @@ static bool remove_bucket(struct job *job)
 static bool read_name(const char *text, char bucket[KEY_BUCKET_MAX + 1])
 {
     SCOPED_BUF folder = BUF_INIT;
-    bool good = arguments_folder(s3_url_is(text) ? text + strlen("s3://") : text, true, &folder) &&
+    const char *path = s3_url_is(text) ? text + strlen("s3://") : text;
+    bool good = arguments_folder(path, true, &folder) &&
                 settings_bucket_of(buf_text(&folder), bucket) && folder.len == strlen(bucket) + 2;
     if (!good)
         output_error("'%s' is not the name of a bucket; an example is 'larder bucket photos'",
@@ -378,10 +391,13 @@ static bool read_changes(struct job *job)
  * or NULL. */
 static const char *option_for(const char *subcommand)
 {
-    return text_is_one_of("create|add|new|make", subcommand) ? " --create"
-           : text_is_one_of("delete|remove|rm", subcommand)  ? " --remove"
-           : text_is_one_of("info|show", subcommand)         ? ""
-                                                             : NULL;
+    if (text_is_one_of("create|add|new|make", subcommand))
+        return " --create";
+    if (text_is_one_of("delete|remove|rm", subcommand))
+        return " --remove";
+    if (text_is_one_of("info|show", subcommand))
+        return "";
+    return NULL;
 }
 
 static bool check_options(const struct job *job, char *const *args, int count)
@@ -410,10 +426,12 @@ static bool check_options(const struct job *job, char *const *args, int count)
  * An attempt that has produced output is not repeated. */
 static bool keep_trying(struct job *job, bool (*attempt)(struct job *job))
 {
-    for (unsigned tries = 0; !attempt(job);)
-        if (job->out.len || client_status(job->client) != 503 ||
-            !client_should_retry(job->client, ST_OK, &tries))
+    for (unsigned tries = 0; !attempt(job);) {
+        if (job->out.len || client_status(job->client) != 503)
             return false;
+        if (!client_should_retry(job->client, ST_OK, &tries))
+            return false;
+    }
     return true;
 }
 
@@ -460,10 +478,14 @@ static int run(void *arg, char *const *args, int count)
 {
     struct job job = {.options = arg};
 
-    if (read_changes(&job) && check_options(&job, args, count) &&
-        (!count || read_name(args[0], job.bucket)))
+    bool is_valid = read_changes(&job) && check_options(&job, args, count) &&
+                    (!count || read_name(args[0], job.bucket));
+    if (is_valid)
         job.client = client_new(job.options->master);
-    int status = job.client ? run_job(&job) : EXIT_TROUBLE;
+
+    int status = EXIT_TROUBLE;
+    if (job.client)
+        status = run_job(&job);
 
     client_free(job.client);
     buf_free(&job.out);
@@ -476,12 +498,17 @@ static int run(void *arg, char *const *args, int count)
 static void complete_switches(int argc, char **argv)
 {
     static char forms[][sizeof "--versioning=on"] = {"--versioning=on", "--public=on"};
-    for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++)
-        for (size_t j = 0; j < sizeof forms / sizeof *forms; j++)
-            if (strlen(argv[i]) == strcspn(forms[j], "=") &&
-                !strncmp(argv[i], forms[j], strlen(argv[i])) &&
-                (i + 1 == argc || argv[i + 1][0] == '-'))
+    for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++) {
+        bool has_value = i + 1 < argc && argv[i + 1][0] != '-';
+        if (has_value)
+            continue;
+
+        for (size_t j = 0; j < sizeof forms / sizeof *forms; j++) {
+            size_t name_len = strcspn(forms[j], "=");
+            if (strlen(argv[i]) == name_len && !strncmp(argv[i], forms[j], name_len))
                 argv[i] = forms[j];
+        }
+    }
 }
 
 static const char summary[] =

@@ -208,13 +208,16 @@ static int unset(struct settings_report *report, const char *name,
         return EXIT_OK;
     }
 
-    bool is_confirmed = announce(report, &row) || options->yes;
+    bool is_harmless = announce(report, &row);
     if (!output_flush())
         return EXIT_FAILED;
     if (options->dry_run)
         return EXIT_OK;
 
-    if (!is_confirmed && !(question_can_ask() && question_ask("Drop the setting?"))) {
+    bool is_confirmed = is_harmless || options->yes;
+    if (!is_confirmed && question_can_ask())
+        is_confirmed = question_ask("Drop the setting?");
+    if (!is_confirmed) {
         output_error("nothing was changed. To confirm the change, add --yes");
         return EXIT_FAILED;
     }
@@ -270,7 +273,8 @@ static int run(const struct config_options *options, char **args, int count)
 {
     SCOPED_BUF dir = BUF_INIT;
     bool unsets = count && strcmp(args[0], "unset") == 0;
-    if (unsets ? count != 2 || options->json : count > 1) {
+    bool is_misused = unsets ? count != 2 || options->json : count > 1;
+    if (is_misused) {
         output_error(
             "config: use 'larder config [--json] [NAME]' or 'larder config unset NAME'. To "
             "set a value, edit server.conf or the server's command line, and restart it");
@@ -291,12 +295,15 @@ static int run(const struct config_options *options, char **args, int count)
     else if (name && !find_row(&report, name))
         output_error("there is no setting '%s'. 'larder config' lists them all",
                      options_redact(name));
+    else if (name && unsets)
+        result = unset(&report, name, options);
     else
-        result =
-            name && unsets ? unset(&report, name, options) : show(&report, name, options->json);
+        result = show(&report, name, options->json);
     settings_report_close(&report);
 
-    return result == EXIT_OK && !output_flush() ? EXIT_FAILED : result;
+    if (result == EXIT_OK && !output_flush())
+        return EXIT_FAILED;
+    return result;
 }
 
 int config_run(int argc, char **argv)

@@ -93,8 +93,9 @@ static void *renew_certificate(void *arg)
 static void format_url(char url[ADDRESS_URL_SIZE], const struct web_options *web, unsigned port)
 {
     char name[ADDRESS_HOST_SIZE] = "";
-    bool everywhere = address_is_wildcard(web->listen);
-    const char *host = everywhere && !gethostname(name, sizeof name - 1) ? name : web->listen;
+    const char *host = web->listen;
+    if (address_is_wildcard(web->listen) && gethostname(name, sizeof name - 1) == 0)
+        host = name;
 
     char address[ADDRESS_HOST_SIZE + 16];
     (void)address_format(address, sizeof address, host, port);
@@ -104,8 +105,9 @@ static void format_url(char url[ADDRESS_URL_SIZE], const struct web_options *web
 static int run_server(struct web *web, struct console_options *options)
 {
     pthread_t renewer;
-    int error =
-        options->files.cert ? pthread_create(&renewer, NULL, renew_certificate, options) : 0;
+    int error = 0;
+    if (options->files.cert)
+        error = pthread_create(&renewer, NULL, renew_certificate, options);
     if (error) {
         output_error("could not start a thread: %s", strerror(error));
         return EXIT_FAILED;
@@ -149,7 +151,9 @@ static int serve(struct console *console, struct console_options *options, const
             open_browser(url);
     }
 
-    int result = printed ? run_server(web, options) : EXIT_FAILED;
+    int result = EXIT_FAILED;
+    if (printed)
+        result = run_server(web, options);
     web_free(web);
     return result;
 }
@@ -173,6 +177,22 @@ static const char *find_conflict(const struct console_options *options, const ch
     return NULL;
 }
 
+/* Creates the console's random tokens and its tables. On failure, errno has the reason. */
+static bool create_state(struct console *console, bool has_login)
+{
+    if (!login_random_token(console->token) || !login_random_token(console->flow_key))
+        return false;
+
+    console->uploads = uploads_new(UPLOAD_PAUSE_MS);
+    if (!console->uploads)
+        return false;
+    if (!has_login)
+        return true;
+
+    console->logins = logins_new();
+    return console->logins != NULL;
+}
+
 static int run(void *arg, char *const *none UNUSED, int count UNUSED)
 {
     struct console_options *options = arg;
@@ -188,13 +208,16 @@ static int run(void *arg, char *const *none UNUSED, int count UNUSED)
 
     options->certificate = (struct file_watch){.paths = {options->files.cert, options->files.key}};
     file_watch_mark(&options->certificate);
-    if (conflict || (options->files.cert && !http_tls_load_certificate(&options->files, why))) {
-        output_error("%s", conflict ? conflict : why);
+    if (conflict) {
+        output_error("%s", conflict);
         return EXIT_TROUBLE;
     }
-    if (!login_random_token(console.token) || !login_random_token(console.flow_key) ||
-        !(console.uploads = uploads_new(UPLOAD_PAUSE_MS)) ||
-        (options->login && !(console.logins = logins_new()))) {
+    if (options->files.cert && !http_tls_load_certificate(&options->files, why)) {
+        output_error("%s", why);
+        return EXIT_TROUBLE;
+    }
+
+    if (!create_state(&console, options->login)) {
         output_error("could not start the console: %s", strerror(errno));
         uploads_free(console.uploads);
         return EXIT_FAILED;
@@ -207,7 +230,8 @@ static int run(void *arg, char *const *none UNUSED, int count UNUSED)
     interrupt_watch();
 
     int result = EXIT_TROUBLE;
-    if ((console.store = store_new(options->master))) {
+    console.store = store_new(options->master);
+    if (console.store) {
         result = serve(&console, options, listen);
         store_free(console.store);
     }

@@ -163,8 +163,11 @@ static void add_event(struct news *news, char kind, const char *name)
     buf_addc(&news->events, kind);
     buf_add(&news->events, name, strlen(name) + 1);
 
-    if (++news->count > WAITING_KEYS_MAX || news->events.len > WAITING_BYTES_MAX ||
-        !buf_ok(&news->events)) {
+    news->count++;
+
+    /* Drop the events if there are too many. The gap then causes a comparison. */
+    bool is_full = news->count > WAITING_KEYS_MAX || news->events.len > WAITING_BYTES_MAX;
+    if (is_full || !buf_ok(&news->events)) {
         buf_free(&news->events);
         news->count = 0;
         news->has_gap = true;
@@ -270,7 +273,8 @@ static bool may_change(void *arg, bool is_running)
     struct history *history = &follower->history;
     struct buf epochs = BUF_INIT;
 
-    bool may = (history_check(history, is_running) || is_running) && !history->has_changed;
+    bool is_checked = history_check(history, is_running);
+    bool may = (is_checked || is_running) && !history->has_changed;
 
     if (!follower->listings_disagree)
         history_add_epochs(history, &epochs);
@@ -325,8 +329,8 @@ static void apply_batch(struct follower *follower, const char *const *events, si
         only_adds = current_verdict(follower) != HISTORY_UNBROKEN &&
                     (is_withheld || !follows_others(follower));
 
-        if (!has_deleted && !only_adds)
-            has_deleted = buf_ok(&deleted) && rclone_delete(&follower->remotes, &deleted);
+        if (!has_deleted && !only_adds && buf_ok(&deleted))
+            has_deleted = rclone_delete(&follower->remotes, &deleted);
         if (!has_copied && buf_ok(&written)) {
             job_before_copy(follower, &written, !only_adds);
             has_copied = rclone_copy(&follower->remotes, &written,
@@ -334,19 +338,25 @@ static void apply_batch(struct follower *follower, const char *const *events, si
         }
     }
 
-    if (has_deleted && has_copied && !only_adds &&
-        (!follower->has_encrypted || rclone_check_labels(&follower->remotes, &written)))
+    bool is_applied = has_deleted && has_copied && !only_adds;
+    if (is_applied && follower->has_encrypted)
+        is_applied = rclone_check_labels(&follower->remotes, &written);
+    if (is_applied)
         log_event(LOG_INFO, "follow", "event=batch keys=%zu", count);
     else
         follower->needs_comparison = true;
 
     /* Log the keys that have failed, and keep the events that the next comparison needs. */
     for (size_t i = 0; i < count && !interrupt_seen(); i++) {
-        if (*events[i] == DELETED ? !has_deleted && !only_adds : !has_copied)
+        bool is_deletion = *events[i] == DELETED;
+        bool has_failed = is_deletion ? !has_deleted && !only_adds : !has_copied;
+        if (has_failed)
             source_log_skipped(&follower->prefix, events[i] + 1,
                                "its batch failed three times; left to a comparison");
-        if (*events[i] == DELETED ? !has_deleted
-                                  : only_adds || !has_copied || follower->unapplied.count > 0)
+
+        bool must_keep =
+            is_deletion ? !has_deleted : only_adds || !has_copied || follower->unapplied.count > 0;
+        if (must_keep)
             add_event(&follower->unapplied, *events[i], events[i] + 1);
     }
 }
@@ -433,6 +443,7 @@ static int name_order(const void *name, const void *event)
     return strcmp(name, *(const char *const *)event + 1);
 }
 
+/* Returns whether the last event of this key in the backlog is of this kind. */
 static bool saw(struct backlog *backlog, char kind, const char *name)
 {
     if (backlog->follower->history.verdict == HISTORY_BROKEN)
@@ -502,15 +513,18 @@ static size_t advised_count(const struct follower *follower, size_t count)
 
 static enum comparison refuse_empty(const struct follower *follower, size_t count)
 {
+    const char *about_allow_empty = " or --allow-empty";
+    if (follower->job)
+        about_allow_empty = "";
+    else if (current_verdict(follower) == HISTORY_BROKEN)
+        about_allow_empty = ". --allow-empty does not apply to a replaced or restored store";
+    else if (follower->history.is_empty_spent)
+        about_allow_empty = ". --allow-empty has been used up";
+
     output_error("stopped, because SOURCE has no objects but TARGET has some. Check the names in "
                  "SOURCE. If the store was lost, restore it as in larder-offsite(7). To delete the "
                  "objects in TARGET, run %s once with --allow-deletions %zu%s",
-                 command_name(follower), advised_count(follower, count),
-                 follower->job ? ""
-                 : current_verdict(follower) == HISTORY_BROKEN
-                     ? ". --allow-empty does not apply to a replaced or restored store"
-                 : follower->history.is_empty_spent ? ". --allow-empty has been used up"
-                                                    : " or --allow-empty");
+                 command_name(follower), advised_count(follower, count), about_allow_empty);
     return COMPARISON_REFUSED;
 }
 
@@ -570,7 +584,9 @@ static bool add_missing(struct follower *follower, struct extras *extras)
             count, doubt, command_name(follower), advised_count(follower, count));
     extras_log_unseen(extras, &follower->prefix, "only_in_target");
 
-    bool is_same = !extras->source_count || rclone_copy_all(&follower->remotes, RCLONE_KEEP);
+    bool is_same = true;
+    if (extras->source_count)
+        is_same = rclone_copy_all(&follower->remotes, RCLONE_KEEP);
     if (!is_same && !interrupt_seen())
         extras_log_differing(extras, &follower->remotes, &follower->prefix, "differs");
     if (!is_same && !count && !interrupt_seen())
@@ -622,11 +638,15 @@ static void add_encoded_name(void *names, const char *name)
 static enum comparison make_equal(struct follower *follower, struct extras *extras,
                                   struct source_survey *survey)
 {
-    if (!rclone_settle(&follower->remotes) || !update_history(follower) ||
-        !extras_list_source(extras, follower->remotes.source) ||
-        !source_survey(follower->master, &follower->prefix, extras, survey) ||
-        (survey->has_encoded_encrypted &&
-         !rclone_list(follower->remotes.source, add_encoded_name, survey->encrypted)))
+    if (!rclone_settle(&follower->remotes) || !update_history(follower))
+        return COMPARISON_FAILED;
+
+    if (!extras_list_source(extras, follower->remotes.source))
+        return COMPARISON_FAILED;
+    if (!source_survey(follower->master, &follower->prefix, extras, survey))
+        return COMPARISON_FAILED;
+    if (survey->has_encoded_encrypted &&
+        !rclone_list(follower->remotes.source, add_encoded_name, survey->encrypted))
         return COMPARISON_FAILED;
 
     follower->has_encrypted = survey->encrypted->len > 0;
@@ -657,18 +677,21 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
     const struct age_evidence evidence = {history_may_be_stranger(&follower->history), saw_write,
                                           is_withheld_key, extras->arg};
     size_t suspects = 0;
-    if (current_verdict(follower) == HISTORY_UNKNOWN && !has_too_many && !extras->allowed &&
-        extras->common_count && !ages_count_suspects(&follower->remotes, &evidence, &suspects))
+    bool must_check_ages = current_verdict(follower) == HISTORY_UNKNOWN && !has_too_many &&
+                           !extras->allowed && extras->common_count;
+    if (must_check_ages && !ages_count_suspects(&follower->remotes, &evidence, &suspects))
         return COMPARISON_FAILED;
     if (suspects)
         history_withhold(&follower->history);
 
     /* Only add objects if the target could otherwise lose some without permission. */
-    if (has_too_many || suspects ||
-        (current_verdict(follower) == HISTORY_BROKEN && !extras->allowed)) {
+    bool only_adds = has_too_many || suspects ||
+                     (current_verdict(follower) == HISTORY_BROKEN && !extras->allowed);
+    if (only_adds) {
         job_before_copy(follower, NULL, false);
-        return add_missing(follower, extras) && accept_source(follower, extras) ? COMPARED
-                                                                                : COMPARISON_FAILED;
+        if (!add_missing(follower, extras))
+            return COMPARISON_FAILED;
+        return accept_source(follower, extras) ? COMPARED : COMPARISON_FAILED;
     }
 
     if (current_verdict(follower) != HISTORY_UNBROKEN && extras->allowed) {
@@ -681,7 +704,9 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
     job_before_copy(follower, NULL, true);
     bool has_deleted = rclone_delete(&follower->remotes, &extras->seen) &&
                        rclone_delete(&follower->remotes, &extras->unseen);
-    bool has_copied = is_empty || rclone_copy_all(&follower->remotes, RCLONE_OVERWRITE);
+    bool has_copied = true;
+    if (!is_empty)
+        has_copied = rclone_copy_all(&follower->remotes, RCLONE_OVERWRITE);
     if (!has_copied && survey->encrypted->len && !rclone_reads_ciphertext(&follower->remotes))
         log_event(LOG_WARN, "follow",
                   "event=has_encrypted why=\"rclone cannot read an encrypted object. Check that "
@@ -743,7 +768,9 @@ static bool update_stamp(struct follower *follower)
 {
     const struct timespec times[] = {follower->unstamped, follower->unstamped};
     int file = open(follower->stamp, O_WRONLY | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0666);
-    bool is_updated = file >= 0 && !futimens(file, times);
+    bool is_updated = false;
+    if (file >= 0)
+        is_updated = futimens(file, times) == 0;
     if (!is_updated)
         output_file_error("cannot update the stamp", follower->stamp, strerror(errno));
     if (file >= 0)
@@ -837,7 +864,10 @@ static int copy_once(struct follower *follower)
             break;
 
         interrupt_sleep(tries < ONCE_TRIES ? tries * RETRY_MS : 0);
-        if (tries == ONCE_TRIES || interrupt_seen() || apply_news(follower).has_ended) {
+        bool gives_up = tries == ONCE_TRIES || interrupt_seen();
+        if (!gives_up)
+            gives_up = apply_news(follower).has_ended;
+        if (gives_up) {
             if (follower->has_impossible_key)
                 output_error(SKIPPED_ADVICE);
             return report_incomplete("changes failed or were withheld. See the messages above");
@@ -848,7 +878,9 @@ static int copy_once(struct follower *follower)
         return report_incomplete(SKIPPED_ADVICE);
 
     log_event(LOG_INFO, "follow", "event=complete");
-    return !follower->stamp || update_stamp(follower) ? EXIT_OK : EXIT_FAILED;
+    if (follower->stamp && !update_stamp(follower))
+        return EXIT_FAILED;
+    return EXIT_OK;
 }
 
 /* Repeats the steps at the top of this file, and returns the exit status. */
@@ -869,13 +901,16 @@ static int keep_up(struct follower *follower)
 
         if (news.time.tv_sec)
             follower->unstamped = news.time;
-        /* This also remembers a point in the history that includes all that was just copied. */
-        if ((news.time.tv_sec || compares) && !update_history(follower))
-            follower->unstamped = (struct timespec){0};
-        if ((news.time.tv_sec || compares) && follower->unstamped.tv_sec && !end_round(follower))
-            follower->unstamped = (struct timespec){0};
-        if (follower->stamp && follower->unstamped.tv_sec && !follower->needs_comparison &&
-            !follower->has_impossible_key && !interrupt_seen())
+        if (news.time.tv_sec || compares) {
+            /* This also remembers a point in the history that includes all that was just copied. */
+            if (!update_history(follower))
+                follower->unstamped = (struct timespec){0};
+            if (follower->unstamped.tv_sec && !end_round(follower))
+                follower->unstamped = (struct timespec){0};
+        }
+
+        bool is_complete = !follower->needs_comparison && !follower->has_impossible_key;
+        if (follower->stamp && follower->unstamped.tv_sec && is_complete && !interrupt_seen())
             (void)update_stamp(follower);
 
         interrupt_sleep(IDLE_MS);
@@ -932,7 +967,9 @@ static int follow(void *arg, char *const *args, int count UNUSED)
     }
 
     const char *target = args[1];
-    if (target[strcspn(target, ":/")] != ':' && *target != '/' && strncmp(target, "./", 2) != 0) {
+    bool is_remote = target[strcspn(target, ":/")] == ':';
+    bool is_directory = *target == '/' || strncmp(target, "./", 2) == 0;
+    if (!is_remote && !is_directory) {
         output_error("TARGET needs a colon after the name of its remote, as in vault:. A local "
                      "directory must begin with / or ./");
         return EXIT_TROUBLE;
@@ -962,9 +999,11 @@ static int follow(void *arg, char *const *args, int count UNUSED)
 
     interrupt_watch();
     int result = EXIT_FAILED;
-    if (buf_ok(&source) && rclone_check_version(&follower->remotes) &&
-        rclone_find_prefix(&follower->remotes, &follower->prefix) &&
-        history_open(&follower->history, follower->master, &follower->prefix, target))
+    bool is_ready = buf_ok(&source) && rclone_check_version(&follower->remotes) &&
+                    rclone_find_prefix(&follower->remotes, &follower->prefix);
+    if (is_ready)
+        is_ready = history_open(&follower->history, follower->master, &follower->prefix, target);
+    if (is_ready)
         result = watch_and_keep_up(follower);
     else if (interrupt_seen() && !follower->once)
         result = EXIT_OK;

@@ -90,7 +90,8 @@ static void ask_for_access_key(const char *permission, const char *fault)
 /* Returns whether the account that the master has described may carry out the import. */
 static bool check_account(const struct account_report *account, bool has_users)
 {
-    if (account->admin && (!has_users || account->keys || (secret_is_set() && account->has_name)))
+    bool may_import_users = account->keys || (secret_is_set() && account->has_name);
+    if (account->admin && (!has_users || may_import_users))
         return true;
 
     const char *fault = "none is set";
@@ -119,29 +120,33 @@ static bool describe_larder(struct endpoint *larder, struct client *client, cons
     http_signing_override(NULL, NULL); /* Later requests to the master may use the secret. */
 
     int http = st ? 0 : client_status(client);
-    if (http != 200 && (larder->access_key || (http != 401 && http != 403))) {
+    bool lacks_access_key = !larder->access_key && (http == 401 || http == 403);
+    if (http != 200 && !lacks_access_key) {
         client_explain(client, st, "start the import", NULL);
         return false;
     }
 
     SCOPED_JSON *json = client_json(client);
     struct account_report account;
-    const char *why = NULL;
     bool ok = account_report_read(&account, json);
-    if (!ok)
+    if (ok)
+        ok = check_account(&account, has_users);
+    else
         output_error("%s", status_text(ST_NO_MEMORY));
-    ok = ok && check_account(&account, has_users);
     url = url ? url : account.s3; /* The text belongs to `json`. */
     wire_memory_free(&account.memory);
     if (!ok)
         return false;
 
-    if (!*url)
+    if (!*url) {
         output_error("this master has no S3 endpoint. Restart it with --s3 PORT, or name another "
                      "master's with --endpoint");
-    else if ((why = endpoint_set_url(larder, url)))
+        return false;
+    }
+    const char *why = endpoint_set_url(larder, url);
+    if (why)
         output_error("larder's S3 endpoint is invalid: %s. Write it like https://HOST:PORT", why);
-    return *url && !why;
+    return !why;
 }
 
 /* Returns the result of ListBuckets, or NULL after printing an error with the advice. */
@@ -265,8 +270,14 @@ static bool import_objects(struct import *import, const struct endpoint *source,
 
     const char *advice =
         "If larder's S3 endpoint has another address from here, name it with --endpoint";
-    SCOPED_XML *own = ok ? list_buckets(&job.larder, advice) : NULL;
-    ok = own && import_buckets(&job, own, buckets, count) && import_report(import);
+    SCOPED_XML *own = NULL;
+    if (ok)
+        own = list_buckets(&job.larder, advice);
+    ok = own != NULL;
+    if (ok)
+        ok = import_buckets(&job, own, buckets, count);
+    if (ok)
+        ok = import_report(import);
 
     buf_free(&job.settings);
     buf_free(&import->buckets);
@@ -279,11 +290,16 @@ static bool import_objects(struct import *import, const struct endpoint *source,
 static bool check_options(const struct import_command *command)
 {
     const struct import *import = &command->import;
-    const char *other = command->users              ? "--users"
-                        : command->minio_data.count ? "--minio-data"
-                        : import->deletes           ? "--delete"
-                        : import->overwrites        ? "--overwrite"
-                                                    : NULL;
+    const char *other = NULL;
+    if (command->users)
+        other = "--users";
+    else if (command->minio_data.count)
+        other = "--minio-data";
+    else if (import->deletes)
+        other = "--delete";
+    else if (import->overwrites)
+        other = "--overwrite";
+
     if (!import->is_policies_only || !other)
         return true;
     output_error("%s cannot be combined with --bucket-policies-only", other);
@@ -294,7 +310,6 @@ static int run(void *arg, char *const *args, int count)
 {
     struct import_command *command = arg;
     struct endpoint source, larder;
-    struct client *client;
 
     if (!check_options(command))
         return EXIT_TROUBLE;
@@ -302,24 +317,33 @@ static int run(void *arg, char *const *args, int count)
         output_file_error("cannot read", command->users, strerror(errno));
         return EXIT_FAILED;
     }
-    if (!describe_source(&source, args[0]) || !check_names(args + 1, count - 1) ||
-        !(client = client_new(command->master)))
+    if (!describe_source(&source, args[0]) || !check_names(args + 1, count - 1))
+        return EXIT_TROUBLE;
+
+    struct client *client = client_new(command->master);
+    if (!client)
         return EXIT_TROUBLE;
     client_raise_fd_limit();
     interrupt_watch();
 
     struct import *import = &command->import;
-    bool ok =
-        (!command->minio_data.count || (import->drives = drives_open(&command->minio_data))) &&
-        describe_larder(&larder, client, command->endpoint, command->users != NULL) &&
-        (!command->users || import_users_check(client, command->users, import->trusts_source_ip)) &&
-        import_objects(import, &source, &larder, args + 1, count - 1);
+    bool ok = true;
+    if (command->minio_data.count) {
+        import->drives = drives_open(&command->minio_data);
+        ok = import->drives != NULL;
+    }
+    if (ok)
+        ok = describe_larder(&larder, client, command->endpoint, command->users != NULL);
+    if (ok && command->users)
+        ok = import_users_check(client, command->users, import->trusts_source_ip);
+    if (ok)
+        ok = import_objects(import, &source, &larder, args + 1, count - 1);
 
     /* The users are imported even if some objects have failed. */
     if (command->users && import->has_read_source && !interrupt_seen()) {
-        ok = import_users(client, command->users, import->is_dry_run,
-                          buf_text(&import->locked_buckets)) &&
-             ok;
+        if (!import_users(client, command->users, import->is_dry_run,
+                          buf_text(&import->locked_buckets)))
+            ok = false;
     } else if (command->users) {
         output_error("no users were imported, because the import ended early");
         ok = false;

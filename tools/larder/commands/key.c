@@ -140,7 +140,9 @@ static bool survey_content(struct key_command *key, const struct buf *content,
     survey->name = key->name;
     if (credentials_scan_eager(content, place(key), survey_account, survey, &key->why))
         return false;
-    return account_text_ok(&survey->account) || out_of_memory(key);
+    if (!account_text_ok(&survey->account))
+        return out_of_memory(key);
+    return true;
 }
 
 /* Reads the file, and locks it if the command names an account to change. */
@@ -167,7 +169,10 @@ static bool require_account(struct key_command *key)
 static bool is_acceptable(struct key_command *key, bool removing)
 {
     const struct survey *before = &key->before, *after = &key->after;
-    if (!after->line != removing || after->accounts + removing != before->accounts + !before->line)
+    bool has_wrong_lines =
+        !after->line != removing || after->accounts + removing != before->accounts + !before->line;
+
+    if (has_wrong_lines)
         buf_addf(&key->why, "%s mixes different line endings or encodings; correct it in an editor",
                  key->path);
     else if (after->child_line && (removing || !before->line))
@@ -223,10 +228,12 @@ static bool save(struct key_command *key, const char *line)
         return false;
 
     SCOPED_BUF content = BUF_INIT;
-    return (credentials_edit_line(&content, &key->edited.content, key->before.line, line) ||
-            out_of_memory(key)) &&
-           survey_content(key, &content, &key->after) && is_acceptable(key, !line) &&
-           edited_file_replace(&key->edited, &content, &key->why);
+    if (!credentials_edit_line(&content, &key->edited.content, key->before.line, line))
+        return out_of_memory(key);
+    if (!survey_content(key, &content, &key->after) || !is_acceptable(key, !line))
+        return false;
+
+    return edited_file_replace(&key->edited, &content, &key->why);
 }
 
 /* --- The store. On failure, these functions append a message to key->why. --- */
@@ -244,9 +251,9 @@ static bool has_other_machines(void)
     const char *why;
     SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
     buf_addf(&path, "%s/" RECORD_FILE, local_config_disk());
-    struct membership *members = durable_read(AT_FDCWD, buf_text(&path), &text)
-                                     ? NULL
-                                     : membership_parse(buf_text(&text), text.len, self, &why);
+    struct membership *members = NULL;
+    if (durable_read(AT_FDCWD, buf_text(&path), &text) == ST_OK)
+        members = membership_parse(buf_text(&text), text.len, self, &why);
 
     bool has_others = !members || (members->roster ? members->roster->count > 1 : members->joined);
     membership_free(members);
@@ -294,10 +301,11 @@ static struct json *call_store(struct key_command *key, struct accounts_call cal
 static bool post(void *client, const char *path, const char *body, struct buf *response)
 {
     size_t len;
-    bool ok = !client_post(client, path, body) && client_status(client) == 200;
-    if (ok)
-        buf_adds(response, client_body(client, &len));
-    return ok;
+    if (client_post(client, path, body) || client_status(client) != 200)
+        return false;
+
+    buf_adds(response, client_body(client, &len));
+    return true;
 }
 
 /* Synchronizes the credentials file with the store. `larder server` would do this within a second
@@ -320,7 +328,8 @@ static void warn_of_own_line(const struct key_command *key)
 {
     struct mirror own = {.path = key->path};
     struct account_table table = {0};
-    if (key->path && !is_mirror(key->path) && mirror_read(&own) &&
+    bool has_own_file = key->path && !is_mirror(key->path);
+    if (has_own_file && mirror_read(&own) &&
         !account_merge(&table, &own.content, SOURCE_SEPARATE, &own.why) &&
         account_table_line(&table, key->name))
         output_note("Your own credentials file still has the old line of this access key. Delete "
@@ -365,9 +374,13 @@ static bool load_list(struct key_command *key, const struct json *json)
         buf_addc(lines, '\n');
     }
 
-    if (!buf_ok(lines))
+    if (!buf_ok(lines)) {
         buf_adds(&key->why, "the master's list of access keys is invalid");
-    return json && buf_ok(lines) && survey_content(key, lines, &key->before);
+        return false;
+    }
+    if (!json)
+        return false;
+    return survey_content(key, lines, &key->before);
 }
 
 /* --- Output --- */
@@ -479,9 +492,15 @@ static bool print_accounts(struct key_command *key)
 
 static bool list_accounts(struct key_command *key)
 {
-    SCOPED_JSON *list = key->client ? call_store(key, (struct accounts_call){0}) : NULL;
+    SCOPED_JSON *list = NULL;
+    if (key->client)
+        list = call_store(key, (struct accounts_call){0});
+
+    /* The request may have switched the command to the file. */
     key->stored_groups = json_member(list, "groups");
-    bool ok = (key->client ? load_list(key, list) : load(key, true)) && print_accounts(key);
+    bool ok = key->client ? load_list(key, list) : load(key, true);
+    if (ok)
+        ok = print_accounts(key);
     key->stored_groups = NULL;
 
     if (ok && key->json)
@@ -493,7 +512,9 @@ static bool list_accounts(struct key_command *key)
 
 static bool print_list(void *key, const struct json *list)
 {
-    return load_list(key, list) && print_accounts(key);
+    if (!load_list(key, list))
+        return false;
+    return print_accounts(key);
 }
 
 static void exchange_local_mirror(struct key_command *key)
@@ -530,15 +551,26 @@ static bool import_accounts(struct key_command *key)
 
 /* --- larder key remove --- */
 
+static bool remove_from_file(struct key_command *key)
+{
+    if (!load(key, true) || !require_account(key))
+        return false;
+    return save(key, NULL);
+}
+
 static bool remove_account(struct key_command *key)
 {
-    bool ok = key->client && change_store(key, ACCOUNT_REMOVE);
+    /* change_store() switches to the file if the store is unavailable. */
+    bool ok = false;
+    if (key->client)
+        ok = change_store(key, ACCOUNT_REMOVE);
     if (!key->client)
-        ok = load(key, true) && require_account(key) && save(key, NULL);
-    ok = ok && check_is_everywhere(key);
-    if (ok)
-        say("Removed '%s' from %s.\n", key->name, place(key));
-    return ok;
+        ok = remove_from_file(key);
+    if (!ok || !check_is_everywhere(key))
+        return false;
+
+    say("Removed '%s' from %s.\n", key->name, place(key));
+    return true;
 }
 
 /* --- larder key discard --- */
@@ -588,8 +620,9 @@ static bool manage_groups(struct key_command *key)
 static void find_endpoint(const struct key_command *key, char endpoint[ADDRESS_URL_SIZE])
 {
     const char *url = local_config_s3();
-    SCOPED_JSON *json =
-        !url && key->client ? client_get_json(key->client, ROUTE_ACCOUNT, NULL) : NULL;
+    SCOPED_JSON *json = NULL;
+    if (!url && key->client)
+        json = client_get_json(key->client, ROUTE_ACCOUNT, NULL);
 
     struct account_report account;
     (void)!account_report_read(&account, json); /* Only the list of prefixes needs memory. */
@@ -634,7 +667,9 @@ static bool print_account(struct key_command *key, const char *secret, const cha
                  key->name, secret, endpoint);
 
     say("%s", buf_text(&out));
-    return (buf_ok(&permissions) && buf_ok(&out)) || out_of_memory(key);
+    if (!buf_ok(&permissions) || !buf_ok(&out))
+        return out_of_memory(key);
+    return true;
 }
 
 /* Appends an option to a suggested command, so that a shell reads its value unchanged. */
@@ -673,7 +708,9 @@ static void note_store_option(const struct key_command *key)
 static void note_missing_buckets(const struct key_command *key)
 {
     SCOPED_BUF names = BUF_INIT, note = BUF_INIT;
-    bool known = key->client && accounts_add_missing_buckets(key->client, &key->wanted, &names);
+    bool known = false;
+    if (key->client)
+        known = accounts_add_missing_buckets(key->client, &key->wanted, &names);
 
     if (names.len)
         buf_addf(&note, "These buckets do not exist yet: %s. ", names.data);
@@ -737,8 +774,10 @@ static bool check_links_in_file(struct key_command *key)
 
 static bool add_to_file(struct key_command *key, bool changes)
 {
-    if (!load(key, changes) || !(changes ? require_account(key) : check_is_new(key)) ||
-        !check_links_in_file(key))
+    if (!load(key, changes))
+        return false;
+    bool has_valid_name = changes ? require_account(key) : check_is_new(key);
+    if (!has_valid_name || !check_links_in_file(key))
         return false;
 
     const char *conflict = account_text_check_change(&key->wanted, &key->before.account);
@@ -749,7 +788,9 @@ static bool add_to_file(struct key_command *key, bool changes)
 
     SCOPED_BUF line = BUF_INIT;
     account_text_compose(&line, key->name, &key->wanted, &key->before.account);
-    return (buf_ok(&line) || out_of_memory(key)) && save(key, buf_text(&line));
+    if (!buf_ok(&line))
+        return out_of_memory(key);
+    return save(key, buf_text(&line));
 }
 
 static bool add_account(struct key_command *key)
@@ -768,20 +809,23 @@ static bool add_account(struct key_command *key)
         find_endpoint(key, endpoint);
 
     /* change_store() switches to the file if the store is unavailable. */
-    bool ok = key->client && change_store(key, changes ? ACCOUNT_UPDATE : ACCOUNT_ADD);
+    bool ok = false;
+    if (key->client)
+        ok = change_store(key, changes ? ACCOUNT_UPDATE : ACCOUNT_ADD);
     if (!key->client)
         ok = add_to_file(key, changes);
     if (!ok)
         return false;
 
-    if (print_account(key, generated, endpoint) && output_flush()) {
-        print_notes(key);
-        return !changes || check_is_everywhere(key);
+    if (!print_account(key, generated, endpoint) || !output_flush()) {
+        buf_clear(&key->why);
+        buf_addf(&key->why, "the access key '%s' was saved, but could not be printed%s", key->name,
+                 generates ? "; use --rotate to get another secret key" : "");
+        return false;
     }
-    buf_clear(&key->why);
-    buf_addf(&key->why, "the access key '%s' was saved, but could not be printed%s", key->name,
-             generates ? "; use --rotate to get another secret key" : "");
-    return false;
+
+    print_notes(key);
+    return !changes || check_is_everywhere(key);
 }
 
 /* --- The command line. On failure, these functions print an error. --- */
@@ -800,9 +844,11 @@ static bool has_empty_option(const struct option_program *program)
         if (!options_was_set(program, option->name))
             continue;
 
-        if ((option->kind == OPTION_LIST && !((struct option_list *)option->target)->count) ||
-            (option->kind == OPTION_TEXT &&
-             (!*(char **)option->target || !**(char **)option->target))) {
+        bool is_empty_list =
+            option->kind == OPTION_LIST && !((struct option_list *)option->target)->count;
+        bool is_empty_text = option->kind == OPTION_TEXT &&
+                             (!*(char **)option->target || !**(char **)option->target);
+        if (is_empty_list || is_empty_text) {
             output_error("key: --%s is empty; give it a value, or leave it out", option->name);
             return true;
         }
@@ -836,9 +882,10 @@ static bool parse_detail_options(struct key_command *key)
     if (key->groups.count && !key->update && !key->rotate && !has_permissions && !key->parent)
         account_text_set(&key->wanted, DETAIL_POLICIES, "");
 
-    return (account_options_policies(&key->policies, &key->wanted, &key->why) &&
-            account_options_groups(&key->groups, &key->wanted, &key->why)) ||
-           refuse_value(key);
+    if (!account_options_policies(&key->policies, &key->wanted, &key->why) ||
+        !account_options_groups(&key->groups, &key->wanted, &key->why))
+        return refuse_value(key);
+    return true;
 }
 
 static bool parse_add_options(struct key_command *key)
@@ -848,13 +895,17 @@ static bool parse_add_options(struct key_command *key)
     bool changes = key->update || key->rotate;
 
     const char *bad_name = changes ? NULL : account_text_check_name(key->name);
-    if (bad_name)
+    if (bad_name) {
         buf_adds(why, bad_name);
-    if (bad_name || !account_options_permissions(&key->permissions, &wanted->permissions, why) ||
+        return refuse_value(key);
+    }
+
+    if (!account_options_permissions(&key->permissions, &wanted->permissions, why) ||
         !account_options_prefixes(&key->buckets, true, &wanted->prefixes, why) ||
-        !account_options_prefixes(&key->prefixes, false, &wanted->prefixes, why) ||
-        (key->expires &&
-         !account_options_expiry("--expires", key->expires, &wanted->expires_ms, why)))
+        !account_options_prefixes(&key->prefixes, false, &wanted->prefixes, why))
+        return refuse_value(key);
+    if (key->expires &&
+        !account_options_expiry("--expires", key->expires, &wanted->expires_ms, why))
         return refuse_value(key);
 
     if (is_anonymous(key->name) && key->expires)
@@ -866,14 +917,17 @@ static bool parse_add_options(struct key_command *key)
         return refuse("name what becomes public with --bucket or --prefix ('--prefix /' for the "
                       "whole store)");
 
-    if (key->update && !key->rotate && !key->import_secret && !wanted->permissions &&
-        !wanted->prefixes.len && !key->expires && !has_detail_options(key))
+    bool names_change = key->rotate || key->import_secret || wanted->permissions ||
+                        wanted->prefixes.len || key->expires || has_detail_options(key);
+    if (key->update && !names_change)
         return refuse("--update needs --permissions, --bucket, --prefix, --policy, --status, "
                       "--group, --expires or --import-secret");
 
     if (key->import_secret && !account_options_secret(key->import_secret, &wanted->secret, why))
         return refuse_value(key);
-    return (buf_ok(&wanted->secret) && buf_ok(&wanted->prefixes)) || refuse("out of memory");
+    if (!buf_ok(&wanted->secret) || !buf_ok(&wanted->prefixes))
+        return refuse("out of memory");
+    return true;
 }
 
 static bool parse_group_options(struct key_command *key)
@@ -886,7 +940,9 @@ static bool parse_group_options(struct key_command *key)
 
     const char *fault =
         account_text_ok(&key->wanted) ? key_group_check(&key->group) : "out of memory";
-    return !fault || refuse(fault);
+    if (fault)
+        return refuse(fault);
+    return true;
 }
 
 typedef bool key_action(struct key_command *key);
@@ -902,20 +958,20 @@ static bool check_options(struct key_command *key, key_action *action)
         key->rotate || key->import_secret || key->expires || has_detail_options(key))
         return refuse("the options that describe an access key apply only to 'add'");
 
-    if (action == manage_policies)
-        return !key->force || refuse("'policy' has no --force");
-    if (action == rotate_all)
-        return !key->force || refuse("'rotate-all' has no --force");
-    if (action == export_accounts)
-        return !(key->force || key->json) || refuse("'export' has no --force and no --json");
-    if (action == import_accounts)
-        return !key->json || refuse("'import' has no --json");
-    if (action == end_sessions)
-        return !(key->force || key->json) || refuse("'end-sessions' has no --force and no --json");
-    if (action == discard_accounts)
-        return (key->force && !key->json) || refuse("'discard' loses the stored access keys for "
-                                                    "good, so it needs --force; it has no --json");
-    if (action == remove_account ? key->json : key->force)
+    if (action == manage_policies && key->force)
+        return refuse("'policy' has no --force");
+    if (action == rotate_all && key->force)
+        return refuse("'rotate-all' has no --force");
+    if (action == export_accounts && (key->force || key->json))
+        return refuse("'export' has no --force and no --json");
+    if (action == import_accounts && key->json)
+        return refuse("'import' has no --json");
+    if (action == end_sessions && (key->force || key->json))
+        return refuse("'end-sessions' has no --force and no --json");
+    if (action == discard_accounts && (!key->force || key->json))
+        return refuse("'discard' loses the stored access keys for good, so it needs --force; it "
+                      "has no --json");
+    if ((action == remove_account && key->json) || (action == list_accounts && key->force))
         return refuse("'remove' has no --json, and 'list' has no --force");
     return true;
 }
@@ -947,7 +1003,8 @@ static int connect_to(struct key_command *key, const char *master)
             "permission. Set LARDER_ACCESS_KEY and LARDER_SECRET_KEY, or name a local file "
             "with --file FILE or --store DIR");
 
-    return (key->client = client_new(master)) ? EXIT_OK : EXIT_TROUBLE;
+    key->client = client_new(master);
+    return key->client ? EXIT_OK : EXIT_TROUBLE;
 }
 
 /* Connects to the store on this machine if possible. The file is used instead if the store is open
@@ -963,8 +1020,9 @@ static int try_local_store(struct key_command *key)
     if (secret_is_set() || access_key_is_set())
         key->client = client_new(local_config_master());
 
-    SCOPED_JSON *state =
-        key->client ? call_store(key, (struct accounts_call){.query = "revision"}) : NULL;
+    SCOPED_JSON *state = NULL;
+    if (key->client)
+        state = call_store(key, (struct accounts_call){.query = "revision"});
     if (key->client && json_bool(json_member(state, "separate_file"), true))
         turn_to_file(key);
     if (key->client)
@@ -1020,7 +1078,8 @@ static int choose_location(struct key_command *key, bool needs_store)
     if (local && (needs_store || !local_config_accounts()))
         return connect_to(key, local);
 
-    if ((key->path = local_config_accounts()))
+    key->path = local_config_accounts();
+    if (key->path)
         return try_local_store(key);
     return usage("no credentials file is configured on this machine. If 'larder server' runs the "
                  "store here, name one of its directories with --store DIR. Otherwise name a "
@@ -1042,25 +1101,35 @@ static int refuse_verb(const char *word)
     return EXIT_TROUBLE;
 }
 
+/* Returns the function that carries out the verb, or NULL if there is no such verb. */
+static key_action *find_action(const char *verb)
+{
+    static const struct {
+        const char *verb;
+        key_action *action;
+    } actions[] = {
+        {"add", add_account},           {"list", list_accounts},     {"remove", remove_account},
+        {"discard", discard_accounts},  {"policy", manage_policies}, {"group", manage_groups},
+        {"end-sessions", end_sessions}, {"rotate-all", rotate_all},  {"export", export_accounts},
+        {"import", import_accounts},
+    };
+
+    for (size_t i = 0; i < sizeof actions / sizeof *actions; i++)
+        if (strcmp(verb, actions[i].verb) == 0)
+            return actions[i].action;
+    return NULL;
+}
+
 static int run(struct key_command *key, char *const *args, int count)
 {
-    const char *word = key->verb = count ? args[0] : "";
-    key_action *action = strcmp(word, "add") == 0            ? add_account
-                         : strcmp(word, "list") == 0         ? list_accounts
-                         : strcmp(word, "remove") == 0       ? remove_account
-                         : strcmp(word, "discard") == 0      ? discard_accounts
-                         : strcmp(word, "policy") == 0       ? manage_policies
-                         : strcmp(word, "group") == 0        ? manage_groups
-                         : strcmp(word, "end-sessions") == 0 ? end_sessions
-                         : strcmp(word, "rotate-all") == 0   ? rotate_all
-                         : strcmp(word, "export") == 0       ? export_accounts
-                         : strcmp(word, "import") == 0       ? import_accounts
-                                                             : NULL;
+    key->verb = count ? args[0] : "";
+    key_action *action = find_action(key->verb);
+    if (!action)
+        return refuse_verb(key->verb);
+
     bool takes_file =
         action == rotate_all || action == export_accounts || action == import_accounts;
     int expected = action == add_account || action == remove_account || takes_file ? 2 : 1;
-    if (!action)
-        return refuse_verb(word);
     if (action == add_account && count == 3) {
         output_error(
             "key: there are too many arguments; see 'larder key --help'. To choose the secret key, "
@@ -1083,9 +1152,12 @@ static int run(struct key_command *key, char *const *args, int count)
         key->name = is_anonymous(args[1]) ? ANONYMOUS : args[1];
     }
 
-    if (!check_options(key, action) ||
-        choose_location(key, action == discard_accounts || action == manage_policies ||
-                                 action == manage_groups || action == end_sessions || takes_file))
+    if (!check_options(key, action))
+        return EXIT_TROUBLE;
+
+    bool needs_store = action == discard_accounts || action == manage_policies ||
+                       action == manage_groups || action == end_sessions || takes_file;
+    if (choose_location(key, needs_store) != EXIT_OK)
         return EXIT_TROUBLE;
 
     bool ok = action(key);

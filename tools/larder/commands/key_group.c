@@ -141,12 +141,15 @@ bool key_group_run(struct client *client, const struct key_group *command, struc
 {
     SCOPED_JSON *list = accounts_call(client, &(struct accounts_call){.retries = true}, why);
     const struct json *groups = json_member(list, "groups");
-    if (list && !groups)
-        buf_adds(why, "the master's release has no groups; upgrade all masters first");
-    if (!groups)
+    if (!list)
         return false;
+    if (!groups) {
+        buf_adds(why, "the master's release has no groups; upgrade all masters first");
+        return false;
+    }
 
     if (verb_of(command) <= SHOW)
         return print(command, list, "Group", why);
-    return change_group(client, command, json_find(groups, "group", command->args[1]) != NULL, why);
+    bool exists = json_find(groups, "group", command->args[1]) != NULL;
+    return change_group(client, command, exists, why);
 }

@@ -51,16 +51,20 @@ static bool print_json(const struct json *value, struct buf *why)
     return ok;
 }
 
+static const char *origin_of(const struct json *policy)
+{
+    if (json_bool(json_member(policy, "builtin"), false))
+        return "built in";
+    return json_member(policy, "dialect") ? "MinIO" : "larder";
+}
+
 static bool print_list(const struct json *policies)
 {
     say("%-24s  %s\n", "POLICY", "ORIGIN");
     for (size_t i = 0; i < json_count(policies); i++) {
         const struct json *policy = json_item(policies, i);
         const char *error = string_member(policy, "error");
-        say("%-24s  %s%s%s\n", string_member(policy, "policy"),
-            json_bool(json_member(policy, "builtin"), false) ? "built in"
-            : json_member(policy, "dialect")                 ? "MinIO"
-                                                             : "larder",
+        say("%-24s  %s%s%s\n", string_member(policy, "policy"), origin_of(policy),
             *error ? "; its access keys may do nothing, because " : "", error);
     }
     return true;
@@ -74,9 +78,10 @@ static bool show(const struct json *list, const char *name, bool json, struct bu
         return false;
     }
 
-    if (!json)
-        say("%s\n", string_member(policy, "document"));
-    return !json || print_json(policy, why);
+    if (json)
+        return print_json(policy, why);
+    say("%s\n", string_member(policy, "document"));
+    return true;
 }
 
 static bool read_document(const char *path, struct buf *text, struct buf *why)
@@ -108,14 +113,18 @@ static bool change(struct client *client, const struct json *list, const char *n
     const struct json *old = accounts_find_policy(list, name);
     struct accounts_call call = {.retries = true};
     SCOPED_BUF document = BUF_INIT;
-    SCOPED_JSON *result = NULL;
-    if (!path || read_document(path, &document, why))
-        result = accounts_change_policy(client, path ? ACCOUNT_UPDATE : ACCOUNT_REMOVE, name,
-                                        document.data, list, &call, why);
+    if (path && !read_document(path, &document, why))
+        return false;
+
+    SCOPED_JSON *result = accounts_change_policy(client, path ? ACCOUNT_UPDATE : ACCOUNT_REMOVE,
+                                                 name, document.data, list, &call, why);
     if (!result)
         return false;
 
-    say("%s the policy '%s'.\n", !path ? "Removed" : old ? "Replaced" : "Added", name);
+    const char *done = "Removed";
+    if (path)
+        done = old ? "Replaced" : "Added";
+    say("%s the policy '%s'.\n", done, name);
 
     if (json_member(result, "ignored"))
         say("These actions have no effect here: %s\n", string_member(result, "ignored"));
