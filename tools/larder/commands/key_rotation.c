@@ -1,4 +1,6 @@
 /*
+ * Implements `larder key rotate-all`, which gives every access key a new secret key.
+ *
  * Each attempt lists the access keys, saves new secret keys, and then sends them. It never reuses
  * the secret keys of an earlier file, which may be those that have leaked. They may also be in
  * force, so that file is renamed to FILE.old-N, and is never deleted.
@@ -69,11 +71,14 @@ static bool check_path(const char *path, struct buf *why)
         buf_addf(why, "'%s' is not a regular file; name a new file for the secret keys", path);
         return false;
     }
+
     (void)snprintf(copy, sizeof copy, "%s", path);
     if (!realpath(dirname(copy), dir)) {
         buf_addf(why, "cannot write %s: %s", path, strerror(errno));
         return false;
     }
+
+    /* Check the file's directory, and every directory above it. */
     while (*dir && !is_data_directory(dir))
         *strrchr(dir, '/') = 0;
     if (*dir)
@@ -93,6 +98,7 @@ bool key_open_secret_file(struct edited_file *file, const char *path, const char
         buf_addf(why, "%s exists, and this command has not written it; name a new file", path);
         return false;
     }
+
     /* Give the file to the caller alone, and never to the service. */
     file->exists = true;
     file->stat = (struct stat){.st_uid = geteuid(), .st_gid = getegid(), .st_mode = 0600};
@@ -112,6 +118,7 @@ static bool keep_old_file(struct rotation *rotation)
     struct stat info;
     if (!file->content.len && !rotation->has_sent)
         return true;
+
     for (unsigned n = 1; !lstat(old_path(rotation, n, old), &info);)
         n++;
     rotation->has_renamed = errno == ENOENT && !rename(file->path, old) && !fsync(file->dir_fd);
@@ -125,6 +132,7 @@ static bool save(struct rotation *rotation, const struct buf *content)
     struct stat info;
     if (!keep_old_file(rotation) || !edited_file_replace(&rotation->file, content, rotation->why))
         return false;
+
     if (!stat(rotation->file.path, &info) && !(info.st_mode & (S_IRWXG | S_IRWXO)))
         return true;
     buf_addf(rotation->why, "the file system cannot keep %s private; name a file on another one",
@@ -148,6 +156,7 @@ static bool adopt_secret(struct rotation *rotation, const char *path)
         durable_read(AT_FDCWD, path, &text) ? NULL : strstr(buf_text(&text), buf_text(&start));
     if (!line)
         return false;
+
     buf_clear(&rotation->own_secret);
     buf_add(&rotation->own_secret, line + start.len, strcspn(line + start.len, "\n"));
     http_signing_override(sign, &rotation->own_secret);
@@ -168,7 +177,8 @@ static bool request_list(struct rotation *rotation)
     return rotation->list != NULL;
 }
 
-/* Tries the caller's saved secret keys too, because an attempt may have succeeded unnoticed. */
+/* Fetches the list of access keys. If the store refuses the caller's secret key, this tries those
+ * in the saved files too, because an earlier attempt may have succeeded unnoticed. */
 static bool fetch_list(struct rotation *rotation)
 {
     char old[OLD_PATH_SIZE];
@@ -192,16 +202,19 @@ static bool generate(struct rotation *rotation, struct buf *content, struct buf 
 {
     const struct json *accounts = json_member(rotation->list, "accounts");
     rotation->count = rotation->skipped = 0;
+
     buf_adds(content, HEADING);
     json_begin(body);
     json_put_uint(body, ROTATION_REVISION, json_unsigned(rotation->list, "revision"));
     json_open_object(body, ROTATION_SECRET_KEYS);
+
     for (size_t i = 0; i < json_count(accounts); i++) {
         SCOPED_ACCOUNT_TEXT account = {0};
         const char *name = name_if(json_item(accounts, i), true);
         rotation->skipped += name_if(json_item(accounts, i), false) != NULL;
         if (!name)
             continue;
+
         if (!accounts_generate_secret(&account, rotation->why))
             return false;
         buf_addf(content, "%s %s\n", name, buf_text(&account.secret));
@@ -210,6 +223,7 @@ static bool generate(struct rotation *rotation, struct buf *content, struct buf 
     }
     json_close_object(body);
     json_close_object(body);
+
     if (!buf_ok(content))
         buf_adds(rotation->why, "out of memory");
     else if (!rotation->count)
@@ -224,17 +238,21 @@ static bool rotate(struct rotation *rotation)
         SCOPED_BUF content = BUF_INIT, body = BUF_INIT;
         struct accounts_call call = {
             .query = "rotate", .body = &body, .is_repeatable = true, .retries = true};
+
         if (!fetch_list(rotation) || !generate(rotation, &content, &body) ||
             !save(rotation, &content))
             break;
+
         rotation->has_sent = true;
         if ((rotation->response = accounts_call(rotation->client, &call, rotation->why)))
             return true;
+
         if (client_status(rotation->client) == 400)
             buf_adds(rotation->why, ". An earlier release has no rotate-all; upgrade all masters");
         if (client_status(rotation->client) != 412 && !is_signed_out(rotation))
             break;
     }
+
     if (rotation->has_sent || rotation->has_renamed)
         buf_addf(rotation->why,
                  ". The store has not confirmed the new secret keys. Keep %s and any %s.old-*, and "
@@ -284,12 +302,14 @@ static void add_unchanged(const struct rotation *rotation, bool json, struct buf
                                              "' and its sessions still work, because the master's "
                                              "credentials file defines it. " ROTATE_IN_FILE ".",
                                              false};
+
     const struct json *accounts = json_member(rotation->list, "accounts");
     for (size_t i = 0; i < json_count(accounts); i++) {
         const char *name = name_if(json_item(accounts, i), false);
         if (name)
             add_advice(out, json, &of_file, name);
     }
+
     for (size_t i = 0; i < sizeof unchanged / sizeof *unchanged; i++) {
         const char *detail = json_text(json_member(rotation->response, unchanged[i].kind));
         /* Skip the TLS key that `larder server` has generated, and replaces along with its CA. */
@@ -312,6 +332,7 @@ static void describe(const struct rotation *rotation, bool json, struct buf *out
         json_put_raw(out, "access_keys", "");
         return;
     }
+
     progress_counts(out,
                     rotation->skipped
                         ? "Rotated # access key~, but NOT the # in the master's credentials file."
@@ -320,6 +341,7 @@ static void describe(const struct rotation *rotation, bool json, struct buf *out
     buf_addf(out, " The new secret keys are in %s.\n", path);
     if (rotation->has_renamed)
         buf_addf(out, "This store does not accept the earlier secret keys in %s.old-*.\n", path);
+
     buf_adds(out, "\nlarder cannot change these secrets, so replace them yourself:\n");
     add_unchanged(rotation, json, out);
     buf_adds(out,
@@ -334,6 +356,7 @@ bool key_rotation_run(struct client *client, const char *path, bool json,
 {
     struct rotation rotation = {.client = client, .file.dir_fd = -1, .why = why};
     SCOPED_BUF out = BUF_INIT;
+
     bool ok = key_open_secret_file(&rotation.file, path, HEADING, why) && rotate(&rotation);
     if (ok) {
         describe(&rotation, json, &out);
@@ -344,6 +367,7 @@ bool key_rotation_run(struct client *client, const char *path, bool json,
             buf_addf(why, "%sthe secret keys in %s are in force, but the report is incomplete",
                      why->len ? "; " : "", path);
     }
+
     http_signing_override(NULL, NULL);
     edited_file_close(&rotation.file);
     json_free(rotation.list);

@@ -39,9 +39,11 @@ bool contact_open(struct contact *contact, const struct job *job, const struct b
     struct machine *machine = &contact->machine;
     if (!begin(contact, job))
         return false;
+
     const char *why = token_parse(&machine->token, buf_text(token), token->len);
     if (why)
         output_error("cannot use the token: %s", why);
+
     machine->members->tls = machine->token.tls;
     return !why && master_client_open(machine);
 }
@@ -54,7 +56,8 @@ void contact_close(struct contact *contact)
     buf_free(&contact->masters);
 }
 
-/* The cluster secret does not prove that a master belongs to the store, but its roster does. */
+/* Returns whether a master of the token's store responds at the address. The cluster secret does
+ * not prove that a master belongs to the store, but its roster does. */
 static bool is_master(struct machine *machine, const char *address)
 {
     bool responded;
@@ -93,10 +96,12 @@ static bool derive_token(const struct job *job, struct buf *token)
     const struct server_options *options = &job->conf.options;
     struct contact contact;
     bool ok = begin(&contact, job) && options->peers.count && options->settings[SETTING_SECRET];
+
     for (size_t i = 0; i < SETTINGS && ok; i++)
         if (options->settings[i])
             (void)snprintf(contact.machine.members->settings[i], DISK_PATH_SIZE, "%s",
                            options->settings[i]);
+
     ok = ok && founding_fetch_token(&contact.machine);
     if (ok)
         token_format(&contact.machine.token, token);
@@ -104,7 +109,7 @@ static bool derive_token(const struct job *job, struct buf *token)
     return ok;
 }
 
-/* The token in the secrets directory is kept up to date, unlike that in /etc/larder. */
+/* Prefers the token in the secrets directory, which is kept up to date, to that in /etc/larder. */
 static bool read_token(const struct job *job, struct buf *text)
 {
     const char *dir = job->conf.options.settings[SETTING_SECRETS_DIR];
@@ -114,6 +119,7 @@ static bool read_token(const struct job *job, struct buf *text)
     if (token_try_read(&token, path))
         token_format(&token, text);
     token_free(&token);
+
     return text->len || (server_conf_read_token(&job->service, text) && text->len);
 }
 
@@ -124,6 +130,7 @@ bool contact_recall_token(const struct job *job, struct buf *token)
         return true;
     if (!read_token(job, token))
         return false;
+
     bool ok = contact_open(&contact, job, token) && await_masters(&contact);
     contact_close(&contact);
     return ok;
@@ -139,12 +146,15 @@ static enum resolution ask_masters(struct contact *contact, const char *name)
     enum resolution result = RESOLVES_HERE;
     buf_adds(&path, ROUTE_MACHINES);
     url_put_text(&path, RESOLVE_PARAMETER, name);
+
     for (const char *at = buf_text(&contact->masters); *at; at += strspn(at, ",")) {
         char master[VOLUME_NAME_MAX + 1];
         at += snprintf(master, sizeof master, "%.*s", (int)strcspn(at, ","), at);
+
         /* This machine's own master may still run, and Debian resolves its name to loopback. */
         if (address_has_host(master, name) && network_has_address(name))
             continue;
+
         SCOPED_JSON *json =
             master_client_get_from(&contact->machine, master, buf_text(&path), RESOLVE_MS);
         const char *address = resolved_name_read(json);
@@ -200,7 +210,8 @@ static void find_by_host_name(const struct volume_list *volumes, char host[NETWO
     }
 }
 
-/* A machine without a name follows its address, so an address is fixed only if that is needed. */
+/* Advertises the old host, unless this machine would use that address anyway. A machine without an
+ * advertised name follows changes of its address, so the address is fixed only if necessary. */
 static void keep_old_host(struct contact *contact, const struct job *job)
 {
     char master[NETWORK_HOST_SIZE], own[NETWORK_HOST_SIZE];
@@ -222,6 +233,7 @@ static bool identify_without_master(struct contact *contact, const struct job *j
         keep_old_host(contact, job);
         return job_check_other_machines(&token->volumes, contact->old_host);
     }
+
     output_error("cannot join the store at %s: %s. Check that the store is running, that no "
                  "firewall blocks its ports, and that the token is current%s",
                  token->master,
@@ -237,22 +249,26 @@ bool contact_identify(struct contact *contact, struct job *job)
     char name[NETWORK_HOST_SIZE];
     if (!await_masters(contact))
         return identify_without_master(contact, job);
+
     if (!job_examine_store(job, buf_text(&contact->masters))) {
         output_error("cannot check the volumes of the store at %s. Run 'larder status' there",
                      buf_text(&contact->masters));
         return false;
     }
+
     if (find_by_address(job, contact->old_host)) {
         keep_old_host(contact, job);
         if (network_is_numeric(contact->old_host) || *setting(job, SETTING_ADVERTISE) ||
             ask_masters(contact, contact->old_host) != RESOLVES_ELSEWHERE)
             return true;
+
         output_error("the store has a machine %s, but on its other machines, that name does not "
                      "lead here. To replace that machine, switch it off, and correct the name in "
                      "DNS or /etc/hosts. To add this machine, give it another host name",
                      contact->old_host);
         return false;
     }
+
     find_by_host_name(&job->store.volumes, contact->old_host);
     network_host_name(name);
     /* With the operator's own certificate, `larder server` chooses a name that it covers. */

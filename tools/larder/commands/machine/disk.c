@@ -45,6 +45,7 @@ static int run(const struct job_options *options, char *const *args, int count)
     for (size_t i = 0; count && i < sizeof actions / sizeof *actions; i++) {
         if (!text_is_one_of(actions[i].words, args[0]))
             continue;
+
         if (options->replicas && actions[i].work != disk_remove)
             output_error("disk: --replicas applies only to 'larder disk remove'");
         else if (arguments_check_count("larder disk", count - 1, 1, DISKS_MAX))
@@ -52,6 +53,7 @@ static int run(const struct job_options *options, char *const *args, int count)
                            (size_t)count - 1);
         return EXIT_TROUBLE;
     }
+
     output_error("disk: give 'add', 'replace' or 'remove', and a directory; see 'larder disk "
                  "--help'. To list the disks, run 'larder status'");
     return EXIT_TROUBLE;
@@ -69,6 +71,7 @@ int disk_run(int argc, char **argv)
     };
     const struct option_program program = {"larder disk", "add|replace|remove [OPTION]... DIR...",
                                            summary, options, sizeof options / sizeof *options};
+
     int rest = argc;
     enum options_result parsed = options_parse(&program, argc, argv, &rest);
     if (parsed != OPTIONS_OK)

@@ -16,6 +16,7 @@ static bool check_none_missing(const struct job *job)
         if (!members->disks[i].initialized ||
             disk_survey_condition(&job->survey, &members->disks[i]) == DISK_WORKS)
             continue;
+
         if (!job_check_listed(job, &members->disks[i]))
             return false;
         output_error("cannot add a disk, because the disk of %s is missing or has failed. Mount "
@@ -47,6 +48,7 @@ static bool plan(struct job *job, unsigned *added)
 {
     unsigned first_port = job->conf.options.volume_port + job->survey.members->next_slot;
     job_unlist(job, "forget");
+
     for (size_t i = 0; i < job->count; i++) {
         const char *path = job->paths[i];
         if (!is_new(job, i) && job_is_unfinished(job, "remove", path)) {
@@ -56,15 +58,19 @@ static bool plan(struct job *job, unsigned *added)
         }
         if (!is_new(job, i))
             continue;
+
         if (!disk_survey_find_dir(&job->survey, path))
             conf_edit_add(&job->conf.text, "dir", path);
         job_set_unfinished(job, "remove", path, false);
+
         if (!new_directory_check(&job->service, &job->survey, path, job->options.allow_shared) ||
             !disk_survey_add(&job->survey, path) || !check_port(job, first_port + (*added)++))
             return false;
     }
+
     if (*added && !job_check_encryption(job))
         return false;
+
     const struct membership *members = job->survey.members;
     for (size_t i = 0; i < job->count; i++)
         if (is_new(job, i))
@@ -81,6 +87,7 @@ static bool plan(struct job *job, unsigned *added)
             "capacity.\n");
     if (adds_replica && role_of(members) == ROLE_VOLUMES)
         say("The master will restart for that, which briefly interrupts the whole store.\n");
+
     job_examine_others(job);
     return job_announce_restart(job);
 }
@@ -101,6 +108,7 @@ static bool check_none_draining(const struct job *job)
             disk ? volume_list_by_name(&job->store.volumes, disk->name) : NULL;
         if (!entry || entry->now.state != VOLUME_DRAINING)
             continue;
+
         output_error("%s receives no objects, because it is being drained. To keep the disk, run "
                      "'larder drain --stop %s'. To finish its removal, run 'larder disk remove %s'",
                      disk->path, entry->address, disk->path);
@@ -116,9 +124,11 @@ bool disk_add(struct job *job)
         return false;
     if (job_is_dry(job))
         return true;
+
     if (!(added ? apply(job) : service_start(&job->service)) || !job_await_disks(job) ||
         !check_none_draining(job) || !job_await_failover(job))
         return false;
+
     job_say_state(job);
     return true;
 }

@@ -61,6 +61,8 @@ static bool check_directories(const struct job *job)
             return false;
         }
     }
+
+    /* At least one working disk must stay. */
     for (size_t i = 0; i < members->disk_count; i++)
         if (!job_names(job, members->disks[i].path) &&
             disk_survey_condition(&job->survey, &members->disks[i]) == DISK_WORKS)
@@ -72,8 +74,8 @@ static bool check_directories(const struct job *job)
     return false;
 }
 
-/* A disk that still has its files is given up only after a drain, or if the store has dropped it.
- */
+/* Finds the volumes to drain. A disk that still has its files is given up only after a drain, or if
+ * the store has dropped it. */
 static bool check_drains(struct job *job, struct removal *removal)
 {
     for (size_t i = 0; i < job->count; i++) {
@@ -82,6 +84,7 @@ static bool check_drains(struct job *job, struct removal *removal)
             disk ? disk_survey_condition(&job->survey, disk) : DISK_GONE;
         if (condition == DISK_GONE || condition == DISK_WIPED)
             continue;
+
         const struct chosen_volume volume = {
             .entry = volume_list_by_name(&job->store.volumes, disk->name)};
         if (condition == DISK_READ_ONLY || (volume.entry && !departure_is_running(&volume))) {
@@ -91,10 +94,12 @@ static bool check_drains(struct job *job, struct removal *removal)
                          disk->path);
             return false;
         }
+
         bool has_begun = volume.entry ? volume.entry->now.state == VOLUME_DRAINING
                                       : job->store.volumes.count > 0;
         if (!has_begun && !job_check_not_refilling(job, disk->path))
             return false;
+
         removal->has_log[i] = files_exist_at_path(disk, "access-log");
         removal->drains |= volume.entry != NULL;
         if (volume.entry)
@@ -109,6 +114,8 @@ static bool check_remaining(struct job *job)
     struct chosen_volume items[DISKS_MAX];
     struct volume_choice choice = {.items = items};
     unsigned replicas = job->options.replicas ? job->options.replicas : members->replicas;
+
+    /* Count the volumes that would remain. */
     size_t remaining = 0;
     for (size_t i = 0; i < members->volumes.count; i++)
         remaining += !members->volumes.items[i].lost && !members->volumes.items[i].removed;
@@ -120,6 +127,7 @@ static bool check_remaining(struct job *job)
         if (disk)
             job_choose_volume(job, disk->name, &choice);
     }
+
     job->store.replicas = replicas;
     struct code code;
     bool is_coded = code_parse(members->erasure, strlen(members->erasure), &code);
@@ -142,7 +150,8 @@ static bool check_remaining(struct job *job)
     return false;
 }
 
-/* Fewer replicas free space, and a drain that has begun is the operator's decision. */
+/* Checks that the other disks have space for the objects. The check does not apply if fewer
+ * replicas will free space, or to a drain that has begun, which is the operator's decision. */
 static bool check_space(const struct job *job, const struct removal *removal)
 {
     uint64_t needed = 0, available = 0;
@@ -150,6 +159,7 @@ static bool check_space(const struct job *job, const struct removal *removal)
         const struct listed_volume *volume = &job->store.volumes.items[i];
         /* The disk may hold other files too, but has at most one replica of each object. */
         uint64_t most = job->store.status.room.values_estimate;
+
         bool leaves = false;
         for (size_t n = 0; n < job->count; n++)
             leaves |= strcmp(removal->drained[n], volume->name) == 0;
@@ -158,9 +168,11 @@ static bool check_space(const struct job *job, const struct removal *removal)
         else if (volume_writable(volume->now.state))
             available += volume->now.usable;
     }
+
     if (needed <= available ||
         (job->options.replicas && job->options.replicas < job->store.status.replicas))
         return true;
+
     SCOPED_BUF sizes = BUF_INIT;
     progress_bytes(&sizes, needed);
     buf_adds(&sizes, " must move, but the other disks have only ");
@@ -215,7 +227,7 @@ static bool has_new_replicas(const struct job *job)
 
 static bool run_drains(const struct job *job, const struct removal *removal, const char *option)
 {
-    SCOPED_BUF advice = BUF_INIT; /* It is for those who remove a volume by hand. */
+    SCOPED_BUF advice = BUF_INIT; /* This is discarded, because it is about a removal by hand. */
     bool ok = true;
     for (size_t i = 0; i < job->count && ok; i++)
         if (removal->drained[i][0])
@@ -235,6 +247,7 @@ static bool drain(struct job *job, struct removal *removal)
         ok = job_restart_or_undo(job) &&
              job_await(job, has_new_replicas, "the store keeps the new number of replicas");
     }
+
     service_unlock(&job->service);
     if (ok)
         output_note("Moving the objects. The store continues if you press Ctrl-C.");
@@ -355,6 +368,7 @@ static void say_verdict(const struct job *job, const struct removal *removal)
         bool is_needed = say_needed_files(job, job->paths[i]);
         may_erase = may_erase && removal->drained[i][0] && !is_needed;
     }
+
     if (may_erase)
         say("You may erase %s on %s. Do so before the disk leaves your control, because it has the "
             "store's %s.\n",
@@ -378,24 +392,30 @@ bool disk_remove(struct job *job)
     struct removal removal = {0};
     if (!job_require_store(job) || !check_directories(job) || !job_start_if_stopped(job))
         return false;
+
     bool continues = is_forgotten(job);
     if (continues)
         say("An earlier run has begun this removal, so it will be continued.\n");
+
     /* A working disk may already have been deleted from server.conf by hand. */
     for (size_t i = 0; i < job->count; i++)
         if (disk_survey_find_disk(&job->survey, job->paths[i]) &&
             !disk_survey_find_dir(&job->survey, job->paths[i]) &&
             !disk_survey_add(&job->survey, job->paths[i]))
             return false;
+
     if (!continues && !plan(job, &removal))
         return false;
     if (job_is_dry(job))
         return true;
+
     if ((removal.drains && !drain_with_advice(job, &removal)) ||
         !(continues ? service_start(&job->service) : forget(job)))
         return false;
+
     job_unlist(job, "forget");
     bool ok = job_save(job) && job_await_disks(job) && job_await_repair(job) && job_finish(job);
+
     if (ok)
         say_verdict(job, &removal);
     else

@@ -16,6 +16,7 @@ static bool replace_all(struct job *job)
 {
     if (access(SERVICE_STATE_FILE, F_OK))
         return job_require_store(job);
+
     for (size_t i = 0; i < job->count; i++)
         if (!disk_survey_find_dir(&job->survey, job->paths[i]))
             return job_refuse_unknown(job, job->paths[i]);
@@ -27,6 +28,7 @@ static bool replace_all(struct job *job)
                          job->survey.dirs[i].path);
             return false;
         }
+
     return join_again(job);
 }
 
@@ -42,6 +44,7 @@ static bool refuse_working(struct job *job, const struct disk *disk)
                      disk->path);
         return false;
     }
+
     (void)job_examine_store(job, NULL);
     output_error("nothing was changed, because %s holds a working disk of the store", disk->path);
     if (!job_check_not_refilling(job, disk->path))
@@ -74,6 +77,7 @@ static bool check_directories(struct job *job)
             return job_refuse_unknown(job, path);
         if (!job_check_listed(job, disk))
             return false;
+
         enum disk_condition condition = disk_survey_condition(&job->survey, disk);
         if (condition == DISK_WORKS && !job_is_unfinished(job, "replace", path))
             return refuse_working(job, disk);
@@ -95,19 +99,23 @@ static bool plan(struct job *job, bool rebuilds)
 {
     if (!job_check_other_disks(job, rebuilds) || !job_start_if_stopped(job))
         return false;
+
     (void)job_examine_store(job, NULL);
     if (!job_check_encryption(job) || !job_check_lost_disks(job))
         return false;
+
     for (size_t i = 0; i < job->count; i++)
         say("The old disk of %s will be given up, and the new disk will be filled.\n",
             job->paths[i]);
+
     if (!rebuilds)
         return job_announce_restart(job);
     job_say_rebuild();
     return true;
 }
 
-/* --setup-only needs every disk, so the other missing disks are excused with --without. */
+/* Stops the service, and replaces the disks with --setup-only. That needs every disk, so the other
+ * missing disks are excused with --without. */
 static bool set_up(struct job *job)
 {
     const struct membership *members = job->survey.members;
@@ -115,6 +123,7 @@ static bool set_up(struct job *job)
     SCOPED_BUF before = BUF_INIT, banner = BUF_INIT;
     bool ok = true;
     buf_adds(&before, buf_text(&job->conf.saved));
+
     service_begin_setup(&job->service, &setup);
     job_unlist(job, "without");
     for (size_t i = 0; i < members->disk_count && ok; i++) {
@@ -129,12 +138,15 @@ static bool set_up(struct job *job)
             child_add(&setup, "--without=%s", disk->path);
         }
     }
+
     if (!ok || !job_save(job) || !service_stop(&job->service)) {
         child_free(&setup);
         return false;
     }
     if (service_run(&job->service, &setup, NULL, &banner))
         return true;
+
+    /* The setup has failed. Undo the edit of server.conf, unless the record has changed too. */
     uint64_t revision = members->revision;
     if (!job_reload(job) || !job_require_store(job))
         return false;
@@ -152,6 +164,7 @@ bool disk_replace(struct job *job)
         return replace_all(job);
     if (!check_directories(job))
         return false;
+
     bool replaces = false, rebuilds = members->needs_rebuild;
     for (size_t i = 0; i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];
@@ -159,10 +172,12 @@ bool disk_replace(struct job *job)
         rebuilds |= is_replaced(job, disk) && job_has_only_index(job, disk) &&
                     disk_survey_lacks_index(&job->survey, disk);
     }
+
     if (!replaces)
         say("An earlier replacement is unfinished, and will be continued. The disk that is mounted "
             "now stays in the store.\n");
     else if (!plan(job, rebuilds))
         return false;
+
     return job_is_dry(job) || ((!replaces || set_up(job)) && join_refill(job));
 }

@@ -1,4 +1,5 @@
-/* Implements the steps that the jobs share on this machine; see job.h. */
+/* Begins and ends the jobs of `larder disk`, `larder join` and `larder token`, and has the checks,
+ * questions and edits of server.conf that they share. */
 #include "tools/larder/commands/machine/job.h"
 
 #include <stdio.h>
@@ -27,6 +28,7 @@ bool job_reload(struct job *job)
     const struct server_options *options = &job->conf.options;
     disk_survey_free(&job->survey);
     bool ok = server_conf_load(&job->conf, &job->service);
+
     for (size_t i = 0; i < options->dirs.count && ok; i++)
         ok = disk_survey_add(&job->survey, options->dirs.items[i]);
     for (size_t i = 0; i < options->forget.count && ok; i++)
@@ -65,16 +67,19 @@ static void normalize(const struct job *job, const char *typed, char path[DISK_P
         if (strchr(typed, ':') && strcmp(disk->name, typed) == 0 && is_in_conf(job, disk->path))
             memcpy(path, disk->path, DISK_PATH_SIZE);
     }
+
     SCOPED_BUF other = BUF_INIT;
     buf_adds(&other, path);
     if (strcmp(tree_name(path), "volume") == 0)
         buf_truncate(&other, other.len - strlen("/volume"));
     else
         buf_adds(&other, "/larder");
+
     /* After a reinstallation, only the disks themselves show which directories the machine had. */
     if (!job_knows(job, path) &&
         (job_knows(job, buf_text(&other)) || (!members && has_record(buf_text(&other)))))
         (void)snprintf(path, DISK_PATH_SIZE, "%s", buf_text(&other));
+
     /* A link is followed only if it leads to a disk of the store, which root leaves alone. */
     const struct surveyed *dir = disk_survey_find_dir(&job->survey, path);
     if (dir && dir->id[0])
@@ -89,6 +94,7 @@ static bool check_environment(const struct job *job, const char *store)
                                         "LARDER_SECRET_KEY"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         (void)unsetenv(names[i]);
+
     if (*store && !job_knows(job, store))
         output_error("--store or LARDER_STORE names %s, which the service does not use. %s", store,
                      job->by_hand);
@@ -129,11 +135,14 @@ int job_run(bool (*work)(struct job *job), const struct job_options *options, co
         output_error("out of memory");
         return EXIT_FAILED;
     }
+
     job->options = *options;
     job->by_hand = by_hand;
+
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     signals_catch();
     bool ok = begin(job, dirs, count) && work(job);
+
     client_free(job->client);
     departure_free(&job->store);
     disk_survey_free(&job->survey);
@@ -149,6 +158,7 @@ bool job_require_store(const struct job *job)
 {
     if (job->survey.members)
         return true;
+
     if (access(SERVICE_STATE_FILE, F_OK) == 0)
         output_error("all disks of this machine are missing, or the line 'dir' of %s does not list "
                      "them. Mount and list them, or mount new disks in "
@@ -240,6 +250,7 @@ bool job_check_other_machines(const struct member_volumes *volumes, const char *
         if (volume->lost || volume->removed || address_hosts_equal(other, host) ||
             network_accepts(other, port))
             continue;
+
         output_error("the index must be rebuilt from all other disks, but %s does not respond. "
                      "Start that machine, and mount its disks. If that disk is lost too, see "
                      "larder-by-hand(7), 'Replace a disk'",
@@ -408,10 +419,12 @@ static bool restart_or_undo(struct job *job)
     SCOPED_BUF before = BUF_INIT;
     size_t disks = job->survey.members->disk_count;
     buf_adds(&before, buf_text(&job->conf.saved));
+
     if (!job_save(job))
         return false;
     if (service_restart(&job->service))
         return true;
+
     /* Without the stop, systemd's next attempt could change the record after this check. */
     if (service_stop(&job->service) && job_reload(job) && job->survey.members &&
         job->survey.members->disk_count == disks)

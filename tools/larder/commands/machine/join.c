@@ -40,6 +40,7 @@ static bool check_directories(struct job *job)
     for (size_t i = 0; i < job->count; i++)
         if (!disk_survey_add(&job->survey, job->paths[i]))
             return false;
+
     for (size_t i = 0; i < job->count && !job->survey.members; i++)
         if (!new_directory_check(&job->service, &job->survey, job->paths[i],
                                  job->options.allow_shared))
@@ -56,6 +57,7 @@ static bool check_member(const struct job *job, const struct token *token)
         fits = job_names(job, members->disks[i].path) &&
                (!members->disks[i].initialized ||
                 disk_survey_condition(&job->survey, &members->disks[i]) == DISK_WORKS);
+
     if (strcmp(members->store, token->store) != 0)
         output_error("%s belongs to a different store from the token, so nothing was changed. If "
                      "you no longer need that store, run 'systemctl stop " SERVICE_UNIT
@@ -114,6 +116,7 @@ static bool plan_replacement(struct job *job, const struct contact *contact)
     for (size_t i = 0; i < job->store.volumes.count; i++)
         if (address_has_host(job->store.volumes.items[i].address, contact->old_host))
             job_choose_volume(job, job->store.volumes.items[i].name, &choice);
+
     /* This machine's own service may not have noticed yet that its disks were unmounted. */
     for (size_t i = 0; i < choice.count && !job->service.is_active; i++)
         if (departure_is_running(&items[i])) {
@@ -128,8 +131,10 @@ static bool plan_replacement(struct job *job, const struct contact *contact)
     say("The store knows this machine as %s. Its old disks will be given up, and the new disks "
         "will be filled.\n",
         contact->old_host);
+
     if (!contact->takes_over)
         return job_check_loss(job, &choice) && confirm(job);
+
     output_error("the old machine had the only index, which will be rebuilt from the other "
                  "machines. Any object that was only on the old disks will be lost, and larder "
                  "cannot count those objects. The old machine must stay switched off");
@@ -142,6 +147,7 @@ static bool plan(struct job *job, struct contact *contact)
     if (!check_token(job, &contact->machine.token) || !contact_identify(contact, job) ||
         !job_check_encryption(job))
         return false;
+
     say("This machine will join the store at %s%s%s.\n", contact->machine.token.master,
         *contact->advertise ? ", as " : "", contact->advertise);
     server_conf_describe_ports(&job->conf, &ports);
@@ -151,6 +157,7 @@ static bool plan(struct job *job, struct contact *contact)
         return plan_replacement(job, contact);
     if (!job->store.status.availability.is_cluster)
         say("The store's only master may restart, which briefly interrupts the whole store.\n");
+
     if (access(SERVICE_STATE_FILE, F_OK))
         return true;
     say("This machine has been part of a store, but the token's store does not know it. If its "
@@ -210,14 +217,17 @@ static void edit_conf(struct job *job, const struct contact *contact)
     const struct token *token = &contact->machine.token;
     const char *listen = job->conf.options.settings[SETTING_LISTEN];
     struct buf *text = &job->conf.text;
+
     bool lists_directories = !is_configured(job);
     for (size_t i = 0; i < job->count && lists_directories; i++)
         (i ? conf_edit_add : conf_edit_set)(text, "dir", job->paths[i]);
+
     bool has_usual_dir = job->survey.members
                              ? strcmp(job->survey.members->secrets_at, SERVICE_SECRETS_DIR) == 0
                              : token->has_secrets_dir;
     if (has_usual_dir && !job->conf.options.settings[SETTING_SECRETS_DIR])
         conf_edit_set(text, "secrets-dir", SERVICE_SECRETS_DIR);
+
     if (job->survey.members && lists_directories) {
         restore_address(job, SETTING_LISTEN);
         restore_address(job, SETTING_ADVERTISE);
@@ -231,10 +241,12 @@ static void edit_conf(struct job *job, const struct contact *contact)
         conf_edit_remove(text, "machines", NULL);
         conf_edit_remove(text, "secret", NULL);
     }
+
     if (!listen || !*listen || address_is_loopback(listen))
         conf_edit_set(text, "listen", *token->master == '[' ? "::" : "0.0.0.0");
     if (contact->advertise[0])
         conf_edit_set(text, "advertise", contact->advertise);
+
     for (size_t i = 0; i < job->count; i++)
         job_set_unfinished(job, "replace", job->paths[i], contact->old_host[0]);
     SCOPED_BUF comment = BUF_INIT;
@@ -261,6 +273,7 @@ static bool set_up(struct job *job, const struct contact *contact, const struct 
     bool is_member = job->survey.members != NULL;
     buf_adds(&old_conf, buf_text(&job->conf.saved));
     edit_conf(job, contact);
+
     bool ok = server_conf_read_token(&job->service, &old_token) && service_stop(&job->service);
     for (size_t i = 0; i < job->count && ok && !is_member; i++)
         ok = new_directory_create(&job->service, job->paths[i]);
@@ -274,8 +287,11 @@ static bool set_up(struct job *job, const struct contact *contact, const struct 
     }
     if (!ok || !server_conf_write_token(&job->service, token) || !job_save(job))
         return false;
+
     if (run_setup(job, token))
         return true;
+
+    /* The setup has failed. Undo the changes, unless the disks already have a record. */
     if (job_reload(job) && !job->survey.members) {
         job_undo(job, &old_conf);
         (void)!server_conf_write_token(&job->service, &old_token);
@@ -304,12 +320,14 @@ static bool is_in_roster(const struct job *job)
                 : !roster_is_clustered(members->roster);
 }
 
-/* The roster must have this machine first, or the old machine's departure could end failover. */
+/* Gives up the offline volumes of the machine that this one replaces. The roster must have this
+ * machine first, or the old machine's departure could end failover. */
 static bool give_up_old_volumes(struct job *job)
 {
     SCOPED_BUF responses = BUF_INIT;
     if (!conf_edit_count_comments(&job->conf.saved, JOB_REPLACES))
         return true;
+
     bool ok = job_await(job, is_in_roster, "the other machines know this machine");
     const struct membership *members = job->survey.members;
     for (size_t i = 0; i < job->store.volumes.count && ok; i++) {
@@ -373,6 +391,7 @@ static bool join_store(struct job *job, struct contact *contact, const struct bu
         return false;
     if (job_is_unfinished(job, "replace", job->paths[0]))
         return join_refill(job);
+
     if (!service_start(&job->service) || !job_await_disks(job) || !job_await_failover(job))
         return false;
     job_await_availability(job);
@@ -394,6 +413,7 @@ bool join_again(struct job *job)
     job->options.yes = true; /* The operator has asked for a replacement. */
     if (!check_directories(job))
         return false;
+
     if (contact_recall_token(job, &token))
         return join_with(job, &token);
     output_error("this machine has lost all its disks, and cannot reach its store without a new "
@@ -411,16 +431,20 @@ static bool join(struct job *job)
 
 /* --- The command line --- */
 
-/* Standard input may be a socket, which cannot be opened again as /dev/stdin. */
+/* Reads the token from a file or from standard input. Standard input may be a socket, which cannot
+ * be opened again as /dev/stdin. */
 static bool read_token(const char *path, struct buf *token)
 {
     bool is_input = !path || strcmp(path, "-") == 0;
     const char *shown = is_input ? "standard input" : file_advice_secret_name(path);
     int fd = is_input ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
+
+    /* A terminal is read only if the option names it. `len` is 0 at the end of the input. */
     ssize_t len = fd < 0 ? -1 : path || !isatty(fd);
     for (char chunk[4096]; len > 0 && token->len <= TOKEN_MAX && buf_ok(token);)
         if ((len = read(fd, chunk, sizeof chunk)) > 0)
             buf_add(token, chunk, (size_t)len);
+
     if (len)
         output_file_error("cannot read the token from", shown,
                           len < 0 ? strerror(errno) : "it is larger than 1 MiB");
@@ -428,6 +452,7 @@ static bool read_token(const char *path, struct buf *token)
         output_error("join: no token was given. Run " EXAMPLE
                      ", where OTHER is a machine of the store, or add '--token FILE'. If ssh does "
                      "not log in as root, write 'ssh OTHER sudo larder token'");
+
     if (fd >= 0 && !is_input)
         (void)close(fd);
     return !len && token->len;
@@ -467,6 +492,7 @@ int join_run(int argc, char **argv)
     };
     const struct option_program program = {"larder join", "[OPTION]... DIR...", summary, options,
                                            sizeof options / sizeof *options};
+
     int rest = argc;
     enum options_result parsed = options_parse(&program, argc, argv, &rest);
     int result = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;

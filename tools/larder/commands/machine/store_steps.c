@@ -31,7 +31,8 @@ enum { POLL_MS = 250, READY_MS = 15 * 1000, HINT_MS = 30 * 1000, WAIT_MS = 120 *
 
 /* --- Asking --- */
 
-/* Connects again for each request, because the masters change while machines join. */
+/* Fetches the store's state into job->store. It connects again each time, because the masters
+ * change while machines join. */
 static bool fetch(struct job *job, const char *masters)
 {
     const char *dir = masters ? NULL : disk_survey_find_file(&job->survey, CLIENT_CONF);
@@ -39,11 +40,13 @@ static bool fetch(struct job *job, const char *masters)
     client_free(job->client);
     departure_free(&job->store);
     job->store = (struct departure){0};
+
     if (dir && local_config_load_store(dir) && arguments_connect(local_config_master(), NULL, NULL))
         masters = local_config_master();
     job->client = masters ? client_new(masters) : NULL;
     if (!job->client)
         return false;
+
     client_find_leader(job->client);
     return departure_fetch_rest(&job->store, job->client, &st) &&
            !departure_fetch_volumes(&job->store, job->client) && job->store.volumes.count;
@@ -93,6 +96,7 @@ bool job_start_if_stopped(struct job *job)
 {
     if (job->service.is_active || job->options.dry_run || !can_start(job))
         return true;
+
     (void)!service_start(&job->service);
     return job_reload(job) && job_require_store(job);
 }
@@ -161,6 +165,8 @@ bool job_check_lost_disks(struct job *job)
     const struct membership *members = job->survey.members;
     struct chosen_volume items[DISKS_MAX];
     struct volume_choice choice = {.items = items};
+
+    /* Count the job's lost disks, and the disks whose replacement or removal is unfinished. */
     size_t lost = 0,
            unfilled = conf_edit_count_comments(&job->conf.saved, JOB_UNFINISHED "remove ");
     for (size_t i = 0; i < members->disk_count; i++) {
@@ -176,9 +182,11 @@ bool job_check_lost_disks(struct job *job)
     }
     if (!lost)
         return true;
+
     struct last_keys last = count_loss(job, &choice);
     if (last.is_known || role_of(members) != ROLE_SOLE || can_start(job))
         return check_count(job, last);
+
     say("The store cannot run without the old disk, so it cannot count the objects that depend on "
         "it.\n");
     if (disk_rules_survives(members, lost + unfilled))
@@ -214,6 +222,7 @@ static bool declares_encryption(const struct job *job)
         {.name = "volume-config", .kind = OPTION_TEXT, .target = (void *)&path}};
     const struct option_program server = {.name = "larder", .options = specs, .count = 2},
                                 volume = {.name = "larder", .options = specs, .count = 1};
+
     bool ok = options_config_subset(&server, buf_text(&job->conf.saved), job->conf.saved.len,
                                     buf_text(&job->service.conf_path));
     if (ok && declared == OPTION_UNSET && path && !durable_read(AT_FDCWD, path, &text))
@@ -254,6 +263,7 @@ bool job_run_command(const struct job *job, const char *const *words, struct buf
         output_error("cannot run 'larder %s', because no disk has a " CLIENT_CONF, *words);
         return false;
     }
+
     child_set_program(&command, *words, "larder");
     child_add(&command, "--store=%s", dir);
     for (; *words; words++)
@@ -266,11 +276,13 @@ bool job_await(struct job *job, bool (*has_happened)(const struct job *job), con
     SCOPED_BUF note = BUF_INIT;
     const struct server_options *options = &job->conf.options;
     buf_addf(&note, "Waiting until %s.", what);
+
     uint64_t began_ms = loop_now_ms();
     for (bool has_said = false, has_hinted = false; loop_now_ms() - began_ms < WAIT_MS;) {
         disk_survey_refresh(&job->survey);
         if (fetch(job, NULL) && has_happened(job))
             return true;
+
         if (!has_said)
             output_note(buf_text(&note));
         bool is_late = loop_now_ms() - began_ms >= HINT_MS;
@@ -281,8 +293,10 @@ bool job_await(struct job *job, bool (*has_happened)(const struct job *job), con
                          options->volume_port + job->survey.members->next_slot - 1);
         has_said = true;
         has_hinted = is_late;
+
         interrupt_sleep(POLL_MS);
     }
+
     output_error("gave up waiting until %s. 'larder status' and 'journalctl -u " SERVICE_UNIT
                  "' show the cause. Run the same command again to continue",
                  what);
@@ -295,6 +309,7 @@ static bool has_disks(const struct job *job)
     for (size_t i = 0; i < members->volumes.count; i++)
         if (members->volumes.items[i].lost && !members->volumes.items[i].removed)
             return false;
+
     for (size_t i = 0; i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];
         const struct listed_volume *entry = volume_list_by_name(&job->store.volumes, disk->name);
@@ -302,10 +317,12 @@ static bool has_disks(const struct job *job)
                            (disk_survey_condition(&job->survey, disk) == DISK_WORKS &&
                             !inspection_is_listed(&job->conf.options.without, disk->path) &&
                             (!disk->name[0] || (entry && entry->now.state != VOLUME_FOREIGN)));
+
         if (is_expected && (disk->replaces || !entry || !volume_accepted(entry->now.state) ||
                             !address_has_host(entry->address, members->host)))
             return false;
     }
+
     return job->store.status.replicas == members->replicas;
 }
 
@@ -330,6 +347,7 @@ static bool try_registration(const struct job *job, const struct disk *disk, str
     buf_addf(&path, "%s/" VOLUME_EVIDENCE, disk->path);
     if (durable_read(AT_FDCWD, buf_text(&path), &id))
         return true;
+
     buf_addf(&header, HEADER_IDENTITY ": %.*s", IDENTITY_SIZE, buf_text(&id));
     (void)address_format(address, sizeof address, job->survey.members->host,
                          job->conf.options.volume_port + disk->slot);
@@ -398,16 +416,20 @@ static bool has_failover(const struct job *job)
 {
     const struct roster *roster = job->store.roster;
     size_t candidates = 0;
+
     if (has_offline_volume(job))
         return true;
     if (!roster)
         return !job->survey.members->joined || !job->survey.members->roster;
+
     for (size_t i = 0; i < roster->count; i++)
         candidates += roster_can_seat(&roster->machines[i]);
     if (!roster_find(roster, job->survey.members->machine))
         return false;
     if (roster->failover != FAILOVER_ON || candidates < ROSTER_SEATS)
         return true;
+
+    /* Every member of etcd and every master must be up. */
     for (size_t i = 0; i < job->store.status.availability.machine_count; i++) {
         const struct status_machine *machine = &job->store.status.availability.machines[i];
         if ((machine->etcd != SEAT_NONE && machine->etcd != SEAT_UP) ||
@@ -454,6 +476,7 @@ bool job_finish(struct job *job)
     if (!job_await_failover(job) || !service_lock(&job->service) ||
         !server_conf_load(&job->conf, &job->service))
         return false;
+
     for (size_t i = 0; i < job->count; i++) {
         job_set_unfinished(job, "replace", job->paths[i], false);
         job_set_unfinished(job, "remove", job->paths[i], false);
@@ -468,6 +491,7 @@ void job_say_state(const struct job *job)
 {
     const struct membership *members = job->survey.members;
     const struct status_statement *availability = &job->store.status.availability.statement;
+
     for (size_t i = 0; i < job->count; i++) {
         const struct disk *disk = disk_survey_find_disk(&job->survey, job->paths[i]);
         const struct listed_volume *entry =
@@ -476,11 +500,13 @@ void job_say_state(const struct job *job)
             say("Done: %s is %s, as the volume %s.\n", disk->path, entry->now.state_text,
                 entry->address);
     }
+
     if (members->fixed_replicas && members->replicas < AUTOMATIC_REPLICAS_MAX &&
         members->replicas < job->store.volumes.count)
         say("The number of replicas is fixed at %u. For more replicas, write 'replicas = "
             "auto' in the server.conf that has set that number, and restart that service.\n",
             members->replicas);
+
     if (!job->store.status.has_availability)
         return;
     say("Availability: %s.\n", availability->text);

@@ -22,6 +22,7 @@ static void explain_change(const struct job *job)
     const struct membership *members = job->survey.members;
     const char *home = disk_survey_find_file(&job->survey, "security");
     SCOPED_BUF text = BUF_INIT;
+
     buf_adds(&text, "To serve other machines, the service must restart and listen on the network.\n"
                     "The store is unavailable during that restart.");
     if (!members->tls && !members->tls_declined)
@@ -45,6 +46,7 @@ static bool expose(struct job *job)
         output_note("To make that change, run 'larder token --listen 0.0.0.0'.");
         return false;
     }
+
     if (!network_is_valid_host(listen) || network_is_loopback(listen) ||
         network_check_port(listen, 0)) {
         output_error("--listen: other machines cannot reach this machine at '%s'. Give one of its "
@@ -52,9 +54,11 @@ static bool expose(struct job *job)
                      options_redact(listen));
         return false;
     }
+
     if (!service_lock(&job->service) || !server_conf_check(&job->service) ||
         !job_check_temporary(job) || !job_check_other_disks(job, false))
         return false;
+
     explain_change(job);
     conf_edit_set(&job->conf.text, "listen", listen);
     return job->options.dry_run || job_restart_or_undo(job);
@@ -64,6 +68,7 @@ static bool print_token(const struct job *job)
 {
     static const char *const names[] = {"security/token", "security-copy/token"};
     const struct membership *members = job->survey.members;
+
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         const char *dir = members->secrets_at[0] ? members->secrets_at
                                                  : disk_survey_find_file(&job->survey, names[i]);
@@ -71,9 +76,11 @@ static bool print_token(const struct job *job)
         struct token token = {0};
         if (!dir)
             continue;
+
         buf_addf(&path, "%s/%s", dir, names[i]);
         if (token_file_is_revoked(buf_text(&path), &members->revoked))
             continue;
+
         bool ok = token_read(&token, buf_text(&path));
         if (ok)
             token_format(&token, &text);
@@ -81,6 +88,7 @@ static bool print_token(const struct job *job)
         token_free(&token);
         return ok && buf_ok(&text);
     }
+
     output_error("no disk of this machine has the token. Restart the service to write it again");
     return false;
 }
@@ -91,8 +99,10 @@ static bool work(struct job *job)
         return false;
     if (job_is_dry(job))
         return true;
+
     if (job->options.listen && !(service_start(&job->service) && job_await_disks(job)))
         return false;
+
     if (is_exposed(job))
         return print_token(job);
     output_error("no machine can join, because this machine advertises %s. Bring its network up, "
@@ -124,6 +134,7 @@ int token_run(int argc, char **argv)
     };
     const struct option_program program = {"larder token", "[OPTION]...", summary, options,
                                            sizeof options / sizeof *options};
+
     int rest = argc;
     enum options_result parsed = options_parse(&program, argc, argv, &rest);
     int result = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;

@@ -216,6 +216,7 @@ static enum status start_over(void *arg)
     checkpoint_reader_reset(backup->reader);
     if (backup->part)
         return truncate_to(backup, backup->bytes_before);
+
     output_error("the master no longer has this snapshot, and the output to %s cannot be "
                  "rewritten; run the backup again",
                  backup->file);
@@ -231,6 +232,7 @@ static enum status resume_part(struct backup *backup)
     backup->replaying = true;
     enum status st = read_file(backup);
     backup->replaying = false;
+
     bool corrupt = st == ST_CORRUPT || st == ST_NOT_IMPLEMENTED;
     if (corrupt)
         output_error("%s is corrupt or is not a backup (%s); starting over", backup->part,
@@ -238,6 +240,7 @@ static enum status resume_part(struct backup *backup)
     if (corrupt || (!st && (checkpoint_reader_complete(backup->reader) ||
                             !checkpoint_reader_begun(backup->reader))))
         return start_over(backup);
+
     if (st)
         return st;
     checkpoint_reader_drop_partial(backup->reader);
@@ -252,10 +255,12 @@ static enum status backup_open(struct backup *backup)
     struct stat file_stat;
     if (backup->fd >= 0) /* Standard output is already open. */
         return ST_OK;
+
     if (stat(backup->file, &file_stat) == 0 && !S_ISREG(file_stat.st_mode)) {
         backup->fd = open(backup->file, O_WRONLY | O_CLOEXEC);
         return backup->fd < 0 ? fail_io(backup, "open", backup->file) : ST_OK;
     }
+
     if (asprintf(&backup->part, "%s.part", backup->file) < 0) {
         backup->part = NULL;
         return ST_NO_MEMORY;
@@ -263,6 +268,7 @@ static enum status backup_open(struct backup *backup)
     backup->fd = open(backup->part, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0666);
     if (backup->fd < 0)
         return fail_io(backup, "write", backup->part);
+
     if (flock(backup->fd, LOCK_EX | LOCK_NB) == 0)
         return backup->topology.map ? start_over(backup) : resume_part(backup);
     if (errno != EWOULDBLOCK)
@@ -307,6 +313,7 @@ static enum status fetch_shard(struct backup *backup, const struct shard_report 
     backup->bytes_before += checkpoint_reader_offset(backup->reader);
     backup->keys_before = backup->keys;
     checkpoint_reader_reset(backup->reader);
+
     enum status st = backup_fetch(backup, (const char *const[]){url, NULL});
     if (st || (topology_is_current(report) &&
                !strcmp(checkpoint_reader_header(backup->reader)->store, report->id)))
@@ -327,14 +334,17 @@ static enum status fetch_shards(struct backup *backup, struct client *client)
     const struct shard_map *map = backup->topology.map;
     size_t first = map->leaves ? (size_t)(shard_map_find(map, map->leaves) - map->shards) : 0;
     uint64_t last_version = map->number + shard_map_is_moving(map);
+
     buf_adds(&line, SHARDS_MAGIC);
     for (size_t i = 0; i < map->count; i++)
         buf_addf(&line, " %u", map->shards[(first + i) % map->count].name);
     buf_addc(&line, '\n');
     enum status st = buf_ok(&line) ? write_block(backup, line.data, line.len) : ST_NO_MEMORY;
     backup->bytes_before = line.len;
+
     for (size_t i = 0; i < map->count && !st; i++)
         st = fetch_shard(backup, &backup->topology.reports[(first + i) % map->count]);
+
     if (!st)
         st = topology_fetch(&backup->topology, client);
     if (st || backup->topology.map->number <= last_version)
@@ -362,6 +372,7 @@ static enum status backup_finish(struct backup *backup)
         return fail_io(backup, "sync", backup->part ? backup->part : backup->file);
     if (!backup->part)
         return ST_OK;
+
     if (rename(backup->part, backup->file) != 0)
         return fail_io(backup, "rename the backup to", backup->file);
     enum status st = swap_sync_parent(backup->file);
@@ -393,9 +404,11 @@ static int back_up(void *arg, char *const *args, int count UNUSED)
     SCOPED_CLIENT *client = client_new(*(char **)arg);
     if (!client)
         return EXIT_TROUBLE;
+
     bool is_stdout = strcmp(file, "-") == 0;
     struct backup backup = {.file = is_stdout ? "standard output" : file,
                             .fd = is_stdout ? STDOUT_FILENO : -1};
+
     enum status st = backup_init(&backup, &file_sink, "backing up")
                          ? topology_require_all(&backup.topology, client, "back up")
                          : ST_NO_MEMORY;
@@ -409,6 +422,7 @@ static int back_up(void *arg, char *const *args, int count UNUSED)
     if (!st)
         st = backup_finish(&backup);
     progress_free(backup.progress);
+
     if (!st && backup.part)
         report_backup(&backup);
     else if (st && interrupt_seen() && backup.part && !backup.topology.map)
@@ -420,6 +434,7 @@ static int back_up(void *arg, char *const *args, int count UNUSED)
                      backup.part ? backup.part : backup.file);
     else if (st == ST_NO_MEMORY && !backup.reported)
         output_error("%s", status_text(st));
+
     backup_release(&backup);
     return st ? EXIT_FAILED : EXIT_OK;
 }
@@ -475,10 +490,12 @@ static enum status choose_shard(struct backup *backup, const char *names)
 {
     if (!backup->shard && strrchr(names, ' ') == names)
         backup->shard = (unsigned)strtoul(names, NULL, 10);
+
     for (const char *name = names; name && backup->shard;
          name = strchr(name + 1, ' '), backup->skip++)
         if (strtoul(name, NULL, 10) == backup->shard)
             return ST_OK;
+
     output_error(
         "%s contains the shards%.*s; choose one with --shard. For a shard that is not in the "
         "backup, use "
@@ -503,6 +520,7 @@ static enum status read_shard_names(struct backup *backup)
            !interrupt_seen() && read(backup->fd, line + len, 1) == 1)
         if (line[len++] == '\n' && len > magic)
             return choose_shard(backup, line + magic);
+
     enum status st = interrupt_seen() ? ST_CLOSED : choose_shard(backup, " 1");
     backup->shard = 0;
     return st ? st : feed_reader(backup, line, len);
@@ -518,11 +536,13 @@ static enum status load(struct backup *backup)
         return fail_io(backup, "open", backup->file);
     if (fstat(backup->fd, &file_stat) == 0 && S_ISREG(file_stat.st_mode))
         backup->size = (uint64_t)file_stat.st_size;
+
     enum status st = read_shard_names(backup);
     if (!st)
         st = read_file(backup);
     if (!st && checkpoint_reader_complete(backup->reader))
         return ST_OK;
+
     explain_restore_error(backup, st);
     return st ? st : ST_CORRUPT;
 }
@@ -561,11 +581,13 @@ static int restore_all(void *arg, char *const *args, int count UNUSED)
         output_error("restore: --db DIR is required; DIR is the master's index directory");
         return EXIT_TROUBLE;
     }
+
     bool is_stdin = strcmp(file, "-") == 0;
     char *old = NULL;
     struct backup backup = {.file = is_stdin ? "standard input" : file,
                             .fd = is_stdin ? STDIN_FILENO : -1,
                             .shard = options->shard};
+
     enum status st = backup_init(&backup, &index_sink, "restoring")
                          ? newindex_restore(&backup.index, db)
                          : ST_NO_MEMORY;
@@ -574,12 +596,14 @@ static int restore_all(void *arg, char *const *args, int count UNUSED)
     progress_free(backup.progress);
     if (!st)
         st = newindex_finish(backup.index, &old);
+
     if (!st)
         report_restore(&backup, db);
     else if (interrupt_seen())
         output_error("interrupted; nothing was restored");
     else if (st == ST_NO_MEMORY)
         output_error("%s", status_text(st));
+
     newindex_free(backup.index);
     backup_release(&backup);
     return st ? EXIT_FAILED : EXIT_OK;
@@ -608,6 +632,7 @@ int backup_run(int argc, char **argv)
         "  # Compress the backup while it is written.\n"
         "  larder backup - | gzip >index.backup.gz",
         options, sizeof options / sizeof options[0]};
+
     int result = arguments_run(&program, argc, argv, 1, 1, back_up, &master);
     return output_flush() ? result : EXIT_FAILED;
 }
@@ -636,6 +661,7 @@ int restore_run(int argc, char **argv)
         "  # Restore the index of shard 2 from the backup of a store with shards.\n"
         "  larder restore index.backup --db new-index --shard 2",
         options, sizeof options / sizeof options[0]};
+
     int result = arguments_run(&program, argc, argv, 1, 1, restore_all, &restore);
     return output_flush() ? result : EXIT_FAILED;
 }

@@ -10,6 +10,7 @@ static int confirm(void *arg, char *const *args UNUSED, int count UNUSED)
     SCOPED_CLIENT *client = client_new(*(char **)arg);
     if (!client)
         return EXIT_TROUBLE;
+
     enum status st = client_request(client, "POST", ROUTE_CONFIRM_CLOCK);
     bool confirmed = !st && client_status(client) == 204;
     const char *date = confirmed ? client_header(client, "Date") : NULL;
