@@ -66,8 +66,8 @@ static bool check_path(const char *path, struct buf *why)
 {
     char copy[PATH_MAX], dir[PATH_MAX];
     struct stat info;
-    if (!*path || !strcmp(path, "-") || path[strlen(path) - 1] == '/' ||
-        (!lstat(path, &info) && !S_ISREG(info.st_mode))) {
+    bool can_name_file = *path && strcmp(path, "-") != 0 && path[strlen(path) - 1] != '/';
+    if (!can_name_file || (lstat(path, &info) == 0 && !S_ISREG(info.st_mode))) {
         buf_addf(why, "'%s' is not a regular file; name a new file for the secret keys", path);
         return false;
     }
@@ -119,12 +119,20 @@ static bool keep_old_file(struct rotation *rotation)
     if (!file->content.len && !rotation->has_sent)
         return true;
 
-    for (unsigned n = 1; !lstat(old_path(rotation, n, old), &info);)
+    /* Find the first FILE.old-N that does not exist. */
+    unsigned n = 1;
+    while (lstat(old_path(rotation, n, old), &info) == 0)
         n++;
-    rotation->has_renamed = errno == ENOENT && !rename(file->path, old) && !fsync(file->dir_fd);
-    if (!rotation->has_renamed)
+
+    bool ok = errno == ENOENT;
+    if (ok)
+        ok = rename(file->path, old) == 0;
+    if (ok)
+        ok = fsync(file->dir_fd) == 0;
+    if (!ok)
         buf_addf(rotation->why, "cannot rename %s to %s: %s", file->path, old, strerror(errno));
-    return rotation->has_renamed;
+    rotation->has_renamed = ok;
+    return ok;
 }
 
 static bool save(struct rotation *rotation, const struct buf *content)
@@ -152,8 +160,9 @@ static bool adopt_secret(struct rotation *rotation, const char *path)
 {
     SCOPED_BUF text = BUF_INIT, start = BUF_INIT;
     buf_addf(&start, "\n%s ", access_key_name());
-    const char *line =
-        durable_read(AT_FDCWD, path, &text) ? NULL : strstr(buf_text(&text), buf_text(&start));
+    if (durable_read(AT_FDCWD, path, &text))
+        return false;
+    const char *line = strstr(buf_text(&text), buf_text(&start));
     if (!line)
         return false;
 
@@ -183,9 +192,11 @@ static bool fetch_list(struct rotation *rotation)
 {
     char old[OLD_PATH_SIZE];
     bool ok = request_list(rotation);
-    for (unsigned n = 0; !ok && n <= OLD_FILES_MAX && is_signed_out(rotation); n++)
-        ok = adopt_secret(rotation, n ? old_path(rotation, n, old) : rotation->file.path) &&
-             request_list(rotation);
+    for (unsigned n = 0; !ok && n <= OLD_FILES_MAX && is_signed_out(rotation); n++) {
+        const char *path = n ? old_path(rotation, n, old) : rotation->file.path;
+        if (adopt_secret(rotation, path))
+            ok = request_list(rotation);
+    }
     return ok;
 }
 
@@ -239,12 +250,14 @@ static bool rotate(struct rotation *rotation)
         struct accounts_call call = {
             .query = "rotate", .body = &body, .is_repeatable = true, .retries = true};
 
-        if (!fetch_list(rotation) || !generate(rotation, &content, &body) ||
-            !save(rotation, &content))
+        if (!fetch_list(rotation) || !generate(rotation, &content, &body))
+            break;
+        if (!save(rotation, &content))
             break;
 
         rotation->has_sent = true;
-        if ((rotation->response = accounts_call(rotation->client, &call, rotation->why)))
+        rotation->response = accounts_call(rotation->client, &call, rotation->why);
+        if (rotation->response)
             return true;
 
         if (client_status(rotation->client) == 400)
@@ -313,7 +326,9 @@ static void add_unchanged(const struct rotation *rotation, bool json, struct buf
     for (size_t i = 0; i < sizeof unchanged / sizeof *unchanged; i++) {
         const char *detail = json_text(json_member(rotation->response, unchanged[i].kind));
         /* Skip the TLS key that `larder server` has generated, and replaces along with its CA. */
-        if (detail ? fnmatch("*/security*/server.pem", detail, 0) : unchanged[i].is_always_named)
+        bool is_named = detail ? fnmatch("*/security*/server.pem", detail, 0) != 0
+                               : unchanged[i].is_always_named;
+        if (is_named)
             add_advice(out, json, &unchanged[i], detail ? detail : "");
     }
 }
@@ -357,13 +372,20 @@ bool key_rotation_run(struct client *client, const char *path, bool json,
     struct rotation rotation = {.client = client, .file.dir_fd = -1, .why = why};
     SCOPED_BUF out = BUF_INIT;
 
-    bool ok = key_open_secret_file(&rotation.file, path, HEADING, why) && rotate(&rotation);
+    bool ok = key_open_secret_file(&rotation.file, path, HEADING, why);
+    if (ok)
+        ok = rotate(&rotation);
+
     if (ok) {
         describe(&rotation, json, &out);
         say("%s", buf_text(&out));
-        ok = buf_ok(&out) && print_list(arg, rotation.list);
+        ok = buf_ok(&out);
+        if (ok)
+            ok = print_list(arg, rotation.list);
         say("%s", json ? "}\n" : "");
-        if (!(ok = ok && output_flush()))
+        if (ok)
+            ok = output_flush();
+        if (!ok)
             buf_addf(why, "%sthe secret keys in %s are in force, but the report is incomplete",
                      why->len ? "; " : "", path);
     }

@@ -45,7 +45,9 @@ bool contact_open(struct contact *contact, const struct job *job, const struct b
         output_error("cannot use the token: %s", why);
 
     machine->members->tls = machine->token.tls;
-    return !why && master_client_open(machine);
+    if (why)
+        return false;
+    return master_client_open(machine);
 }
 
 void contact_close(struct contact *contact)
@@ -74,9 +76,12 @@ static bool find_masters(struct contact *contact)
     size_t count = token->roster ? token->roster->count : 0;
     for (size_t i = 0, found = 0; i <= count && found < MASTERS_KEPT; i++) {
         const char *address = i < count ? token->roster->machines[i].address : token->master;
-        if ((i == count || !address_same(address, token->master)) &&
-            is_master(&contact->machine, address))
-            buf_addf(&contact->masters, "%s%s", found++ ? "," : "", address);
+        bool is_asked_later = i < count && address_same(address, token->master);
+        if (is_asked_later || !is_master(&contact->machine, address))
+            continue;
+
+        buf_addf(&contact->masters, "%s%s", found ? "," : "", address);
+        found++;
     }
     return contact->masters.len > 0;
 }
@@ -102,7 +107,8 @@ static bool derive_token(const struct job *job, struct buf *token)
             (void)snprintf(contact.machine.members->settings[i], DISK_PATH_SIZE, "%s",
                            options->settings[i]);
 
-    ok = ok && founding_fetch_token(&contact.machine);
+    if (ok)
+        ok = founding_fetch_token(&contact.machine);
     if (ok)
         token_format(&contact.machine.token, token);
     contact_close(&contact);
@@ -120,7 +126,9 @@ static bool read_token(const struct job *job, struct buf *text)
         token_format(&token, text);
     token_free(&token);
 
-    return text->len || (server_conf_read_token(&job->service, text) && text->len);
+    if (text->len)
+        return true;
+    return server_conf_read_token(&job->service, text) && text->len;
 }
 
 bool contact_recall_token(const struct job *job, struct buf *token)
@@ -131,7 +139,9 @@ bool contact_recall_token(const struct job *job, struct buf *token)
     if (!read_token(job, token))
         return false;
 
-    bool ok = contact_open(&contact, job, token) && await_masters(&contact);
+    bool ok = contact_open(&contact, job, token);
+    if (ok)
+        ok = await_masters(&contact);
     contact_close(&contact);
     return ok;
 }
@@ -140,6 +150,7 @@ bool contact_recall_token(const struct job *job, struct buf *token)
 
 enum resolution { RESOLVES_HERE, RESOLVES_ELSEWHERE, RESOLUTION_UNKNOWN };
 
+/* Asks every master whether the host name leads to this machine. */
 static enum resolution ask_masters(struct contact *contact, const char *name)
 {
     SCOPED_BUF path = BUF_INIT;
@@ -271,10 +282,12 @@ bool contact_identify(struct contact *contact, struct job *job)
 
     find_by_host_name(&job->store.volumes, contact->old_host);
     network_host_name(name);
+
     /* With the operator's own certificate, `larder server` chooses a name that it covers. */
-    if (!*setting(job, SETTING_ADVERTISE) && !*setting(job, SETTING_TLS_CERT) &&
-        (!*setting(job, SETTING_LISTEN) || address_is_wildcard(setting(job, SETTING_LISTEN))) &&
-        network_has_address(name) && ask_masters(contact, name) == RESOLVES_HERE)
+    const char *listen = setting(job, SETTING_LISTEN);
+    bool may_choose_name = !*setting(job, SETTING_ADVERTISE) && !*setting(job, SETTING_TLS_CERT) &&
+                           (!*listen || address_is_wildcard(listen));
+    if (may_choose_name && network_has_address(name) && ask_masters(contact, name) == RESOLVES_HERE)
         network_copy_host(contact->advertise, name);
     return true;
 }

@@ -46,12 +46,13 @@ static int run(const struct job_options *options, char *const *args, int count)
         if (!text_is_one_of(actions[i].words, args[0]))
             continue;
 
-        if (options->replicas && actions[i].work != disk_remove)
+        if (options->replicas && actions[i].work != disk_remove) {
             output_error("disk: --replicas applies only to 'larder disk remove'");
-        else if (arguments_check_count("larder disk", count - 1, 1, DISKS_MAX))
-            return job_run(actions[i].work, options, actions[i].by_hand, args + 1,
-                           (size_t)count - 1);
-        return EXIT_TROUBLE;
+            return EXIT_TROUBLE;
+        }
+        if (!arguments_check_count("larder disk", count - 1, 1, DISKS_MAX))
+            return EXIT_TROUBLE;
+        return job_run(actions[i].work, options, actions[i].by_hand, args + 1, (size_t)count - 1);
     }
 
     output_error("disk: give 'add', 'replace' or 'remove', and a directory; see 'larder disk "

@@ -64,7 +64,12 @@ static bool plan(struct job *job, unsigned *added)
         job_set_unfinished(job, "remove", path, false);
 
         if (!new_directory_check(&job->service, &job->survey, path, job->options.allow_shared) ||
-            !disk_survey_add(&job->survey, path) || !check_port(job, first_port + (*added)++))
+            !disk_survey_add(&job->survey, path))
+            return false;
+
+        unsigned port = first_port + *added;
+        (*added)++;
+        if (!check_port(job, port))
             return false;
     }
 
@@ -125,8 +130,11 @@ bool disk_add(struct job *job)
     if (job_is_dry(job))
         return true;
 
-    if (!(added ? apply(job) : service_start(&job->service)) || !job_await_disks(job) ||
-        !check_none_draining(job) || !job_await_failover(job))
+    bool has_started = added ? apply(job) : service_start(&job->service);
+    if (!has_started)
+        return false;
+
+    if (!job_await_disks(job) || !check_none_draining(job) || !job_await_failover(job))
         return false;
 
     job_say_state(job);

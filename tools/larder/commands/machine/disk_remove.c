@@ -169,8 +169,9 @@ static bool check_space(const struct job *job, const struct removal *removal)
             available += volume->now.usable;
     }
 
-    if (needed <= available ||
-        (job->options.replicas && job->options.replicas < job->store.status.replicas))
+    bool lowers_replicas =
+        job->options.replicas && job->options.replicas < job->store.status.replicas;
+    if (needed <= available || lowers_replicas)
         return true;
 
     SCOPED_BUF sizes = BUF_INIT;
@@ -207,7 +208,9 @@ static bool plan(struct job *job, struct removal *removal)
     else
         job_say_rebuild();
     /* Either can take long, which nobody expects while the store works. */
-    return removal->drains ? job_confirm_outage(job) : true;
+    if (removal->drains)
+        return job_confirm_outage(job);
+    return true;
 }
 
 /* --- Changes --- */
@@ -244,22 +247,30 @@ static bool drain(struct job *job, struct removal *removal)
     bool ok = true;
     if (job->options.replicas && job->options.replicas != job->store.status.replicas) {
         set_replicas(job);
-        ok = job_restart_or_undo(job) &&
-             job_await(job, has_new_replicas, "the store keeps the new number of replicas");
+        ok = job_restart_or_undo(job);
+        if (ok)
+            ok = job_await(job, has_new_replicas, "the store keeps the new number of replicas");
     }
 
     service_unlock(&job->service);
-    if (ok)
+    if (ok) {
         output_note("Moving the objects. The store continues if you press Ctrl-C.");
-    ok = ok && run_drains(job, removal, "--no-wait") && run_drains(job, removal, "--wait");
-    if (!ok)
+        ok = run_drains(job, removal, "--no-wait") && run_drains(job, removal, "--wait");
+    }
+    if (!ok) {
         output_error("the disk was not removed, and must stay. Correct the cause above, and run "
                      "the same command again");
+        removal->has_no_losses = false;
+        return false;
+    }
+
     /* A drain does not move what is left of a lost object, and a rebuild may forget that object. */
-    removal->has_no_losses =
-        ok && job_run_command(job, (const char *[]){"lost", NULL}, &losses) && !losses.len;
-    if (!ok || !service_lock(&job->service) || !server_conf_check(&job->service) ||
-        !job_reload(job) || !job_require_store(job) || !check_directories(job))
+    bool has_listed = job_run_command(job, (const char *[]){"lost", NULL}, &losses);
+    removal->has_no_losses = has_listed && !losses.len;
+
+    if (!service_lock(&job->service) || !server_conf_check(&job->service))
+        return false;
+    if (!job_reload(job) || !job_require_store(job) || !check_directories(job))
         return false;
 
     /* Another machine may have failed during the drain. */
@@ -398,23 +409,30 @@ bool disk_remove(struct job *job)
         say("An earlier run has begun this removal, so it will be continued.\n");
 
     /* A working disk may already have been deleted from server.conf by hand. */
-    for (size_t i = 0; i < job->count; i++)
-        if (disk_survey_find_disk(&job->survey, job->paths[i]) &&
-            !disk_survey_find_dir(&job->survey, job->paths[i]) &&
-            !disk_survey_add(&job->survey, job->paths[i]))
+    for (size_t i = 0; i < job->count; i++) {
+        bool is_unlisted = disk_survey_find_disk(&job->survey, job->paths[i]) &&
+                           !disk_survey_find_dir(&job->survey, job->paths[i]);
+        if (is_unlisted && !disk_survey_add(&job->survey, job->paths[i]))
             return false;
+    }
 
     if (!continues && !plan(job, &removal))
         return false;
     if (job_is_dry(job))
         return true;
 
-    if ((removal.drains && !drain_with_advice(job, &removal)) ||
-        !(continues ? service_start(&job->service) : forget(job)))
+    if (removal.drains && !drain_with_advice(job, &removal))
+        return false;
+    bool has_started = continues ? service_start(&job->service) : forget(job);
+    if (!has_started)
         return false;
 
     job_unlist(job, "forget");
-    bool ok = job_save(job) && job_await_disks(job) && job_await_repair(job) && job_finish(job);
+    bool ok = job_save(job);
+    if (ok)
+        ok = job_await_disks(job) && job_await_repair(job);
+    if (ok)
+        ok = job_finish(job);
 
     if (ok)
         say_verdict(job, &removal);

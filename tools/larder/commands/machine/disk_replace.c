@@ -116,7 +116,7 @@ static bool plan(struct job *job, bool rebuilds)
 
 /* Stops the service, and replaces the disks with --setup-only. That needs every disk, so the other
  * missing disks are excused with --without. */
-static bool set_up(struct job *job)
+static bool replace_disks(struct job *job)
 {
     const struct membership *members = job->survey.members;
     struct child setup = {0};
@@ -132,14 +132,19 @@ static bool set_up(struct job *job)
         if (is_replaced(job, disk)) {
             child_add(&setup, "--replace=%s", disk->path);
             job_set_unfinished(job, "replace", disk->path, true);
-            ok = condition != DISK_GONE || new_directory_create(&job->service, disk->path);
+            if (condition == DISK_GONE)
+                ok = new_directory_create(&job->service, disk->path);
         } else if (condition != DISK_WORKS &&
                    !inspection_is_listed(&job->conf.options.without, disk->path)) {
             child_add(&setup, "--without=%s", disk->path);
         }
     }
 
-    if (!ok || !job_save(job) || !service_stop(&job->service)) {
+    if (ok)
+        ok = job_save(job);
+    if (ok)
+        ok = service_stop(&job->service);
+    if (!ok) {
         child_free(&setup);
         return false;
     }
@@ -179,5 +184,11 @@ bool disk_replace(struct job *job)
     else if (!plan(job, rebuilds))
         return false;
 
-    return job_is_dry(job) || ((!replaces || set_up(job)) && join_refill(job));
+    if (job_is_dry(job))
+        return true;
+
+    /* An interrupted run may have replaced the disks already. */
+    if (replaces && !replace_disks(job))
+        return false;
+    return join_refill(job);
 }

@@ -76,9 +76,12 @@ static void normalize(const struct job *job, const char *typed, char path[DISK_P
         buf_adds(&other, "/larder");
 
     /* After a reinstallation, only the disks themselves show which directories the machine had. */
-    if (!job_knows(job, path) &&
-        (job_knows(job, buf_text(&other)) || (!members && has_record(buf_text(&other)))))
-        (void)snprintf(path, DISK_PATH_SIZE, "%s", buf_text(&other));
+    if (!job_knows(job, path)) {
+        bool means_other =
+            job_knows(job, buf_text(&other)) || (!members && has_record(buf_text(&other)));
+        if (means_other)
+            (void)snprintf(path, DISK_PATH_SIZE, "%s", buf_text(&other));
+    }
 
     /* A link is followed only if it leads to a disk of the store, which root leaves alone. */
     const struct surveyed *dir = disk_survey_find_dir(&job->survey, path);
@@ -110,21 +113,29 @@ static bool begin(struct job *job, char *const *dirs, size_t count)
 {
     const char *variable = getenv("LARDER_STORE");
     char store[DISK_PATH_SIZE] = "";
-    bool ok = !variable || !*variable || files_absolute(variable, false, store);
-    for (size_t i = 0; i < count && ok; i++)
-        ok = files_absolute(dirs[i], false, job->paths[i]);
+    if (variable && *variable && !files_absolute(variable, false, store))
+        return false;
+    for (size_t i = 0; i < count; i++)
+        if (!files_absolute(dirs[i], false, job->paths[i]))
+            return false;
+
+    if (!service_open(&job->service, job->by_hand))
+        return false;
     /* Relative paths in server.conf begin at the root, as they do for the service. */
-    ok = ok && service_open(&job->service, job->by_hand) && chdir("/") == 0 &&
-         (!count || (service_lock(&job->service) && server_conf_check(&job->service))) &&
-         job_reload(job) && check_environment(job, store);
-    for (size_t i = 0; i < count && ok; i++) {
+    if (chdir("/") != 0)
+        return false;
+    if (count && (!service_lock(&job->service) || !server_conf_check(&job->service)))
+        return false;
+    if (!job_reload(job) || !check_environment(job, store))
+        return false;
+
+    /* Keep each directory only once. */
+    for (size_t i = 0; i < count; i++) {
         normalize(job, dirs[i], job->paths[i]);
         if (!job_names(job, job->paths[i]))
             memmove(job->paths[job->count++], job->paths[i], DISK_PATH_SIZE);
     }
-    if (ok && count)
-        ok = job_check_temporary(job);
-    return ok;
+    return !count || job_check_temporary(job);
 }
 
 int job_run(bool (*work)(struct job *job), const struct job_options *options, const char *by_hand,
@@ -141,7 +152,9 @@ int job_run(bool (*work)(struct job *job), const struct job_options *options, co
 
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     signals_catch();
-    bool ok = begin(job, dirs, count) && work(job);
+    bool ok = begin(job, dirs, count);
+    if (ok)
+        ok = work(job);
 
     client_free(job->client);
     departure_free(&job->store);
@@ -426,8 +439,10 @@ static bool restart_or_undo(struct job *job)
         return true;
 
     /* Without the stop, systemd's next attempt could change the record after this check. */
-    if (service_stop(&job->service) && job_reload(job) && job->survey.members &&
-        job->survey.members->disk_count == disks)
+    bool is_reloaded = service_stop(&job->service);
+    if (is_reloaded)
+        is_reloaded = job_reload(job);
+    if (is_reloaded && job->survey.members && job->survey.members->disk_count == disks)
         job_undo(job, &before);
     (void)!service_start(&job->service);
     return false;

@@ -172,15 +172,18 @@ static bool has_same_secret(const struct job *job, const struct token *token)
 {
     const char *path = job->conf.options.settings[SETTING_SECRET];
     SCOPED_BUF secret = BUF_INIT;
-    return job->conf.machines.count && path && !durable_read(AT_FDCWD, path, &secret) &&
-           buf_equal(&secret, &token->secret);
+    if (!job->conf.machines.count || !path || durable_read(AT_FDCWD, path, &secret))
+        return false;
+    return buf_equal(&secret, &token->secret);
 }
 
 /* Returns a setting from server.conf, or else from the record. */
 static const char *find_setting(const struct job *job, enum setting setting)
 {
     const char *line = job->conf.options.settings[setting];
-    return line ? line : job->survey.members ? job->survey.members->settings[setting] : "";
+    if (line)
+        return line;
+    return job->survey.members ? job->survey.members->settings[setting] : "";
 }
 
 /* Returns whether a member's file with the cluster secret is missing or revoked. */
@@ -188,10 +191,12 @@ static bool needs_secret(const struct job *job, const struct token *token)
 {
     const char *path = find_setting(job, SETTING_SECRET);
     SCOPED_BUF secret = BUF_INIT;
-    return job->survey.members && *path &&
-           !token_is_revoked(token, &job->survey.members->revoked) &&
-           (durable_read(AT_FDCWD, path, &secret) == ST_NOT_FOUND ||
-            revocations_have(&token->revoked, &secret));
+    if (!job->survey.members || !*path || token_is_revoked(token, &job->survey.members->revoked))
+        return false;
+
+    if (durable_read(AT_FDCWD, path, &secret) == ST_NOT_FOUND)
+        return true;
+    return revocations_have(&token->revoked, &secret);
 }
 
 static bool is_configured(const struct job *job)
@@ -219,8 +224,12 @@ static void edit_conf(struct job *job, const struct contact *contact)
     struct buf *text = &job->conf.text;
 
     bool lists_directories = !is_configured(job);
-    for (size_t i = 0; i < job->count && lists_directories; i++)
-        (i ? conf_edit_add : conf_edit_set)(text, "dir", job->paths[i]);
+    for (size_t i = 0; i < job->count && lists_directories; i++) {
+        if (i == 0)
+            conf_edit_set(text, "dir", job->paths[i]);
+        else
+            conf_edit_add(text, "dir", job->paths[i]);
+    }
 
     bool has_usual_dir = job->survey.members
                              ? strcmp(job->survey.members->secrets_at, SERVICE_SECRETS_DIR) == 0
@@ -274,18 +283,23 @@ static bool set_up(struct job *job, const struct contact *contact, const struct 
     buf_adds(&old_conf, buf_text(&job->conf.saved));
     edit_conf(job, contact);
 
-    bool ok = server_conf_read_token(&job->service, &old_token) && service_stop(&job->service);
-    for (size_t i = 0; i < job->count && ok && !is_member; i++)
-        ok = new_directory_create(&job->service, job->paths[i]);
+    if (!server_conf_read_token(&job->service, &old_token) || !service_stop(&job->service))
+        return false;
+
+    for (size_t i = 0; i < job->count && !is_member; i++)
+        if (!new_directory_create(&job->service, job->paths[i]))
+            return false;
     /* systemd creates this directory only at the service's first start. */
-    if (ok && access(SERVICE_STATE_DIR, F_OK))
-        ok = new_directory_create(&job->service, SERVICE_STATE_DIR);
-    if (ok && needs_secret(job, &contact->machine.token)) {
+    if (access(SERVICE_STATE_DIR, F_OK) && !new_directory_create(&job->service, SERVICE_STATE_DIR))
+        return false;
+
+    if (needs_secret(job, &contact->machine.token)) {
         const char *path = find_setting(job, SETTING_SECRET);
         conf_edit_set(&job->conf.text, "secret", path);
-        ok = server_conf_write_secret(&job->service, path, &contact->machine.token.secret);
+        if (!server_conf_write_secret(&job->service, path, &contact->machine.token.secret))
+            return false;
     }
-    if (!ok || !server_conf_write_token(&job->service, token) || !job_save(job))
+    if (!server_conf_write_token(&job->service, token) || !job_save(job))
         return false;
 
     if (run_setup(job, token))
@@ -333,10 +347,11 @@ static bool give_up_old_volumes(struct job *job)
     for (size_t i = 0; i < job->store.volumes.count && ok; i++) {
         const struct listed_volume *volume = &job->store.volumes.items[i];
         const struct member_volume *known = member_volumes_find(&members->volumes, volume->name);
-        const char *words[] = {"remove-volume", "--lost", volume->name,
-                               job->options.allow_loss ? "--yes" : NULL, NULL};
-        if (known && !addresses_is_local(members, known) && volume_offline(volume->now.state) &&
-            is_on_old_machine(job, volume)) {
+        bool is_left_over = known && !addresses_is_local(members, known) &&
+                            volume_offline(volume->now.state) && is_on_old_machine(job, volume);
+        if (is_left_over) {
+            const char *words[] = {"remove-volume", "--lost", volume->name,
+                                   job->options.allow_loss ? "--yes" : NULL, NULL};
             say("Giving up the old volume %s.\n", volume->name);
             ok = job_run_command(job, words, &responses);
         }
@@ -346,8 +361,16 @@ static bool give_up_old_volumes(struct job *job)
 
 bool join_refill(struct job *job)
 {
-    bool ok = service_start(&job->service) && job_await_disks(job) && give_up_old_volumes(job) &&
-              job_await_repair(job) && job_finish(job);
+    bool ok = service_start(&job->service);
+    if (ok)
+        ok = job_await_disks(job);
+    if (ok)
+        ok = give_up_old_volumes(job);
+    if (ok)
+        ok = job_await_repair(job);
+    if (ok)
+        ok = job_finish(job);
+
     if (ok) {
         job_await_availability(job);
         job_say_state(job);
@@ -371,7 +394,8 @@ static bool needs_token(const struct membership *members, const struct token *to
 static bool join_store(struct job *job, struct contact *contact, const struct buf *token)
 {
     bool is_member = job->survey.members != NULL;
-    if (!(is_member ? check_member(job, &contact->machine.token) : plan(job, contact)))
+    bool may_join = is_member ? check_member(job, &contact->machine.token) : plan(job, contact);
+    if (!may_join)
         return false;
     if (is_member)
         say("These directories already belong to the store, so the service will run with them.\n");
@@ -387,12 +411,16 @@ static bool join_store(struct job *job, struct contact *contact, const struct bu
     if (job_is_dry(job))
         return true;
 
-    if ((!is_set_up && !set_up(job, contact, token)) || !service_enable(&job->service))
+    if (!is_set_up && !set_up(job, contact, token))
+        return false;
+    if (!service_enable(&job->service))
         return false;
     if (job_is_unfinished(job, "replace", job->paths[0]))
         return join_refill(job);
 
-    if (!service_start(&job->service) || !job_await_disks(job) || !job_await_failover(job))
+    if (!service_start(&job->service))
+        return false;
+    if (!job_await_disks(job) || !job_await_failover(job))
         return false;
     job_await_availability(job);
     job_say_state(job);
@@ -402,7 +430,9 @@ static bool join_store(struct job *job, struct contact *contact, const struct bu
 static bool join_with(struct job *job, const struct buf *token)
 {
     struct contact contact;
-    bool ok = contact_open(&contact, job, token) && join_store(job, &contact, token);
+    bool ok = contact_open(&contact, job, token);
+    if (ok)
+        ok = join_store(job, &contact, token);
     contact_close(&contact);
     return ok;
 }
@@ -426,7 +456,9 @@ bool join_again(struct job *job)
 
 static bool join(struct job *job)
 {
-    return check_directories(job) && join_with(job, job->options.token);
+    if (!check_directories(job))
+        return false;
+    return join_with(job, job->options.token);
 }
 
 /* --- The command line --- */
@@ -440,10 +472,15 @@ static bool read_token(const char *path, struct buf *token)
     int fd = is_input ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
 
     /* A terminal is read only if the option names it. `len` is 0 at the end of the input. */
-    ssize_t len = fd < 0 ? -1 : path || !isatty(fd);
-    for (char chunk[4096]; len > 0 && token->len <= TOKEN_MAX && buf_ok(token);)
-        if ((len = read(fd, chunk, sizeof chunk)) > 0)
+    ssize_t len = -1;
+    if (fd >= 0)
+        len = path || !isatty(fd);
+    while (len > 0 && token->len <= TOKEN_MAX && buf_ok(token)) {
+        char chunk[4096];
+        len = read(fd, chunk, sizeof chunk);
+        if (len > 0)
             buf_add(token, chunk, (size_t)len);
+    }
 
     if (len)
         output_file_error("cannot read the token from", shown,

@@ -48,8 +48,11 @@ static bool fetch(struct job *job, const char *masters)
         return false;
 
     client_find_leader(job->client);
-    return departure_fetch_rest(&job->store, job->client, &st) &&
-           !departure_fetch_volumes(&job->store, job->client) && job->store.volumes.count;
+    if (!departure_fetch_rest(&job->store, job->client, &st))
+        return false;
+    if (departure_fetch_volumes(&job->store, job->client) != ST_OK)
+        return false;
+    return job->store.volumes.count > 0;
 }
 
 /* Gives a store that has just restarted a moment to become ready and to count its objects. */
@@ -57,8 +60,8 @@ static bool fetch_when_ready(struct job *job, const char *masters)
 {
     for (uint64_t until_ms = loop_now_ms() + READY_MS;; interrupt_sleep(POLL_MS)) {
         bool responded = fetch(job, masters);
-        if ((responded && job->store.status.ready && job->store.status.census.whole) ||
-            !job->client || loop_now_ms() >= until_ms)
+        bool is_ready = responded && job->store.status.ready && job->store.status.census.whole;
+        if (is_ready || !job->client || loop_now_ms() >= until_ms)
             return responded;
     }
 }
@@ -105,7 +108,8 @@ bool job_examine_store(struct job *job, const char *masters)
 {
     output_note("Checking the store.");
     /* A master whose disk was unmounted may still respond, but will not become ready. */
-    if (!(lacks_only_index(job) ? fetch(job, masters) : fetch_when_ready(job, masters)))
+    bool responded = lacks_only_index(job) ? fetch(job, masters) : fetch_when_ready(job, masters);
+    if (!responded)
         return false;
     if (departure_await_checks(job->client))
         return masters ? fetch(job, masters) : fetch_current(job);
@@ -137,22 +141,27 @@ void job_choose_volume(const struct job *job, const char *name, struct volume_ch
 static struct last_keys count_loss(const struct job *job, const struct volume_choice *choice)
 {
     struct last_keys last = {.is_known = job->store.volumes.count && !job->store.status.restored};
-    return last.is_known && choice->count ? departure_count_last(choice, job->client) : last;
+    if (last.is_known && choice->count)
+        last = departure_count_last(choice, job->client);
+    return last;
 }
 
 static bool check_count(struct job *job, struct last_keys last)
 {
     uint64_t lost = last.readable + last.unreadable;
+    if (last.is_known && !lost)
+        return true;
+
     if (!last.is_known)
         output_error(
             "objects may be lost, because no master can tell whether the other disks have "
             "them all. Start the service on the store's machines, and see 'larder status'");
-    else if (lost)
+    else
         output_error(
             "%" PRIu64 " object%s would be lost, because the disks that are up have no "
             "replica, or too few fragments. Start any machine that is down. " OLD_DISK_ADVICE,
             lost, lost == 1 ? "" : "s");
-    return (last.is_known && !lost) || job_accept_loss(job);
+    return job_accept_loss(job);
 }
 
 bool job_check_loss(struct job *job, const struct volume_choice *choice)
@@ -167,8 +176,8 @@ bool job_check_lost_disks(struct job *job)
     struct volume_choice choice = {.items = items};
 
     /* Count the job's lost disks, and the disks whose replacement or removal is unfinished. */
-    size_t lost = 0,
-           unfilled = conf_edit_count_comments(&job->conf.saved, JOB_UNFINISHED "remove ");
+    size_t lost = 0;
+    size_t unfilled = conf_edit_count_comments(&job->conf.saved, JOB_UNFINISHED "remove ");
     for (size_t i = 0; i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];
         if (!disk->name[0])

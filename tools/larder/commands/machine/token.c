@@ -61,7 +61,9 @@ static bool expose(struct job *job)
 
     explain_change(job);
     conf_edit_set(&job->conf.text, "listen", listen);
-    return job->options.dry_run || job_restart_or_undo(job);
+    if (job->options.dry_run)
+        return true;
+    return job_restart_or_undo(job);
 }
 
 static bool print_token(const struct job *job)
@@ -95,13 +97,19 @@ static bool print_token(const struct job *job)
 
 static bool work(struct job *job)
 {
-    if (!job_require_store(job) || (!is_exposed(job) && !expose(job)))
+    if (!job_require_store(job))
+        return false;
+    if (!is_exposed(job) && !expose(job))
         return false;
     if (job_is_dry(job))
         return true;
 
-    if (job->options.listen && !(service_start(&job->service) && job_await_disks(job)))
-        return false;
+    if (job->options.listen) {
+        if (!service_start(&job->service))
+            return false;
+        if (!job_await_disks(job))
+            return false;
+    }
 
     if (is_exposed(job))
         return print_token(job);

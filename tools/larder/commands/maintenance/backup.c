@@ -84,7 +84,11 @@ static enum status fail_io(struct backup *backup, const char *doing, const char 
 /* Counts an entry if it is a key. Keys start with '/', unlike the index's metadata entries. */
 static void count_key(struct backup *backup, const char *key)
 {
-    if (key[0] == '/' && ++backup->keys % 1000 == 0)
+    if (key[0] != '/')
+        return;
+
+    backup->keys++;
+    if (backup->keys % 1000 == 0)
         progress_add(backup->progress, 1000);
 }
 
@@ -237,8 +241,9 @@ static enum status resume_part(struct backup *backup)
     if (corrupt)
         output_error("%s is corrupt or is not a backup (%s); starting over", backup->part,
                      checkpoint_reader_error(backup->reader));
-    if (corrupt || (!st && (checkpoint_reader_complete(backup->reader) ||
-                            !checkpoint_reader_begun(backup->reader))))
+    bool has_nothing_to_resume = !st && (checkpoint_reader_complete(backup->reader) ||
+                                         !checkpoint_reader_begun(backup->reader));
+    if (corrupt || has_nothing_to_resume)
         return start_over(backup);
 
     if (st)
@@ -315,9 +320,12 @@ static enum status fetch_shard(struct backup *backup, const struct shard_report 
     checkpoint_reader_reset(backup->reader);
 
     enum status st = backup_fetch(backup, (const char *const[]){url, NULL});
-    if (st || (topology_is_current(report) &&
-               !strcmp(checkpoint_reader_header(backup->reader)->store, report->id)))
+    if (st)
         return st;
+
+    if (topology_is_current(report) &&
+        !strcmp(checkpoint_reader_header(backup->reader)->store, report->id))
+        return ST_OK;
     output_error(
         "could not back up: the index of shard %u is outdated; run 'larder verify --repair' first",
         report->map->self);
@@ -409,9 +417,9 @@ static int back_up(void *arg, char *const *args, int count UNUSED)
     struct backup backup = {.file = is_stdout ? "standard output" : file,
                             .fd = is_stdout ? STDOUT_FILENO : -1};
 
-    enum status st = backup_init(&backup, &file_sink, "backing up")
-                         ? topology_require_all(&backup.topology, client, "back up")
-                         : ST_NO_MEMORY;
+    enum status st = ST_NO_MEMORY;
+    if (backup_init(&backup, &file_sink, "backing up"))
+        st = topology_require_all(&backup.topology, client, "back up");
     if (!st)
         st = backup_open(&backup);
     if (!st)
@@ -491,10 +499,11 @@ static enum status choose_shard(struct backup *backup, const char *names)
     if (!backup->shard && strrchr(names, ' ') == names)
         backup->shard = (unsigned)strtoul(names, NULL, 10);
 
-    for (const char *name = names; name && backup->shard;
-         name = strchr(name + 1, ' '), backup->skip++)
+    for (const char *name = names; name && backup->shard; name = strchr(name + 1, ' ')) {
         if (strtoul(name, NULL, 10) == backup->shard)
             return ST_OK;
+        backup->skip++;
+    }
 
     output_error(
         "%s contains the shards%.*s; choose one with --shard. For a shard that is not in the "
@@ -516,10 +525,13 @@ static enum status read_shard_names(struct backup *backup)
 {
     char line[16 * SHARDS_MAX] = "";
     size_t len = 0, magic = strlen(SHARDS_MAGIC);
-    while (len < sizeof line - 1 && !strncmp(line, SHARDS_MAGIC, len < magic ? len : magic) &&
-           !interrupt_seen() && read(backup->fd, line + len, 1) == 1)
-        if (line[len++] == '\n' && len > magic)
+    while (len < sizeof line - 1 && !strncmp(line, SHARDS_MAGIC, len < magic ? len : magic)) {
+        if (interrupt_seen() || read(backup->fd, line + len, 1) != 1)
+            break;
+        len++;
+        if (line[len - 1] == '\n' && len > magic)
             return choose_shard(backup, line + magic);
+    }
 
     enum status st = interrupt_seen() ? ST_CLOSED : choose_shard(backup, " 1");
     backup->shard = 0;
@@ -588,9 +600,9 @@ static int restore_all(void *arg, char *const *args, int count UNUSED)
                             .fd = is_stdin ? STDIN_FILENO : -1,
                             .shard = options->shard};
 
-    enum status st = backup_init(&backup, &index_sink, "restoring")
-                         ? newindex_restore(&backup.index, db)
-                         : ST_NO_MEMORY;
+    enum status st = ST_NO_MEMORY;
+    if (backup_init(&backup, &index_sink, "restoring"))
+        st = newindex_restore(&backup.index, db);
     if (!st)
         st = load(&backup);
     progress_free(backup.progress);
