@@ -51,6 +51,7 @@ bool departure_fetch_rest(struct departure *departure, struct client *client, en
     bool ok = store_status_take(status, client_get_json(client, ROUTE_STATUS, st));
     departure->replicas = status->replicas;
     departure->codes = status_code_set(&status->erasure.lasting_codes);
+
     if (!status->availability.machine_count)
         return ok;
     departure->roster = fetch_roster(client, st);
@@ -92,6 +93,7 @@ static bool lacks_volumes_for_replicas(const struct departure *departure,
         else if (volume_staying(volume->now.state))
             others++;
     }
+
     if (others >= departure->replicas)
         return false;
     output_error("the replicas cannot be recreated elsewhere: the store keeps %" PRIu64
@@ -171,6 +173,7 @@ bool departure_lacks_volumes(const struct departure *departure, const struct vol
 {
     if (!choice->items[0].entry)
         return false;
+
     bool lacks = lacks_volumes_for_replicas(departure, choice);
     code_set codes = departure->codes;
     for (struct code code; code_set_take(&codes, &code);)
@@ -208,9 +211,11 @@ struct last_keys departure_count_last(const struct volume_choice *choice, struct
     SCOPED_BUF names = BUF_INIT, path = BUF_INIT;
     for (size_t i = 0; i < choice->count; i++)
         add_recorded_name(&names, &choice->items[i]);
+
     buf_adds(&path, ROUTE_VOLUME_KEYS);
     url_put_text(&path, "volume", choice->items[0].name);
     url_put_text(&path, "leaving", buf_text(&names));
+
     SCOPED_JSON *json =
         buf_ok(&names) && buf_ok(&path) ? client_get_json(client, path.data, NULL) : NULL;
     struct volume_keys count = volume_keys_read(json);
@@ -263,7 +268,8 @@ static bool accepts_connections(const struct status_machine *machine, unsigned b
     return network_accepts(master.host, master.port - below);
 }
 
-/* The status can be wrong either way: it calls a running member down while etcd elects a leader. */
+/* Returns whether the machine's etcd runs or is down as the status says. The status can be wrong
+ * either way: it calls a running member down while etcd elects a leader. */
 static bool has_etcd_as_reported(const struct status_machine *machine)
 {
     if (machine->etcd != SEAT_UP && machine->etcd != SEAT_DOWN)
@@ -350,9 +356,11 @@ bool departure_ends_failover(const struct departure *departure, const struct vol
 {
     if (!departure->roster || departure->roster->mode != ROSTER_CLUSTER)
         return false;
+
     size_t left = count_candidates(departure, choice);
     if (left >= ROSTER_SEATS || left == count_candidates(departure, NULL))
         return false;
+
     output_error("this ends failover, which needs three machines with etcd. Only one machine will "
                  "serve clients, and the store will stop if that one fails. To avoid this, see "
                  "larder-disks(7), 'Add a machine' or 'Replace a machine'");
@@ -405,6 +413,7 @@ static bool has_left(const struct roster *before, const struct roster *now,
 {
     if (!now || roster_find(now, machine->id) || now->mode == ROSTER_DISSOLVING)
         return false;
+
     const struct roster_machine *founder = roster_find(now, now->founder);
     if (roster_is_clustered(before) && !roster_is_clustered(now) && founder)
         say("the store has no failover any more; only %s serves clients\n", founder->address);
@@ -416,6 +425,7 @@ bool departure_wait(const struct departure *departure, const struct roster_machi
 {
     SCOPED_CLIENT *others = connect_to_others(departure->roster, machine, client);
     uint64_t until_ms = loop_now_ms() + patience_ms;
+
     bool left = false;
     while (!left && !interrupt_seen() && loop_now_ms() < until_ms) {
         enum status st;
@@ -426,6 +436,7 @@ bool departure_wait(const struct departure *departure, const struct roster_machi
         roster_free(now);
     }
     output_transient("");
+
     if (!left)
         output_error("the volumes are removed, but the other machines have not taken over yet, so "
                      "keep this one running. Check in 'larder status' that they are up, and run "

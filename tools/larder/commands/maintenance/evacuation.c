@@ -51,10 +51,12 @@ static const char *readable_disk(const struct listed_volume *volume, const char 
 {
     if (!volume)
         return NULL;
+
     const char *name = volume->name;
     size_t len = strlen(name);
     if (strncmp(location, name, len) != 0 || (location[len] && location[len] != '/'))
         return NULL;
+
     const char *rest = location + len;
     const struct listed_disk *disk = volume_list_disk(volume, rest + strspn(rest, "/"));
     return volume_readable(volume->now.state) && (!disk || volume_readable(disk->now.state)) ? rest
@@ -108,11 +110,14 @@ static bool request_move(struct checker *checker, const struct key *key, struct 
     const struct http_call_spec spec = {
         .method = "REBALANCE", .repeatable = true, .timeout_ms = COPY_MS};
     uint64_t until_ms = loop_now_ms() + COPY_MS;
+
     for (unsigned tries = 0; !must_stop(checker->evacuation);) {
         enum status st = client_key_send(checker->client, &spec, key, "");
         int http = st ? 0 : client_status(checker->client);
         if (http == 204 || http == 404)
             return !is_settled(checker, key, info);
+
+        /* A locked key is retried for as long as a copy may take. */
         if (http == 409 && tries > LOCKED_TRIES && loop_now_ms() < until_ms)
             tries = LOCKED_TRIES;
         if (!client_should_retry(checker->client, st, &tries)) {
@@ -130,6 +135,7 @@ static bool is_intact(struct checker *checker, const struct info *info, struct o
 {
     const struct record *rec = &info->record;
     const char *md5 = record_file_md5(rec, file.label);
+
     for (size_t i = 0; i < checker->evacuation->volumes->count; i++) {
         const struct listed_volume *volume = &checker->evacuation->volumes->items[i];
         const char *disk = readable_disk(volume, file.location);
@@ -137,11 +143,13 @@ static bool is_intact(struct checker *checker, const struct info *info, struct o
         struct volume_copy copy;
         if (!disk)
             continue;
+
         (void)snprintf(address, sizeof address, "%s%s", volume->address, disk);
         const struct volume_file wanted = {address, &info->key, rec->generation, rec->naming,
                                            file.label};
         if (volume_file_read(checker->fetcher, &wanted, &copy, NULL, NULL, why))
             return false;
+
         if (copy.exists && !copy.is_unsealed &&
             (*md5 ? strcmp(md5, copy.md5) == 0 : !label_is_fragment(file.label)))
             return true;
@@ -162,6 +170,7 @@ static bool is_readable_elsewhere(struct checker *checker, const struct info *in
                    record_has_fragments(rec)
                        ? "too few of its fragments are on other volumes that are up"
                        : "no volume that is up has one, or has accepted one");
+
     for (size_t i = 0; i < rec->location_count; i++) {
         if (!is_leaving(checker->evacuation->choice, rec->locations[i]) &&
             !(record_bad_bits(rec) >> i & 1) && is_intact(checker, info, record_file(rec, i), why))
@@ -180,10 +189,13 @@ static void check_key(void *state, void *item)
     struct key *key = item;
     char why[VOLUME_WHY] = "";
     SCOPED_INFO info = {0};
+
     bool is_unconfirmed = true;
     for (int i = 0; i < READS && is_unconfirmed; i++)
         is_unconfirmed =
             request_move(checker, key, &info) && !is_readable_elsewhere(checker, &info, why);
+
+    /* Only the first such object is reported. */
     if (is_unconfirmed && !atomic_exchange(&checker->evacuation->has_unconfirmed, true)) {
         SCOPED_BUF name = BUF_INIT;
         key_encode(&name, key->bytes, key->len);
@@ -192,6 +204,7 @@ static void check_key(void *state, void *item)
                                                         : "another replica",
                      buf_text(&name), why);
     }
+
     progress_add(checker->evacuation->progress, 1);
     free(key);
 }
@@ -212,6 +225,7 @@ static void *checker_begin(void *arg)
     struct checker *checker = malloc(sizeof *checker);
     if (!checker)
         return NULL;
+
     *checker = (struct checker){evacuation, client_new(evacuation->masters), http_fetcher_new()};
     if (checker->client && checker->fetcher)
         return checker;
@@ -230,13 +244,16 @@ bool evacuation_run(const struct departure *departure, const struct volume_choic
     struct workers *workers = evacuation.progress ? workers_new(JOBS, &work) : NULL;
     struct keylist *list = keylist_new(client, "/", 1);
     SCOPED_INFO info = {0};
+
     enum status st = workers && list ? ST_OK : ST_NO_MEMORY;
     while (!st && !must_stop(&evacuation) && !(st = keylist_next(list, &info)))
         if (can_be_saved(choice, &info.record))
             st = workers_submit_copy(workers, &info.key, sizeof info.key);
+
     keylist_free(list);
     workers_finish(workers);
     progress_free(evacuation.progress);
+
     if (st == ST_NO_MEMORY)
         output_error("%s", status_text(st));
     return st == ST_NOT_FOUND && !must_stop(&evacuation) && !evacuation.has_unconfirmed;

@@ -72,12 +72,15 @@ static bool acknowledge(struct client *client, const struct key *key, const char
     enum status st;
     int http;
     unsigned tries = 0;
+
     buf_adds(&path, ROUTE_ACKNOWLEDGE_LOSS);
     url_put_bytes(&path, "key", key->bytes, key->len);
+
     do {
         st = buf_ok(&path) ? client_send(client, &spec, buf_text(&path)) : ST_NO_MEMORY;
         http = st ? 0 : client_status(client);
     } while (http != 409 && client_should_retry(client, st, &tries));
+
     buf_adds(&why, http == 404 || http == 409 ? ": " : "");
     if (http == 404)
         buf_adds(&why, "the object has just changed, or a master is too old. Try again when all "
@@ -94,12 +97,14 @@ static void handle_loss(struct lost_task *task, const struct info *info)
     SCOPED_BUF name = BUF_INIT;
     struct key home;
     const struct record *rec = &info->record;
+
     /* Add the ID to the name of the newest version. That version is stored under its object's key,
      * which does not show the ID. */
     bool has_id = !key_is_internal(info->key.bytes, info->key.len) &&
                   !naming_is_null(rec->naming) &&
                   !version_key(&home, &info->key, version_id_of(rec->generation, rec->naming));
     history_full_name(&name, has_id ? &home : &info->key);
+
     task->has_listed = !task->acknowledges;
     if (rec->loss_acknowledged ||
         (task->acknowledges && acknowledge(task->client, &info->key, buf_text(&name))))
@@ -121,6 +126,7 @@ static bool visit_losses(struct lost_task *task)
         if (is_unreadable && select_key(task, &info.key))
             handle_loss(task, &info);
     }
+
     keylist_free(list);
     if (!list)
         output_error("%s", status_text(st));
@@ -135,6 +141,7 @@ static void add_uncertain(void *arg, const struct key *home, const struct scan_f
     history_full_name(&line, home);
     buf_addc(&line, '\n');
     task->uncertain.failed |= !buf_ok(&line);
+
     if (select_key(task, home) && !strstr(buf_text(&task->uncertain), buf_text(&line)))
         buf_adds(&task->uncertain, buf_text(&line));
 }
@@ -156,15 +163,18 @@ static int run_task(struct lost_task *task, char *const *args)
     for (size_t i = 0; i < task->named_count; i++)
         if (!arguments_key(args[i], task->raw, &task->named[i].key))
             return EXIT_TROUBLE;
+
     task->client = client_new(task->master);
     if (!task->client)
         return EXIT_TROUBLE;
+
     if (!visit_losses(task))
         return EXIT_FAILED;
     if (!task->acknowledges)
         list_uncertain(task);
     if (task->has_listed && isatty(STDOUT_FILENO))
         output_note("If you still have an old disk, mount it and run 'larder recover OLD_DIR'.");
+
     for (size_t i = 0; i < task->named_count; i++) {
         if (task->named[i].is_found)
             continue;
@@ -173,6 +183,7 @@ static int run_task(struct lost_task *task, char *const *args)
                      args[i]);
         task->has_failed |= task->acknowledges;
     }
+
     if (task->acknowledges) /* Lets the next `larder status` show the result. */
         (void)!wait_for_count(task->client, COUNT_MS);
     return output_flush() && !task->has_failed ? EXIT_OK : EXIT_FAILED;
@@ -185,11 +196,13 @@ static int run(void *arg, char *const *args, int count)
         output_error("--acknowledge needs either keys or --all; 'larder lost' lists the keys");
         return EXIT_TROUBLE;
     }
+
     task->named_count = (size_t)count;
     task->named = calloc(task->named_count + 1, sizeof *task->named);
     if (!task->named)
         output_error("%s", status_text(ST_NO_MEMORY));
     int result = task->named ? run_task(task, args) : EXIT_FAILED;
+
     client_free(task->client);
     free(task->named);
     return result;

@@ -58,6 +58,7 @@ static bool add_member(struct members *members, const char *address)
         output_error("cannot compare more than %d masters", MEMBERS_MAX);
         return false;
     }
+
     struct member *member = &members->list[members->count];
     (void)snprintf(member->address, sizeof member->address, "%s", address);
     member->client = client_new(member->address);
@@ -77,12 +78,14 @@ static bool find_members(struct members *members, struct client *client, const c
             client_explain(client, ST_NO_MEMORY, action, NULL);
         return false;
     }
+
     bool ok = status.has_cluster;
     const struct status_texts *addresses = &status.cluster.member_addresses;
     if (!ok)
         output_error("the store has only one master, so there is nothing to compare");
     for (size_t i = 0; i < addresses->count && ok; i++)
         ok = *addresses->list[i] && add_member(members, addresses->list[i]);
+
     /* Also include the masters that the user listed, because one that has just started may not be
      * registered as a member yet. */
     bool explicit_list = masters || getenv("LARDER_MASTER");
@@ -100,6 +103,7 @@ static bool read_digest(struct member *member)
     enum status st = client_request(member->client, "GET", ROUTE_DIGEST);
     if (response_expect(member->client, st, 200, "get the digest of a master's index"))
         return false;
+
     SCOPED_JSON *json = client_json(member->client);
     member->sequence = (uint64_t)json_int(json_member(json, "sequence"), -1);
     member->keys = (uint64_t)json_int(json_member(json, "keys"), 0);
@@ -123,10 +127,12 @@ static bool read_digests(struct members *members)
             lowest = member->sequence < lowest ? member->sequence : lowest;
             highest = member->sequence > highest ? member->sequence : highest;
         }
+
         if (lowest == highest)
             return true;
         (void)usleep(PAUSE_US);
     } while (loop_now_ms() < until && !interrupt_seen());
+
     output_error("%s", interrupt_seen() ? "interrupted"
                                         : "the masters did not reach the same sequence number; try "
                                           "again when there are fewer writes");
@@ -135,8 +141,8 @@ static bool read_digests(struct members *members)
 
 /* --- Finding the keys that differ --- */
 
-/* Fetches one key's record from a master. Prints an error and returns false if no response arrives.
- */
+/* Fetches one key's record from a master. If no response arrives, it prints an error and returns
+ * false. */
 static bool fetch_record(const struct member *member, const struct buf *path)
 {
     enum status st =
@@ -158,6 +164,7 @@ static bool compare_record(struct members *members, const char *key, const struc
     url_put_flag(&path, "stale");
     if (!fetch_record(from, &path) || !fetch_record(to, &path))
         return false;
+
     if (client_status(from->client) != client_status(to->client) ||
         strcmp(client_body(from->client, &len), client_body(to->client, &len)) != 0) {
         say("differs %s %s %s\n", key, from->address, to->address);
@@ -178,11 +185,13 @@ static void compare_keys(struct members *members, struct member *from, struct me
         url_put_uint(&path, "limit", PAGE_KEYS);
         url_put_flag(&path, "start=");
         buf_adds(&path, buf_text(&next));
+
         SCOPED_JSON *json =
             client_expect_json(from->client, buf_text(&path), "list the keys of a master", NULL);
         buf_clear(&next);
         const struct json *records = json_member(json, "records");
         buf_adds(&next, string_member(json, "next"));
+
         for (size_t i = 0; i < json_count(records) && members->shown < SHOWN_MAX; i++) {
             const char *key = json_text(json_member(json_item(records, i), "key"));
             if (key && !compare_record(members, key, from, to))
@@ -204,12 +213,14 @@ static int print_comparison(struct members *members)
         bool same = strcmp(member->digest, first->digest) == 0;
         say("%s sequence=%" PRIu64 " keys=%" PRIu64 " digest=%s%s\n", member->address,
             member->sequence, member->keys, member->digest, same ? "" : " DIFFERS");
+
         if (same)
             continue;
         result = EXIT_FAILED;
         compare_keys(members, first, member);
         compare_keys(members, member, first);
     }
+
     say(result == EXIT_OK ? "all %zu masters have the same index\n"
                           : "the indexes of %zu masters are NOT the same\n",
         members->count);
@@ -223,6 +234,7 @@ int masters_compare(const char *masters)
     int result = EXIT_TROUBLE;
     if (client && find_members(&members, client, masters) && read_digests(&members))
         result = print_comparison(&members);
+
     for (size_t i = 0; i < members.count; i++)
         client_free(members.list[i].client);
     return output_flush() ? result : EXIT_TROUBLE;

@@ -119,6 +119,7 @@ static enum outcome why_not_moved(struct mover *mover, const struct key *key)
                            : st                       ? OUTCOME_FAILED
                            : info_is_elsewhere(&info) ? OUTCOME_LEFT
                                                       : OUTCOME_IN_PLACE;
+
     /* The master may have dropped a surplus replica, which it does not report as a move. */
     for (size_t i = 0; outcome == OUTCOME_IN_PLACE && i < info.record.garbage.count; i++)
         if (info.record.garbage.list[i].generation == info.record.generation)
@@ -166,12 +167,14 @@ static enum outcome request_move(struct mover *mover, const struct key *key, boo
         .method = "REBALANCE", .repeatable = true, .timeout_ms = TIMEOUT_MS};
     enum status st = client_key_send(mover->client, &spec, key, "");
     int http = st ? 0 : client_status(mover->client);
+
     if (http == 404)
         return OUTCOME_DELETED;
     if ((http == 409 || st == ST_PEER) && !is_last)
         return OUTCOME_RETRY;
     if (http != 204)
         return fail(mover, key, st);
+
     *bytes += header_number(mover->client, HEADER_MOVED);
     const char *unconverted = client_header(mover->client, HEADER_UNCONVERTED);
     if (unconverted && client_header(mover->client, "Retry-After") && !is_last)
@@ -180,6 +183,7 @@ static enum outcome request_move(struct mover *mover, const struct key *key, boo
         return leave_unconverted(mover->rebalance, key, unconverted);
     if (client_header(mover->client, HEADER_UNDER_REPLICATED))
         return OUTCOME_LEFT;
+
     /* An older master reports only the bytes. */
     bool moved = *bytes || header_number(mover->client, HEADER_MOVED_REPLICAS);
     return moved ? OUTCOME_MOVED : why_not_moved(mover, key);
@@ -199,6 +203,7 @@ static void move_key(void *state, void *item)
     struct rebalance *rebalance = mover->rebalance;
     enum outcome outcome = OUTCOME_RETRY;
     uint64_t bytes = 0;
+
     for (int i = 0; i < TRIES && outcome == OUTCOME_RETRY && !must_stop(rebalance); i++) {
         if (i)
             interrupt_sleep((unsigned long long)PAUSE_MS << (i - 1));
@@ -207,6 +212,7 @@ static void move_key(void *state, void *item)
     free(item);
     if (outcome == OUTCOME_RETRY)
         return;
+
     rebalance->bytes += bytes;
     rebalance->counts[outcome]++;
     progress_add(rebalance->progress, 1);
@@ -250,9 +256,11 @@ static enum status scan_keys(struct rebalance *rebalance, struct client *client,
     struct keylist *list = keylist_new(client, "/", 1);
     SCOPED_INFO info = {0};
     enum status st = list ? ST_OK : ST_NO_MEMORY;
+
     while (!st && !(st = must_stop(rebalance) ? ST_CLOSED : keylist_next(list, &info))) {
         if (info.record.loss_acknowledged)
             continue;
+
         bool selected = info_is_misplaced(&info) || info.awaits_conversion ||
                         (info.under_replicated && !rebalance->dry_run) ||
                         (rebalance->all && info_is_visible(&info.record));
@@ -260,6 +268,7 @@ static enum status scan_keys(struct rebalance *rebalance, struct client *client,
             st = selected ? workers_submit_copy(workers, &info.key, sizeof info.key) : ST_OK;
             continue;
         }
+
         rebalance->checked++;
         rebalance->selected += selected;
         rebalance->to_convert += info.awaits_conversion;
@@ -267,6 +276,7 @@ static enum status scan_keys(struct rebalance *rebalance, struct client *client,
         if (selected && rebalance->dry_run)
             print_move(&info);
     }
+
     keylist_free(list);
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
@@ -293,10 +303,12 @@ static enum status move_keys(struct rebalance *rebalance, struct client *client)
 {
     if (!rebalance->jobs)
         rebalance->jobs = default_jobs(client);
+
     const struct workers_callbacks work = {mover_begin, move_key, mover_end, rebalance};
     rebalance->progress = progress_new("moving", "keys", rebalance->selected);
     struct workers *workers = rebalance->progress ? workers_new(rebalance->jobs, &work) : NULL;
     enum status st = workers ? scan_keys(rebalance, client, workers) : ST_NO_MEMORY;
+
     workers_finish(workers);
     progress_free(rebalance->progress);
     return st;
@@ -335,12 +347,14 @@ static bool volumes_agree(const struct rebalance *rebalance, struct client *clie
         return true;
     if (inventory_fetch(&volumes, client, NULL))
         return false;
+
     bool agree = true;
     (void)inventory_volumes(volumes, &count);
     for (size_t i = 0; i < count; i++) {
         const struct inventory_volume *volume = inventory_volume(volumes, i);
         if (volume->listed->now.state == VOLUME_DRAINING || is_listed(&rebalance->volumes, volume))
             continue;
+
         agree = false;
         if (!are_addresses(&rebalance->volumes))
             break; /* The user may have meant this volume, so do not suggest removing it. */
@@ -349,6 +363,7 @@ static bool volumes_agree(const struct rebalance *rebalance, struct client *clie
                      "it, add it to --volumes",
                      volume->name, volume->name, volume->name);
     }
+
     inventory_free(volumes);
     return agree;
 }
@@ -364,6 +379,7 @@ static void print_summary(const struct rebalance *rebalance)
                     (uint64_t[]){rebalance->checked, rebalance->selected});
     if (rebalance->to_convert)
         progress_counts(&text, " That includes # to convert.", &rebalance->to_convert);
+
     if (!rebalance->dry_run)
         progress_counts(
             &text,
@@ -379,6 +395,7 @@ static void print_summary(const struct rebalance *rebalance)
     if (rebalance->counts[OUTCOME_UNCONVERTED])
         progress_counts(&text, "\n  # not converted",
                         (uint64_t[]){rebalance->counts[OUTCOME_UNCONVERTED]});
+
     /* With --dry-run, standard output contains only the list of keys. */
     if (rebalance->dry_run)
         output_note(buf_text(&text));
@@ -396,6 +413,7 @@ static int rebalance_result(const struct rebalance *rebalance, enum status st)
         output_error("interrupted; run the command again to move the remaining objects");
     if (rebalance->unreachable)
         return EXIT_TROUBLE;
+
     bool incomplete = rebalance->counts[OUTCOME_FAILED] || rebalance->counts[OUTCOME_LEFT] ||
                       rebalance->counts[OUTCOME_UNCONVERTED];
     return st || incomplete || interrupt_seen() ? EXIT_FAILED : EXIT_OK;
@@ -409,9 +427,11 @@ static int rebalance_all(void *arg, char *const *none UNUSED, int count UNUSED)
     SCOPED_CLIENT *client = client_new(rebalance->master);
     if (!client || !volumes_agree(rebalance, client))
         return EXIT_TROUBLE;
+
     rebalance->throttle = throttle_new(rebalance->rate);
     enum status st = rebalance->throttle ? count_keys(rebalance, client) : ST_NO_MEMORY;
     bool counted = !st;
+
     bool moves = counted && !rebalance->dry_run && rebalance->selected;
     if (moves && !departure_wake_disks(client))
         st = ST_UNAVAILABLE;
@@ -419,11 +439,13 @@ static int rebalance_all(void *arg, char *const *none UNUSED, int count UNUSED)
         st = move_keys(rebalance, client);
     if (counted)
         print_summary(rebalance);
+
     /* Wait until the old replicas are deleted. The master keeps them for a while, because readers
      * may have been redirected to them. */
     bool has_moved = rebalance->bytes || rebalance->counts[OUTCOME_MOVED];
     if ((has_moved || rebalance->has_old_replicas) && rebalance->waits && !must_stop(rebalance))
         (void)!wait_until_idle(client, SETTLE_MS);
+
     int result = counted ? rebalance_result(rebalance, st) : EXIT_TROUBLE;
     if (!output_flush())
         result = EXIT_FAILED;
@@ -466,6 +488,7 @@ int rebalance_run(int argc, char **argv)
          "wait up to 30s for the old replicas to be deleted; --no-wait returns sooner (default: "
          "on)"},
     };
+
     const struct option_program program = {"larder rebalance", "[OPTION]...", summary, options,
                                            sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 0, 0, rebalance_all, &rebalance);

@@ -86,6 +86,7 @@ static enum status rebuild_begin(struct rebuild *rebuild)
         st = newindex_begin(&rebuild->index, rebuild->db);
     if (st)
         return st;
+
     st = newindex_old_volumes(rebuild->index, rebuild->inventory);
     if (st == ST_NO_MEMORY)
         return st;
@@ -93,6 +94,7 @@ static enum status rebuild_begin(struct rebuild *rebuild)
         output_error("could not read the old index (%s); continuing. Make sure that --volumes "
                      "lists all volumes, including those added later",
                      status_text(st));
+
     st = members_require(rebuild->inventory, &rebuild->given_up);
     return st ? st : inventory_probe(rebuild->inventory);
 }
@@ -108,12 +110,14 @@ static enum status choose_shard(const struct rebuild *rebuild, unsigned *chosen)
     char address[VOLUME_NAME_MAX + 1];
     SCOPED_BUF all = BUF_INIT;
     size_t found = 0;
+
     if (!topology->map || !topology->map->number) {
         output_error("no shard responds at %s. --join needs the running master of another shard; "
                      "if there is none, use --volumes instead",
                      rebuild->join);
         return ST_SHARD_UNAVAILABLE;
     }
+
     bool is_address = requested && !placement_volume_name(requested, strlen(requested), address);
     for (size_t i = 0; i < topology->map->count; i++) {
         const struct shard *shard = &topology->map->shards[i];
@@ -127,6 +131,7 @@ static enum status choose_shard(const struct rebuild *rebuild, unsigned *chosen)
             found++;
         }
     }
+
     const struct shard_report *running = found == 1 ? topology_report(topology, *chosen) : NULL;
     if (found != 1)
         output_error("use --shard to choose the shard to rebuild:%s", buf_text(&all));
@@ -147,6 +152,7 @@ static enum status fetch_settings(struct rebuild *rebuild)
         output_error("could not parse the store's settings; upgrade this larder command");
         return ST_PEER;
     }
+
     SCOPED_CLIENT *client = client_new(source ? source->address : rebuild->join);
     return client ? inventory_fetch(&rebuild->inventory, client, &rebuild->without) : ST_PEER;
 }
@@ -164,16 +170,20 @@ static enum status rebuild_join(struct rebuild *rebuild)
 {
     struct topology *topology = &rebuild->topology;
     unsigned shard = 0;
+
     struct client *client = client_new(rebuild->join);
     enum status st = client ? topology_fetch(topology, client) : ST_BAD_REQUEST;
     client_free(client);
+
     if (st || (st = choose_shard(rebuild, &shard)) ||
         (st = newindex_begin(&rebuild->index, rebuild->db)) || (st = fetch_settings(rebuild)))
         return st;
+
     inventory_for_shard(rebuild->inventory, shard);
     st = inventory_probe(rebuild->inventory);
     if (st || (st = topology_check(topology, inventory_shards(rebuild->inventory))))
         return st;
+
     topology_act_as(topology, shard, newindex_id(rebuild->index));
     for (size_t i = 0; i < topology->map->count; i++)
         if (topology->map->shards[i].name != shard && !topology_is_current(&topology->reports[i])) {
@@ -200,10 +210,12 @@ static enum status rebuild_scan(struct rebuild *rebuild)
     size_t count;
     size_t len = strlen(rebuild->db);
     const struct location *locations = inventory_locations(rebuild->inventory, &count);
+
     while (len > 1 && rebuild->db[len - 1] == '/')
         len--;
     if (asprintf(&path, "%.*s.rebuild-scan", (int)len, rebuild->db) < 0)
         return ST_NO_MEMORY;
+
     enum status st = scan_open(&rebuild->scan, path, locations, count);
     if (!st)
         st = walk_run(rebuild->inventory, rebuild->threads, true, rebuild->scan, &rebuild->found);
@@ -234,6 +246,7 @@ static enum status store_settings(struct rebuild *rebuild, const struct key *key
                                    record->generation, buf_text(&json));
     if (st != ST_UNAVAILABLE)
         return st;
+
     rebuild->unreadable_settings++;
     add_note(rebuild, key, "the bucket's settings cannot be read, so its requests will get 503");
     return ST_OK;
@@ -259,6 +272,7 @@ static enum status store_record(void *arg, const struct history_entry *entry)
     struct version_parts parts;
     bool is_version =
         version_key_split(key->bytes, key->len, &parts) && parts.id.kind != VERSION_SIDECAR;
+
     if (!info_is_visible(record))
         rebuild->deleted += record->state == KEY_DELETED;
     else if (is_version && naming_is_marker(record->naming))
@@ -273,6 +287,7 @@ static enum status store_record(void *arg, const struct history_entry *entry)
         rebuild->unlinked++;
     rebuild->under_replicated += record->under_replicated;
     rebuild->garbage += record->garbage.count;
+
     enum status st = newindex_add(rebuild->index, key, record);
     return st || !info_is_visible(record) ? st : store_details(rebuild, key, record);
 }
@@ -290,6 +305,7 @@ static void count_problems(struct rebuild *rebuild, const struct key *key,
     rebuild->quarantined += resolution->quarantined;
     rebuild->lacks_objects |= resolution->quarantined && key_is_client_object(key);
     rebuild->lacks_objects |= resolution->may_hide_newer;
+
     const char *note =
         resolution->is_remembered ? "all its files are corrupt and in quarantine; see 'larder lost'"
         : resolution->quarantined
@@ -320,6 +336,7 @@ static enum status rebuild_write(struct rebuild *rebuild)
     struct scan_group group = {0};
     size_t files = 0;
     bool lacks_settings = false;
+
     rebuild->settings = stored_settings_new(rebuild->inventory, rebuild->scan);
     rebuild->metadata = metadata_new(rebuild->inventory, rebuild->scan);
     enum status st = resolver && reader && progress && rebuild->settings && rebuild->metadata
@@ -332,20 +349,24 @@ static enum status rebuild_write(struct rebuild *rebuild)
             lacks_settings |= key_is_settings(&group.key);
             continue;
         }
+
         st = history_add(&history, &group, NULL, &resolution);
         if (!st)
             count_problems(rebuild, &group.key, &resolution);
+
         if (files >= PROGRESS_FILES) {
             progress_add(progress, files);
             files = 0;
         }
     }
+
     st = history_finish(&history, st == ST_NOT_FOUND ? ST_OK : st);
     rebuild->lost += history.lost_count;
     if (!st && lacks_settings && gets_keys(rebuild))
         st = newindex_await_settings(rebuild->index);
     if (!st && metadata_last_time_ms(rebuild->metadata))
         st = newindex_add_clock(rebuild->index, metadata_last_time_ms(rebuild->metadata));
+
     scan_group_free(&group);
     progress_free(progress);
     scan_reader_free(reader);
@@ -364,13 +385,14 @@ static bool is_given_up(const struct rebuild *rebuild, const char *name)
 
 /* Writes the store's ID, its epochs, the shard map and the volumes to the new index. A volume in
  * --volumes is written even if --without excludes it from the scan, because omitting a volume would
- * change the placement of objects. One that was given up stays so. */
+ * change the placement of objects. A volume that was given up stays given up. */
 static enum status write_volumes(struct rebuild *rebuild)
 {
     size_t volumes, epoch_count;
     const struct epoch *epochs;
     const char *store = inventory_store(rebuild->inventory, &epochs, &epoch_count);
     const struct topology *topology = &rebuild->topology;
+
     enum status st = newindex_add_owners(rebuild->index, topology->map ? topology->store : store,
                                          epochs, epoch_count);
     if (!st && topology->map)
@@ -378,12 +400,14 @@ static enum status write_volumes(struct rebuild *rebuild)
     if (!st && topology->volume_list)
         return newindex_add_volume_list(rebuild->index,
                                         json_member(topology->volume_list, "volumes"));
+
     (void)inventory_volumes(rebuild->inventory, &volumes);
     for (size_t i = 0; i < volumes && !st; i++) {
         const struct inventory_volume *volume = inventory_volume(rebuild->inventory, i);
         if (!is_given_up(rebuild, volume->name))
             st = newindex_add_volume(rebuild->index, rebuild->inventory, i);
     }
+
     const struct buf *names = &rebuild->given_up;
     for (size_t at = 0; at < names->len && !st; at += strlen(names->data + at) + 1)
         st = newindex_add_given_up(rebuild->index, names->data + at);
@@ -400,6 +424,7 @@ static void rebuild_report(const struct rebuild *rebuild)
     if (rebuild->old)
         say("The old index is in %s; remove it when you have verified the new one.\n",
             rebuild->old);
+
     const struct shard_map *map = rebuild->topology.map;
     size_t shards = inventory_shards(rebuild->inventory)->count;
     if (!gets_keys(rebuild)) {
@@ -415,6 +440,7 @@ static void rebuild_report(const struct rebuild *rebuild)
         say("The store had %zu shards, and this index has all their keys. Once its master starts,\n"
             "their old indexes are useless. Shards must join again with empty directories.\n",
             shards);
+
     progress_row(16, "live keys", rebuild->live, "");
     progress_row(16, "unlinked keys", rebuild->unlinked, "");
     progress_row(16, "noncurrent", rebuild->noncurrent, "earlier versions of objects");
@@ -444,6 +470,7 @@ static void rebuild_report(const struct rebuild *rebuild)
     progress_row(16, "unreadable", rebuild->found.unreadable,
                  "files that a volume cannot read; the keys were indexed anyway");
     metadata_report(rebuild->metadata);
+
     if (rebuild->note_count)
         say("Keys that need attention%s:\n%s",
             rebuild->note_count == NOTES_SHOWN ? " (first 20)" : "", buf_text(&rebuild->notes));
@@ -452,6 +479,7 @@ static void rebuild_report(const struct rebuild *rebuild)
             rebuild->found.strays > WALK_STRAYS_SHOWN ? " (first 20)" : "");
     for (size_t i = 0; i < WALK_STRAYS_SHOWN && rebuild->found.stray[i]; i++)
         say("  %s\n", rebuild->found.stray[i]);
+
     if (inventory_has_exclusions(rebuild->inventory))
         say("The index does not include the files of lost or excluded volumes. Objects that were\n"
             "only there now get 404. Keep their disks, and see\n"
@@ -500,6 +528,7 @@ static int rebuild_all(void *arg, char *const *none UNUSED, int count)
     struct rebuild *rebuild = arg;
     if (!check_usage(rebuild, count))
         return EXIT_TROUBLE;
+
     interrupt_watch();
     enum status st = rebuild->join ? rebuild_join(rebuild) : rebuild_begin(rebuild);
     if (!st)
@@ -510,6 +539,7 @@ static int rebuild_all(void *arg, char *const *none UNUSED, int count)
         st = rebuild_write(rebuild);
     if (!st)
         st = newindex_finish(rebuild->index, &rebuild->old);
+
     int result = st == ST_BAD_REQUEST ? EXIT_TROUBLE : EXIT_FAILED;
     if (!st) {
         rebuild_report(rebuild);
@@ -521,6 +551,7 @@ static int rebuild_all(void *arg, char *const *none UNUSED, int count)
         output_error("interrupted; no index was created, and the old one %s",
                      rebuild->topology.map ? "may already be outdated, so run the command again"
                                            : "is unchanged");
+
     topology_free(&rebuild->topology);
     metadata_free(rebuild->metadata);
     stored_settings_free(rebuild->settings);

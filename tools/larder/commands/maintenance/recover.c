@@ -81,6 +81,7 @@ static bool prepare(struct recover *recover, char *const *dirs, int count)
     enum status st = live_disks_find(&rescue->live, recover->client);
     for (int i = 0; i < count && !st; i++)
         st = old_volumes_add(&rescue->old, dirs[i], &rescue->live) ? ST_OK : ST_BAD_REQUEST;
+
     old_volumes_name(&rescue->old, &recover->names);
     if (!buf_ok(&rescue->old.paths) || !buf_ok(&recover->names))
         st = ST_NO_MEMORY;
@@ -105,6 +106,7 @@ static bool index_lacks(struct client *client, const struct key *key, const stru
     return !info_is_visible(&info.record) || info.record.generation != file->generation;
 }
 
+/* Returns whether the store no longer needs this old file, and counts those of deleted objects. */
 static bool is_obsolete(void *arg, const struct key *home, const struct scan_file *file,
                         bool is_absent)
 {
@@ -217,6 +219,7 @@ static struct verify_result copy_files(struct recover *recover)
     struct rescue *rescue = &recover->rescue;
     rescue->files = rescue->bytes = 0;
     recover->unreadable = (struct tally){0};
+
     say_step("Searching the old disk for the objects that the store cannot read.");
     struct verify_result found = verify_unreadable(&recover->plan, copy_version, recover);
     if (found.unreadable)
@@ -226,8 +229,9 @@ static struct verify_result copy_files(struct recover *recover)
     return found;
 }
 
-/* The next check shows whether this has succeeded. A repair cannot finish while a volume is down,
- * so the command then does not wait for one. */
+/* Waits while the store takes the copied files back and repairs their objects. The next check shows
+ * whether this has succeeded. A repair cannot finish while a volume is down, so the command then
+ * does not wait for one. */
 static void restore_replicas(const struct recover *recover, bool expects_files)
 {
     say_step("Waiting for the store to restore its replicas.");
@@ -267,6 +271,7 @@ static struct verify_result run_steps(struct recover *recover, char *const *dirs
         say_recovered(&recover->unreadable, &lost);
     if (!result.is_complete || recover->rescue.live.unavailable)
         return result;
+
     say_step("Reading every replica, and comparing the old disk with the store.");
     uint64_t known = result.unreadable;
     result = compare(recover, dirs, count, NULL);
@@ -309,6 +314,7 @@ static void add_objection(struct buf *out, const struct verify_result *result,
 {
     const struct rescue *rescue = &recover->rescue;
     const char *unavailable = rescue->live.unavailable;
+
     if (!result->is_complete)
         buf_adds(out, "the check is not complete.\nRemove the cause, and run this command again.");
     else if (unavailable)
@@ -350,11 +356,13 @@ static int give_verdict(const struct recover *recover, const struct verify_resul
             names);
         return EXIT_OK;
     }
+
     add_objection(&why, result, recover);
     if (why.len || !buf_ok(&why)) {
         say("Keep %s, because %s\n", names, buf_text(&why));
         return result->is_complete ? EXIT_FAILED : EXIT_TROUBLE;
     }
+
     say("Only volumes were examined, and no index, secrets or other files beside them.\n");
     say("You may erase %s. The store needs no object from there.\n", names);
     return EXIT_OK;

@@ -35,12 +35,14 @@ static int run(void *arg UNUSED, char *const *args, int count UNUSED)
         output_error("reload: '%s' is not a process ID", options_redact(args[0]));
         return EXIT_TROUBLE;
     }
+
     if (!is_server(pid)) {
         output_error(
             "reload: no larder-master, larder-volume or 'larder server' has the process ID %ld",
             pid);
         return EXIT_FAILED;
     }
+
     SCOPED_BUF why = BUF_INIT;
     bool reloaded = reload_request((pid_t)pid, &why);
     if (!reloaded)

@@ -122,12 +122,14 @@ static int64_t left_to_count(void *arg, const struct wait_state *state, struct p
     recount->restarts += state->counting && state->counted < recount->counted;
     recount->counted = state->counted;
     progress_set(progress, state->counted, 0);
+
     if (recount->restarts > RECOUNTS_MAX) {
         output_error(
             "the master cannot finish counting the replicas, because volumes or disks keep "
             "going down and coming back; its log names them");
         return -1;
     }
+
     bool current = (state->count_age + 1) * 1000 <= loop_now_ms() - recount->began_ms;
     if (recount->only_unreadable)
         return state->counting || (state->unreadable && (state->sweeping || !current));
@@ -163,10 +165,12 @@ static enum wait_result confirm_repaired(struct repair_task *task, const struct 
     struct recount recount = {.began_ms = loop_now_ms()};
     const struct wait_job job = {
         .label = "counting", .unit = "keys", .left = left_to_count, .arg = &recount};
+
     enum wait_result end = wait_for_job(task->client, &job, &state);
     *again = end == WAIT_DONE && (state.sweeping || state.sweep_finished != swept->sweep_finished);
     if (end != WAIT_DONE || *again || !(state.under_replicated || state.confined))
         return end;
+
     if (state.under_replicated)
         output_error("%" PRIu64 " %s under-replicated, and cannot be repaired now",
                      state.under_replicated, state.under_replicated == 1 ? "key is" : "keys are");
@@ -193,12 +197,14 @@ static enum wait_result repair(struct repair_task *task)
 {
     struct wait_state state;
     const struct wait_job sweep = {.label = "checking", .unit = "keys", .left = left_to_sweep};
+
     if (!start_job(task, ROUTE_REPAIR, "start the repair"))
         return WAIT_FAILED;
     if (!task->waits) {
         say("the repair has started; 'larder status' shows its progress\n");
         return WAIT_DONE;
     }
+
     bool on_terminal = isatty(STDOUT_FILENO);
     uint64_t most = 0; /* The highest number of under-replicated keys that a sweep has found. */
     enum wait_result end = WAIT_DONE;
@@ -208,6 +214,7 @@ static enum wait_result repair(struct repair_task *task)
             break;
         if (!state.sweep_keys && !info_confirm_empty(task->client, "repair"))
             return WAIT_STUCK;
+
         /* Print the larger of two numbers: the keys that the sweep queued for repair, and the
          * master's count of under-replicated keys. Only the second includes the keys with a replica
          * on a disk that is down. */
@@ -218,10 +225,12 @@ static enum wait_result repair(struct repair_task *task)
         progress_print(on_terminal ? "checked # key~; # to repair"
                                    : "checked # key~; # under-replicated",
                        (uint64_t[]){state.sweep_keys, under_replicated});
+
         end = wait_for_queue(task);
         if (end == WAIT_DONE)
             end = confirm_repaired(task, &state, &again);
     }
+
     if (end == WAIT_DONE && on_terminal && most)
         progress_print("the repair is finished: # key~ repaired, and every object has its replicas",
                        &most);
@@ -282,18 +291,21 @@ static bool report_unavailable(struct repair_task *scrub)
     SCOPED_VOLUME_LIST volumes = {0};
     if (inventory_fetch_list(&volumes, scrub->client))
         return false;
+
     for (size_t i = 0; i < volumes.count; i++) {
         const struct listed_volume *volume = &volumes.items[i];
         if (!volume_readable(volume->now.state)) {
             report_skipped(scrub, volume->name, "", &volume->now);
             continue;
         }
+
         for (size_t j = 0; j < volume->disk_count; j++) {
             const struct listed_disk *disk = &volume->disks[j];
             if (!volume_readable(disk->now.state) && !disk->given_up)
                 report_skipped(scrub, volume->name, disk->name, &disk->now);
         }
     }
+
     scrub->lost_reported = true;
     return true;
 }
@@ -307,10 +319,12 @@ static bool start_scan(struct repair_task *scrub, struct http_fetcher *fetcher,
     const struct listed_volume *listed = volume->listed;
     char why[VOLUME_WHY];
     enum status st = ST_BAD_REQUEST;
+
     /* Skip the volume if the master is too old to report its kind or state. Also skip a lost
      * volume, which report_unavailable() has already printed. */
     if (!*listed->kind_text || !*listed->now.state_text || listed->now.state == VOLUME_LOST)
         return false;
+
     if (volume_can_scrub(listed)) {
         st = volume_start_scrub(fetcher, volume->address, why);
         if (st == ST_NOT_FOUND) {
@@ -341,8 +355,10 @@ static void poll_scan(struct repair_task *scrub, struct http_fetcher *fetcher,
 {
     char why[VOLUME_WHY];
     struct scrub_report report;
+
     if (!scan->failing_since_ms)
         scan->failing_since_ms = loop_now_ms();
+
     enum status st = volume_get_scrub(fetcher, scan->volume->address, &report, why);
     if (!st) {
         scan->report = report;
@@ -381,11 +397,13 @@ static int64_t left_to_read(void *arg, const struct wait_state *state UNUSED,
     struct scrub_report sum = {0};
     int64_t running = 0;
     bool all_known = true;
+
     for (size_t i = 0; i < scans->count; i++) {
         struct volume_scan *scan = &scans->list[i];
         const struct scrub_report *totals = &scan->report;
         if (!scan->finished)
             poll_scan(scans->scrub, scans->fetcher, scan);
+
         running += !scan->finished;
         sum.objects += totals->objects;
         sum.bytes += totals->bytes;
@@ -394,6 +412,7 @@ static int64_t left_to_read(void *arg, const struct wait_state *state UNUSED,
         sum.unreported += totals->unreported;
         all_known = all_known && (scan->finished || totals->total);
     }
+
     scans->sum = sum;
     progress_set(progress, sum.bytes, all_known ? sum.total : 0);
     return running;
@@ -426,12 +445,14 @@ static enum wait_result scrub_volumes(struct repair_task *scrub)
     if (inventory_fetch(&volumes, scrub->client, NULL))
         return WAIT_FAILED;
     (void)inventory_volumes(volumes, &count);
+
     struct volume_scans scans = {.scrub = scrub,
                                  .fetcher = http_fetcher_new(),
                                  .list = calloc(count + 1, sizeof *scans.list)};
     enum wait_result end = scans.fetcher && scans.list ? WAIT_DONE : WAIT_FAILED;
     if (end == WAIT_FAILED)
         output_error("%s", status_text(ST_NO_MEMORY));
+
     for (size_t i = 0; i < count && end == WAIT_DONE; i++)
         if (start_scan(scrub, scans.fetcher, inventory_volume(volumes, i)))
             scans.list[scans.count++].volume = inventory_volume(volumes, i);
@@ -439,6 +460,7 @@ static enum wait_result scrub_volumes(struct repair_task *scrub)
         scrub->incomplete = true; /* Nothing is checked at all. */
     if (scans.count && scrub->waits)
         end = wait_for_volumes(scrub, &scans);
+
     free(scans.list);
     http_fetcher_free(scans.fetcher);
     inventory_free(volumes);
@@ -461,10 +483,12 @@ static enum wait_result scrub_master(struct repair_task *scrub)
     struct wait_state state;
     const struct wait_job audit = {
         .label = "comparing", .unit = "keys and files", .left = left_to_compare};
+
     if (!start_job(scrub, ROUTE_SCRUB, "start the comparison of the index with the volumes"))
         return WAIT_FAILED;
     if (!scrub->waits)
         return WAIT_DONE;
+
     enum wait_result end = wait_for_all_keys(scrub, ROUTE_SCRUB, &audit, &state);
     if (end == WAIT_DONE) {
         progress_print(
@@ -474,6 +498,7 @@ static enum wait_result scrub_master(struct repair_task *scrub)
                          state.audit_orphans});
         scrub->corrupt += state.audit_suspects;
     }
+
     if (end == WAIT_DONE && state.audit_skipped) {
         output_error("the master could not read some directories on the volumes, or a part of its "
                      "index; its log names them. Fix the cause, and run the scrub again");
@@ -490,6 +515,7 @@ static enum wait_result wait_for_repairs(const struct repair_task *scrub)
 {
     if (!scrub->corrupt)
         return WAIT_DONE;
+
     enum wait_result end = wait_for_queue(scrub);
     if (end == WAIT_DONE && scrub->only_volumes && scrub->unreported) {
         output_error("%" PRIu64 " corrupt replicas could not be reported to the master; run "
@@ -531,15 +557,18 @@ static enum wait_result scrub(struct repair_task *scrub)
         end = scrub_master(scrub);
     if (end == WAIT_DONE)
         end = wait_for_repairs(scrub);
+
     if (end == WAIT_INTERRUPTED)
         output_error("interrupted; the servers continue the work that has already started");
     if (end == WAIT_DONE && !scrub->waits)
         say("the scrub has started\n");
+
     /* Check the volumes and disks again, because one may have failed during the scrub. */
     if (end == WAIT_DONE && scrub->waits && !scrub->incomplete && !report_unavailable(scrub))
         return WAIT_FAILED;
     if (end != WAIT_DONE)
         return end;
+
     if (!scrub->incomplete)
         return scrub->waits && !scrub->only_volumes ? confirm_readable(scrub) : WAIT_DONE;
     output_error(
@@ -590,6 +619,7 @@ static int run(bool scrubs, const char *summary, int argc, char **argv)
         {"master-only", 0, OPTION_FLAG, &task.only_master, 0, 0, NULL, NULL,
          "only compare the index with the volumes"},
     };
+
     const struct option_program program = {scrubs ? "larder scrub" : "larder repair", "[OPTION]...",
                                            summary, options,
                                            sizeof options / sizeof options[0] - (scrubs ? 0 : 2)};
