@@ -216,8 +216,9 @@ struct last_keys departure_count_last(const struct volume_choice *choice, struct
     url_put_text(&path, "volume", choice->items[0].name);
     url_put_text(&path, "leaving", buf_text(&names));
 
-    SCOPED_JSON *json =
-        buf_ok(&names) && buf_ok(&path) ? client_get_json(client, path.data, NULL) : NULL;
+    SCOPED_JSON *json = NULL;
+    if (buf_ok(&names) && buf_ok(&path))
+        json = client_get_json(client, path.data, NULL);
     struct volume_keys count = volume_keys_read(json);
     return (struct last_keys){count.has_last, count.last_readable, count.last_unreadable};
 }
@@ -345,9 +346,11 @@ static size_t count_candidates(const struct departure *departure,
     size_t count = 0;
     for (size_t i = 0; i < roster->count; i++) {
         const struct roster_machine *machine = &roster->machines[i];
-        count += keeps_volume(departure, machine, choice) &&
-                 (roster_has_seat(roster, machine->id) || roster_can_seat(machine) ||
-                  is_successor(departure, machine, choice));
+        if (!keeps_volume(departure, machine, choice))
+            continue;
+        if (roster_has_seat(roster, machine->id) || roster_can_seat(machine) ||
+            is_successor(departure, machine, choice))
+            count++;
     }
     return count;
 }

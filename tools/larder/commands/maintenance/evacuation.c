@@ -59,8 +59,9 @@ static const char *readable_disk(const struct listed_volume *volume, const char 
 
     const char *rest = location + len;
     const struct listed_disk *disk = volume_list_disk(volume, rest + strspn(rest, "/"));
-    return volume_readable(volume->now.state) && (!disk || volume_readable(disk->now.state)) ? rest
-                                                                                             : NULL;
+    bool is_readable =
+        volume_readable(volume->now.state) && (!disk || volume_readable(disk->now.state));
+    return is_readable ? rest : NULL;
 }
 
 static bool is_leaving(const struct volume_choice *choice, const char *location)
@@ -150,8 +151,8 @@ static bool is_intact(struct checker *checker, const struct info *info, struct o
         if (volume_file_read(checker->fetcher, &wanted, &copy, NULL, NULL, why))
             return false;
 
-        if (copy.exists && !copy.is_unsealed &&
-            (*md5 ? strcmp(md5, copy.md5) == 0 : !label_is_fragment(file.label)))
+        bool is_sealed = copy.exists && !copy.is_unsealed;
+        if (is_sealed && (*md5 ? strcmp(md5, copy.md5) == 0 : !label_is_fragment(file.label)))
             return true;
         (void)snprintf(why, VOLUME_WHY,
                        "the %s on %s is missing or corrupt. Run 'larder verify --deep --repair'",
@@ -172,8 +173,9 @@ static bool is_readable_elsewhere(struct checker *checker, const struct info *in
                        : "no volume that is up has one, or has accepted one");
 
     for (size_t i = 0; i < rec->location_count; i++) {
-        if (!is_leaving(checker->evacuation->choice, rec->locations[i]) &&
-            !(record_bad_bits(rec) >> i & 1) && is_intact(checker, info, record_file(rec, i), why))
+        bool is_candidate = !is_leaving(checker->evacuation->choice, rec->locations[i]) &&
+                            !(record_bad_bits(rec) >> i & 1);
+        if (is_candidate && is_intact(checker, info, record_file(rec, i), why))
             intact |= UINT64_C(1) << i;
         if (form_is_readable(rec->labels, rec->location_count, intact))
             return true;
@@ -191,9 +193,10 @@ static void check_key(void *state, void *item)
     SCOPED_INFO info = {0};
 
     bool is_unconfirmed = true;
-    for (int i = 0; i < READS && is_unconfirmed; i++)
-        is_unconfirmed =
-            request_move(checker, key, &info) && !is_readable_elsewhere(checker, &info, why);
+    for (int i = 0; i < READS && is_unconfirmed; i++) {
+        bool must_read = request_move(checker, key, &info);
+        is_unconfirmed = must_read && !is_readable_elsewhere(checker, &info, why);
+    }
 
     /* Only the first such object is reported. */
     if (is_unconfirmed && !atomic_exchange(&checker->evacuation->has_unconfirmed, true)) {
@@ -246,9 +249,11 @@ bool evacuation_run(const struct departure *departure, const struct volume_choic
     SCOPED_INFO info = {0};
 
     enum status st = workers && list ? ST_OK : ST_NO_MEMORY;
-    while (!st && !must_stop(&evacuation) && !(st = keylist_next(list, &info)))
-        if (can_be_saved(choice, &info.record))
+    while (!st && !must_stop(&evacuation)) {
+        st = keylist_next(list, &info);
+        if (!st && can_be_saved(choice, &info.record))
             st = workers_submit_copy(workers, &info.key, sizeof info.key);
+    }
 
     keylist_free(list);
     workers_finish(workers);

@@ -56,9 +56,12 @@ static bool select_key(struct lost_task *task, const struct key *key)
     struct key object;
     bool is_selected = !task->named_count;
     (void)version_key_object(&object, key);
-    for (size_t i = 0; i < task->named_count; i++)
-        if (covers(&task->named[i].key, &object))
-            is_selected = task->named[i].is_found = true;
+    for (size_t i = 0; i < task->named_count; i++) {
+        if (covers(&task->named[i].key, &object)) {
+            task->named[i].is_found = true;
+            is_selected = true;
+        }
+    }
     return is_selected;
 }
 
@@ -81,15 +84,21 @@ static bool acknowledge(struct client *client, const struct key *key, const char
         http = st ? 0 : client_status(client);
     } while (http != 409 && client_should_retry(client, st, &tries));
 
-    buf_adds(&why, http == 404 || http == 409 ? ": " : "");
-    if (http == 404)
-        buf_adds(&why, "the object has just changed, or a master is too old. Try again when all "
+    if (http == 204)
+        return true;
+
+    if (http == 404) {
+        buf_adds(&why, ": the object has just changed, or a master is too old. Try again when all "
                        "masters are upgraded");
-    else if (http != 204 && (http != 409 || !client_reason(client, &why)))
+    } else if (http == 409) {
+        buf_adds(&why, ": ");
+        if (!client_reason(client, &why))
+            client_why(client, st, &why);
+    } else {
         client_why(client, st, &why);
-    if (http != 204)
-        output_error("could not acknowledge the loss of %s%s", name, buf_text(&why));
-    return http == 204;
+    }
+    output_error("could not acknowledge the loss of %s%s", name, buf_text(&why));
+    return false;
 }
 
 static void handle_loss(struct lost_task *task, const struct info *info)
@@ -106,8 +115,11 @@ static void handle_loss(struct lost_task *task, const struct info *info)
     history_full_name(&name, has_id ? &home : &info->key);
 
     task->has_listed = !task->acknowledges;
-    if (rec->loss_acknowledged ||
-        (task->acknowledges && acknowledge(task->client, &info->key, buf_text(&name))))
+    bool is_acknowledged = rec->loss_acknowledged;
+    if (!is_acknowledged && task->acknowledges)
+        is_acknowledged = acknowledge(task->client, &info->key, buf_text(&name));
+
+    if (is_acknowledged)
         say("acknowledged %s\n", buf_text(&name));
     else if (task->acknowledges)
         task->has_failed = true;
@@ -120,7 +132,11 @@ static bool visit_losses(struct lost_task *task)
     struct keylist *list = keylist_new(task->client, "/", 1);
     SCOPED_INFO info = {0};
     enum status st = list ? ST_OK : ST_NO_MEMORY;
-    while (!st && !(st = keylist_next(list, &info))) {
+    while (!st) {
+        st = keylist_next(list, &info);
+        if (st)
+            break;
+
         /* An older master reports only `available`. */
         bool is_unreadable = info.is_unreadable || (info.under_replicated && !info.available);
         if (is_unreadable && select_key(task, &info.key))
@@ -199,9 +215,11 @@ static int run(void *arg, char *const *args, int count)
 
     task->named_count = (size_t)count;
     task->named = calloc(task->named_count + 1, sizeof *task->named);
-    if (!task->named)
+    int result = EXIT_FAILED;
+    if (task->named)
+        result = run_task(task, args);
+    else
         output_error("%s", status_text(ST_NO_MEMORY));
-    int result = task->named ? run_task(task, args) : EXIT_FAILED;
 
     client_free(task->client);
     free(task->named);

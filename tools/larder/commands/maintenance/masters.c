@@ -122,7 +122,8 @@ static bool read_digests(struct members *members)
         uint64_t lowest = UINT64_MAX;
         for (size_t i = 0; i < members->count; i++) {
             struct member *member = &members->list[i];
-            if ((!member->digest[0] || member->sequence < highest) && !read_digest(member))
+            bool is_behind = !member->digest[0] || member->sequence < highest;
+            if (is_behind && !read_digest(member))
                 return false;
             lowest = member->sequence < lowest ? member->sequence : lowest;
             highest = member->sequence > highest ? member->sequence : highest;
@@ -145,8 +146,9 @@ static bool read_digests(struct members *members)
  * false. */
 static bool fetch_record(const struct member *member, const struct buf *path)
 {
-    enum status st =
-        buf_ok(path) ? client_request(member->client, "GET", buf_text(path)) : ST_NO_MEMORY;
+    enum status st = ST_NO_MEMORY;
+    if (buf_ok(path))
+        st = client_request(member->client, "GET", buf_text(path));
     if (st)
         client_explain(member->client, st, "compare the keys of the masters", NULL);
     return !st;

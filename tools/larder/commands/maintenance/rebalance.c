@@ -115,10 +115,13 @@ static enum outcome why_not_moved(struct mover *mover, const struct key *key)
 {
     SCOPED_INFO info = {0};
     enum status st = info_fetch(mover->client, key, &info);
-    enum outcome outcome = st == ST_NOT_FOUND         ? OUTCOME_DELETED
-                           : st                       ? OUTCOME_FAILED
-                           : info_is_elsewhere(&info) ? OUTCOME_LEFT
-                                                      : OUTCOME_IN_PLACE;
+    enum outcome outcome = OUTCOME_IN_PLACE;
+    if (st == ST_NOT_FOUND)
+        outcome = OUTCOME_DELETED;
+    else if (st)
+        outcome = OUTCOME_FAILED;
+    else if (info_is_elsewhere(&info))
+        outcome = OUTCOME_LEFT;
 
     /* The master may have dropped a surplus replica, which it does not report as a move. */
     for (size_t i = 0; outcome == OUTCOME_IN_PLACE && i < info.record.garbage.count; i++)
@@ -257,7 +260,10 @@ static enum status scan_keys(struct rebalance *rebalance, struct client *client,
     SCOPED_INFO info = {0};
     enum status st = list ? ST_OK : ST_NO_MEMORY;
 
-    while (!st && !(st = must_stop(rebalance) ? ST_CLOSED : keylist_next(list, &info))) {
+    while (!st) {
+        st = must_stop(rebalance) ? ST_CLOSED : keylist_next(list, &info);
+        if (st)
+            break;
         if (info.record.loss_acknowledged)
             continue;
 
@@ -265,7 +271,8 @@ static enum status scan_keys(struct rebalance *rebalance, struct client *client,
                         (info.under_replicated && !rebalance->dry_run) ||
                         (rebalance->all && info_is_visible(&info.record));
         if (workers) {
-            st = selected ? workers_submit_copy(workers, &info.key, sizeof info.key) : ST_OK;
+            if (selected)
+                st = workers_submit_copy(workers, &info.key, sizeof info.key);
             continue;
         }
 

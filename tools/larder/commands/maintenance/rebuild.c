@@ -96,7 +96,9 @@ static enum status rebuild_begin(struct rebuild *rebuild)
                      status_text(st));
 
     st = members_require(rebuild->inventory, &rebuild->given_up);
-    return st ? st : inventory_probe(rebuild->inventory);
+    if (st)
+        return st;
+    return inventory_probe(rebuild->inventory);
 }
 
 /* --- Rebuilding one shard --- */
@@ -124,23 +126,29 @@ static enum status choose_shard(const struct rebuild *rebuild, unsigned *chosen)
         bool down = !topology->reports[i].map;
         buf_addf(&all, "%s %u (%s) is %s", i ? "," : "", shard->name, shard->masters,
                  down ? "down" : "up");
-        if (requested ? owner_parse_shard(requested) == shard->name ||
-                            (is_address && shard_has_master(shard, address))
-                      : down) {
+
+        bool is_chosen = down;
+        if (requested)
+            is_chosen = owner_parse_shard(requested) == shard->name ||
+                        (is_address && shard_has_master(shard, address));
+        if (is_chosen) {
             *chosen = shard->name;
             found++;
         }
     }
 
-    const struct shard_report *running = found == 1 ? topology_report(topology, *chosen) : NULL;
-    if (found != 1)
+    if (found != 1) {
         output_error("use --shard to choose the shard to rebuild:%s", buf_text(&all));
-    else if (running)
+        return ST_BAD_REQUEST;
+    }
+
+    const struct shard_report *running = topology_report(topology, *chosen);
+    if (running) {
         output_error("the master of shard %u is running at %s; stop it first", *chosen,
                      running->address);
-    if (found != 1)
-        return ST_BAD_REQUEST;
-    return running ? ST_BUSY : ST_OK;
+        return ST_BUSY;
+    }
+    return ST_OK;
 }
 
 /* Gets --replicas, --subvolumes and the volumes from the running shards. */
@@ -175,13 +183,20 @@ static enum status rebuild_join(struct rebuild *rebuild)
     enum status st = client ? topology_fetch(topology, client) : ST_BAD_REQUEST;
     client_free(client);
 
-    if (st || (st = choose_shard(rebuild, &shard)) ||
-        (st = newindex_begin(&rebuild->index, rebuild->db)) || (st = fetch_settings(rebuild)))
+    if (!st)
+        st = choose_shard(rebuild, &shard);
+    if (!st)
+        st = newindex_begin(&rebuild->index, rebuild->db);
+    if (!st)
+        st = fetch_settings(rebuild);
+    if (st)
         return st;
 
     inventory_for_shard(rebuild->inventory, shard);
     st = inventory_probe(rebuild->inventory);
-    if (st || (st = topology_check(topology, inventory_shards(rebuild->inventory))))
+    if (!st)
+        st = topology_check(topology, inventory_shards(rebuild->inventory));
+    if (st)
         return st;
 
     topology_act_as(topology, shard, newindex_id(rebuild->index));
@@ -260,7 +275,9 @@ static enum status store_details(struct rebuild *rebuild, const struct key *key,
     enum status st = metadata_find(rebuild->metadata, key, record, &meta);
     if (!st && meta)
         st = newindex_add_meta(rebuild->index, key, record, meta);
-    return st || !key_is_settings(key) ? st : store_settings(rebuild, key, record);
+    if (!st && key_is_settings(key))
+        st = store_settings(rebuild, key, record);
+    return st;
 }
 
 /* Writes a record to the new index, and counts it. */
@@ -289,7 +306,9 @@ static enum status store_record(void *arg, const struct history_entry *entry)
     rebuild->garbage += record->garbage.count;
 
     enum status st = newindex_add(rebuild->index, key, record);
-    return st || !info_is_visible(record) ? st : store_details(rebuild, key, record);
+    if (!st && info_is_visible(record))
+        st = store_details(rebuild, key, record);
+    return st;
 }
 
 /* Adds the problems of a resolved key to the summary. */
@@ -306,15 +325,17 @@ static void count_problems(struct rebuild *rebuild, const struct key *key,
     rebuild->lacks_objects |= resolution->quarantined && key_is_client_object(key);
     rebuild->lacks_objects |= resolution->may_hide_newer;
 
-    const char *note =
-        resolution->is_remembered ? "all its files are corrupt and in quarantine; see 'larder lost'"
-        : resolution->quarantined
-            ? "its newest version is corrupt and in quarantine, or was deleted"
-        : resolution->none_intact ? "all replicas are corrupt; they were left unchanged"
-        : resolution->fell_back
-            ? "all replicas of the newest version are corrupt; using an older version"
-        : resolution->conflict ? "its replicas differ; using the content that most of them have"
-                               : NULL;
+    const char *note = NULL;
+    if (resolution->is_remembered)
+        note = "all its files are corrupt and in quarantine; see 'larder lost'";
+    else if (resolution->quarantined)
+        note = "its newest version is corrupt and in quarantine, or was deleted";
+    else if (resolution->none_intact)
+        note = "all replicas are corrupt; they were left unchanged";
+    else if (resolution->fell_back)
+        note = "all replicas of the newest version are corrupt; using an older version";
+    else if (resolution->conflict)
+        note = "its replicas differ; using the content that most of them have";
     if (note)
         add_note(rebuild, key, note);
 }
@@ -339,10 +360,14 @@ static enum status rebuild_write(struct rebuild *rebuild)
 
     rebuild->settings = stored_settings_new(rebuild->inventory, rebuild->scan);
     rebuild->metadata = metadata_new(rebuild->inventory, rebuild->scan);
-    enum status st = resolver && reader && progress && rebuild->settings && rebuild->metadata
-                         ? ST_OK
-                         : ST_NO_MEMORY;
-    while (!st && !(st = interrupt_seen() ? ST_CLOSED : scan_next(reader, &group))) {
+    bool has_memory = resolver && reader && progress && rebuild->settings && rebuild->metadata;
+    enum status st = has_memory ? ST_OK : ST_NO_MEMORY;
+
+    while (!st) {
+        st = interrupt_seen() ? ST_CLOSED : scan_next(reader, &group);
+        if (st)
+            break;
+
         struct resolution resolution;
         files += group.files.count;
         if (!history_is_held(history.map, &group.key)) {

@@ -80,7 +80,8 @@ static bool prepare(struct recover *recover, char *const *dirs, int count)
     struct rescue *rescue = &recover->rescue;
     enum status st = live_disks_find(&rescue->live, recover->client);
     for (int i = 0; i < count && !st; i++)
-        st = old_volumes_add(&rescue->old, dirs[i], &rescue->live) ? ST_OK : ST_BAD_REQUEST;
+        if (!old_volumes_add(&rescue->old, dirs[i], &rescue->live))
+            st = ST_BAD_REQUEST;
 
     old_volumes_name(&rescue->old, &recover->names);
     if (!buf_ok(&rescue->old.paths) || !buf_ok(&recover->names))
@@ -377,7 +378,8 @@ static int run(void *arg, char *const *dirs, int count)
         recover->client = client_new(recover->plan.master);
     if (recover->client && prepare(recover, dirs, count)) {
         /* Even after a failure, the objects that have got records need their files. */
-        bool again, is_revived = revive_unknown(recover, dirs, count);
+        bool is_revived = revive_unknown(recover, dirs, count);
+        bool again;
         struct verify_result result = run_steps(recover, dirs, count, &again);
         if (again && !interrupt_seen())
             result = run_steps(recover, dirs, count, &again);

@@ -80,14 +80,16 @@ static bool start_job(const struct repair_task *task, const char *path, const ch
 static enum wait_result wait_for_all_keys(struct repair_task *task, const char *path,
                                           const struct wait_job *job, struct wait_state *state)
 {
-    enum wait_result end;
-    while ((end = wait_for_job(task->client, job, state)) == WAIT_DONE && state->disturbed) {
+    for (;;) {
+        enum wait_result end = wait_for_job(task->client, job, state);
+        if (end != WAIT_DONE || !state->disturbed)
+            return end;
+
         task->corrupt += state->audit_suspects;
         interrupt_sleep(RESTART_PAUSE_MS);
         if (!start_job(task, path, "restart the check"))
             return interrupt_seen() ? WAIT_INTERRUPTED : WAIT_FAILED;
     }
-    return end;
 }
 
 /* --- Repair --- */
@@ -168,7 +170,8 @@ static enum wait_result confirm_repaired(struct repair_task *task, const struct 
 
     enum wait_result end = wait_for_job(task->client, &job, &state);
     *again = end == WAIT_DONE && (state.sweeping || state.sweep_finished != swept->sweep_finished);
-    if (end != WAIT_DONE || *again || !(state.under_replicated || state.confined))
+    bool has_risk = end == WAIT_DONE && (state.under_replicated || state.confined);
+    if (!has_risk || *again)
         return end;
 
     if (state.under_replicated)
@@ -375,7 +378,8 @@ static void poll_scan(struct repair_task *scrub, struct http_fetcher *fetcher,
                st == ST_NOT_FOUND) {
         output_error("could not get the progress of the scrub on %s: %s", scan->volume->name,
                      st != ST_NOT_FOUND ? why : "its response is not valid");
-        scan->finished = scrub->incomplete = true;
+        scan->finished = true;
+        scrub->incomplete = true;
     }
 }
 
@@ -569,11 +573,14 @@ static enum wait_result scrub(struct repair_task *scrub)
     if (end != WAIT_DONE)
         return end;
 
-    if (!scrub->incomplete)
-        return scrub->waits && !scrub->only_volumes ? confirm_readable(scrub) : WAIT_DONE;
-    output_error(
-        "the scrub is incomplete, because it skips the volumes, disks or files named above");
-    return WAIT_FAILED;
+    if (scrub->incomplete) {
+        output_error(
+            "the scrub is incomplete, because it skips the volumes, disks or files named above");
+        return WAIT_FAILED;
+    }
+    if (scrub->waits && !scrub->only_volumes)
+        return confirm_readable(scrub);
+    return WAIT_DONE;
 }
 
 enum wait_result scrub_and_wait(struct client *client)
