@@ -52,6 +52,7 @@ static unsigned ask_name(const struct shard_report *store, const char *address)
     struct shard_report report = {0};
     SCOPED_CLIENT *client = client_new(address);
     unsigned name = 0;
+
     if (!client || client_request(client, "GET", ROUTE_HEALTH))
         output_error("the store has no shard at %s, and no master responds there; 'larder status' "
                      "lists the shards",
@@ -73,6 +74,7 @@ static unsigned find_name(const struct shard_report *store, const char *text)
     unsigned long name = strtoul(text, &rest, 10);
     if (!*rest && name && name <= map->last)
         return (unsigned)name;
+
     for (size_t i = 0; text[i] && i < sizeof url - 1; i++)
         url[i] = (char)tolower((unsigned char)text[i]);
     if (!*rest || strchr(text, ',') || placement_volume_name(url, strlen(url), address)) {
@@ -81,6 +83,7 @@ static unsigned find_name(const struct shard_report *store, const char *text)
             text);
         return 0;
     }
+
     for (size_t i = 0; i < map->count; i++)
         if (shard_has_master(&map->shards[i], address))
             return map->shards[i].name;
@@ -107,6 +110,7 @@ static bool start_removal(struct removal *removal)
     char name[16];
     int http;
     (void)snprintf(name, sizeof name, "%u", removal->name);
+
     do {
         SCOPED_BUF reason = BUF_INIT;
         enum status st = client_post(client, ROUTE_SHARDS "?remove", name);
@@ -119,6 +123,7 @@ static bool start_removal(struct removal *removal)
         else if (http != 200 && http != 404)
             client_explain(client, st, "remove the shard", NULL);
     } while (http == 503 && !interrupt_seen());
+
     SCOPED_JSON *report = http == 200 ? client_json(client) : NULL;
     const struct json *map = json_member(report, "map");
     removal->final_version =
@@ -154,6 +159,7 @@ static bool wait_for_target(struct removal *removal, const struct status_problem
         client_explain(removal->client, ST_OK, "drop the events", NULL);
         return false;
     }
+
     buf_addf(&why, "the webhook target '%s' does not accept the events of shard %u: %s. ",
              problem->subject, removal->name, problem->cause);
     buf_adds(&why, removal->force
@@ -168,6 +174,7 @@ static bool wait_for_end(struct removal *removal)
     struct progress *progress = progress_new("moving", "keys", 0);
     SCOPED_STATUS status = {0};
     bool ended = false, refused = false;
+
     while (!ended && !refused && !wait_fetch_status(removal->client, &status)) {
         bool waits = (status.move.awaited || status.partial) && status.problems.count;
         ended = has_ended(removal, &status);
@@ -175,6 +182,7 @@ static bool wait_for_end(struct removal *removal)
         const struct status_problem *stuck =
             is_leaving ? problems_find(&status.problems, PROBLEM_CODE_EVENTS_HOLD_SHARD) : NULL;
         removal->is_held = stuck != NULL;
+
         if (progress && is_leaving)
             progress_set(progress, status.move.passed, status.move.total);
         if (stuck)
@@ -182,6 +190,7 @@ static bool wait_for_end(struct removal *removal)
         else if (!ended)
             pause_for(removal, waits ? status.problems.list[0].problem : NULL);
     }
+
     progress_free(progress);
     return ended;
 }
@@ -193,11 +202,14 @@ static int run(void *arg, char *const *args, int count UNUSED)
     removal->client = client_new(removal->master);
     if (!removal->client)
         return EXIT_TROUBLE;
+
     if (fetch_report(removal->client, &store))
         removal->name = find_name(&store, args[0]);
+
     interrupt_watch();
     bool started = removal->name && start_removal(removal);
     bool ended = started && wait_for_end(removal);
+
     if (ended)
         say("shard %u is removed, and the other shards have its keys. You can stop its master once "
             "no client or volume server uses that master's address\n",
@@ -208,6 +220,7 @@ static int run(void *arg, char *const *args, int count UNUSED)
                      removal->is_held ? "sending its events" : "moving its keys", removal->name);
     else if (interrupt_seen())
         output_error("interrupted; run the command again to continue");
+
     free(store.map);
     client_free(removal->client);
     return output_flush() && ended ? EXIT_OK : EXIT_FAILED;
@@ -221,6 +234,7 @@ int remove_shard_run(int argc, char **argv)
         {"force", 0, OPTION_FLAG, &removal.force, 0, 0, NULL, NULL,
          "drop the shard's events if their webhook target is stuck"},
     };
+
     const struct option_program program = {
         "larder remove-shard", "[OPTION]... URL|NUMBER",
         "Moves a shard's keys to the other shards and removes it from the store. Identify the\n"

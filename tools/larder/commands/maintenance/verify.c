@@ -115,6 +115,7 @@ static void add_json(struct buf *out, const struct key *key, const struct findin
     char version[VERSION_ID_TEXT], label[LABEL_TEXT];
     SCOPED_BUF name = BUF_INIT;
     history_name(&name, key, version);
+
     json_begin(out);
     json_put_text(out, "key", buf_text(&name));
     if (version[0])
@@ -137,6 +138,7 @@ static void add_line(struct buf *out, const struct key *key, const struct findin
     char version[VERSION_ID_TEXT], label[LABEL_TEXT];
     buf_addf(out, "%-9s ", problem_name(finding->problem));
     history_name(out, key, version);
+
     if (finding->location[0])
         buf_addf(out, " on %s", finding->location);
     if (version[0])
@@ -145,6 +147,7 @@ static void add_line(struct buf *out, const struct key *key, const struct findin
         buf_addf(out, ", generation %" PRIu64, finding->generation);
     if (label_is_fragment(finding->label))
         buf_addf(out, ", fragment %s", label_text(finding->label, label));
+
     buf_addf(out, ": %s", finding->detail);
     if (finding->problem == PROBLEM_EXTRA || finding->problem == PROBLEM_UNKNOWN) {
         SCOPED_BUF path = BUF_INIT;
@@ -156,7 +159,8 @@ static void add_line(struct buf *out, const struct key *key, const struct findin
     buf_addc(out, '\n');
 }
 
-/* Returns a remark if no volumes can give the version, not even with extra files, or "". */
+/* Returns a remark if the version cannot be read from the volumes, not even with their extra files.
+ * Otherwise it returns "". */
 static const char *describe_loss(const struct verify *verify, const struct findings *findings)
 {
     for (size_t i = 0; i < findings->count; i++)
@@ -174,6 +178,7 @@ static void report_key(struct verify *verify, const struct key *key,
                        const struct findings *findings)
 {
     SCOPED_BUF text = BUF_INIT;
+
     (void)pthread_mutex_lock(&verify->lock);
     for (size_t i = 0; i < findings->count; i++) {
         const struct finding *finding = &findings->list[i];
@@ -186,6 +191,7 @@ static void report_key(struct verify *verify, const struct key *key,
         verify->problems++;
         verify->by_problem[finding->problem]++;
     }
+
     output_bytes(buf_text(&text), text.len);
     if (!buf_ok(&text))
         output_error("out of memory; a problem could not be printed");
@@ -218,6 +224,7 @@ static enum status report_paths(struct verify *verify, const struct key *key,
     struct label_set lacking = findings->lacking;
     struct label label = REPLICA_LABEL;
     enum status st;
+
     (void)pthread_mutex_lock(&verify->lock);
     do {
         buf_clear(&path);
@@ -244,6 +251,7 @@ static void finish_paths(const struct verify *verify, bool complete)
 static void finish_json(const struct verify *verify, bool complete)
 {
     SCOPED_BUF out = BUF_INIT;
+
     json_close_array(&out);
     json_break(&out);
     json_open_object(&out, "problems");
@@ -251,6 +259,7 @@ static void finish_json(const struct verify *verify, bool complete)
         json_put_uint(&out, problem_name((enum problem)i), verify->by_problem[i]);
     json_close_object(&out);
     json_break(&out);
+
     json_put_uint(&out, "keys", verify->keys);
     json_put_uint(&out, "files", verify->found.files);
     json_put_uint(&out, "bytes", verify->found.bytes);
@@ -263,6 +272,7 @@ static void finish_json(const struct verify *verify, bool complete)
     json_put_bool(&out, "deep", verify->deep);
     json_put_bool(&out, "complete", complete);
     json_put_bool(&out, "ok", complete && verify->problems == 0);
+
     json_close_object(&out);
     json_break(&out);
     if (buf_ok(&out))
@@ -275,6 +285,7 @@ static void finish_json(const struct verify *verify, bool complete)
 static void finish_text(const struct verify *verify, bool complete)
 {
     SCOPED_BUF text = BUF_INIT;
+
     if (verify->by_problem[PROBLEM_EXTRA])
         buf_adds(&text,
                  "Extra files can bring deleted keys back in a restore or rebuild, so run\n"
@@ -292,6 +303,7 @@ static void finish_text(const struct verify *verify, bool complete)
                         "Extended attributes are missing from # replica~; 'larder scrub --wait' "
                         "restores them if the file system supports them.\n",
                         &verify->without_attributes);
+
     progress_counts(&text, "# key~, # file~, # byte~; ",
                     (uint64_t[]){verify->keys, verify->found.files, verify->found.bytes});
     buf_adds(&text, verify->deep && complete ? "every replica was read; " : "");
@@ -306,6 +318,7 @@ static void finish_text(const struct verify *verify, bool complete)
         progress_counts(&text, "# key~ repaired; ", (uint64_t[]){verify->repaired});
     if (verify->acknowledged)
         progress_counts(&text, "# lost object~ acknowledged; ", (uint64_t[]){verify->acknowledged});
+
     if (verify->problems == 0 && verify->has_bare_fragments)
         buf_adds(&text, "fragments lack their attributes, so a rebuild could lose their objects");
     else if (verify->problems == 0)
@@ -317,6 +330,7 @@ static void finish_text(const struct verify *verify, bool complete)
             progress_counts(&text, shown++ ? ", # " : " # ", &verify->by_problem[i]);
             buf_adds(&text, problem_name((enum problem)i));
         }
+
     say("%s%s\n", buf_text(&text), complete ? "" : " (the check is not complete)");
 }
 
@@ -414,6 +428,7 @@ static bool send_findings(struct checker *checker, const struct key *key, bool r
     bool accepted =
         failures < FAILURES_MAX &&
         examiner_report(checker->examiner, key, &checker->findings, required && !failures);
+
     verify->reports_accepted += accepted;
     verify->reports_failed += !accepted && required;
     return accepted;
@@ -441,6 +456,7 @@ static bool repair_key(struct checker *checker, const struct key *key)
 {
     if (checker->findings.bad.corrupt)
         (void)send_findings(checker, key, false);
+
     bool repaired = examiner_repair(checker->examiner, key, &checker->findings) &&
                     check_key(checker, key) && !checker->findings.count;
     if (repaired)
@@ -463,6 +479,7 @@ static bool drop_tombstones(struct checker *checker, const struct key *key)
     if (!examiner_drop_tombstones(checker->examiner, key, &checker->findings) ||
         !has_problem(&checker->findings, PROBLEM_TOMBSTONE))
         return true;
+
     SCOPED_BUF name = BUF_INIT;
     history_full_name(&name, key);
     output_error("%s: kept, although a volume had a deletion that this index never received. "
@@ -485,28 +502,34 @@ static void check_again(void *state, void *item)
 {
     struct checker *checker = state;
     struct verify *verify = checker->verify;
+
     bool checked = check_key(checker, item);
     bool is_known = checked && is_known_loss(verify, &checker->findings);
     bool wrong = checked && checker->findings.count && !is_known;
     verify->acknowledged += is_known;
     verify->unreadable += checked && checker->findings.unreadable;
+
     /* The tombstone may be the last trace of an acknowledged deletion. Only the operator can tell,
      * so it counts as a problem even if it is removed. */
     bool disputed = wrong && has_problem(&checker->findings, PROBLEM_TOMBSTONE);
     if (disputed)
         report_key(verify, item, &checker->findings);
+
     if (checked && verify->repair)
         checked = drop_tombstones(checker, item);
     if (checked && verify->repair && !disputed &&
         examiner_drop_superseded(checker->examiner, item, &checker->findings))
         checked = check_key(checker, item);
+
     bool repaired = checked && wrong && verify->repair &&
                     (!checker->findings.count || repair_key(checker, item));
     verify->repaired += repaired && !disputed;
+
     if (wrong && !repaired && !disputed)
         report_key(verify, item, &checker->findings);
     if (checked)
         update_record(checker, item);
+
     progress_add(verify->progress, 1);
     free(item);
 }
@@ -518,6 +541,7 @@ static void check_readable(void *state, void *item)
     struct verify *verify = checker->verify;
     bool is_unreadable = check_key(checker, item) && checker->findings.unreadable;
     verify->unreadable += is_unreadable;
+
     if (is_unreadable && verify->visit)
         verify->visit(verify->visit_arg, examiner_client(checker->examiner), item,
                       &checker->findings);
@@ -550,6 +574,7 @@ static enum status compare_key(void *arg, struct version_records records, struct
         st = add_suspect(verify, &group->key);
     else if (!st && verify->deep && visible)
         st = workers_submit_copy(verify->workers, &group->key, sizeof group->key);
+
     verify->keys += visible != NULL;
     verify->without_attributes += verify->findings.without_attributes;
     verify->has_bare_fragments |=
@@ -566,14 +591,17 @@ static enum status verify_compare(struct verify *verify)
     verify->workers = verify->deep ? workers_new(verify->threads, &work) : NULL;
     verify->progress =
         progress_new(verify->deep ? "reading" : "comparing", "files", verify->found.files + 1);
+
     enum status st = ST_NO_MEMORY;
     if (verify->progress && (verify->workers || !verify->deep))
         st = merge_run(verify->client, false, verify->scan, compare_key, verify);
     workers_finish(verify->workers);
+
     if (!st)
         st = record_failure(verify, ST_OK);
     if (!st)
         st = scan_flush(verify->scan);
+
     free(verify->findings.list);
     progress_free(verify->progress);
     return st;
@@ -587,6 +615,7 @@ static enum status verify_suspects(struct verify *verify)
 {
     const struct workers_callbacks work = {
         checker_begin, verify->missing_files ? check_readable : check_again, checker_end, verify};
+
     struct scan_reader *reader = scan_reader_new(verify->scan);
     struct key key;
     enum status st = reader ? scan_next_suspect(reader, &key) : ST_NO_MEMORY;
@@ -601,6 +630,7 @@ static enum status verify_suspects(struct verify *verify)
         workers_finish(workers);
         progress_free(verify->progress);
     }
+
     scan_reader_free(reader);
     return st == ST_NOT_FOUND ? record_failure(verify, ST_OK) : st;
 }
@@ -637,6 +667,7 @@ static enum status resolve_exclusions(struct verify *verify)
         only_addresses = only_addresses && volume_choice_is_address(verify->without.items[i]);
     if (only_addresses)
         return ST_OK;
+
     SCOPED_VOLUME_LIST volumes = {0};
     enum status st = wait_fetch_volumes(verify->client, &volumes);
     if (!st && !volume_choice_resolve(&verify->without, &volumes))
@@ -657,6 +688,7 @@ static enum status verify_begin(struct verify *verify)
 {
     size_t count;
     bool restored = false;
+
     enum status st = resolve_exclusions(verify);
     if (!st && verify->repair)
         st = reconcile_is_needed(verify->client, &verify->topology, &restored);
@@ -666,6 +698,7 @@ static enum status verify_begin(struct verify *verify)
         verify->client = client_new(topology_best_source(&verify->topology)->address);
         st = verify->client ? ST_OK : ST_PEER;
     }
+
     if (!st && restored)
         st = members_update(verify->client, &verify->without);
     if (!st)
@@ -678,6 +711,7 @@ static enum status verify_begin(struct verify *verify)
         st = members_find_given_up(verify->inventory);
     if (st)
         return st;
+
     const struct location *locations = inventory_locations(verify->inventory, &count);
     st = scan_open_temporary(&verify->scan, verify->scratch, locations, count);
     const struct reconcile_options options = {verify->client, verify->master, &verify->topology,
@@ -695,6 +729,7 @@ static int verify_masters(const struct verify *verify)
                                         : NULL;
     if (!option)
         return masters_compare(verify->master);
+
     output_error("verify: %s cannot be used with --masters, which only compares the indexes and "
                  "prints text",
                  option);
@@ -713,6 +748,7 @@ static bool take_old_disks(struct verify *verify, char *const *dirs, int count)
                      "--missing-files, --masters or --without");
         return false;
     }
+
     verify->deep = true;
     verify->old_disks =
         (struct old_disks){dirs, (size_t)count, verify->scratch, report_unknown, verify, NULL};
@@ -727,6 +763,7 @@ static int verify_store(struct verify *verify)
     verify->client = client_new(verify->master);
     if (!verify->client)
         return EXIT_TROUBLE;
+
     verify->throttle = throttle_new(verify->rate);
     enum status st = verify->throttle ? verify_begin(verify) : ST_NO_MEMORY;
     if (!st)
@@ -736,12 +773,14 @@ static int verify_store(struct verify *verify)
         st = reconcile_run(verify->reconciler, verify->scan, verify->found.files, &healthy);
     else if (!st)
         st = verify_keys(verify);
+
     if (st == ST_NO_MEMORY)
         output_error("%s", status_text(st));
     if (interrupt_seen())
         output_error("interrupted; the check is not complete");
     if (st && verify->reconciler)
         output_error("writes stay refused until 'larder verify --repair' finishes; run it again");
+
     bool complete = !st && !verify->unchecked;
     bool readable = verify->reconciler || !verify->found.unreadable;
     if (verify->has_results && verify->missing_files)
@@ -750,6 +789,7 @@ static int verify_store(struct verify *verify)
         (verify->json ? finish_json : finish_text)(verify, complete && readable);
     finish_reports(verify);
     healthy = healthy && !verify->problems && readable;
+
     scan_discard(verify->scan);
     walk_result_free(&verify->found);
     inventory_free(verify->inventory);
@@ -757,6 +797,7 @@ static int verify_store(struct verify *verify)
     reconcile_end(verify->reconciler);
     topology_free(&verify->topology);
     client_free(verify->client);
+
     return !output_flush() || !complete ? EXIT_TROUBLE : healthy ? EXIT_OK : EXIT_FAILED;
 }
 
@@ -805,6 +846,7 @@ static int verify_all(void *arg, char *const *dirs, int count)
                      "--repair, --json or --masters");
         return EXIT_TROUBLE;
     }
+
     if (!take_old_disks(verify, dirs, count))
         return EXIT_TROUBLE;
     if (verify->masters)
@@ -881,6 +923,7 @@ int verify_run(int argc, char **argv)
         {"scratch", 0, OPTION_TEXT, &verify.scratch, 0, 0, NULL, "DIR",
          "directory for the scratch database (default: TMPDIR or /tmp)"},
     };
+
     const struct option_program program = {"larder verify", "[OPTION]... [--old-disk DIR...]",
                                            summary, options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 0, INT_MAX, verify_all, &verify);

@@ -136,7 +136,8 @@ static int exit_status(bool ok)
 
 /* --- Choosing and confirming --- */
 
-/* Fetches the list of volumes. An address can do without it, if the master at least responds. */
+/* Fetches the list of volumes. If the argument is an address, the command can do without the list,
+ * as long as the master responds. */
 static bool fetch_volumes(struct change *change)
 {
     enum status st = departure_fetch_volumes(&change->store, change->client);
@@ -177,6 +178,7 @@ static int add_volume(struct change *change)
 {
     SCOPED_BUF path = BUF_INIT;
     char weight[WEIGHT_TEXT];
+
     buf_adds(&path, ROUTE_ADD_VOLUME);
     if (change->replace)
         url_put_flag(&path, "replace");
@@ -184,6 +186,7 @@ static int add_volume(struct change *change)
         url_put_text(&path, "zone", change->zoning.zone);
     if (change->weight)
         url_put_text(&path, "weight", zoning_weight_text(&change->zoning, weight));
+
     if (!buf_ok(&path))
         output_error("%s", status_text(ST_NO_MEMORY));
     bool ok = buf_ok(&path);
@@ -238,6 +241,7 @@ static int64_t count_keys_on(struct change *change, const char *volume)
 {
     SCOPED_BUF path = BUF_INIT;
     add_count_path(&path, volume);
+
     enum status st = ST_NO_MEMORY;
     SCOPED_JSON *json = NULL;
     unsigned tries = 0;
@@ -318,10 +322,12 @@ static int64_t keys_left(void *arg, const struct wait_state *state, struct progr
     int64_t count = count_keys(drain);
     if (count < 0)
         return count;
+
     uint64_t keys = (uint64_t)count;
     uint64_t now = loop_now_ms();
     progress_set(progress, drain->initial_keys > keys ? drain->initial_keys - keys : 0,
                  drain->cannot_finish ? 0 : drain->initial_keys);
+
     if (keys < drain->fewest_keys) {
         drain->fewest_keys = keys;
         drain->idle_since_ms = now;
@@ -362,6 +368,7 @@ static bool wait_until_empty(struct change *drain, const char *command)
                                  .what = what,
                                  .stall_limit_ms = drain->patience_ms};
     (void)snprintf(what, sizeof what, "keys cannot be moved away from %s", subject(drain));
+
     interrupt_watch();
     enum wait_result end = wait_for_job(drain->client, &job, &state);
     if (end == WAIT_DONE)
@@ -370,6 +377,7 @@ static bool wait_until_empty(struct change *drain, const char *command)
         output_error("interrupted; the master continues the drain. Run 'larder %s %s' to wait "
                      "again, or 'larder drain --stop %s' to cancel it",
                      command, subject(drain), subject(drain));
+
     int64_t left = end == WAIT_DONE || end == WAIT_STUCK ? count_keys(drain) : -1;
     if (left > 0)
         output_error("%" PRId64 " %s a replica on %s; run the command again", left,
@@ -388,6 +396,7 @@ static void print_next_step(struct change *drain)
     struct leftovers left = {0};
     for (size_t i = 0; i < drain->choice.count; i++)
         add_leftovers(drain, drain->choice.items[i].name, &left);
+
     if (left.old > 0)
         say("no key has a replica on %s any more, but the old replicas of %" PRId64
             " key%s have not been deleted from it yet\n"
@@ -397,6 +406,7 @@ static void print_next_step(struct change *drain)
     else
         say("no key has a replica on %s any more; remove it with 'larder remove-volume %s'\n", name,
             name);
+
     if (left.remnants > 0)
         say("Keep its disks: they may still have files of %" PRId64
             " lost object%s, which a recovery may need. 'larder lost' lists the losses.\n",
@@ -431,6 +441,7 @@ static int drain_volume(struct change *drain)
 {
     if (drain->stops)
         return exit_status(stop_drain(drain));
+
     prepare_warnings(drain);
     drain->cannot_finish =
         !drain->choice.items[0].is_disk && departure_lacks_volumes(&drain->store, &drain->choice);
@@ -458,7 +469,8 @@ static bool post_to_running(struct change *change, const char *path)
     return ok;
 }
 
-/* A volume that stops responding meanwhile may only be restarting, so it is not given up. */
+/* Waits until the last replicas have been copied. A volume that stops responding meanwhile may only
+ * be restarting, so it is not given up. */
 static bool wait_until_saved(struct change *change)
 {
     const struct last_keys before = change->last;
@@ -469,10 +481,12 @@ static bool wait_until_saved(struct change *change)
                                  .arg = change,
                                  .what = "last replicas cannot be copied",
                                  .stall_limit_ms = change->patience_ms};
+
     change->initial_keys = before.readable;
     change->fewest_keys = UINT64_MAX;
     if (wait_for_job(change->client, &job, &state) != WAIT_DONE)
         return false;
+
     if (change->last.unreadable <= before.unreadable)
         return true;
     output_error("a volume has stopped responding while the replicas were being copied");
@@ -485,11 +499,13 @@ static bool save_last_replicas(struct change *change)
         output_error("saving the last replica%s of %" PRIu64 " object%s first",
                      report_is_coded(&change->store.status) ? " or a needed fragment" : "",
                      change->last.readable, change->last.readable == 1 ? "" : "s");
+
     interrupt_watch();
     if (post_to_running(change, ROUTE_DRAIN) &&
         evacuation_run(&change->store, &change->choice, change->client, change->master) &&
         (!change->last.is_known || wait_until_saved(change)))
         return true;
+
     if (!post_to_running(change, ROUTE_DRAIN "?stop"))
         output_error("cancel the drain with 'larder drain --stop %s'", subject(change));
     output_error(
@@ -514,10 +530,13 @@ static int give_up(struct change *change)
 {
     const struct departure *store = &change->store;
     change->last = departure_count_last(&change->choice, change->client);
+
+    /* Each of these checks prints its own warning. */
     bool loses_objects = departure_loses_objects(store, &change->last);
     bool lacks_volumes = departure_lacks_volumes(store, &change->choice);
     bool ends_failover = departure_ends_failover(store, &change->choice);
     bool is_running = departure_gives_up_running(&change->choice);
+
     if (is_running && store->status.restored) {
         output_error("nothing was changed, because a restored index does not know which replicas "
                      "are the last ones. Run 'larder verify --repair' first");
@@ -530,6 +549,7 @@ static int give_up(struct change *change)
     }
     if ((loses_objects || lacks_volumes || ends_failover || is_running) && !is_confirmed(change))
         return EXIT_FAILED;
+
     return exit_status((!is_running || save_last_replicas(change)) && remove_lost(change));
 }
 
@@ -555,6 +575,7 @@ static bool can_retire(const struct change *change, const struct roster_machine 
                      change->argument);
         return false;
     }
+
     for (size_t i = 0; i < change->choice.count; i++) {
         const struct chosen_volume *volume = &change->choice.items[i];
         if (volume_readable(volume->entry->now.state))
@@ -564,6 +585,7 @@ static bool can_retire(const struct change *change, const struct roster_machine 
                      volume->name, volume->entry->now.state_text, volume->name);
         return false;
     }
+
     return !departure_lacks_volumes(&change->store, &change->choice);
 }
 
@@ -580,6 +602,7 @@ static bool remove_drained(struct change *change, const char *name)
         if ((http != 409 && http != 503) || interrupt_seen() || loop_now_ms() >= until_ms)
             break;
     }
+
     if (http == 200) {
         print_response(change, name);
         return true;
@@ -597,6 +620,7 @@ static bool remove_machine(struct change *change, const struct roster_machine *m
     }
     if (departure_ends_failover(&change->store, &change->choice) && !is_confirmed(change))
         return false;
+
     bool ok = start_drain(change) && output_flush() && wait_until_empty(change, "retire");
     for (size_t i = 0; ok && i < change->choice.count; i++)
         ok = remove_drained(change, change->choice.items[i].name);
@@ -621,6 +645,8 @@ static int retire(struct change *change)
         client_explain(change->client, st, "get the status", NULL);
         return EXIT_FAILED;
     }
+
+    /* An interrupted run may have removed the machine's volumes already. */
     const struct roster_machine *machine = departure_find_leaving(&change->store, change->argument);
     if (!machine) {
         if (!choose(change))
@@ -629,9 +655,11 @@ static int retire(struct change *change)
         if (!remove_machine(change, machine))
             return EXIT_FAILED;
     }
+
     interrupt_watch();
     if (machine && !departure_wait(&change->store, machine, change->client, change->patience_ms))
         return EXIT_FAILED;
+
     /* Only the roster says where masters run, and it does not cover other shards. */
     bool may_run_master = !machine || change->store.status.has_shards;
     say("%s is retired, and may be switched off%s\n", change->argument,
@@ -672,9 +700,11 @@ static bool check_argument(const struct change *change)
                      options_redact(text));
         return false;
     }
+
     /* A new volume can only be named by its address. */
     if (change->run == add_volume && !change->replace && !change->zone && !change->weight)
         return arguments_volume(text, name);
+
     if (!is_malformed(text))
         return true;
     output_error("'%s' is not a valid volume address: %s. Use HOST:PORT[/PATH], a machine's name, "
@@ -705,6 +735,7 @@ static int choose_and_run(struct change *change)
         if (!check_disks(change))
             return EXIT_FAILED;
     }
+
     /* A machine that is being retired may have no volumes left to choose. */
     if (change->run != retire && !choose(change))
         return EXIT_TROUBLE;
@@ -720,10 +751,12 @@ static int run(void *arg, char *const *args, int count UNUSED)
     if (!check_argument(change) || !parse_zoning(change, "zone", change->zone, zoning_parse_zone) ||
         !parse_zoning(change, "weight", change->weight, zoning_parse_weight))
         return EXIT_TROUBLE;
+
     change->client = client_new(change->master);
     if (!change->client)
         return EXIT_TROUBLE;
     int status = choose_and_run(change);
+
     volume_choice_free(&change->choice);
     departure_free(&change->store);
     client_free(change->client);
@@ -752,6 +785,7 @@ int add_volume_run(int argc, char **argv)
          "the volume's share of the data, as a number or a size such as 4T (default: unchanged, or "
          "1 for a new volume)"},
     };
+
     const struct option_program program = {
         "larder add-volume", "[OPTION]... HOST:PORT[/PATH]",
         "Adds a volume server to the store. New objects are stored on it immediately; run\n"
@@ -786,6 +820,7 @@ int remove_volume_run(int argc, char **argv)
          "give up the replicas on the volume, and recreate them from other volumes"},
         YES_OPTION(change.yes),
     };
+
     const struct option_program program = {
         "larder remove-volume", "[OPTION]... VOLUME",
         "Removes an empty volume from the store; run 'larder drain' first to empty it. "
@@ -838,6 +873,7 @@ int drain_run(int argc, char **argv)
          "stop waiting after this long without progress (default: 1m)"},
         YES_OPTION(change.yes),
     };
+
     const struct option_program program = {"larder drain", "[OPTION]... VOLUME", drain_summary,
                                            options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 1, 1, run, &change);

@@ -103,12 +103,14 @@ static enum batch_result find_source(struct batch_job *job, struct version_id ve
             result = batch_fail(job, "copy", buf_text(&why) + strspn(buf_text(&why), ": "));
         return result;
     }
+
     enum object_lookup found;
     enum status st;
     unsigned tries = 0;
     do
         found = object_list_find(job->client, from, source, &st);
     while (client_should_retry(job->client, st, &tries));
+
     if (found == OBJECT_UNKNOWN)
         return batch_explain(job, st, "look up", from);
     return found == OBJECT_ABSENT ? batch_fail(job, "copy", no_key) : BATCH_DONE;
@@ -126,6 +128,7 @@ static enum batch_result copy_object(struct batch_job *job, struct version_id ve
     enum batch_result found = find_source(job, version, &source);
     if (found != BATCH_DONE)
         return found;
+
     uint64_t ms = TIMEOUT_MS + source.size / BYTES_PER_MS;
     const struct http_call_spec spec = {.method = "PUT",
                                         .has_body = true,
@@ -135,8 +138,10 @@ static enum batch_result copy_object(struct batch_job *job, struct version_id ve
     url_put_bytes(&query, "from", from->bytes, from->len);
     if (version.kind)
         url_put_text(&query, "versionId", version_id_text(version, id));
+
     enum status st =
         buf_ok(&query) ? client_send_retrying(job->client, &spec, to, query.data) : ST_NO_MEMORY;
+
     bool created = !st && client_status(job->client) == 201;
     const char *reported = created ? client_header(job->client, "Content-Md5") : NULL;
     (void)snprintf(md5, MD5_HEX + 1, "%s", reported ? reported : source.md5);
@@ -151,6 +156,7 @@ static enum batch_result read_headers(struct batch_job *job, const struct key *k
     enum status st = client_send_retrying(job->client, &head_spec, key, query);
     if (st || client_status(job->client) != 200)
         return batch_explain(job, st, "read the headers of", key);
+
     const char *type = client_header(job->client, "Content-Type");
     SCOPED_BUF stored = BUF_INIT;
     client_each_header(job->client, stored_headers_collect, &stored);
@@ -212,6 +218,7 @@ static enum batch_result delete_source(struct batch_job *job, const char *condit
      * '-' is an MD5, so in that case check that it equals the MD5 of the copy. */
     if (!strchr(condition + strlen("If-Match"), '-') && !strstr(condition, md5))
         return batch_fail(job, "move", replaced);
+
     const struct key *key = &job->object->key;
     const char *headers[] = {condition, NULL};
     const struct http_call_spec spec = {
@@ -221,6 +228,7 @@ static enum batch_result delete_source(struct batch_job *job, const char *condit
     int http = st ? 0 : client_status(job->client);
     if (http == 412 && object_list_find(job->client, key, &current, &st) != OBJECT_ABSENT)
         return batch_fail(job, "move", replaced);
+
     if (http == 204)
         batch_note_delete(job);
     if (http == 204 || http == 404 || http == 412)
@@ -238,6 +246,7 @@ static enum batch_result copy_item(void *arg, struct batch_job *job)
     const char *why = new_key(copy, &job->object->key, &to);
     if (why)
         return batch_fail(job, doing, why);
+
     enum batch_result result = copy->moves ? read_etag(job, condition) : BATCH_DONE;
     if (result == BATCH_DONE)
         result = copy_object(job, copy->version, &to, md5);
@@ -289,6 +298,7 @@ static bool check_not_local(const struct copy *copy)
     const char *destination = copy->typed[copy->count];
     for (size_t i = 0; i < copy->count && !copy->options.raw; i++) {
         const char *source = copy->typed[i];
+
         if (s3_url_is(destination) && !s3_url_is(source) &&
             (strcmp(source, "-") == 0 || access(source, F_OK) == 0)) {
             output_file_error("this command does not upload", source,
@@ -296,6 +306,7 @@ static bool check_not_local(const struct copy *copy)
                               "s3://BUCKET/PREFIX/'. If you mean a key, write it with s3:// too");
             return false;
         }
+
         bool from_bucket = s3_url_is(source) && !s3_url_is(copy->keys[i]);
         if (from_bucket && !s3_url_is(destination) &&
             may_be_local(copy, destination, copy->keys[i])) {
@@ -335,6 +346,7 @@ static bool read_arguments(struct copy *copy, const char *last)
     const struct target target = {TARGET_COPY, copy->typed[copy->count], last, copy->keys[0], raw};
     if (!check_not_local(copy) || !target_check(&target))
         return false;
+
     copy->to_folder = arguments_is_folder(last);
     if (copy->count > 1 && (copy->recursive || !copy->to_folder)) {
         output_error("there are too many arguments; %s",
@@ -342,6 +354,7 @@ static bool read_arguments(struct copy *copy, const char *last)
                                      : "with several keys, the destination must end in '/'");
         return false;
     }
+
     if (copy->recursive) {
         if (!arguments_folder(copy->keys[0], raw, &copy->from) ||
             !arguments_folder(last, raw, &copy->to))
@@ -374,9 +387,11 @@ static int copy_objects(void *arg, char *const *args, int count)
                                     .list = copy->recursive ? NULL : list_keys,
                                     .work = copy_item,
                                     .arg = copy};
+
     copy->keys = args;
     copy->count = (size_t)count - 1;
     int result = read_arguments(copy, args[count - 1]) ? batch_run(&plan) : EXIT_TROUBLE;
+
     buf_free(&copy->from);
     buf_free(&copy->to);
     return result;

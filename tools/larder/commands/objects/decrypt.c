@@ -51,6 +51,7 @@ static enum found read_frame(struct decrypt *job)
     size_t len = ciphertext_read(&job->input, job->frame, FRAME_HEAD);
     if (len < FRAME_HEAD || !frame_read_head(&job->head, job->frame))
         return len || job->input.failed ? FOUND_OTHER : FOUND_END;
+
     len = job->head.length + FRAME_TAG;
     return ciphertext_read(&job->input, job->frame + FRAME_HEAD, len) == len ? FOUND_FRAME
                                                                              : FOUND_CUT_FRAME;
@@ -74,18 +75,21 @@ static bool name_fits(void *arg)
     struct decrypt *job = arg;
     if (job->has_label)
         return cipher_label_has_name(&job->label, &job->name);
+
     struct frames *frames = frames_new(&job->key, &job->name, job->head.id);
     bool fits = frames && frames_open(frames, memcpy(job->trial, job->frame, FRAME_MAX));
     frames_free(frames);
     return fits;
 }
 
-/* Tries the path as it was typed too, because a bucket's directory may be a symbolic link. */
+/* Finds the object's name in the file's path, unless --name gives it. It tries the path as it was
+ * typed and then the real path, because a bucket's directory may be a symbolic link. */
 static bool find_name(struct decrypt *job)
 {
     char path[PATH_MAX];
     if (job->name_option)
         return name_fits(job);
+
     (void)snprintf(path, sizeof path, "/%s", job->input.paths[0]);
     return ciphertext_find_name(path, &job->name, name_fits, job) ||
            (realpath(job->input.paths[0], path) &&
@@ -101,6 +105,7 @@ static bool apply_label(struct decrypt *job)
         return fail(job, "its label shows that it was encrypted with another key");
     if (verdict != CIPHER_VALID || memcmp(job->label.id, job->head.id, OBJECT_ID_SIZE) != 0)
         return fail(job, bad_label);
+
     if (!job->label.layout)
         return !job->head.part || fail(job, bad_label);
     if (!decimal_next(&span.cursor.runs, &job->layout_size) || !segments_next(&span.cursor))
@@ -116,6 +121,7 @@ static bool begin(struct decrypt *job)
     if (found != FOUND_FRAME)
         return fail(job, found == FOUND_CUT_FRAME ? incomplete
                                                   : "it does not begin like an encrypted object");
+
     if (!read_label(job))
         return false;
     if (!find_name(job))
@@ -125,6 +131,7 @@ static bool begin(struct decrypt *job)
                 ? "its label is for another name. Give the original name with --name BUCKET/NAME"
                 : "the key or the name is wrong, or the file is corrupt. Check the key, and give "
                   "the original name with --name BUCKET/NAME");
+
     job->frames = frames_new(&job->key, &job->name, job->head.id);
     if (!job->frames)
         return fail(job, status_text(ST_NO_MEMORY));
@@ -141,6 +148,7 @@ static bool copy_frames(struct decrypt *job)
         if (job->head.is_last && job->head.part)
             buf_addf(&job->parts, " %u", job->head.part);
     }
+
     if (!frames_may_end(job->frames))
         return fail(job, found == FOUND_END || found == FOUND_CUT_FRAME
                              ? incomplete
@@ -162,6 +170,7 @@ static bool open_output(struct decrypt *job, char *const *args, int count)
             output_file_error("will not overwrite", path, "it is also an input");
             return false;
         }
+
     (void)umask(S_IRWXG | S_IRWXO); /* Only its owner may read a new file with plain text. */
     return destination_open(&job->output, path, AT_FDCWD, NULL) &&
            (!isatty(job->output.fd) ||
@@ -176,14 +185,17 @@ static int decrypt(void *arg, char *const *args, int count)
         name += strlen("s3://");
     if ((name && !arguments_key(name, false, &job->name)) || !key_file_read(&job->key, args[0]))
         return EXIT_TROUBLE;
+
     interrupt_watch();
     bool ok = ciphertext_open(&job->input, args + 1, count - 1) && begin(job) &&
               open_output(job, args, count) && copy_frames(job) && destination_finish(&job->output);
+
     if (ok && !job->has_label && job->head.part)
         output_error("completeness is unverified, because only the label shows whether whole parts "
                      "are missing. Give --label, or check these figures: %" PRIu64
                      " bytes, parts%s",
                      job->output.written, buf_text(&job->parts));
+
     destination_close(&job->output);
     ciphertext_close(&job->input);
     frames_free(job->frames);

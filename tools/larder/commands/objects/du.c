@@ -61,9 +61,12 @@ static bool sum_folders(const struct du *du, struct client *client, struct sum *
     struct sum folder = {0};
     struct listed_object object;
     enum status st;
+
     while (!(st = object_list_next(&list, &object))) {
         if (du->versions && object.marker)
             continue;
+
+        /* A folder is complete once a key no longer has its prefix. */
         const char *key = object.key.bytes;
         const char *slash = strchr(key + total->prefix.len, '/');
         if (folder.keys && strncmp(key, buf_text(&folder.prefix), folder.prefix.len) != 0) {
@@ -76,14 +79,17 @@ static bool sum_folders(const struct du *du, struct client *client, struct sum *
             folder.keys++;
             folder.bytes += object.size;
         }
+
         total->bytes += object.size;
         progress_share_update(&share, ++total->keys);
     }
     progress_free(share.progress);
+
     if (st == ST_NOT_FOUND && folder.keys)
         print_sum(du, &folder);
     if (st == ST_NOT_FOUND)
         print_sum(du, total);
+
     buf_free(&folder.prefix);
     object_list_free(&list);
     return output_flush() && st == ST_NOT_FOUND;
@@ -119,6 +125,7 @@ static void read_page(const struct du *du, const struct json *json, struct total
     struct totals_report page = {0};
     struct sum folder = {0};
     wire_totals_report(&wire, &page);
+
     totals->whole &= page.whole && !memory.failed;
     totals->current &= page.current;
     totals->listed &= page.listed;
@@ -126,6 +133,7 @@ static void read_page(const struct du *du, const struct json *json, struct total
         totals->age_seconds = page.age_seconds;
     totals->unsized = page.total[TOTAL_UNSIZED] + page.total[TOTAL_UNSIZED_VERSIONS];
     read_sum(page.total, total);
+
     for (size_t i = 0; i < page.folder_count; i++) {
         const char *text = page.folders[i].prefix;
         char prefix[KEY_CAPACITY];
@@ -136,6 +144,7 @@ static void read_page(const struct du *du, const struct json *json, struct total
         read_sum(page.folders[i].figures, &folder);
         add_line(du, &folder, &totals->lines);
     }
+
     buf_free(&folder.prefix);
     buf_clear(&totals->next);
     buf_adds(&totals->next, page.next);
@@ -188,8 +197,10 @@ static bool print_sizes(const struct du *du, struct client *client, struct sum *
 {
     if (!du->quick && (du->versions || !has_totals(&total->prefix)))
         return sum_folders(du, client, total);
+
     struct totals totals = {.whole = true, .current = true, .listed = true};
     enum status st = fetch_totals(du, client, total, &totals);
+
     bool ok = false;
     if (st || (du->quick && client_status(client) != 200)) {
         client_explain(client, st, du->quick ? "get the totals" : "list the keys", NULL);
@@ -205,6 +216,7 @@ static bool print_sizes(const struct du *du, struct client *client, struct sum *
         total->keys = total->bytes = 0;
         ok = sum_folders(du, client, total);
     }
+
     buf_free(&totals.lines);
     buf_free(&totals.next);
     return ok;
@@ -218,11 +230,13 @@ static int du_prefix(void *arg, char *const *args, int count)
     struct sum total = {0};
     SCOPED_CLIENT *client = NULL;
     int result = EXIT_TROUBLE;
+
     bool valid = arguments_folder(count ? args[0] : "/", du->raw, &total.prefix);
     if (valid && du->quick && !has_totals(&total.prefix))
         output_error("--quick works only for the whole store or a bucket; leave it out");
     else if (valid && (client = client_new(du->master)))
         result = print_sizes(du, client, &total) ? EXIT_OK : EXIT_FAILED;
+
     buf_free(&total.prefix);
     return result;
 }
@@ -246,6 +260,7 @@ int du_run(int argc, char **argv)
          "use the master's last count, which may lack recent changes"},
         {"raw", 0, OPTION_FLAG, &du.raw, 0, 0, NULL, NULL, "do not percent-encode keys"},
     };
+
     const struct option_program program = {
         "larder du", "[PREFIX/]",
         "Prints the size and number of objects in each folder under PREFIX/ (default: the whole\n"
