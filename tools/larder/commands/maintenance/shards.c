@@ -115,7 +115,10 @@ static bool start_removal(struct removal *removal)
         SCOPED_BUF reason = BUF_INIT;
         enum status st = client_post(client, ROUTE_SHARDS "?remove", name);
         http = st ? 0 : client_status(client);
-        bool has_reason = (http == 503 || http == 409) && client_reason(client, &reason);
+        bool has_reason = false;
+        if (http == 503 || http == 409)
+            has_reason = client_reason(client, &reason);
+
         if (http == 503)
             pause_for(removal, has_reason ? buf_text(&reason) : status_reason(http));
         else if (has_reason)
@@ -126,9 +129,13 @@ static bool start_removal(struct removal *removal)
 
     SCOPED_JSON *report = http == 200 ? client_json(client) : NULL;
     const struct json *map = json_member(report, "map");
-    removal->final_version =
-        map ? json_unsigned(map, "number") + (json_unsigned(map, "leaves") == removal->name)
-            : client_map_number(client);
+    if (map) {
+        /* If this shard is still leaving, the next version is the first without it. */
+        bool is_leaving = json_unsigned(map, "leaves") == removal->name;
+        removal->final_version = json_unsigned(map, "number") + is_leaving;
+    } else {
+        removal->final_version = client_map_number(client);
+    }
     return http == 200 || http == 404;
 }
 
@@ -154,10 +161,12 @@ static bool has_ended(const struct removal *removal, const struct store_status *
 static bool wait_for_target(struct removal *removal, const struct status_problem *problem)
 {
     SCOPED_BUF why = BUF_INIT;
-    if (removal->force && !client_post(removal->client, ROUTE_DROP_EVENTS, NULL) &&
-        client_status(removal->client) / 100 == 4) {
-        client_explain(removal->client, ST_OK, "drop the events", NULL);
-        return false;
+    if (removal->force) {
+        enum status st = client_post(removal->client, ROUTE_DROP_EVENTS, NULL);
+        if (!st && client_status(removal->client) / 100 == 4) {
+            client_explain(removal->client, ST_OK, "drop the events", NULL);
+            return false;
+        }
     }
 
     buf_addf(&why, "the webhook target '%s' does not accept the events of shard %u: %s. ",
@@ -207,8 +216,11 @@ static int run(void *arg, char *const *args, int count UNUSED)
         removal->name = find_name(&store, args[0]);
 
     interrupt_watch();
-    bool started = removal->name && start_removal(removal);
-    bool ended = started && wait_for_end(removal);
+    bool started = false, ended = false;
+    if (removal->name)
+        started = start_removal(removal);
+    if (started)
+        ended = wait_for_end(removal);
 
     if (ended)
         say("shard %u is removed, and the other shards have its keys. You can stop its master once "

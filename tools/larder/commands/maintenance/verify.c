@@ -325,11 +325,14 @@ static void finish_text(const struct verify *verify, bool complete)
         buf_adds(&text, complete ? "all is well" : "no problems found so far");
     else
         progress_counts(&text, "# problem~:", &verify->problems);
-    for (int i = 0, shown = 0; i < PROBLEM_COUNT; i++)
-        if (verify->by_problem[i]) {
-            progress_counts(&text, shown++ ? ", # " : " # ", &verify->by_problem[i]);
-            buf_adds(&text, problem_name((enum problem)i));
-        }
+    bool is_first = true;
+    for (int i = 0; i < PROBLEM_COUNT; i++) {
+        if (!verify->by_problem[i])
+            continue;
+        progress_counts(&text, is_first ? " # " : ", # ", &verify->by_problem[i]);
+        buf_adds(&text, problem_name((enum problem)i));
+        is_first = false;
+    }
 
     say("%s%s\n", buf_text(&text), complete ? "" : " (the check is not complete)");
 }
@@ -411,8 +414,8 @@ static bool check_key(struct checker *checker, const struct key *key)
 static void check_first(void *state, void *item)
 {
     struct checker *checker = state;
-    if (check_key(checker, item) &&
-        (checker->findings.count || checker->findings.differs_from_record))
+    bool checked = check_key(checker, item);
+    if (checked && (checker->findings.count || checker->findings.differs_from_record))
         (void)record_failure(checker->verify, add_suspect(checker->verify, item));
     free(item);
 }
@@ -425,9 +428,10 @@ static bool send_findings(struct checker *checker, const struct key *key, bool r
     enum { FAILURES_MAX = 10 };
     struct verify *verify = checker->verify;
     uint64_t failures = verify->reports_failed;
-    bool accepted =
-        failures < FAILURES_MAX &&
-        examiner_report(checker->examiner, key, &checker->findings, required && !failures);
+    bool accepted = false;
+    if (failures < FAILURES_MAX)
+        accepted =
+            examiner_report(checker->examiner, key, &checker->findings, required && !failures);
 
     verify->reports_accepted += accepted;
     verify->reports_failed += !accepted && required;
@@ -439,10 +443,12 @@ static bool send_findings(struct checker *checker, const struct key *key, bool r
 static void update_record(struct checker *checker, const struct key *key)
 {
     enum { TRIES = 3 };
-    for (int i = 0; i < TRIES && checker->findings.differs_from_record; i++)
-        if (!send_findings(checker, key, true) ||
-            examiner_run(checker->examiner, key, &checker->findings))
+    for (int i = 0; i < TRIES && checker->findings.differs_from_record; i++) {
+        if (!send_findings(checker, key, true))
             return;
+        if (examiner_run(checker->examiner, key, &checker->findings))
+            return;
+    }
 }
 
 /*
@@ -457,11 +463,13 @@ static bool repair_key(struct checker *checker, const struct key *key)
     if (checker->findings.bad.corrupt)
         (void)send_findings(checker, key, false);
 
-    bool repaired = examiner_repair(checker->examiner, key, &checker->findings) &&
-                    check_key(checker, key) && !checker->findings.count;
-    if (repaired)
-        (void)send_findings(checker, key, false);
-    return repaired;
+    if (!examiner_repair(checker->examiner, key, &checker->findings))
+        return false;
+    if (!check_key(checker, key) || checker->findings.count)
+        return false;
+
+    (void)send_findings(checker, key, false);
+    return true;
 }
 
 static bool has_problem(const struct findings *findings, enum problem problem)
@@ -517,12 +525,14 @@ static void check_again(void *state, void *item)
 
     if (checked && verify->repair)
         checked = drop_tombstones(checker, item);
-    if (checked && verify->repair && !disputed &&
-        examiner_drop_superseded(checker->examiner, item, &checker->findings))
-        checked = check_key(checker, item);
+    if (checked && verify->repair && !disputed) {
+        if (examiner_drop_superseded(checker->examiner, item, &checker->findings))
+            checked = check_key(checker, item);
+    }
 
-    bool repaired = checked && wrong && verify->repair &&
-                    (!checker->findings.count || repair_key(checker, item));
+    bool repaired = checked && wrong && verify->repair;
+    if (repaired && checker->findings.count)
+        repaired = repair_key(checker, item);
     verify->repaired += repaired && !disputed;
 
     if (wrong && !repaired && !disputed)
@@ -624,9 +634,14 @@ static enum status verify_suspects(struct verify *verify)
         interrupt_sleep(verify->settle_ms);
         struct workers *workers = verify->progress ? workers_new(verify->threads, &work) : NULL;
         st = workers ? record_failure(verify, ST_OK) : ST_NO_MEMORY;
-        while (!st && !(st = workers_submit_copy(workers, &key, sizeof key)) &&
-               !(st = record_failure(verify, ST_OK)))
-            st = scan_next_suspect(reader, &key);
+
+        while (!st) {
+            st = workers_submit_copy(workers, &key, sizeof key);
+            if (!st)
+                st = record_failure(verify, ST_OK);
+            if (!st)
+                st = scan_next_suspect(reader, &key);
+        }
         workers_finish(workers);
         progress_free(verify->progress);
     }
@@ -652,9 +667,9 @@ static enum status verify_keys(struct verify *verify)
     st = verify_suspects(verify);
     if (!st && !verify->missing_files)
         st = uncertain_find(verify->client, verify->inventory, report_uncertain, verify);
-    return st || !verify->has_old_disks ? st
-                                        : old_disks_compare(&verify->old_disks, verify->client,
-                                                            verify->inventory, verify->scan);
+    if (!st && verify->has_old_disks)
+        st = old_disks_compare(&verify->old_disks, verify->client, verify->inventory, verify->scan);
+    return st;
 }
 
 /* --- The command --- */
@@ -723,10 +738,13 @@ static enum status verify_begin(struct verify *verify)
 
 static int verify_masters(const struct verify *verify)
 {
-    const char *option = verify->repair ? "--repair"
-                         : verify->json ? "--json"
-                         : verify->deep ? "--deep"
-                                        : NULL;
+    const char *option = NULL;
+    if (verify->repair)
+        option = "--repair";
+    else if (verify->json)
+        option = "--json";
+    else if (verify->deep)
+        option = "--deep";
     if (!option)
         return masters_compare(verify->master);
 
@@ -785,8 +803,10 @@ static int verify_store(struct verify *verify)
     bool readable = verify->reconciler || !verify->found.unreadable;
     if (verify->has_results && verify->missing_files)
         finish_paths(verify, complete && readable);
+    else if (verify->has_results && verify->json)
+        finish_json(verify, complete && readable);
     else if (verify->has_results)
-        (verify->json ? finish_json : finish_text)(verify, complete && readable);
+        finish_text(verify, complete && readable);
     finish_reports(verify);
     healthy = healthy && !verify->problems && readable;
 
@@ -798,7 +818,9 @@ static int verify_store(struct verify *verify)
     topology_free(&verify->topology);
     client_free(verify->client);
 
-    return !output_flush() || !complete ? EXIT_TROUBLE : healthy ? EXIT_OK : EXIT_FAILED;
+    if (!output_flush() || !complete)
+        return EXIT_TROUBLE;
+    return healthy ? EXIT_OK : EXIT_FAILED;
 }
 
 static struct verify_result run_plan(struct verify *verify, const struct verify_plan *plan)

@@ -187,17 +187,19 @@ static int add_volume(struct change *change)
     if (change->weight)
         url_put_text(&path, "weight", zoning_weight_text(&change->zoning, weight));
 
-    if (!buf_ok(&path))
+    if (!buf_ok(&path)) {
         output_error("%s", status_text(ST_NO_MEMORY));
-    bool ok = buf_ok(&path);
-    for (size_t i = 0; ok && i < change->choice.count; i++) {
+        return EXIT_FAILED;
+    }
+
+    for (size_t i = 0; i < change->choice.count; i++) {
         const struct chosen_volume *volume = &change->choice.items[i];
         const char *address = volume->entry ? volume->entry->address : volume->name;
-        ok = post(change, buf_text(&path), address);
-        if (ok)
-            print_response(change, address);
+        if (!post(change, buf_text(&path), address))
+            return EXIT_FAILED;
+        print_response(change, address);
     }
-    return exit_status(ok);
+    return EXIT_OK;
 }
 
 /* Removes the volumes. The master returns 409 if records still refer to one. */
@@ -419,7 +421,9 @@ static bool start_drain(struct change *drain)
     int64_t keys = drain->waits ? count_keys(drain) : 0;
     drain->initial_keys = (uint64_t)keys;
     drain->fewest_keys = UINT64_MAX;
-    return keys >= 0 && post_all(drain, ROUTE_DRAIN);
+    if (keys < 0)
+        return false;
+    return post_all(drain, ROUTE_DRAIN);
 }
 
 /* Sends the request for every volume, because a state such as "down" or "full" can hide a drain. */
@@ -445,7 +449,10 @@ static int drain_volume(struct change *drain)
     prepare_warnings(drain);
     drain->cannot_finish =
         !drain->choice.items[0].is_disk && departure_lacks_volumes(&drain->store, &drain->choice);
-    if ((drain->cannot_finish && !is_confirmed(drain)) || !start_drain(drain))
+    if (drain->cannot_finish && !is_confirmed(drain))
+        return EXIT_FAILED;
+
+    if (!start_drain(drain))
         return EXIT_FAILED;
     if (!drain->waits)
         return EXIT_OK;
@@ -463,8 +470,10 @@ static bool post_to_running(struct change *change, const char *path)
     bool ok = true;
     for (size_t i = 0; i < change->choice.count; i++) {
         const struct chosen_volume *volume = &change->choice.items[i];
-        if (departure_is_running(volume) && volume->entry->now.state != VOLUME_DRAINING)
-            ok = post(change, path, volume->name) && ok;
+        if (!departure_is_running(volume) || volume->entry->now.state == VOLUME_DRAINING)
+            continue;
+        if (!post(change, path, volume->name))
+            ok = false;
     }
     return ok;
 }
@@ -501,9 +510,12 @@ static bool save_last_replicas(struct change *change)
                      change->last.readable, change->last.readable == 1 ? "" : "s");
 
     interrupt_watch();
-    if (post_to_running(change, ROUTE_DRAIN) &&
-        evacuation_run(&change->store, &change->choice, change->client, change->master) &&
-        (!change->last.is_known || wait_until_saved(change)))
+    bool is_saved = post_to_running(change, ROUTE_DRAIN);
+    if (is_saved)
+        is_saved = evacuation_run(&change->store, &change->choice, change->client, change->master);
+    if (is_saved && change->last.is_known)
+        is_saved = wait_until_saved(change);
+    if (is_saved)
         return true;
 
     if (!post_to_running(change, ROUTE_DRAIN "?stop"))
@@ -547,10 +559,13 @@ static int give_up(struct change *change)
                      "of objects. To accept the loss, add --yes");
         return EXIT_FAILED;
     }
-    if ((loses_objects || lacks_volumes || ends_failover || is_running) && !is_confirmed(change))
+    bool has_warned = loses_objects || lacks_volumes || ends_failover || is_running;
+    if (has_warned && !is_confirmed(change))
         return EXIT_FAILED;
 
-    return exit_status((!is_running || save_last_replicas(change)) && remove_lost(change));
+    if (is_running && !save_last_replicas(change))
+        return EXIT_FAILED;
+    return exit_status(remove_lost(change));
 }
 
 static int remove_volume(struct change *change)
@@ -621,10 +636,15 @@ static bool remove_machine(struct change *change, const struct roster_machine *m
     if (departure_ends_failover(&change->store, &change->choice) && !is_confirmed(change))
         return false;
 
-    bool ok = start_drain(change) && output_flush() && wait_until_empty(change, "retire");
-    for (size_t i = 0; ok && i < change->choice.count; i++)
-        ok = remove_drained(change, change->choice.items[i].name);
-    return ok && output_flush();
+    if (!start_drain(change) || !output_flush())
+        return false;
+    if (!wait_until_empty(change, "retire"))
+        return false;
+
+    for (size_t i = 0; i < change->choice.count; i++)
+        if (!remove_drained(change, change->choice.items[i].name))
+            return false;
+    return output_flush();
 }
 
 /* The store forgets a machine's name with its last volume, but still knows its address. */

@@ -65,17 +65,22 @@ static bool is_below(const char *key, const struct buf *prefix)
  * turn a/b/b/x into a/b/x, which may itself be a source. */
 static const char *new_key(const struct copy *copy, const struct key *from, struct key *to)
 {
-    const char *rest = copy->recursive   ? from->bytes + copy->from.len
-                       : copy->to_folder ? tree_name(from->bytes)
-                                         : "";
+    const char *rest = "";
+    if (copy->recursive)
+        rest = from->bytes + copy->from.len;
+    else if (copy->to_folder)
+        rest = tree_name(from->bytes);
     const char *why = arguments_join(&copy->to, rest, to);
-    if (!why && strcmp(from->bytes, to->bytes) == 0)
+    if (why)
+        return why;
+
+    if (strcmp(from->bytes, to->bytes) == 0)
         return copy->version.kind ? "the source and the destination are the same key; use 'larder "
                                     "undo --version-id' to bring a version back"
                                   : "the source and the destination are the same key";
-    if (!why && copy->recursive && is_below(to->bytes, &copy->from))
+    if (copy->recursive && is_below(to->bytes, &copy->from))
         return "the new key would be inside the source folder; use a temporary destination first";
-    return why;
+    return NULL;
 }
 
 static enum batch_result read_etag(struct batch_job *job, char condition[CONDITION_SIZE])
@@ -139,8 +144,9 @@ static enum batch_result copy_object(struct batch_job *job, struct version_id ve
     if (version.kind)
         url_put_text(&query, "versionId", version_id_text(version, id));
 
-    enum status st =
-        buf_ok(&query) ? client_send_retrying(job->client, &spec, to, query.data) : ST_NO_MEMORY;
+    enum status st = ST_NO_MEMORY;
+    if (buf_ok(&query))
+        st = client_send_retrying(job->client, &spec, to, query.data);
 
     bool created = !st && client_status(job->client) == 201;
     const char *reported = created ? client_header(job->client, "Content-Md5") : NULL;
@@ -390,7 +396,9 @@ static int copy_objects(void *arg, char *const *args, int count)
 
     copy->keys = args;
     copy->count = (size_t)count - 1;
-    int result = read_arguments(copy, args[count - 1]) ? batch_run(&plan) : EXIT_TROUBLE;
+    int result = EXIT_TROUBLE;
+    if (read_arguments(copy, args[count - 1]))
+        result = batch_run(&plan);
 
     buf_free(&copy->from);
     buf_free(&copy->to);

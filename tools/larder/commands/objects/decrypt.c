@@ -53,8 +53,8 @@ static enum found read_frame(struct decrypt *job)
         return len || job->input.failed ? FOUND_OTHER : FOUND_END;
 
     len = job->head.length + FRAME_TAG;
-    return ciphertext_read(&job->input, job->frame + FRAME_HEAD, len) == len ? FOUND_FRAME
-                                                                             : FOUND_CUT_FRAME;
+    size_t got = ciphertext_read(&job->input, job->frame + FRAME_HEAD, len);
+    return got == len ? FOUND_FRAME : FOUND_CUT_FRAME;
 }
 
 static bool read_label(struct decrypt *job)
@@ -77,7 +77,11 @@ static bool name_fits(void *arg)
         return cipher_label_has_name(&job->label, &job->name);
 
     struct frames *frames = frames_new(&job->key, &job->name, job->head.id);
-    bool fits = frames && frames_open(frames, memcpy(job->trial, job->frame, FRAME_MAX));
+    bool fits = false;
+    if (frames) {
+        memcpy(job->trial, job->frame, FRAME_MAX);
+        fits = frames_open(frames, job->trial);
+    }
     frames_free(frames);
     return fits;
 }
@@ -91,9 +95,12 @@ static bool find_name(struct decrypt *job)
         return name_fits(job);
 
     (void)snprintf(path, sizeof path, "/%s", job->input.paths[0]);
-    return ciphertext_find_name(path, &job->name, name_fits, job) ||
-           (realpath(job->input.paths[0], path) &&
-            ciphertext_find_name(path, &job->name, name_fits, job));
+    if (ciphertext_find_name(path, &job->name, name_fits, job))
+        return true;
+
+    if (!realpath(job->input.paths[0], path))
+        return false;
+    return ciphertext_find_name(path, &job->name, name_fits, job);
 }
 
 /* Verifies the label, and makes the frames follow its layout. */
@@ -106,8 +113,11 @@ static bool apply_label(struct decrypt *job)
     if (verdict != CIPHER_VALID || memcmp(job->label.id, job->head.id, OBJECT_ID_SIZE) != 0)
         return fail(job, bad_label);
 
+    if (!job->label.layout && job->head.part)
+        return fail(job, bad_label);
     if (!job->label.layout)
-        return !job->head.part || fail(job, bad_label);
+        return true;
+
     if (!decimal_next(&span.cursor.runs, &job->layout_size) || !segments_next(&span.cursor))
         return fail(job, bad_label);
     frames_expect(job->frames, &span);
@@ -142,9 +152,13 @@ static bool copy_frames(struct decrypt *job)
 {
     enum found found = FOUND_FRAME;
     for (; found == FOUND_FRAME && frames_open(job->frames, job->frame); found = read_frame(job)) {
-        if (!destination_write(&job->output, (char *)job->frame + FRAME_HEAD, job->head.length) ||
-            interrupt_seen())
-            return interrupt_seen() && fail(job, "interrupted");
+        bool is_written =
+            destination_write(&job->output, (char *)job->frame + FRAME_HEAD, job->head.length);
+        if (interrupt_seen())
+            return fail(job, "interrupted");
+        if (!is_written)
+            return false;
+
         if (job->head.is_last && job->head.part)
             buf_addf(&job->parts, " %u", job->head.part);
     }
@@ -156,7 +170,9 @@ static bool copy_frames(struct decrypt *job)
     if (found != FOUND_END)
         return fail(job, "it continues with bytes that are corrupt or not part of the object. Name "
                          "only one replica, or try another");
-    return !job->label.layout || job->output.written == job->layout_size || fail(job, bad_label);
+    if (job->label.layout && job->output.written != job->layout_size)
+        return fail(job, bad_label);
+    return true;
 }
 
 /* Refuses a terminal, and an output that would replace the key or the ciphertext. */
@@ -172,9 +188,11 @@ static bool open_output(struct decrypt *job, char *const *args, int count)
         }
 
     (void)umask(S_IRWXG | S_IRWXO); /* Only its owner may read a new file with plain text. */
-    return destination_open(&job->output, path, AT_FDCWD, NULL) &&
-           (!isatty(job->output.fd) ||
-            fail(job, "the output is a terminal. Use -o FILE, or a pipe"));
+    if (!destination_open(&job->output, path, AT_FDCWD, NULL))
+        return false;
+    if (isatty(job->output.fd))
+        return fail(job, "the output is a terminal. Use -o FILE, or a pipe");
+    return true;
 }
 
 static int decrypt(void *arg, char *const *args, int count)
@@ -183,12 +201,21 @@ static int decrypt(void *arg, char *const *args, int count)
     const char *name = job->name_option;
     if (name && text_after_prefix(name, "s3://"))
         name += strlen("s3://");
-    if ((name && !arguments_key(name, false, &job->name)) || !key_file_read(&job->key, args[0]))
+    if (name && !arguments_key(name, false, &job->name))
+        return EXIT_TROUBLE;
+    if (!key_file_read(&job->key, args[0]))
         return EXIT_TROUBLE;
 
     interrupt_watch();
-    bool ok = ciphertext_open(&job->input, args + 1, count - 1) && begin(job) &&
-              open_output(job, args, count) && copy_frames(job) && destination_finish(&job->output);
+    bool ok = ciphertext_open(&job->input, args + 1, count - 1);
+    if (ok)
+        ok = begin(job);
+    if (ok)
+        ok = open_output(job, args, count);
+    if (ok)
+        ok = copy_frames(job);
+    if (ok)
+        ok = destination_finish(&job->output);
 
     if (ok && !job->has_label && job->head.part)
         output_error("completeness is unverified, because only the label shows whether whole parts "

@@ -54,10 +54,10 @@ static bool sum_folders(const struct du *du, struct client *client, struct sum *
 {
     struct object_list list = {
         .client = client, .prefix = &total->prefix, .versions = du->versions};
-    struct progress_share share = {
-        .progress = output_is_terminal()
-                        ? progress_new("counting", du->versions ? "versions" : "keys", 0)
-                        : NULL};
+    struct progress_share share = {0};
+    if (output_is_terminal())
+        share.progress = progress_new("counting", du->versions ? "versions" : "keys", 0);
+
     struct sum folder = {0};
     struct listed_object object;
     enum status st;
@@ -81,7 +81,8 @@ static bool sum_folders(const struct du *du, struct client *client, struct sum *
         }
 
         total->bytes += object.size;
-        progress_share_update(&share, ++total->keys);
+        total->keys++;
+        progress_share_update(&share, total->keys);
     }
     progress_free(share.progress);
 
@@ -234,7 +235,9 @@ static int du_prefix(void *arg, char *const *args, int count)
     bool valid = arguments_folder(count ? args[0] : "/", du->raw, &total.prefix);
     if (valid && du->quick && !has_totals(&total.prefix))
         output_error("--quick works only for the whole store or a bucket; leave it out");
-    else if (valid && (client = client_new(du->master)))
+    else if (valid)
+        client = client_new(du->master);
+    if (client)
         result = print_sizes(du, client, &total) ? EXIT_OK : EXIT_FAILED;
 
     buf_free(&total.prefix);
