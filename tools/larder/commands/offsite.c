@@ -82,6 +82,7 @@ static const struct action *find_action(const struct option_program *program, ch
             return NULL;
         }
     }
+
     for (size_t i = 0; i < program->count; i++) {
         const char *name = program->options[i].name;
         if (options_was_set(program, name) && !text_is_one_of(action->options, name)) {
@@ -160,6 +161,7 @@ int offsite_run(int argc, char **argv)
          "use the store that 'larder server' runs on DIR (default: LARDER_STORE, otherwise the "
          "store that is configured in /etc/larder)"},
     };
+
     const struct option_program program = {"larder offsite", "ACTION [OPTION]... [ARGUMENT]",
                                            summary, options, sizeof options / sizeof *options};
     int rest = argc;

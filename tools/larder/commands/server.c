@@ -76,10 +76,12 @@ static bool parse_setting(enum setting setting, const char *typed, char value[DI
         value[0] = 0;
         return true;
     }
+
     if (setting == SETTING_LISTEN || setting == SETTING_ADVERTISE)
         return parse_host(setting_names[setting], typed, value);
     if (setting != SETTING_ZONE)
         return files_absolute(typed, setting == SETTING_SECRETS_DIR, value);
+
     const char *why = zoning_parse_zone(&zoning, typed);
     if (why)
         output_error("--zone: '%s' %s", options_redact(typed), why);
@@ -109,6 +111,7 @@ static bool apply_store_options(struct machine *machine)
                      "them only on the first machine");
         return false;
     }
+
     shared_options_follow(machine);
     monitor_choose_replicas(machine);
     return true;
@@ -186,6 +189,7 @@ static int check_start(struct machine *machine)
     if (!addresses_check_ports(machine) || !giving_up_check(machine) ||
         (machine->is_new && machine->members->joined && !join_contact_master(machine)))
         return EXIT_FAILED;
+
     if (directories_have_changed(machine))
         return EXIT_MOUNTED;
     return encrypted_disks_check_new(machine) ? NEXT_PHASE : EXIT_TROUBLE;
@@ -207,11 +211,13 @@ static int write_files(struct machine *machine)
         !master_client_open(machine) ||
         (machine->options->sole_master && !sole_master_begin(machine)))
         return EXIT_FAILED;
+
     state_file_create(machine);
     founding_warn(machine);
     erasure_option_choose(machine);
     if (!machine->options->setup_only)
         return NEXT_PHASE;
+
     shared_options_postpone(machine);
     if (!directories_save(machine))
         return EXIT_FAILED;
@@ -289,6 +295,7 @@ static int run(struct server_options *options)
     if (result == EXIT_AGAIN &&
         !add_directories(&options->dirs, options->replace.items, options->replace.count))
         return EXIT_FAILED;
+
     struct server_options again = *options;
     again.replace = again.forget = (struct option_list){0};
     again.sole_master = false;
@@ -330,8 +337,9 @@ static bool check_names(const struct server_options *options)
     return false;
 }
 
-/* In a file, the option would apply at every start, and could split the store. No other
- * option begins with "so", so that covers its abbreviations. */
+/* Checks that --sole-master is on the command line. In a file, the option would apply at every
+ * start, and could split the store. No other option begins with "so", so that covers its
+ * abbreviations. */
 static bool check_sole_master(int argc, char **argv)
 {
     for (int i = 1; i < argc; i++)

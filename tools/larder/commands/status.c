@@ -36,6 +36,7 @@ static bool is_healthy(const struct store_status *status, const struct volume_li
     bool good = !status->census.below && !status->census.own_below && !status->survives.confined;
     for (size_t i = 0; i < problems->count; i++)
         good = good && problems->list[i].refuses == HEALTH_WARNING;
+
     for (size_t i = 0; i < volumes->count; i++) {
         const struct listed_volume *volume = &volumes->items[i];
         good = good && volume->now.state == VOLUME_UP;
@@ -57,6 +58,7 @@ static bool fetch(struct client *client, const char *path, struct buf *body)
         client_explain(client, st, "get the status", NULL);
         return false;
     }
+
     size_t len;
     const char *text = client_body(client, &len);
     buf_add(body, text, len);
@@ -76,6 +78,7 @@ static bool fetch_when_counted(struct client *client, struct buf *body)
                      !status.has_move;
         if (!waits || tries == TRIES)
             return true;
+
         buf_clear(body);
         interrupt_sleep(PAUSE_MS);
     }
@@ -98,6 +101,7 @@ static int print_status(const struct buf *master, const struct buf *volumes,
     SCOPED_VOLUME_LIST list = {0};
     bool is_valid = store_status_take(&status, json_parse(buf_text(master), master->len, NULL)) &&
                     volume_list_read(&list, json_parse(buf_text(volumes), volumes->len, NULL));
+
     int result = EXIT_FAILED;
     const char *brace = strchr(buf_text(volumes), '{');
     if (!is_valid || !brace) {
@@ -113,6 +117,7 @@ static int print_status(const struct buf *master, const struct buf *volumes,
             layout_for_pipe(&status, &list);
         result = is_healthy(&status, &list) ? EXIT_OK : EXIT_FAILED;
     }
+
     return output_flush() ? result : EXIT_FAILED;
 }
 
@@ -137,6 +142,7 @@ static int show_status(void *arg, char *const *none UNUSED, int count UNUSED)
         return EXIT_TROUBLE;
     if (!fetch_when_counted(client, &master) || !fetch(client, ROUTE_VOLUMES, &volumes))
         return EXIT_FAILED;
+
     int result = print_status(&master, &volumes, options);
     if (!options->json)
         warn_of_deleted_lines();
@@ -153,6 +159,7 @@ int status_run(int argc, char **argv)
         {"verbose", 'v', OPTION_FLAG, &settings.verbose, 0, 0, NULL, NULL,
          "on a terminal, also show the volumes' details and internal counters"},
     };
+
     const struct option_program program = {
         "larder status", "[OPTION]...",
         "Shows whether the store accepts writes and serves reads, any problems and what to do,\n"

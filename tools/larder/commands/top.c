@@ -67,6 +67,7 @@ static void print_text(const struct traffic_report *report)
         print_rows(&report->groups[TRAFFIC_BY_ACCESS_KEY], "ACCESS KEY");
         print_rows(&report->groups[TRAFFIC_BY_BUCKET], "BUCKET");
     }
+
     say("\n%s\n", report->refusal_count ? "Latest refusals:" : "No recent refusals.");
     for (size_t i = 0; i < report->refusal_count; i++)
         print_refusal(&report->refusals[i]);
@@ -80,6 +81,7 @@ static bool print_report(const struct top *top, struct traffic_report *report)
         traffic_rows_rank(&report->groups[i], (enum traffic_figure)top->sort, top->limit);
     if (report->refusal_count > top->limit)
         report->refusal_count = top->limit;
+
     if (top->json) {
         report->process = 0;
         traffic_report_write(report, &json);
@@ -87,6 +89,7 @@ static bool print_report(const struct top *top, struct traffic_report *report)
     } else {
         print_text(report);
     }
+
     bool is_printed = output_flush() && buf_ok(&json);
     for (size_t i = 0; i < report->gap_count; i++)
         output_error("the requests of %s are missing, because %s", report->gaps[i].master,
@@ -104,6 +107,7 @@ static int show_top(void *arg, char *const *args UNUSED, int count UNUSED)
     bool ok = false;
     if (!client)
         return EXIT_TROUBLE;
+
     buf_adds(&path, ROUTE_TRAFFIC);
     url_put_uint(&path, "minutes", top->minutes);
     if (traffic_report_take(&report,
@@ -115,6 +119,7 @@ static int show_top(void *arg, char *const *args UNUSED, int count UNUSED)
                      client_responder(client));
     else
         client_explain(client, st, "get the counts of requests", NULL);
+
     wire_memory_free(&report.memory);
     return ok ? EXIT_OK : EXIT_FAILED;
 }
@@ -132,6 +137,7 @@ int top_run(int argc, char **argv)
          "show N access keys, buckets and refusals (default: 10)"},
         {"json", 0, OPTION_FLAG, &top.json, 0, 0, NULL, NULL, "print one JSON document"},
     };
+
     const struct option_program program = {
         "larder top", "",
         "Shows the busiest access keys and buckets across all machines, and the latest refused\n"

@@ -48,6 +48,7 @@ static struct progress *progress_for(const struct download *download)
     if (!output_is_terminal() ||
         (strcmp(download->file, "-") == 0 && lseek(STDOUT_FILENO, 0, SEEK_CUR) < 0))
         return NULL;
+
     SCOPED_BUF why = BUF_INIT;
     bool sized =
         download->version.kind
@@ -87,6 +88,7 @@ static int get_one(const struct get *get, const char *text, const char *file)
     int result = EXIT_TROUBLE;
     if (!arguments_key(text, get->options.raw, &key))
         return EXIT_TROUBLE;
+
     SCOPED_BUF path = BUF_INIT;
     add_destination(&path, file ? file : "-", &key);
     interrupt_watch(); /* Catch signals, so that the partial file can be removed. */
@@ -97,11 +99,13 @@ static int get_one(const struct get *get, const char *text, const char *file)
                                       .file = buf_text(&path),
                                       .text_only = !file && isatty(STDOUT_FILENO),
                                       .share = &share};
+
     if (download.client && buf_ok(&path) && get->salvage) {
         result = salvage_run(&download) ? EXIT_OK : EXIT_FAILED;
     } else if (download.client && download.fetcher && buf_ok(&path)) {
         share.progress = progress_for(&download);
         result = download_run(&download) == DOWNLOAD_DONE ? EXIT_OK : EXIT_FAILED;
+
         bool is_absent = client_status(download.client) == 404;
         if (is_absent &&
             (arguments_is_folder(key.bytes) ||
@@ -113,6 +117,7 @@ static int get_one(const struct get *get, const char *text, const char *file)
         else if (result != EXIT_OK && file)
             explain_missing_directory(file);
     }
+
     progress_free(share.progress);
     http_fetcher_free(download.fetcher);
     client_free(download.client);
@@ -144,6 +149,7 @@ static enum batch_result get_file(struct get *get, struct batch_job *job, int di
                has_md5(dir, name, object->md5)) {
         return BATCH_SAME;
     }
+
     SCOPED_BUF path = BUF_INIT;
     buf_addf(&path, "%s/%s", get->directory, object->key.bytes + get->prefix.len);
     const struct download download = {.client = job->client,
@@ -157,6 +163,7 @@ static enum batch_result get_file(struct get *get, struct batch_job *job, int di
     enum download_result got = download_run(&download);
     if (got == DOWNLOAD_DONE)
         return BATCH_DONE;
+
     /* Stop the whole batch only if the master did not respond or the local disk is full. After any
      * other failure, the remaining downloads may still succeed. */
     int http = client_status(job->client);
@@ -177,12 +184,14 @@ static enum batch_result get_item(void *arg, struct batch_job *job)
     const char *name;
     if (key->bytes[key->len - 1] == '/' && job->object->size)
         return batch_fail(job, "create a file for", no_path);
+
     int dir = tree_enter(get->dir_fd, key->bytes + get->prefix.len, &name);
     if (dir < 0)
         return batch_fail(job, "create a file for",
                           errno == EINVAL    ? no_path
                           : errno == ENOTDIR ? "one of its parent directories is a file or a link"
                                              : strerror(errno));
+
     enum batch_result result = *name ? get_file(get, job, dir, name) : BATCH_DONE;
     (void)close(dir);
     return result;
@@ -198,6 +207,7 @@ static int get_objects(void *arg, char *const *args, int count)
             "--salvage needs one key and a new file, as in 'larder get --salvage KEY FILE'");
         return EXIT_TROUBLE;
     }
+
     if (!get->recursive)
         return get_one(get, args[0], count == 2 ? args[1] : NULL);
     if (!arguments_check_count("larder get", count, 2, 2) ||
@@ -207,12 +217,14 @@ static int get_objects(void *arg, char *const *args, int count)
         output_error("get: a folder cannot be written to standard output; specify a directory");
         return EXIT_TROUBLE;
     }
+
     get->directory = args[1];
     get->dir_fd = tree_make(get->directory);
     if (get->dir_fd < 0) {
         output_file_error("could not create the directory", get->directory, strerror(errno));
         return EXIT_FAILED;
     }
+
     const struct batch_plan plan = {.options = &get->options,
                                     .doing = "reading",
                                     .done = "read",
@@ -250,6 +262,7 @@ int get_run(int argc, char **argv)
          "write what is left of KEY, and name the rest"},
         VERSION_OPTION(get.version_text, "download this version of KEY"),
     };
+
     const struct option_program program = {
         "larder get", "KEY [FILE|-]\n   or: larder get -r PREFIX/ DIR",
         "Downloads the object KEY to FILE, or to standard output, and verifies its MD5. FILE\n"
@@ -263,6 +276,7 @@ int get_run(int argc, char **argv)
         "  # Download a folder into the directory restored.\n"
         "  larder get -r docs/photos/ restored",
         options, sizeof options / sizeof options[0]};
+
     int result = arguments_run(&program, argc, argv, 1, 2, resolve_urls, &get);
     buf_free(&get.prefix);
     return result;

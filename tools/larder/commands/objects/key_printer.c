@@ -26,6 +26,7 @@ static void add_json(const struct key_printer *printer, const struct info *info,
     else
         json_put_raw(out, "generation", "null");
     json_put_text(out, "md5", record->md5);
+
     json_open_array(out, "volumes");
     for (size_t i = 0; i < record->location_count; i++)
         json_put_text(out, NULL, record->locations[i]);
@@ -37,6 +38,7 @@ static void add_json(const struct key_printer *printer, const struct info *info,
             json_put_text(out, NULL, label_text(record->labels[i], label));
         json_close_array(out);
     }
+
     if (printer->has_records)
         json_put_bool(out, "few", record->under_replicated || info->under_replicated);
     else
@@ -120,8 +122,10 @@ static void add_line(const struct key_printer *printer, const struct info *info,
                      ? info->available
                      : form_strength(record->labels, record->location_count, ALL_FILES),
                  record->under_replicated || info->under_replicated ? "!" : " ");
+
     if (printer->has_size_columns)
         add_size(printer, object, out);
+
     if (printer->raw || printer->null)
         buf_add(out, info->key.bytes, info->key.len);
     else
@@ -153,6 +157,7 @@ enum status key_printer_add_record(struct key_printer *printer, const struct inf
             add_headings(printer, &line);
         add_line(printer, info, object, &line);
     }
+
     printer->count++;
     enum status st = buf_ok(&line) ? ST_OK : ST_NO_MEMORY;
     output_bytes(buf_text(&line), line.len);

@@ -53,6 +53,7 @@ static enum status print_records(struct ls *ls, struct client *client, const str
     SCOPED_INFO info = {0};
     enum key_state wanted = ls->unlinked ? KEY_UNLINKED : KEY_LIVE;
     enum status st = list ? ST_OK : ST_NO_MEMORY;
+
     while (!st && !(st = keylist_next(list, &info))) {
         if (info.key.len < prefix->len || memcmp(info.key.bytes, prefix->data, prefix->len) != 0)
             break; /* The listing starts at the prefix, so no later key matches. */
@@ -62,10 +63,12 @@ static enum status print_records(struct ls *ls, struct client *client, const str
         }
         if (info.record.state != wanted)
             continue;
+
         if ((ls->printer.has_size_columns || ls->printer.json) && !ls->unlinked)
             find_size(ls, &info.key);
         st = key_printer_add_record(&ls->printer, &info, ls->sized ? &ls->object : NULL);
     }
+
     keylist_free(list);
     return (!st || st == ST_NOT_FOUND) && ls->sizes ? ls->objects_st : st;
 }
@@ -101,6 +104,7 @@ static bool use_records(const struct ls *ls, struct client *client)
         return true;
     if (ls->sizes && !ls->printer.json)
         return false;
+
     return client_request(client, "HEAD", ROUTE_VOLUMES) ||
            (client_status(client) != 401 && client_status(client) != 403);
 }
@@ -112,6 +116,7 @@ static void suggest_slash(struct client *client, const struct buf *prefix)
     if (client_status(client) != 403 || !prefix->len || prefix->data[prefix->len - 1] == '/' ||
         object_list_find_folder(client, prefix->data, prefix->len) == OBJECT_UNKNOWN)
         return;
+
     key_encode(&name, prefix->data, prefix->len);
     output_error("to list only the bucket or folder, add a slash: 'larder ls %s/'",
                  buf_text(&name));
@@ -139,10 +144,12 @@ static int list_keys(void *arg, char *const *args, int count)
     SCOPED_BUF prefix = BUF_INIT;
     SCOPED_CLIENT *client = NULL;
     int result = EXIT_TROUBLE;
+
     bool on_terminal = isatty(STDOUT_FILENO);
     ls->sizes |= ls->printer.human_readable && !ls->unlinked && !ls->printer.json;
     ls->printer.has_size_columns = ls->sizes || ls->printer.versions ||
                                    (ls->printer.long_format && !ls->unlinked && on_terminal);
+
     if (arguments_prefix(count ? args[0] : "", ls->printer.raw || ls->printer.null, &prefix) &&
         (client = client_new(ls->master))) {
         ls->objects = (struct object_list){.client = client,
@@ -150,18 +157,21 @@ static int list_keys(void *arg, char *const *args, int count)
                                            .quiet = !ls->sizes,
                                            .versions = ls->printer.versions};
         key_printer_begin(&ls->printer);
+
         enum status st = ST_UNAVAILABLE;
         ls->printer.has_records = use_records(ls, client);
         if (!ls->printer.has_records)
             st = print_objects(ls);
         else if (!is_refused(client))
             st = print_records(ls, client, &prefix);
+
         if (st == ST_PEER && !ls->printer.has_records)
             suggest_slash(client, &prefix);
         result = key_printer_end(&ls->printer, st);
         if (result == EXIT_OK && !ls->printer.count && !ls->printer.json && on_terminal)
             explain_empty(ls, client, &prefix);
     }
+
     object_list_free(&ls->objects);
     return result;
 }
@@ -226,11 +236,14 @@ int ls_run(int argc, char **argv)
         {"null", '0', OPTION_FLAG, &ls.printer.null, 0, 0, NULL, NULL,
          "like --raw, with a NUL after each key (for xargs -0)"},
     };
+
     const struct option_program program = {"larder ls", "[PREFIX] [OPTION]...", summary, options,
                                            sizeof options / sizeof options[0]};
+
     static char help[] = "--help";
     if (argc == 2 && strcmp(argv[1], "-h") == 0) /* On its own, -h abbreviates --help. */
         argv[1] = help;
+
     int result = arguments_run(&program, argc, argv, 0, 1, resolve_url, &ls);
     for (int i = 1; result == EXIT_TROUBLE && i < argc; i++)
         if (strcmp(argv[i], "--recursive") == 0 || strcmp(argv[i], "-R") == 0)

@@ -74,6 +74,7 @@ static bool send_one(const struct put *put, struct upload *upload, struct client
     progress_free(share.progress);
     if (!ok)
         return false;
+
     /* Send directly to the leader, because standard input cannot be sent again after a redirect. */
     client_find_leader(client);
     bool interactive = isatty(upload->fd);
@@ -83,6 +84,7 @@ static bool send_one(const struct put *put, struct upload *upload, struct client
             "To store a file, use 'larder put KEY FILE' or 'larder put FILE PREFIX/'.");
     share = (struct progress_share){.progress =
                                         interactive ? NULL : progress_new_bytes("storing", total)};
+
     enum status st;
     unsigned tries = 0;
     do /* Retry if the key has just moved to another shard. */
@@ -221,6 +223,7 @@ static bool add_file(void *arg, const struct tree_entry *entry)
     if (!S_ISREG(mode))
         return batch_omit(put->batch, put->recursive ? BATCH_SKIPPED : BATCH_FAILED, entry->path,
                           describe_special(mode));
+
     struct listed_object object = {.size = (uint64_t)entry->stat.st_size};
     const char *why = arguments_join(&put->prefix, entry->relative, &object.key);
     return why ? batch_omit(put->batch, BATCH_FAILED, entry->path, why)
@@ -235,6 +238,7 @@ static void list_files(void *arg, struct batch *batch)
         tree_walk(put->paths[0], add_file, put);
         return;
     }
+
     for (size_t i = 0; i < put->count; i++) {
         struct tree_entry entry = {.path = put->paths[i], .relative = tree_name(put->paths[i])};
         entry.error = stat(entry.path, &entry.stat) == 0 ? 0 : errno;
@@ -257,6 +261,7 @@ static enum batch_result compare(struct batch_job *job, struct upload *upload)
     while (client_should_retry(job->client, st, &tries));
     if (found == OBJECT_UNKNOWN)
         return batch_explain(job, st, "look up", &job->object->key);
+
     /* Even an unchanged file would seem to differ, and replace the object with plain text. */
     if (found == OBJECT_FOUND && stored.encrypted_size)
         return batch_fail(job, "compare", status_text(ST_NEEDS_KEY));
@@ -276,6 +281,7 @@ static enum batch_result compare_type(struct batch_job *job, const char *wanted)
     enum status st = client_key_request(job->client, "HEAD", &job->object->key, "?relay");
     if (st || client_status(job->client) != 200)
         return batch_explain(job, st, "read the headers of", &job->object->key);
+
     const char *type = client_header(job->client, "Content-Type");
     if (type && strcmp(type, wanted) == 0)
         return BATCH_SAME;
@@ -291,13 +297,16 @@ static enum batch_result store(const struct put *put, struct batch_job *job, str
     unsigned tries = 0;
     if (put->with_md5 && !upload_digest(upload, NULL))
         return BATCH_FAILED;
+
     do {
         if (tries || upload->length < 0)
             client_find_leader(job->client);
         st = upload_send(upload, job->client, key, type_of(put, key, ""), &job->share);
     } while (upload->length >= 0 && client_should_retry(job->client, st, &tries));
+
     if (!st && client_status(job->client) == 201)
         return BATCH_DONE;
+
     if (upload->failed || !upload_digest(upload, NULL))
         return BATCH_FAILED;
     enum batch_result result = batch_not_stored(job, st, key, upload->md5);
@@ -317,12 +326,14 @@ static enum batch_result put_item(void *arg, struct batch_job *job)
         result = batch_fail(job, "store", "it is no longer a regular file");
     else if (put->syncs)
         result = compare(job, &upload);
+
     if (result == BATCH_SAME)
         result = batch_check_readable(job, &job->object->key);
     if (result == BATCH_DONE && !put->dry_run)
         result = store(put, job, &upload);
     if (result == BATCH_DONE && put->syncs)
         batch_print(job);
+
     upload_close(&upload);
     return result;
 }
@@ -351,6 +362,7 @@ static int put_many(void *arg, char *const *args, int count)
                                     .list = list_files,
                                     .work = put_item,
                                     .arg = put};
+
     put->paths = args;
     put->count = (size_t)count - 1;
     const struct target target = {put->syncs ? TARGET_SYNC : TARGET_PUT_FOLDER, put->target,
@@ -419,6 +431,7 @@ static int put_objects(void *arg, char *const *args, int count)
     if (!check_type(put->type) ||
         (put->recursive && !arguments_check_count("larder put", count, 2, 2)))
         return EXIT_TROUBLE;
+
     char *last = args[count - 1];
     bool to_url = count > 1 && !put->options.raw && s3_url_is_remote(last);
     if (put->recursive || (count > 1 && arguments_is_folder(last)) ||
@@ -445,6 +458,7 @@ int put_run(int argc, char **argv)
         {"md5", 0, OPTION_FLAG, &put.with_md5, 0, 0, NULL, NULL,
          "read each file twice, to send its MD5; --no-md5 skips that (default: on)"},
     };
+
     const struct option_program program = {
         "larder put",
         "KEY [FILE|-]\n   or: larder put FILE s3://BUCKET/KEY\n   or: larder put FILE... PREFIX/\n "
@@ -474,6 +488,7 @@ int sync_run(int argc, char **argv)
         BATCH_OPTIONS(put.options),
         {"dry-run", 'n', OPTION_FLAG, &put.dry_run, 0, 0, NULL, NULL, "only print the keys"},
     };
+
     const struct option_program program = {
         "larder sync", "DIR PREFIX/",
         "Stores the files under DIR that are missing from PREFIX/ or differ in size or MD5, and\n"

@@ -43,6 +43,7 @@ static int delete_key(const struct deletion *deletion, struct client *client, co
     struct key key;
     if (!arguments_key(text, deletion->options.batch.raw, &key))
         return EXIT_TROUBLE;
+
     char query[VERSIONS_QUERY] = "", id[VERSION_ID_TEXT];
     if (deletion->version.kind)
         (void)snprintf(query, sizeof query, "?versionId=%s",
@@ -53,9 +54,11 @@ static int delete_key(const struct deletion *deletion, struct client *client, co
             return EXIT_TROUBLE;
         st = client_key_request(client, deletion->verb->method, &key, query);
     }
+
     /* A larder master reports success only with 204, so even 200 and 202 count as failures. */
     if (!st && client_status(client) == 204)
         return EXIT_OK;
+
     client_explain(client, st, *query ? "delete this version of" : deletion->verb->action, &key);
     if (client_status(client) == 404 && *query)
         output_error("there is no such version; see 'larder ls --versions'");
@@ -66,7 +69,8 @@ static int delete_key(const struct deletion *deletion, struct client *client, co
     return EXIT_FAILED;
 }
 
-/* An access key that may not look for the literal key finds out by trying to delete it. */
+/* Deletes the key that an s3:// URL names. An access key that may not look for the literal key
+ * finds out by trying to delete it. */
 static int delete_url(const struct deletion *deletion, struct client *client, const char *url)
 {
     SCOPED_BUF text = BUF_INIT;
@@ -96,13 +100,13 @@ static int delete_keys(const struct deletion *deletion, char *const *args, int c
         result = key_result > result ? key_result : result;
         kept |= key_result == EXIT_OK && !deletion->version.kind && versions_added_marker(client);
     }
+
     if (kept && output_is_terminal())
         output_note(VERSIONS_KEPT);
     return result;
 }
 
-/* Deletes one key of a folder. A 404 counts as success, because another client has deleted the key.
- */
+/* Deletes one key of a folder. A 404 counts as success, because another client has deleted it. */
 static enum batch_result delete_item(void *arg, struct batch_job *job)
 {
     const struct deletion *deletion = arg;
@@ -110,6 +114,7 @@ static enum batch_result delete_item(void *arg, struct batch_job *job)
         batch_print(job);
         return BATCH_DONE;
     }
+
     const struct http_call_spec spec = {.method = deletion->verb->method, .timeout_ms = TIMEOUT_MS};
     enum status st = client_send_retrying(job->client, &spec, &job->object->key, "");
     if (!st && (client_status(job->client) == 204 || client_status(job->client) == 404)) {
@@ -143,9 +148,11 @@ static int delete_folders(void *arg, char *const *args, int count)
     int result = EXIT_OK;
     if (deletion->options.dry_run)
         deletion->options.batch.jobs = 1; /* A single thread prints the keys in order. */
+
     for (int i = 0; i < count; i++)
         if (!read_folder(deletion, args[i], &prefix))
             result = EXIT_TROUBLE;
+
     for (int i = 0; i < count && result != EXIT_TROUBLE && !interrupt_seen(); i++) {
         int folder_result =
             read_folder(deletion, args[i], &prefix) ? batch_run(&plan) : EXIT_TROUBLE;
@@ -162,9 +169,11 @@ static int delete_all(void *arg, char *const *args, int count)
     const struct s3_url_plan plan = {
         .master = options->batch.master, .raw = options->batch.raw, .others = use, .last = use};
     bool destroys = options->versions || options->old_versions;
+
     if (!arguments_version(deletion->version_text, count == 1 && !options->recursive,
                            &deletion->version))
         return EXIT_TROUBLE;
+
     if (options->versions + options->old_versions + (deletion->version_text != NULL) > 1)
         output_error("use only one of --versions, --old-versions and --version-id");
     else if (!options->recursive && (options->all || (options->dry_run && !destroys)))
@@ -198,6 +207,7 @@ static int run(const struct verb *verb, const char *summary, int argc, char **ar
         {"yes", 'y', OPTION_FLAG, &deletion.options.yes, 0, 0, NULL, NULL,
          "destroy versions without asking"},
     };
+
     const struct option_program program = {
         verb->command, "KEY... | -r PREFIX/...", summary, options,
         sizeof options / sizeof options[0] - (verb->takes_version ? 0 : VERSION_OPTIONS)};
@@ -208,6 +218,7 @@ int rm_run(int argc, char **argv)
 {
     static const struct verb verb = {"larder rm", "DELETE",           "delete", "deleting",
                                      "deleted",   "would be deleted", true};
+
     return run(
         &verb,
         "Deletes objects. If the master runs with --protect, you must 'larder unlink' them first.\n"

@@ -1,4 +1,5 @@
-/* Implements `larder rm --versions` and `larder rm --old-versions`; see rm_versions.h. */
+/* Implements `larder rm --versions` and `larder rm --old-versions`, which count the versions, ask
+ * for confirmation, and then destroy them. */
 #include "tools/larder/commands/objects/rm_versions.h"
 
 #include <stdio.h>
@@ -52,8 +53,8 @@ static bool destroy_chooses(const struct destruction *destruction,
            !(destruction->keeps_current && version->latest && !version->marker);
 }
 
-/* The ID "null" may have passed to another client's new object, which the condition protects. Any
- * other ID is never reused, so its DELETE may be repeated. */
+/* Destroys one version. The ID "null" may have passed to another client's new object, so a
+ * condition protects that object. Any other ID is never reused, so its DELETE may be repeated. */
 static enum outcome destroy_one(const struct destruction *destruction,
                                 const struct listed_object *version)
 {
@@ -68,9 +69,11 @@ static enum outcome destroy_one(const struct destruction *destruction,
     if (!version->marker)
         (void)snprintf(condition, sizeof condition, "If-Match: \"%s\"", version->md5);
     (void)snprintf(query, sizeof query, "?versionId=%s", version_id_text(version->version, id));
+
     enum status st = client_send_retrying(destruction->client, &spec, &version->key, query);
     int http = st ? 0 : client_status(destruction->client);
     bool gone = http == 204 || http == 404;
+
     SCOPED_BUF why = BUF_INIT;
     if (!gone)
         client_why(destruction->client, st, &why);
@@ -89,11 +92,13 @@ static bool destroy_versions(const struct destruction *destruction, const struct
     struct listed_object newest, version;
     enum outcome outcome = DESTROYED;
     bool object_remains = false;
+
     versions_begin(&list, destruction->client, key);
     list.objects.retry = true;
     enum status st = versions_next(&list, &newest);
     bool has_newest = !st;
     uint64_t replaced_ms = has_newest ? newest.time_ms : 0;
+
     while (!st && outcome != STOPPED && !(st = versions_next(&list, &version))) {
         version.latest = replaced_ms > destruction->until_ms; /* It was current at that time. */
         replaced_ms = version.time_ms;
@@ -106,6 +111,7 @@ static bool destroy_versions(const struct destruction *destruction, const struct
         versions_why_unlisted(destruction->client, st, why);
         return false;
     }
+
     newest.latest = true;
     if (has_newest && outcome != STOPPED && destroy_chooses(destruction, &newest) &&
         !(newest.marker && object_remains))
@@ -123,6 +129,7 @@ static bool read_argument(const struct rm_options *options, const char *text, st
                                        prefix);
     if (!arguments_key(text, options->batch.raw, &key))
         return false;
+
     buf_clear(prefix);
     buf_add(prefix, key.bytes, key.len);
     return true;
@@ -137,17 +144,20 @@ static enum status visit_one(struct removal *removal, struct client *client,
     struct listed_object version;
     bool is_folder = removal->options->recursive, found = false;
     enum status st = ST_OK;
+
     while (!st && !(st = object_list_next(&list, &version))) {
         if (!is_folder && versions_is_past(prefix->len, &version.key))
             st = ST_NOT_FOUND;
         if (!is_folder && version.key.len != prefix->len)
             continue;
+
         found = true;
         if (!removal->batch && version.time_ms > removal->newest_ms)
             removal->newest_ms = version.time_ms;
         if (destroy_chooses(&removal->destruction, &version) && !visit(removal, &version))
             st = ST_CLOSED;
     }
+
     object_list_free(&list);
     return st == ST_NOT_FOUND && found ? ST_OK : st;
 }
@@ -194,6 +204,7 @@ static bool count_version(struct removal *removal, const struct listed_object *v
     removal->bytes += version->size;
     if (!removal->options->dry_run)
         return true;
+
     SCOPED_BUF name = BUF_INIT;
     key_encode(&name, version->key.bytes, version->key.len);
     say("%s %s\n", version_id_text(version->version, id),
@@ -211,10 +222,12 @@ static int confirm(const struct removal *removal)
     progress_counts(&line, ") and # delete marker~ for good", &removal->markers);
     buf_adds(&line, options->old_versions ? ", and keep the current objects."
                                           : ", including the current objects.");
+
     if (!options->yes || options->dry_run)
         output_note(buf_text(&line));
     if (options->yes || options->dry_run)
         return EXIT_OK;
+
     if (!question_can_ask()) {
         output_error("nothing was destroyed, because there is no terminal to confirm it on. Add "
                      "--yes if you mean it");
@@ -261,6 +274,7 @@ static bool report(void *arg, const struct listed_object *version, const struct 
         batch_tally(work->job, version->size);
         return !interrupt_seen();
     }
+
     (void)snprintf(action, sizeof action, "destroy version %s of",
                    version_id_text(version->version, id));
     work->result = batch_fail_request(work->job, action, why);
@@ -300,16 +314,19 @@ int rm_versions(void *arg, char *const *args, int count)
                                     .list = list_keys,
                                     .work = destroy_item,
                                     .arg = &removal};
+
     struct client *client = client_new(options->batch.master);
     if (!options->dry_run)
         output_transient("counting");
     int result = client ? visit_all(&removal, client, count_version) : EXIT_TROUBLE;
     client_free(client);
+
     bool found = removal.versions || removal.markers;
     if (result == EXIT_OK && !found && !removal.has_missing)
         output_note("There are no old versions.");
     if (result == EXIT_OK && found)
         result = confirm(&removal);
+
     removal.destruction.until_ms = removal.newest_ms;
     if (result == EXIT_OK && found && !options->dry_run)
         result = batch_run(&plan);

@@ -46,6 +46,7 @@ static int share_key(void *arg, char *const *args, int count UNUSED)
     if (!arguments_key(args[0], command->raw, &key) ||
         !(share.client = client_new(command->master)))
         return EXIT_TROUBLE;
+
     SCOPED_BUF name = BUF_INIT;
     key_encode(&name, key.bytes, key.len);
     access_key_use_alone();
@@ -54,9 +55,11 @@ static int share_key(void *arg, char *const *args, int count UNUSED)
         say("%s\n", buf_text(&share.url));
     else
         output_error("could not share %s%s", buf_text(&name), buf_text(&share.why));
+
     made = output_flush() && made;
     if (made)
         print_notes(&share);
+
     share_free(&share);
     client_free(share.client);
     return made ? EXIT_OK : EXIT_FAILED;

@@ -73,10 +73,12 @@ static int64_t find_size(struct client *client, const struct info *info, int64_t
     SCOPED_BUF why = BUF_INIT;
     enum status st;
     struct version_id version = version_key_object(&key, &info->key);
+
     bool known = info->record.state == KEY_LIVE &&
                  (version.kind ? versions_find(client, &key, version, &object, &why)
                                : object_list_find(client, &key, &object, &st) == OBJECT_FOUND) &&
                  strcmp(object.md5, info->record.md5) == 0;
+
     if (known && object.encrypted_size) {
         *plain_size = (int64_t)object.size;
         return (int64_t)object.encrypted_size;
@@ -151,8 +153,7 @@ static bool sizes_differ(const struct replica *replicas, size_t count)
     return false;
 }
 
-/* Probes all replicas. Returns whether no problem was found. The caller frees `probes->replicas`.
- */
+/* Probes all replicas, and returns false if any has a problem. The caller frees their array. */
 static bool probe_replicas(struct http_fetcher *fetcher, const struct inventory *volumes,
                            const struct info *info, int64_t size, struct probes *probes)
 {
@@ -163,8 +164,10 @@ static bool probe_replicas(struct http_fetcher *fetcher, const struct inventory 
         output_error("%s", status_text(ST_NO_MEMORY));
         return false;
     }
+
     for (size_t i = 0; i < probes->count; i++)
         probe_replica(fetcher, volumes, info, i, &replicas[i]);
+
     /* If the replicas differ in size, do not compare them with the size that the master lists. If
      * the index has no size for an object, the master gets the size from one replica, which may be
      * the corrupt one. */
@@ -213,6 +216,7 @@ static void print_record(const struct info *info)
     SCOPED_BUF key = BUF_INIT;
     struct version_parts parts;
     char id[VERSION_ID_TEXT];
+
     bool in_history = version_key_split(info->key.bytes, info->key.len, &parts);
     key_encode(&key, parts.key, parts.len);
     say("key:        %s\nstate:      %s\n", buf_text(&key), key_state_text(record->state));
@@ -242,6 +246,7 @@ static void add_record_json(const struct info *info, struct buf *out)
     json_put_text(out, "state", key_state_text(record->state));
     if (!info_is_visible(record))
         return;
+
     json_put_uint(out, "generation", record->generation);
     json_put_text(out, "md5", record->md5);
     if (in_history || record->naming == NAMING_VERSION) {
@@ -275,6 +280,7 @@ static void print_pending_work(const struct info *info)
     if (record->has_tombstone)
         say("tombstone:  %" PRIu64 "\n", record->tombstone);
     print_list("kept on:", record->holders, record->holder_count);
+
     if (record->garbage.count)
         say("to remove:\n");
     for (size_t i = 0; i < record->garbage.count; i++) {
@@ -306,6 +312,7 @@ static bool print_key(struct client *client, struct http_fetcher *fetcher,
     struct probes probes;
     bool ok;
     int64_t plain_size = -1;
+
     if (json) {
         add_record_json(info, &out);
         add_properties(client, info, true, &out);
@@ -323,6 +330,7 @@ static bool print_key(struct client *client, struct http_fetcher *fetcher,
         say("%s", buf_text(&out));
         print_counts(&info->record);
         (void)fflush(stdout); /* A volume server may take seconds to respond. */
+
         ok = probe_replicas(fetcher, volumes, info, find_size(client, info, &plain_size), &probes);
         print_replicas(&probes);
         if (plain_size >= 0)
@@ -330,6 +338,7 @@ static bool print_key(struct client *client, struct http_fetcher *fetcher,
                 plain_size);
         print_pending_work(info);
     }
+
     if (!buf_ok(&out)) {
         output_error("%s", status_text(ST_NO_MEMORY));
         ok = false;
@@ -380,6 +389,7 @@ static enum status fetch_version(struct client *client, const struct key *key,
         return ST_OK;
     if (st && st != ST_NOT_FOUND)
         return st;
+
     info_free(info);
     st = version_key(&history, key, version) ? ST_NOT_FOUND : info_fetch(client, &history, info);
     if (st != ST_NOT_FOUND && (st || info_is_visible(record)))
@@ -407,6 +417,7 @@ static int stat_key(void *arg, char *const *args, int count UNUSED)
     struct http_fetcher *fetcher = http_fetcher_new();
     struct inventory *volumes = NULL;
     int result = client && fetcher ? EXIT_FAILED : EXIT_TROUBLE;
+
     /* The volumes come first, so that an account without the admin permission is told about that
      * permission, and not about a lesser one that the record needs. */
     if (client && fetcher && !inventory_fetch(&volumes, client, NULL)) {
@@ -417,6 +428,7 @@ static int stat_key(void *arg, char *const *args, int count UNUSED)
         else if (!st && print_key(client, fetcher, volumes, &info, options->json))
             result = EXIT_OK;
     }
+
     inventory_free(volumes);
     http_fetcher_free(fetcher);
     return output_flush() ? result : EXIT_FAILED;

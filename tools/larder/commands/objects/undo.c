@@ -50,6 +50,7 @@ static int undo_key(void *arg, char *const *args, int count UNUSED)
     if (!arguments_key(args[0], command->options.raw, &key) ||
         !(undo.client = client_new(command->options.master)))
         return EXIT_TROUBLE;
+
     SCOPED_BUF name = BUF_INIT;
     key_encode(&name, key.bytes, key.len);
     enum undo_result result = versions_undo(&undo);
@@ -58,6 +59,7 @@ static int undo_key(void *arg, char *const *args, int count UNUSED)
         print_result(&undo, result, buf_text(&name));
     else
         output_error("could not bring back %s%s", buf_text(&name), buf_text(&undo.why));
+
     buf_free(&undo.why);
     client_free(undo.client);
     return output_flush() && done ? EXIT_OK : EXIT_FAILED;
@@ -74,10 +76,12 @@ static void list_keys(void *arg, struct batch *batch)
     struct listed_object newest;
     SCOPED_BUF why = BUF_INIT;
     enum status st;
+
     restore_walk_begin(&walk, &restore);
     while (!(st = restore_walk_next(&walk, &newest)) && !interrupt_seen())
         if (restore_concerns(&newest, command->at_ms) && !batch_add(batch, &newest, ""))
             break;
+
     key_encode(&why, command->prefix.data, command->prefix.len);
     if (!restore_walk_end(&walk, st, &why) && !interrupt_seen()) {
         output_error("could not restore %s", buf_text(&why));
@@ -98,6 +102,7 @@ static enum batch_result restore_item(void *arg, struct batch_job *job)
         batch_print(job);
     if (undone == UNDO_DONE)
         batch_tally(job, undo.size);
+
     command->restored += undone == UNDO_DONE;
     command->kept += undone == UNDO_TOO_NEW;
     buf_free(&undo.why);
@@ -130,6 +135,7 @@ static int undo_folder(void *arg, char *const *args, int count UNUSED)
                                     .arg = command};
     if (command->dry_run)
         command->options.jobs = 1; /* A single thread prints the keys in order. */
+
     int result = arguments_chosen_folder(args[0], command->options.raw,
                                          command->all || command->dry_run, &command->prefix)
                      ? batch_run(&plan)
@@ -149,6 +155,7 @@ static int undo_any(void *arg, char *const *args, int count)
     const struct s3_url_plan plan = {.master = command->options.master,
                                      .raw = command->options.raw,
                                      .last = command->recursive ? S3_URL_FOLDER : S3_URL_KEY};
+
     if (why)
         output_error("--at: '%.100s' %s", at, why);
     else if (at && command->version_text)

@@ -31,6 +31,7 @@ static bool print_event(void *arg, const struct json *json)
     const char *key = json_text(json_member(json, "key"));
     const char *md5 = json_text(json_member(json, "md5"));
     int64_t size = json_int(json_member(json, "size"), -1);
+
     if (watcher->json) {
         say("{\"event\":\"%s\",%s\n", buf_text(&stream->event), buf_text(&stream->data) + 1);
     } else {
@@ -39,6 +40,7 @@ static bool print_event(void *arg, const struct json *json)
             say(" %" PRId64, size);
         say("%s%s\n", md5 ? " " : "", md5 ? md5 : "");
     }
+
     return !watcher->remaining || --watcher->remaining > 0;
 }
 
@@ -72,6 +74,7 @@ static int watch_prefix(void *arg, char *const *args, int count)
     int result = EXIT_TROUBLE;
     SCOPED_BUF bytes = BUF_INIT;
     struct watch_id id;
+
     *stream = (struct watch_stream){.on_change = print_event, .arg = watcher};
     (void)snprintf(stream->last_id, sizeof stream->last_id, "%s",
                    watcher->since ? watcher->since : "");
@@ -81,6 +84,7 @@ static int watch_prefix(void *arg, char *const *args, int count)
     }
     if (!arguments_prefix(count ? args[0] : "", watcher->raw, &bytes))
         return EXIT_TROUBLE;
+
     key_encode(&stream->prefix, bytes.data, bytes.len);
     stream->client = client_new(watcher->master);
     if (stream->client && buf_ok(&stream->prefix)) {
@@ -91,6 +95,7 @@ static int watch_prefix(void *arg, char *const *args, int count)
             explain_gone(stream);
         result = end == WATCH_FINISHED ? EXIT_OK : EXIT_FAILED;
     }
+
     client_free(stream->client);
     watch_stream_free(stream);
     return result;
@@ -117,6 +122,7 @@ int watch_run(int argc, char **argv)
          "exit after N events (default: no limit)"},
         {"raw", 0, OPTION_FLAG, &watcher.raw, 0, 0, NULL, NULL, "do not percent-decode PREFIX"},
     };
+
     const struct option_program program = {
         "larder watch", "[PREFIX]",
         "Prints changes to the keys that start with PREFIX (default: all keys) as they happen.\n"
@@ -132,6 +138,7 @@ int watch_run(int argc, char **argv)
         "  # Wait for one change, and print it as JSON.\n"
         "  larder watch --count 1 --json docs/",
         options, sizeof options / sizeof options[0]};
+
     int result = arguments_run(&program, argc, argv, 0, 1, resolve_url, &watcher);
     return output_flush() ? result : EXIT_FAILED;
 }
