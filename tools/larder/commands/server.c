@@ -103,8 +103,10 @@ static bool apply_store_options(struct machine *machine)
 {
     const struct server_options *options = machine->options;
     struct membership *members = machine->members;
-    if (members->joined && !options->sole_master && !options->peers.count &&
-        !(members->roster && members->roster->remembers_options) &&
+    bool follows_first_machine = members->joined && !options->sole_master &&
+                                 !options->peers.count &&
+                                 !(members->roster && members->roster->remembers_options);
+    if (follows_first_machine &&
         (setting_choice(machine, "replicas") || options->settings[SETTING_CREDENTIALS] ||
          (options->settings[SETTING_SECRET] && machine->is_new))) {
         output_error("--replicas, --credentials and --secret apply to the whole store, so give "
@@ -186,8 +188,9 @@ static int configure(struct machine *machine)
  * the addresses. That can take long, so it then checks that no disk was mounted meanwhile. */
 static int check_start(struct machine *machine)
 {
-    if (!addresses_check_ports(machine) || !giving_up_check(machine) ||
-        (machine->is_new && machine->members->joined && !join_contact_master(machine)))
+    if (!addresses_check_ports(machine) || !giving_up_check(machine))
+        return EXIT_FAILED;
+    if (machine->is_new && machine->members->joined && !join_contact_master(machine))
         return EXIT_FAILED;
 
     if (directories_have_changed(machine))
@@ -207,9 +210,11 @@ static int write_files(struct machine *machine)
         return EXIT_FAILED;
 
     if (!provisions_prepare(machine) || !security_prepare(machine) ||
-        !webhook_file_prepare(machine) || !sso_options_prepare(machine) ||
-        !master_client_open(machine) ||
-        (machine->options->sole_master && !sole_master_begin(machine)))
+        !webhook_file_prepare(machine) || !sso_options_prepare(machine))
+        return EXIT_FAILED;
+    if (!master_client_open(machine))
+        return EXIT_FAILED;
+    if (machine->options->sole_master && !sole_master_begin(machine))
         return EXIT_FAILED;
 
     state_file_create(machine);
@@ -243,10 +248,12 @@ static int run_machine(struct machine *machine)
         [PHASE_LOAD] = load_directories, [PHASE_FIND_STORE] = find_store,
         [PHASE_CONFIGURE] = configure,   [PHASE_CHECK] = check_start,
         [PHASE_WRITE] = write_files,     [PHASE_RUN] = supervise};
-    int result;
-    while ((result = phases[machine->phase](machine)) == NEXT_PHASE)
-        machine->phase++;
-    return result;
+
+    for (;; machine->phase++) {
+        int result = phases[machine->phase](machine);
+        if (result != NEXT_PHASE)
+            return result;
+    }
 }
 
 static bool add_directories(struct option_list *dirs, char *const *args, size_t count)
@@ -255,8 +262,11 @@ static bool add_directories(struct option_list *dirs, char *const *args, size_t 
     bool ok = items != NULL;
     if (ok)
         dirs->items = items;
-    for (size_t i = 0; i < count && ok; i++)
-        ok = (items[dirs->count++] = strdup(args[i])) != NULL;
+    for (size_t i = 0; i < count && ok; i++) {
+        char *copy = strdup(args[i]);
+        items[dirs->count++] = copy;
+        ok = copy != NULL;
+    }
     if (!ok)
         output_error("out of memory");
     return ok;

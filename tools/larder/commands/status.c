@@ -40,9 +40,10 @@ static bool is_healthy(const struct store_status *status, const struct volume_li
     for (size_t i = 0; i < volumes->count; i++) {
         const struct listed_volume *volume = &volumes->items[i];
         good = good && volume->now.state == VOLUME_UP;
-        for (size_t n = 0; n < volume->disk_count; n++)
-            good =
-                good && (volume_readable(volume->disks[n].now.state) || volume->disks[n].given_up);
+        for (size_t n = 0; n < volume->disk_count; n++) {
+            const struct listed_disk *disk = &volume->disks[n];
+            good = good && (volume_readable(disk->now.state) || disk->given_up);
+        }
     }
     return good;
 }
@@ -73,9 +74,9 @@ static bool fetch_when_counted(struct client *client, struct buf *body)
     enum { TRIES = 15, PAUSE_MS = 100 };
     for (unsigned tries = 1; fetch(client, ROUTE_STATUS, body); tries++) {
         SCOPED_STATUS status = {0};
-        bool waits = store_status_take(&status, json_parse(buf_text(body), body->len, NULL)) &&
-                     status.has_census && !status.census.whole && status.ready && !status.partial &&
-                     !status.has_move;
+        bool is_valid = store_status_take(&status, json_parse(buf_text(body), body->len, NULL));
+        bool waits = is_valid && status.has_census && !status.census.whole && status.ready &&
+                     !status.partial && !status.has_move;
         if (!waits || tries == TRIES)
             return true;
 

@@ -36,8 +36,10 @@ static void print_rows(const struct traffic_rows *rows, const char *heading)
     for (size_t i = 0; i < rows->count; i++) {
         for (enum traffic_figure figure = 0; figure < TRAFFIC_FIGURES; figure++) {
             SCOPED_BUF text = BUF_INIT;
-            (figure < TRAFFIC_RECEIVED ? progress_number
-                                       : progress_bytes)(&text, rows->list[i].figures[figure]);
+            if (figure < TRAFFIC_RECEIVED)
+                progress_number(&text, rows->list[i].figures[figure]);
+            else
+                progress_bytes(&text, rows->list[i].figures[figure]);
             say(" %10s", buf_text(&text));
         }
         say("  %s\n", rows->list[i].name);
@@ -110,8 +112,11 @@ static int show_top(void *arg, char *const *args UNUSED, int count UNUSED)
 
     buf_adds(&path, ROUTE_TRAFFIC);
     url_put_uint(&path, "minutes", top->minutes);
-    if (traffic_report_take(&report,
-                            buf_ok(&path) ? client_get_json(client, path.data, &st) : NULL))
+    struct json *json = NULL;
+    if (buf_ok(&path))
+        json = client_get_json(client, path.data, &st);
+
+    if (traffic_report_take(&report, json))
         ok = print_report(top, &report);
     else if (!st && client_status(client) == 404)
         output_error("the release of %s does not count requests. Upgrade it, or choose another "

@@ -78,8 +78,11 @@ static bool precedes(const void *left, const void *right, const void *arg)
 static enum status scan(struct find *find, struct object_list *list, struct ranking *ranking)
 {
     struct match match;
-    enum status st;
-    while (!(st = object_list_next(list, &match.object))) {
+    for (;;) {
+        enum status st = object_list_next(list, &match.object);
+        if (st)
+            return st == ST_NOT_FOUND ? ST_OK : st;
+
         match.position = find->scanned++;
         if (!is_wanted(find, &match.object, list->prefix->len))
             continue;
@@ -91,7 +94,6 @@ static enum status scan(struct find *find, struct object_list *list, struct rank
         if (st)
             return st;
     }
-    return st == ST_NOT_FOUND ? ST_OK : st;
 }
 
 static enum status print_matches(struct find *find, struct client *client, const struct buf *folder)

@@ -50,10 +50,11 @@ static struct progress *progress_for(const struct download *download)
         return NULL;
 
     SCOPED_BUF why = BUF_INIT;
-    bool sized =
-        download->version.kind
-            ? versions_find(download->client, download->key, download->version, &object, &why)
-            : object_list_find(download->client, download->key, &object, &st) == OBJECT_FOUND;
+    bool sized;
+    if (download->version.kind)
+        sized = versions_find(download->client, download->key, download->version, &object, &why);
+    else
+        sized = object_list_find(download->client, download->key, &object, &st) == OBJECT_FOUND;
     return progress_new_bytes("reading", sized ? object.size : 0);
 }
 
@@ -186,11 +187,16 @@ static enum batch_result get_item(void *arg, struct batch_job *job)
         return batch_fail(job, "create a file for", no_path);
 
     int dir = tree_enter(get->dir_fd, key->bytes + get->prefix.len, &name);
-    if (dir < 0)
-        return batch_fail(job, "create a file for",
-                          errno == EINVAL    ? no_path
-                          : errno == ENOTDIR ? "one of its parent directories is a file or a link"
-                                             : strerror(errno));
+    if (dir < 0) {
+        const char *why;
+        if (errno == EINVAL)
+            why = no_path;
+        else if (errno == ENOTDIR)
+            why = "one of its parent directories is a file or a link";
+        else
+            why = strerror(errno);
+        return batch_fail(job, "create a file for", why);
+    }
 
     enum batch_result result = *name ? get_file(get, job, dir, name) : BATCH_DONE;
     (void)close(dir);

@@ -107,21 +107,28 @@ static void add_headings(const struct key_printer *printer, struct buf *out)
     buf_adds(out, "KEY\n");
 }
 
+static void add_record_columns(const struct key_printer *printer, const struct info *info,
+                               struct buf *out)
+{
+    const struct record *record = &info->record;
+    size_t copies = info->under_replicated
+                        ? info->available
+                        : form_strength(record->labels, record->location_count, ALL_FILES);
+    bool is_under_replicated = record->under_replicated || info->under_replicated;
+
+    buf_addf(out, "%-8s %13" PRIu64 " %-32s %*zu%s ", key_state_text(record->state),
+             record->generation, record->md5[0] ? record->md5 : "-", printer->has_headings ? 5 : 2,
+             copies, is_under_replicated ? "!" : " ");
+}
+
 /* Appends a key as a line of text. The key is the last column, because its length varies. */
 static void add_line(const struct key_printer *printer, const struct info *info,
                      const struct listed_object *object, struct buf *out)
 {
-    const struct record *record = &info->record;
     if (printer->versions && object)
         add_version_columns(printer, object, out);
     else if (printer->long_format)
-        buf_addf(out, "%-8s %13" PRIu64 " %-32s %*zu%s ", key_state_text(record->state),
-                 record->generation, record->md5[0] ? record->md5 : "-",
-                 printer->has_headings ? 5 : 2,
-                 info->under_replicated
-                     ? info->available
-                     : form_strength(record->labels, record->location_count, ALL_FILES),
-                 record->under_replicated || info->under_replicated ? "!" : " ");
+        add_record_columns(printer, info, out);
 
     if (printer->has_size_columns)
         add_size(printer, object, out);

@@ -54,7 +54,11 @@ static enum status print_records(struct ls *ls, struct client *client, const str
     enum key_state wanted = ls->unlinked ? KEY_UNLINKED : KEY_LIVE;
     enum status st = list ? ST_OK : ST_NO_MEMORY;
 
-    while (!st && !(st = keylist_next(list, &info))) {
+    while (!st) {
+        st = keylist_next(list, &info);
+        if (st)
+            break;
+
         if (info.key.len < prefix->len || memcmp(info.key.bytes, prefix->data, prefix->len) != 0)
             break; /* The listing starts at the prefix, so no later key matches. */
         if (key_is_internal(info.key.bytes, info.key.len)) {
@@ -70,15 +74,19 @@ static enum status print_records(struct ls *ls, struct client *client, const str
     }
 
     keylist_free(list);
-    return (!st || st == ST_NOT_FOUND) && ls->sizes ? ls->objects_st : st;
+    bool is_listed = !st || st == ST_NOT_FOUND;
+    return is_listed && ls->sizes ? ls->objects_st : st;
 }
 
 static enum status print_objects(struct ls *ls)
 {
     enum status st = ST_OK;
     ls->objects.quiet = false;
-    while (!st && !(st = object_list_next(&ls->objects, &ls->object)))
-        st = key_printer_add_object(&ls->printer, &ls->object);
+    while (!st) {
+        st = object_list_next(&ls->objects, &ls->object);
+        if (!st)
+            st = key_printer_add_object(&ls->printer, &ls->object);
+    }
     return st;
 }
 
@@ -87,7 +95,8 @@ static enum status print_objects(struct ls *ls)
  * works even with an incomplete index, because the recovery commands need it. */
 static bool is_refused(struct client *client)
 {
-    bool refused = !client_request(client, "GET", "/?list&limit=1") && client_status(client) == 503;
+    enum status st = client_request(client, "GET", "/?list&limit=1");
+    bool refused = !st && client_status(client) == 503;
     if (refused)
         client_explain(client, ST_OK, "list the keys", NULL);
     return refused;
@@ -105,8 +114,8 @@ static bool use_records(const struct ls *ls, struct client *client)
     if (ls->sizes && !ls->printer.json)
         return false;
 
-    return client_request(client, "HEAD", ROUTE_VOLUMES) ||
-           (client_status(client) != 401 && client_status(client) != 403);
+    enum status st = client_request(client, "HEAD", ROUTE_VOLUMES);
+    return st || (client_status(client) != 401 && client_status(client) != 403);
 }
 
 /* An access key for the folder "photos/" may not list "photos", which also matches "photos2/". */
@@ -150,8 +159,9 @@ static int list_keys(void *arg, char *const *args, int count)
     ls->printer.has_size_columns = ls->sizes || ls->printer.versions ||
                                    (ls->printer.long_format && !ls->unlinked && on_terminal);
 
-    if (arguments_prefix(count ? args[0] : "", ls->printer.raw || ls->printer.null, &prefix) &&
-        (client = client_new(ls->master))) {
+    if (arguments_prefix(count ? args[0] : "", ls->printer.raw || ls->printer.null, &prefix))
+        client = client_new(ls->master);
+    if (client) {
         ls->objects = (struct object_list){.client = client,
                                            .prefix = &prefix,
                                            .quiet = !ls->sizes,

@@ -70,7 +70,9 @@ static bool send_one(const struct put *put, struct upload *upload, struct client
 
     uint64_t total = upload->length > 0 ? (uint64_t)upload->length : 0;
     struct progress_share share = {.progress = progress_new_bytes("computing the MD5", total)};
-    bool ok = !put->with_md5 || upload_digest(upload, &share);
+    bool ok = true;
+    if (put->with_md5)
+        ok = upload_digest(upload, &share);
     progress_free(share.progress);
     if (!ok)
         return false;
@@ -226,8 +228,9 @@ static bool add_file(void *arg, const struct tree_entry *entry)
 
     struct listed_object object = {.size = (uint64_t)entry->stat.st_size};
     const char *why = arguments_join(&put->prefix, entry->relative, &object.key);
-    return why ? batch_omit(put->batch, BATCH_FAILED, entry->path, why)
-               : batch_add(put->batch, &object, entry->path);
+    if (why)
+        return batch_omit(put->batch, BATCH_FAILED, entry->path, why);
+    return batch_add(put->batch, &object, entry->path);
 }
 
 static void list_files(void *arg, struct batch *batch)
@@ -310,7 +313,9 @@ static enum batch_result store(const struct put *put, struct batch_job *job, str
     if (upload->failed || !upload_digest(upload, NULL))
         return BATCH_FAILED;
     enum batch_result result = batch_not_stored(job, st, key, upload->md5);
-    return result == BATCH_SAME && put->type && *put->type ? compare_type(job, put->type) : result;
+    if (result == BATCH_SAME && put->type && *put->type)
+        result = compare_type(job, put->type);
+    return result;
 }
 
 /* Stores one file. O_NONBLOCK and O_NOFOLLOW guard against a pipe or a symbolic link that has
@@ -434,8 +439,9 @@ static int put_objects(void *arg, char *const *args, int count)
 
     char *last = args[count - 1];
     bool to_url = count > 1 && !put->options.raw && s3_url_is_remote(last);
-    if (put->recursive || (count > 1 && arguments_is_folder(last)) ||
-        (to_url && s3_url_is_folder(last)))
+    bool to_folder = put->recursive || (count > 1 && arguments_is_folder(last)) ||
+                     (to_url && s3_url_is_folder(last));
+    if (to_folder)
         return put_in_folder(put, args, count);
     if (count == 2 && to_url)
         return put_as_key(put, (char *[]){last, args[0]}, count);

@@ -94,9 +94,9 @@ static int delete_keys(const struct deletion *deletion, char *const *args, int c
     int result = client ? EXIT_OK : EXIT_TROUBLE;
     bool kept = false;
     for (int i = 0; client && i < count; i++) {
-        int key_result = !deletion->options.batch.raw && s3_url_is(args[i])
-                             ? delete_url(deletion, client, args[i])
-                             : delete_key(deletion, client, args[i], NULL);
+        bool is_url = !deletion->options.batch.raw && s3_url_is(args[i]);
+        int key_result = is_url ? delete_url(deletion, client, args[i])
+                                : delete_key(deletion, client, args[i], NULL);
         result = key_result > result ? key_result : result;
         kept |= key_result == EXIT_OK && !deletion->version.kind && versions_added_marker(client);
     }
@@ -154,8 +154,9 @@ static int delete_folders(void *arg, char *const *args, int count)
             result = EXIT_TROUBLE;
 
     for (int i = 0; i < count && result != EXIT_TROUBLE && !interrupt_seen(); i++) {
-        int folder_result =
-            read_folder(deletion, args[i], &prefix) ? batch_run(&plan) : EXIT_TROUBLE;
+        int folder_result = EXIT_TROUBLE;
+        if (read_folder(deletion, args[i], &prefix))
+            folder_result = batch_run(&plan);
         result = folder_result > result ? folder_result : result;
     }
     return interrupt_seen() ? EXIT_FAILED : result;

@@ -99,11 +99,16 @@ static bool destroy_versions(const struct destruction *destruction, const struct
     bool has_newest = !st;
     uint64_t replaced_ms = has_newest ? newest.time_ms : 0;
 
-    while (!st && outcome != STOPPED && !(st = versions_next(&list, &version))) {
+    while (!st && outcome != STOPPED) {
+        st = versions_next(&list, &version);
+        if (st)
+            break;
+
         version.latest = replaced_ms > destruction->until_ms; /* It was current at that time. */
         replaced_ms = version.time_ms;
-        outcome =
-            destroy_chooses(destruction, &version) ? destroy_one(destruction, &version) : REMAINS;
+        outcome = REMAINS;
+        if (destroy_chooses(destruction, &version))
+            outcome = destroy_one(destruction, &version);
         object_remains |= outcome != DESTROYED && !version.marker;
     }
     versions_end(&list);
@@ -145,7 +150,11 @@ static enum status visit_one(struct removal *removal, struct client *client,
     bool is_folder = removal->options->recursive, found = false;
     enum status st = ST_OK;
 
-    while (!st && !(st = object_list_next(&list, &version))) {
+    while (!st) {
+        st = object_list_next(&list, &version);
+        if (st)
+            break;
+
         if (!is_folder && versions_is_past(prefix->len, &version.key))
             st = ST_NOT_FOUND;
         if (!is_folder && version.key.len != prefix->len)
@@ -330,5 +339,7 @@ int rm_versions(void *arg, char *const *args, int count)
     removal.destruction.until_ms = removal.newest_ms;
     if (result == EXIT_OK && found && !options->dry_run)
         result = batch_run(&plan);
-    return result == EXIT_OK && (!output_flush() || removal.has_missing) ? EXIT_FAILED : result;
+    if (result != EXIT_OK)
+        return result;
+    return output_flush() && !removal.has_missing ? EXIT_OK : EXIT_FAILED;
 }

@@ -43,8 +43,10 @@ static int share_key(void *arg, char *const *args, int count UNUSED)
     struct share share = command->share;
     struct key key;
     share.key = &key;
-    if (!arguments_key(args[0], command->raw, &key) ||
-        !(share.client = client_new(command->master)))
+    if (!arguments_key(args[0], command->raw, &key))
+        return EXIT_TROUBLE;
+    share.client = client_new(command->master);
+    if (!share.client)
         return EXIT_TROUBLE;
 
     SCOPED_BUF name = BUF_INIT;
@@ -56,7 +58,8 @@ static int share_key(void *arg, char *const *args, int count UNUSED)
     else
         output_error("could not share %s%s", buf_text(&name), buf_text(&share.why));
 
-    made = output_flush() && made;
+    if (!output_flush())
+        made = false;
     if (made)
         print_notes(&share);
 

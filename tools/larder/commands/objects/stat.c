@@ -74,10 +74,12 @@ static int64_t find_size(struct client *client, const struct info *info, int64_t
     enum status st;
     struct version_id version = version_key_object(&key, &info->key);
 
-    bool known = info->record.state == KEY_LIVE &&
-                 (version.kind ? versions_find(client, &key, version, &object, &why)
-                               : object_list_find(client, &key, &object, &st) == OBJECT_FOUND) &&
-                 strcmp(object.md5, info->record.md5) == 0;
+    bool known = false;
+    if (info->record.state == KEY_LIVE) {
+        bool is_found = version.kind ? versions_find(client, &key, version, &object, &why)
+                                     : object_list_find(client, &key, &object, &st) == OBJECT_FOUND;
+        known = is_found && strcmp(object.md5, info->record.md5) == 0;
+    }
 
     if (known && object.encrypted_size) {
         *plain_size = (int64_t)object.size;
@@ -101,8 +103,9 @@ static const char *replica_state(const struct replica *replica, const char *md5)
         return "unreachable";
     if (!replica->copy.exists)
         return "MISSING";
-    if (replica->corrupt || replica->copy.is_unsealed || has_wrong_size(replica) ||
-        (md5[0] && replica->copy.md5[0] && strcmp(md5, replica->copy.md5) != 0))
+
+    bool has_wrong_md5 = md5[0] && replica->copy.md5[0] && strcmp(md5, replica->copy.md5) != 0;
+    if (replica->corrupt || replica->copy.is_unsealed || has_wrong_size(replica) || has_wrong_md5)
         return "DAMAGED";
     return "there";
 }
@@ -220,18 +223,20 @@ static void print_record(const struct info *info)
     bool in_history = version_key_split(info->key.bytes, info->key.len, &parts);
     key_encode(&key, parts.key, parts.len);
     say("key:        %s\nstate:      %s\n", buf_text(&key), key_state_text(record->state));
-    if (info_is_visible(record)) {
-        say("generation: %" PRIu64 "\nmd5:        %s\n", record->generation,
-            record->md5[0] ? record->md5 : "not known");
-        if (in_history || record->naming == NAMING_VERSION)
-            say("version:    %s (%s)\n",
-                version_id_text(version_id_of(record->generation, record->naming), id),
-                naming_is_marker(record->naming) ? "delete marker"
-                : in_history                     ? "old"
-                                                 : "current");
-        if (record->naming == NAMING_MKV && !name_is_same_in_both(&info->key))
-            say("naming:     minikeyvalue's\n");
+    if (!info_is_visible(record))
+        return;
+
+    say("generation: %" PRIu64 "\nmd5:        %s\n", record->generation,
+        record->md5[0] ? record->md5 : "not known");
+    if (in_history || record->naming == NAMING_VERSION) {
+        const char *kind = in_history ? "old" : "current";
+        if (naming_is_marker(record->naming))
+            kind = "delete marker";
+        say("version:    %s (%s)\n",
+            version_id_text(version_id_of(record->generation, record->naming), id), kind);
     }
+    if (record->naming == NAMING_MKV && !name_is_same_in_both(&info->key))
+        say("naming:     minikeyvalue's\n");
 }
 
 /* Appends what print_record() prints, as the start of a JSON object. */
@@ -266,7 +271,11 @@ static void add_properties(struct client *client, const struct info *info, bool 
     struct version_id version = version_key_object(&key, &info->key);
     if (info->record.state == KEY_LIVE && !naming_is_marker(info->record.naming))
         object_properties_fetch(client, &key, version, &properties);
-    (json ? object_properties_json : object_properties_text)(&properties, out);
+
+    if (json)
+        object_properties_json(&properties, out);
+    else
+        object_properties_text(&properties, out);
     object_properties_free(&properties);
 }
 
@@ -368,8 +377,12 @@ static bool newest_is_marker(struct client *client, const struct key *key)
 static void explain_missing(struct client *client, const char *master, const struct key *key)
 {
     SCOPED_CLIENT *reader = client_new(master);
-    bool unknown = reader && !client_key_request(reader, "GET", key, "?redirect") &&
-                   client_status(reader) == 503;
+    bool unknown = false;
+    if (reader) {
+        enum status st = client_key_request(reader, "GET", key, "?redirect");
+        unknown = !st && client_status(reader) == 503;
+    }
+
     client_explain(unknown ? reader : client, ST_OK, "find", key);
     if (!unknown && newest_is_marker(client, key))
         output_error(

@@ -47,8 +47,10 @@ static int undo_key(void *arg, char *const *args, int count UNUSED)
                         .version = command->version,
                         .at_ms = command->at_ms,
                         .dry_run = command->dry_run};
-    if (!arguments_key(args[0], command->options.raw, &key) ||
-        !(undo.client = client_new(command->options.master)))
+    if (!arguments_key(args[0], command->options.raw, &key))
+        return EXIT_TROUBLE;
+    undo.client = client_new(command->options.master);
+    if (!undo.client)
         return EXIT_TROUBLE;
 
     SCOPED_BUF name = BUF_INIT;
@@ -78,9 +80,13 @@ static void list_keys(void *arg, struct batch *batch)
     enum status st;
 
     restore_walk_begin(&walk, &restore);
-    while (!(st = restore_walk_next(&walk, &newest)) && !interrupt_seen())
+    for (;;) {
+        st = restore_walk_next(&walk, &newest);
+        if (st || interrupt_seen())
+            break;
         if (restore_concerns(&newest, command->at_ms) && !batch_add(batch, &newest, ""))
             break;
+    }
 
     key_encode(&why, command->prefix.data, command->prefix.len);
     if (!restore_walk_end(&walk, st, &why) && !interrupt_seen()) {
@@ -136,10 +142,10 @@ static int undo_folder(void *arg, char *const *args, int count UNUSED)
     if (command->dry_run)
         command->options.jobs = 1; /* A single thread prints the keys in order. */
 
-    int result = arguments_chosen_folder(args[0], command->options.raw,
-                                         command->all || command->dry_run, &command->prefix)
-                     ? batch_run(&plan)
-                     : EXIT_TROUBLE;
+    int result = EXIT_TROUBLE;
+    if (arguments_chosen_folder(args[0], command->options.raw, command->all || command->dry_run,
+                                &command->prefix))
+        result = batch_run(&plan);
     print_notes(command, result);
     buf_free(&command->prefix);
     return result;

@@ -41,7 +41,10 @@ static bool print_event(void *arg, const struct json *json)
         say("%s%s\n", md5 ? " " : "", md5 ? md5 : "");
     }
 
-    return !watcher->remaining || --watcher->remaining > 0;
+    if (!watcher->remaining)
+        return true;
+    watcher->remaining--;
+    return watcher->remaining > 0;
 }
 
 /*
