@@ -162,7 +162,6 @@ static void add_event(struct news *news, char kind, const char *name)
 {
     buf_addc(&news->events, kind);
     buf_add(&news->events, name, strlen(name) + 1);
-
     news->count++;
 
     /* Drop the events if there are too many. The gap then causes a comparison. */

@@ -471,7 +471,7 @@ static bool read_token(const char *path, struct buf *token)
     const char *shown = is_input ? "standard input" : file_advice_secret_name(path);
     int fd = is_input ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
 
-    /* A terminal is read only if the option names it. `len` is 0 at the end of the input. */
+    /* Do not read a terminal unless --token names it. `len` is 0 at the end of the input. */
     ssize_t len = -1;
     if (fd >= 0)
         len = path || !isatty(fd);
