@@ -22,6 +22,7 @@ bool account_details_parse_word(char *details[DETAIL_COUNT], char *word)
     const char *name = strsep(&word, "=");
     if (!word || !key_decode_in_place(word))
         return false;
+
     for (enum account_detail i = 0; i < DETAIL_COUNT; i++) {
         if (strcmp(name, account_detail_names[i]) != 0 || details[i])
             continue;
@@ -53,6 +54,7 @@ void account_details_add_words(struct buf *line, const char *name,
 {
     char *rest[DETAIL_COUNT];
     memcpy((void *)rest, (const void *)details, sizeof rest);
+
     if (group_entry_name(name) && details[DETAIL_POLICIES]) {
         buf_adds(line, " document=" POLICY_DENY_ALL " " GROUPS_MARK);
     } else if (details[DETAIL_GROUPS]) {
@@ -61,6 +63,7 @@ void account_details_add_words(struct buf *line, const char *name,
         buf_adds(line, " " GROUPS_MARK);
         rest[DETAIL_STATUS] = NULL;
     }
+
     add_words(line, rest);
 }
 
@@ -72,6 +75,7 @@ bool account_details_remove_disguise(const char *name, char *details[DETAIL_COUN
     bool is_member = details[DETAIL_PARENT] && strcmp(details[DETAIL_PARENT], MEMBER_PARENT) == 0;
     if (!is_member && !group_entry_name(name))
         return false;
+
     char *status = is_member && details[DETAIL_DOCUMENT] ? disabled : details[DETAIL_STATUS];
     for (enum account_detail i = 0; i < DETAIL_COUNT; i++)
         details[i] = i == DETAIL_STATUS ? status : NULL;
@@ -110,11 +114,13 @@ static const char *check_values(char *const details[DETAIL_COUNT], bool is_group
     if (why || (why = check_list(details[DETAIL_GROUPS], GROUPS_JOINED_MAX,
                                  "an access key can be in at most 32 groups")))
         return why;
+
     if (details[DETAIL_STATUS] && strcmp(details[DETAIL_STATUS], STATUS_DISABLED) != 0)
         return "the status must be 'disabled', or in a request also 'enabled'";
     if (details[DETAIL_DIALECT] &&
         (!details[DETAIL_DOCUMENT] || strcmp(details[DETAIL_DIALECT], DIALECT_MINIO) != 0))
         return "the only dialect is 'minio', and it needs a document";
+
     if (!is_text(details[DETAIL_NAME], TEXT_DETAIL_MAX) ||
         !is_text(details[DETAIL_PARENT], TEXT_DETAIL_MAX) ||
         !is_text(details[DETAIL_DESCRIPTION], TEXT_DETAIL_MAX))
@@ -128,20 +134,25 @@ const char *account_details_check(const char *name, char *const details[DETAIL_C
 {
     const char *group = group_entry_name(name);
     bool is_policy = !group && policy_entry_name(name), has_parent = details[DETAIL_PARENT];
+
     if (group && (!details[DETAIL_POLICIES] || account_text_check_name(group)))
         return "a group must have a valid name and a list of policies, which may be empty";
     if (details[DETAIL_GROUPS] && (group || !details[DETAIL_POLICIES]))
         return MEMBER_RULE;
+
     if (strcmp(name, ANONYMOUS) == 0)
         return "the access key 'anonymous' can have only permissions; use a bucket policy instead";
+
     if (is_policy && (!details[DETAIL_DOCUMENT] || details[DETAIL_POLICIES] || has_parent ||
                       details[DETAIL_STATUS]))
         return "a policy must have a document, and cannot have policies, a parent or a status";
+
     if (has_parent && details[DETAIL_POLICIES])
         return "a service account has the policies of its parent; change those instead";
     if (!has_parent && (details[DETAIL_NAME] || details[DETAIL_DESCRIPTION] ||
                         (details[DETAIL_DOCUMENT] && !is_policy)))
         return "only a service account can have a name, a description or its own document";
+
     return check_values(details, group != NULL);
 }
 
@@ -162,6 +173,7 @@ static bool next_entry(const char **list, const char *prefix, char *entry, size_
 {
     if (!*list || !**list)
         return false;
+
     size_t len = strcspn(*list, ",");
     (void)snprintf(entry, size, "%s%.*s", prefix, (int)len, *list);
     *list += len + ((*list)[len] == ',');

@@ -1,4 +1,4 @@
-/* Implements account_groups.h. */
+/* Lists the groups of a table, and creates, changes or removes a group and its memberships. */
 #include "common/access/account_groups.h"
 
 #include <stdio.h>
@@ -22,6 +22,7 @@ static void append(struct group_names *list, const char *name, struct wire_memor
             memcpy(names, (const void *)list->names, list->count * sizeof *list->names);
         list->names = (const char **)names;
     }
+
     list->names[list->count++] = wire_copy(memory, name);
 }
 
@@ -31,6 +32,7 @@ static void list_group(const struct account_table *table, const char *entry,
     SCOPED_ACCOUNT_TEXT text = {0};
     struct group *group = &list->groups[list->count++];
     list->memory.failed |= account_request_find(table, entry, &text) != ST_OK;
+
     group->name = wire_copy(&list->memory, group_entry_name(entry));
     group->is_disabled = text.details[DETAIL_STATUS];
     for (char *rest = text.details[DETAIL_POLICIES]; rest && *rest;)
@@ -42,6 +44,7 @@ static void list_member(const struct account_table *table, const char *name,
 {
     SCOPED_ACCOUNT_TEXT user = {0};
     list->memory.failed |= account_request_find(table, name, &user) != ST_OK;
+
     for (char *rest = user.details[DETAIL_GROUPS]; rest;) {
         struct group *group = group_list_find(list, strsep(&rest, ","));
         if (group)
@@ -59,14 +62,17 @@ bool account_groups_list(const struct account_table *table, struct group_list *l
     const struct account_entry *entry;
     size_t count = 0;
     *list = (struct group_list){.is_supported = true};
+
     for (entry = table->first; entry; entry = entry->next)
         count += entry->line && group_entry_name(entry->name);
     if (!count || !(list->groups = wire_allocate(&list->memory, count, sizeof *list->groups)))
         return !count;
+
     for (entry = table->first; entry; entry = entry->next)
         if (entry->line && group_entry_name(entry->name))
             list_group(table, entry->name, list);
     qsort(list->groups, count, sizeof *list->groups, by_name);
+
     for (entry = table->first; entry; entry = entry->next)
         if (entry->line && strstr(entry->line, GROUPS_MARK))
             list_member(table, entry->name, list);
@@ -89,6 +95,7 @@ static void set_listed(struct account_text *text, enum account_detail detail, co
     SCOPED_BUF list = BUF_INIT;
     if (policy_list_has(text->details[detail], name) == is_listed)
         return;
+
     for (char *rest = text->details[detail]; rest && *rest;) {
         const char *kept = strsep(&rest, ",");
         if (strcmp(kept, name) != 0)
@@ -96,6 +103,7 @@ static void set_listed(struct account_text *text, enum account_detail detail, co
     }
     if (is_listed)
         buf_addf(&list, "%s%s", list.len ? "," : "", name);
+
     text->failed |= !buf_ok(&list);
     account_text_set(text, detail, buf_text(&list));
 }
@@ -110,6 +118,7 @@ static enum status save(const struct editing *editing, const char *entry,
                  group_entry_name(entry) ? editing->change->name : entry, fault);
         return ST_BAD_REQUEST;
     }
+
     account_text_compose(&line, entry, text, text);
     if (!buf_ok(&line))
         return ST_NO_MEMORY;
@@ -128,12 +137,14 @@ static enum status set_member(const struct editing *editing, const char *name, b
         buf_addf(editing->why, "the store has no access key '%.200s'; see 'larder key list'", name);
         return ST_CONDITION;
     }
+
     if (account_request_find(editing->table, name, &user))
         return ST_NO_MEMORY;
     if (!user.details[DETAIL_POLICIES]) {
         buf_addf(editing->why, "cannot change '%s': " MEMBER_RULE, name);
         return ST_CONDITION;
     }
+
     set_listed(&user, DETAIL_GROUPS, editing->change->name, is_member);
     return save(editing, name, &user);
 }
@@ -174,19 +185,23 @@ static enum status set_group(const struct editing *editing, const char *entry)
         buf_adds(&group.secret, random);
     if (st)
         return st;
+
     SCOPED_BUF old = BUF_INIT;
     buf_adds(&old, group.details[DETAIL_POLICIES] ? group.details[DETAIL_POLICIES] : "");
     if (change->has_policies || !group.details[DETAIL_POLICIES])
         account_text_set(&group, DETAIL_POLICIES, "");
+
     if (change->status && *change->status)
         account_text_set(&group, DETAIL_STATUS,
                          strcmp(change->status, STATUS_ENABLED) == 0 ? NULL : change->status);
+
     bool ok = set_policies(editing, &group, old.data, &change->policies, true) &&
               set_policies(editing, &group, old.data, &change->attach, true) &&
               set_policies(editing, &group, old.data, &change->detach, false);
     if (ok && (change->has_policies || change->attach.count))
         ok = account_overrides_check(editing->table, entry, group.details[DETAIL_POLICIES],
                                      editing->why);
+
     return ok ? save(editing, entry, &group) : ST_CONDITION;
 }
 
@@ -243,10 +258,12 @@ enum status account_groups_apply(const struct group_change *change, struct accou
         buf_addf(why, "cannot change the group: %s", fault);
         return ST_BAD_REQUEST;
     }
+
     (void)snprintf(entry, sizeof entry, GROUP_ENTRY "%s", name);
     enum status st = check_entry(&editing, entry) ? set_members(&editing) : ST_CONDITION;
     if (st)
         return st;
+
     table->changed = true;
     table->follows_mirror = false;
     return (change->action == GROUP_REMOVE ? remove_group : set_group)(&editing, entry);

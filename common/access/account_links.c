@@ -33,6 +33,7 @@ static bool check_unused(const char *used, const struct account_table *table, bo
             continue;
         if (!account_request_read_line(&user, entry->line, why))
             return false;
+
         if (group ? policy_list_has(user.details[DETAIL_GROUPS], group)
                   : policy_list_has(user.details[DETAIL_POLICIES], policy_entry_name(used))) {
             explain_use(used, entry->name, why);
@@ -64,6 +65,7 @@ bool account_links_check_policy(const char *name, const struct account_table *ta
         (account_table_line(table, entry) || account_table_line(others, entry) ||
          builtin_policy(name)))
         return true;
+
     buf_addf(why, "there is no policy '%.200s'; see 'larder key policy list'", name);
     return false;
 }
@@ -88,20 +90,25 @@ bool account_links_check(const struct account_request *request, const struct acc
     const char *name = buf_text(&request->name), *policy = policy_entry_name(name);
     const char *parent = request->wanted.details[DETAIL_PARENT];
     const char *list = request->wanted.details[DETAIL_POLICIES];
+
+    /* A policy cannot be created or removed while a user or group has its name. */
     if (policy && (request->action == ACCOUNT_REMOVE ||
                    (request->action == ACCOUNT_ADD && !account_table_line(table, name))))
         return check_unused(name, table, false, why) && check_unused(name, others, false, why);
+
     if (list && !account_overrides_check(table, name, list, why))
         return false;
     while (policy_list_next(&list, entry))
         if (!account_links_check_policy(entry + strlen(POLICY_ENTRY), table, others, why))
             return false;
+
     for (list = request->wanted.details[DETAIL_GROUPS]; groups_next(&list, entry);) {
         if (account_table_line(table, entry) || account_table_line(others, entry))
             continue;
         buf_addf(why, NO_SUCH_GROUP, entry + strlen(GROUP_ENTRY));
         return false;
     }
+
     return !parent ||
            check_parent(parent, account_table_line(others, parent) ? others : table, why);
 }

@@ -1,4 +1,6 @@
 /*
+ * Applies the lines of a credentials file to the table of stored accounts.
+ *
  * Revisions order only the changes of one history. A mirror from the other side of a takeover may
  * have any revision, so a revision can be a reason to refuse an edit, but never shows that there is
  * one.
@@ -96,13 +98,16 @@ static bool import_line(const struct merge *merge, const char *name, const char 
         return false;
     if (!(entry = account_table_find_or_add(table, name)))
         return false;
+
     uint64_t digest = account_line_digest(line, ACCOUNT_LINE);
     bool is_new = digest != entry->imported;
     bool is_listed = entry->was_listed || merge->source == SOURCE_IMPORT || !table->revision;
+
     table->failed |= !digest;
     table->changed |= is_new || is_listed != entry->was_listed;
     entry->imported = digest;
     entry->was_listed = is_listed;
+
     if (!is_new || !revives_secret(merge, name, line))
         return is_new;
     refuse(merge, name);
@@ -119,6 +124,7 @@ static void import_absence(const struct merge *merge, struct account_entry *entr
         refuse(merge, entry->name);
         return;
     }
+
     if (is_as_imported(entry))
         entry->imported = 0;
     entry->was_listed = false;
@@ -160,6 +166,7 @@ static void replace_secret(const struct merge *merge, const char *name, const ch
     SCOPED_BUF rotated = BUF_INIT;
     buf_add(&rotated, line, account_line_length(line, ACCOUNT_SECRET));
     buf_adds(&rotated, stored + account_line_length(stored, ACCOUNT_SECRET));
+
     merge->table->failed |= !buf_ok(&rotated);
     if (buf_ok(&rotated))
         account_table_set(merge->table, name, rotated.data);
@@ -173,8 +180,10 @@ static void request_edit(const struct merge *merge, const char *name, const char
         account_table_set(merge->table, name, line);
         return;
     }
+
     if (stored && has_seen_secret(merge, stored))
         replace_secret(merge, name, line);
+
     stored = account_table_line(merge->table, name);
     if (!stored || strcmp(stored, line) != 0)
         refuse(merge, name);
@@ -185,6 +194,7 @@ static void mirror_line(const struct merge *merge, const char *name, const char 
     const struct account_entry *entry = account_table_find(merge->table, name);
     if (entry && entry->line && account_overrides_match(entry->line, line))
         return;
+
     if (merge->rules == RULES_EDITS && !account_stamp_has(&merge->stamp, line, ACCOUNT_LINE))
         request_edit(merge, name, line);
     else if (merge->rules == RULES_REVISIONS ? !has_changed_since_stamp(merge, name)
@@ -199,11 +209,13 @@ static void mirror_absence(const struct merge *merge, const struct account_entry
 {
     if (merge->has_revoked_root && account_line_is_root(entry->line))
         return;
+
     bool is_edit =
         merge->rules == RULES_EDITS && account_stamp_has(&merge->stamp, entry->line, ACCOUNT_NAME);
     bool applies =
         is_edit ? has_seen_secret(merge, entry->line)
                 : merge->rules == RULES_REVISIONS && !has_changed_since_stamp(merge, entry->name);
+
     if (applies && !must_stay(merge->table, entry->name))
         account_table_set(merge->table, entry->name, NULL);
     else if (is_edit)
@@ -228,6 +240,7 @@ static void examine_history(struct merge *merge)
     uint64_t revision = merge->stamp.revision;
     merge->is_known = revision == table->revision;
     merge->is_of_lost_table = !table->horizon;
+
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
         merge->is_known |= entry->revision == revision;
         merge->is_of_lost_table &= entry->line && entry->revision > revision;
@@ -260,9 +273,11 @@ static bool ends_membership(const struct merge *merge, const char *name, const c
     SCOPED_ACCOUNT_TEXT stored = {0};
     if (merge->stamp.revision || !entry || !entry->line || !strstr(entry->line, GROUPS_MARK))
         return false;
+
     if (merge->rules == RULES_IMPORT &&
         (is_as_imported(entry) || entry->imported == account_line_digest(line, ACCOUNT_LINE)))
         return false;
+
     return account_request_find(merge->table, name, &stored) || stored.details[DETAIL_GROUPS];
 }
 
@@ -301,11 +316,13 @@ static void normalize_stored(struct account_table *table, const char *name, cons
     const char *stored = account_table_line(table, name);
     SCOPED_ACCOUNT_TEXT account = {0};
     SCOPED_BUF line = BUF_INIT;
+
     if (stored &&
         (strstr(stored, DETAILS_MARK) || strstr(given, DETAILS_PREFIX) ||
          account_line_is_root(given)) &&
         strcmp(stored, given) != 0 && !account_request_find(table, name, &account))
         account_text_compose(&line, name, &account, &account);
+
     if (line.len && buf_ok(&line) && has_space_for(table, name, line.data))
         account_table_import(table, name, line.data);
 }
@@ -320,12 +337,15 @@ static void merge_account(void *arg, const struct account_line *given)
     bool was_root_key = account_line_is_root(account_table_line(table, name));
     if (!strcmp(name, WEB_SECRET_ENTRY))
         return;
+
     merge->accounts++;
     account_text_read(&account, given);
     account_text_compose(&line, name, &account, &account);
     normalize_stored(table, name, buf_text(&line));
+
     if (buf_ok(&line) && has_space_for(table, name, line.data))
         merge_line(merge, given->account, &account, line.data);
+
     struct account_entry *entry = account_table_find(table, name);
     if (entry) {
         /* The root key comes from options, so it outlasts the mirror that brought it. */
@@ -335,6 +355,7 @@ static void merge_account(void *arg, const struct account_line *given)
         entry->has_file_secret =
             entry->line && account_lines_match(entry->line, buf_text(&line), ACCOUNT_SECRET);
     }
+
     table->failed |= !buf_ok(&line);
 }
 
@@ -344,6 +365,7 @@ static void merge_absences(const struct merge *merge, bool of_overrides)
         if (!strcmp(entry->name, WEB_SECRET_ENTRY) ||
             policy_entry_has_builtin_name(entry->name) != of_overrides)
             continue;
+
         if (!entry->in_file && merge->rules == RULES_IMPORT)
             import_absence(merge, entry);
         else if (!entry->in_file && entry->line && merge->stamp.revision)
@@ -356,20 +378,24 @@ static enum status merge_accounts(struct merge *merge, const struct buf *content
     struct account_table *table = merge->table;
     if (table->size_limit && replaces_table(merge))
         return ST_OK; /* A part of the mirror cannot take the table's place. */
+
     enum status st =
         credentials_scan_eager(content, "the credentials file", merge_account, merge, why);
     if (st || !merge->accounts)
         return st;
+
     merge_absences(merge, false);
     merge_absences(merge, true); /* An override may have lost its last user just now. */
     if (merge->source != SOURCE_SEPARATE)
         account_links_remove_children(table, NULL);
+
     if (replaces_table(merge)) {
         if (account_table_line(table, WEB_SECRET_ENTRY))
             account_table_set(table, WEB_SECRET_ENTRY, NULL);
         table->revision = table->horizon = merge->stamp.revision;
         table->changed = table->follows_mirror = true;
     }
+
     return table->failed ? ST_NO_MEMORY : ST_OK;
 }
 
@@ -380,8 +406,10 @@ enum status account_merge(struct account_table *table, const struct buf *content
     SCOPED_BUF text = BUF_INIT;
     bool ok = source != SOURCE_MIRROR || (text_decode(&text, buf_text(content), content->len) &&
                                           account_stamp_parse(&merge.stamp, buf_text(&text)));
+
     examine_history(&merge);
     merge.rules = choose_rules(&merge);
+
     enum status st = ok ? merge_accounts(&merge, content, why) : ST_NO_MEMORY;
     account_stamp_free(&merge.stamp);
     return st;

@@ -1,4 +1,4 @@
-/* Implements account_overrides.h. */
+/* Records in the lines of groups and members which overrides they use, and detects lost ones. */
 #include "common/access/account_overrides.h"
 
 #include <string.h>
@@ -19,6 +19,7 @@ static void list_overrides(const struct account_table *table, const struct accou
         bool exists = account_table_line(table, entry);
         bool is_override = builtin_policy(name) &&
                            (exists || policy_list_has(account->details[DETAIL_OVERRIDES], name));
+
         if (is_override)
             buf_addf(names, "%s%s", names->len ? "," : "", name);
         buf_addf(renamed, "%s%s%s", renamed->len ? "," : "", name,
@@ -32,15 +33,20 @@ static bool update_entry(struct account_table *table, const char *name)
     SCOPED_BUF names = BUF_INIT, renamed = BUF_INIT, line = BUF_INIT;
     if (account_request_find(table, name, &account))
         return false;
+
     list_overrides(table, &account, &names, &renamed);
     if (!buf_ok(&names) || !buf_ok(&renamed))
         return false;
+
     bool is_disguised = group_entry_name(name) || account.details[DETAIL_GROUPS];
     if (!account.details[DETAIL_OVERRIDES] && !(is_disguised && names.len))
         return true;
+
+    /* A user that has left its last group cannot keep the list of its overrides. */
     if (!is_disguised && renamed.len)
         account_text_set(&account, DETAIL_POLICIES, renamed.data);
     account_text_set(&account, DETAIL_OVERRIDES, is_disguised ? names.data : NULL);
+
     account_text_compose(&line, name, &account, &account);
     if (buf_ok(&line))
         account_table_set(table, name, line.data);
@@ -59,6 +65,7 @@ void account_overrides_update(struct account_table *table)
     bool updates_all = !table->size_limit;
     for (entry = table->first; entry && !updates_all; entry = entry->next)
         updates_all = has_changed(table, entry) && policy_entry_has_builtin_name(entry->name);
+
     for (entry = table->first; entry; entry = entry->next)
         if (entry->line && (updates_all || has_changed(table, entry)) &&
             (strstr(entry->line, GROUPS_MARK) || strstr(entry->line, OVERRIDES_WORD)) &&
@@ -73,6 +80,7 @@ void account_overrides_keep(const struct account_table *table, const char *name,
     SCOPED_ACCOUNT_TEXT stored = {0};
     if (!line || !account->details[DETAIL_POLICIES] || !strstr(line, OVERRIDES_WORD))
         return;
+
     account->failed |= account_request_find(table, name, &stored) != ST_OK;
     account_text_set(account, DETAIL_OVERRIDES, stored.details[DETAIL_OVERRIDES]);
 }
@@ -83,6 +91,7 @@ uint64_t account_overrides_digest(const char *line)
     const char *word = mark ? strstr(mark, OVERRIDES_WORD) : NULL;
     if (!word)
         return account_line_digest(line, ACCOUNT_LINE);
+
     SCOPED_BUF rest = BUF_INIT;
     buf_add(&rest, line, (size_t)(word - line));
     buf_adds(&rest, strchrnul(word + 1, ' '));
@@ -93,6 +102,7 @@ bool account_overrides_match(const char *stored, const char *given)
 {
     if (!strcmp(stored, given))
         return true;
+
     uint64_t digest = strstr(stored, OVERRIDES_WORD) ? account_overrides_digest(stored) : 0;
     return digest && digest == account_line_digest(given, ACCOUNT_LINE);
 }
@@ -105,10 +115,12 @@ bool account_overrides_check(const struct account_table *table, const char *name
     SCOPED_ACCOUNT_TEXT stored = {0};
     if (!line || !strstr(line, OVERRIDES_WORD) || account_request_find(table, name, &stored))
         return true;
+
     for (const char *list = stored.details[DETAIL_OVERRIDES]; policy_list_next(&list, entry);) {
         const char *policy = policy_entry_name(entry);
         if (account_table_line(table, entry) || (policies && !policy_list_has(policies, policy)))
             continue;
+
         buf_addf(
             why,
             "the %s '%s' is locked out, because the store's own version of its policy '%s' has "

@@ -31,6 +31,7 @@ static const char *generate_secret(struct account_request *request)
     char random[IDENTITY_SIZE + 1];
     if (durable_new_identity(random))
         return "the kernel provides no random bytes";
+
     buf_adds(&request->wanted.secret, random);
     request->generated = true;
     return NULL;
@@ -50,24 +51,29 @@ static const char *parse_object(struct account_request *request, const struct js
     bool all_known = true, anonymous = strcasecmp(name, ANONYMOUS) == 0;
     bool rotates = json_bool(json_member(json, "rotate"), false);
     json_each(json, check_member, &all_known);
+
     bool is_policy = action == ACCOUNT_CHECK || json_member(json, "policy");
     if (action < 0 || (!*name && !is_policy))
         return "send a JSON object with an 'action' (add, update or remove) and an 'access_key'";
     if (!all_known)
         return "the request has an unknown member; see larder-api(7)";
+
     request->action = (enum account_action)action;
     request->force = json_bool(json_member(json, "force"), false);
     if (is_policy)
         return parse_policy(request, json);
+
     buf_adds(&request->name, anonymous ? ANONYMOUS : name);
     const char *why = account_text_parse_json(&request->wanted, json);
     if (why || (action == ACCOUNT_ADD && (why = account_text_check_name(name))))
         return why;
+
     if (anonymous && (rotates || request->wanted.secret.len))
         return "the access key 'anonymous' has no secret key";
     if (anonymous && action == ACCOUNT_ADD && !request->wanted.prefixes.len &&
         request->wanted.permissions != RIGHT_METRICS)
         return "name what becomes public in 'prefixes'";
+
     bool generates = (action == ACCOUNT_ADD || rotates) && !request->wanted.secret.len;
     return generates && !anonymous ? generate_secret(request) : NULL;
 }
@@ -83,6 +89,7 @@ void account_request_format(const struct account_request *request, struct buf *o
 {
     static const char *const actions[] = {"add", "update", "remove", "check"};
     const char *name = buf_text(&request->name), *policy = policy_entry_name(name);
+
     json_begin(out);
     json_put_text(out, "action", actions[request->action]);
     json_put_text(out, policy ? "policy" : "access_key", policy ? policy : name);
@@ -159,6 +166,7 @@ static bool read_old(const struct account_request *request, const char *present,
     bool is_policy = policy_entry_name(request->name.data);
     if (present && (is_policy || request->action == ACCOUNT_UPDATE))
         return account_request_read_line(old, present, why);
+
     if (is_policy && durable_new_identity(random))
         return false;
     buf_adds(&old->secret, is_policy ? random : "");
@@ -174,6 +182,7 @@ static enum status edit(const struct account_request *request, struct account_ta
     const char *name = request->name.data, *present = account_table_line(table, name);
     SCOPED_ACCOUNT_TEXT old = {0};
     SCOPED_BUF line = BUF_INIT;
+
     enum status st = ST_NO_MEMORY;
     if (read_old(request, present, &old, why))
         account_text_compose(&line, name, &request->wanted, &old);
@@ -183,6 +192,7 @@ static enum status edit(const struct account_request *request, struct account_ta
                      !(request->force && account_overrides_match(present, line.data))
                  ? ST_CONDITION
                  : ST_OK;
+
     if (st == ST_CONDITION && policy_entry_name(name))
         buf_addf(why, "the store already has the policy '%s'", policy_entry_name(name));
     else if (st == ST_CONDITION)
@@ -194,10 +204,12 @@ static enum status edit(const struct account_request *request, struct account_ta
         buf_adds(why, conflict);
         st = ST_CONDITION;
     }
+
     if (!st && (!present || request->action == ACCOUNT_REMOVE))
         account_links_remove_children(table, name);
     if (!st && !(present && request->action == ACCOUNT_ADD))
         account_table_set(table, name, request->action == ACCOUNT_REMOVE ? NULL : line.data);
+
     table->changed = true;
     table->follows_mirror = false;
     return st;
@@ -211,6 +223,7 @@ static const char *check_request(const struct account_request *request)
     const char *name = request->name.data, *policy = policy_entry_name(name);
     const char *document = wanted->details[DETAIL_DOCUMENT];
     bool adds_key = request->action == ACCOUNT_ADD && !policy;
+
     if (!strcmp(name, WEB_SECRET_ENTRY))
         return "that name is reserved for the sign-in secret; see 'larder key end-sessions'";
     if (group_entry_name(name))
@@ -219,6 +232,7 @@ static const char *check_request(const struct account_request *request)
         return NULL;
     if (request->action == ACCOUNT_CHECK)
         return "a check changes nothing";
+
     if (policy && (!document || !*document || wanted->secret.len || wanted->expires_ms))
         return "a policy must have a document, and cannot have a secret key or expire";
     if ((wanted->secret.len || (adds_key && strcmp(name, ANONYMOUS) != 0)) &&
@@ -238,6 +252,7 @@ enum status account_request_apply(const struct account_request *request,
         buf_adds(why, fault);
         return ST_BAD_REQUEST;
     }
+
     if (account_table_line(others, name)) {
         buf_addf(why,
                  "the master's credentials file defines '%s'; change it there, with 'larder key "
@@ -255,13 +270,17 @@ enum status account_request_apply(const struct account_request *request,
         buf_addf(why, "the store has no access key '%s'; see 'larder key list'", name);
         return ST_CONDITION;
     }
+
     if (!account_links_check(request, table, others, why))
         return ST_CONDITION;
+
     if (!count(&before, table, why))
         return ST_NO_MEMORY;
     enum status st = edit(request, table, why);
     if (st || !count(&after, table, why) || !count(&after, others, why))
         return st ? st : ST_BAD_REQUEST;
+
+    /* Refuse a change that would leave nobody to use or administer the store. */
     if (!after.accounts && policy)
         buf_adds(why, "the store has no access key yet. Add one with 'larder key add' before you "
                       "set policies");

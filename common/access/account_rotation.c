@@ -1,4 +1,4 @@
-/* Implements account_rotation.h. */
+/* Replaces the secret keys of all stored access keys in one change, and revokes the old ones. */
 #include "common/access/account_rotation.h"
 
 #include <string.h>
@@ -34,6 +34,7 @@ static bool is_current(const struct json *request, const struct account_table *t
     const struct json *secrets = json_member(request, ROTATION_SECRET_KEYS);
     size_t given = 0, needed = 0;
     json_each(secrets, count_member, &given);
+
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
         if (!has_secret_key(entry) || account_table_line(others, entry->name))
             continue;
@@ -41,6 +42,7 @@ static bool is_current(const struct json *request, const struct account_table *t
             return false;
         needed++;
     }
+
     return given == needed && json_unsigned(request, ROTATION_REVISION) == table->revision;
 }
 
@@ -54,9 +56,11 @@ static enum status replace_secret(struct account_table *table, const struct acco
     buf_adds(&line, entry->line + account_line_length(entry->line, ACCOUNT_SECRET));
     if (!buf_ok(&line))
         return ST_NO_MEMORY;
+
     if (account_text_check_secret(secret) || account_table_revoked_at(table, line.data) ||
         account_lines_match(line.data, entry->line, ACCOUNT_SECRET))
         return ST_BAD_REQUEST;
+
     /* Every start offers the root password again, so its revocation must last. */
     if (account_line_is_root(entry->line))
         account_table_revoke(table, entry->line, true);
@@ -89,6 +93,7 @@ enum status account_rotation_apply(const struct json *request, struct account_ta
         buf_adds(why, "the access keys have changed since they were listed");
         return ST_CONDITION;
     }
+
     const struct json *secrets = json_member(request, ROTATION_SECRET_KEYS);
     struct account_table old = {0};
     enum status st = ST_OK;
@@ -103,11 +108,14 @@ enum status account_rotation_apply(const struct json *request, struct account_ta
     }
     if (st == ST_BAD_REQUEST)
         buf_adds(why, "each secret key must be new, and " SECRET_KEY_RULE);
+
     if (!st && account_table_line(table, WEB_SECRET_ENTRY) && !web_session_replace_secret(table))
         st = ST_NO_MEMORY;
+
     account_table_revoke(table, ERA_LINE, true);
     if (!st)
         revoke_old(table, &old, limit);
+
     table->follows_mirror = false;
     account_table_free(&old);
     return st;

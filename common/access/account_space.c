@@ -63,6 +63,7 @@ void account_space_reclaim(struct account_table *table, size_t limit, uint64_t n
 {
     if (account_space_percent(table, limit) < ACCOUNTS_CROWDED_PERCENT)
         return;
+
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
         if (!is_obsolete(table, entry, now_ms))
             continue;

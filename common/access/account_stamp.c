@@ -1,4 +1,5 @@
-/* Each account has three digests of 40 bits, one for each enum account_part. */
+/* Reads and writes the stamp of a mirror. The stamp has three digests of 40 bits for each account,
+ * one for each enum account_part. */
 #include "common/access/account_stamp.h"
 
 #include <inttypes.h>
@@ -67,6 +68,7 @@ bool account_stamp_parse(struct account_stamp *stamp, const char *text)
     const char *at = find_stamp(text, &stamp->revision);
     if (!(stamp->digests = calloc(strcspn(at, "\r\n") / 2 + 1, sizeof *stamp->digests)))
         return false;
+
     while (*at++ == ' ' && decimal_next(&at, &stamp->digests[stamp->count]))
         stamp->count++;
     qsort(stamp->digests, stamp->count, sizeof *stamp->digests, by_number);

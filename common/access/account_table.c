@@ -1,4 +1,6 @@
 /*
+ * Keeps the stored accounts in a list and a search tree, and parses and formats their stored form.
+ *
  * The stored form is text. Its first line is "REVISION HORIZON". Each further line is "REVISION
  * IMPORTED LISTED ACCOUNT", where ACCOUNT is a line of a credentials file, or only the name of a
  * removed account. A revoked secret key is stored as the removed account "#DIGEST", which earlier
@@ -64,6 +66,7 @@ struct account_entry *account_table_find_or_add(struct account_table *table, con
     struct account_entry *entry = account_table_find(table, name);
     if (entry)
         return entry;
+
     size_t size = strlen(name) + 1;
     if ((entry = calloc(1, sizeof *entry + size)))
         entry->name = memcpy(entry + 1, name, size);
@@ -72,6 +75,7 @@ struct account_entry *account_table_find_or_add(struct account_table *table, con
         table->failed = true;
         return NULL;
     }
+
     *(table->last ? &table->last->next : &table->first) = entry;
     return table->last = entry;
 }
@@ -101,6 +105,7 @@ void account_table_import(struct account_table *table, const char *name, const c
     struct account_entry *entry = account_table_find_or_add(table, name);
     if (!entry || (line && entry->line ? strcmp(line, entry->line) == 0 : line == entry->line))
         return;
+
     free(entry->line);
     entry->line = line ? strdup(line) : NULL;
     entry->revision = UNCOMMITTED;
@@ -161,6 +166,7 @@ static bool parse_entry(struct account_table *table, const char **at)
     if (!next_number(at, &revision, ' ') || !next_number(at, &imported, ' ') ||
         !next_number(at, &listed, ' ') || revision > table->revision)
         return false;
+
     size_t name_len = strcspn(*at, " \n"), len = strcspn(*at, "\n");
     char *name = name_len && (*at)[len] ? strndup(*at, name_len) : NULL;
     struct account_entry *entry =
@@ -168,6 +174,7 @@ static bool parse_entry(struct account_table *table, const char **at)
     free(name);
     if (!entry || (len > name_len && !(entry->line = strndup(*at, len))))
         return false;
+
     entry->revision = revision;
     entry->imported = imported;
     entry->was_listed = listed;
@@ -199,6 +206,7 @@ size_t account_table_spare_revocations(const struct account_table *table, size_t
                 strlen(entry->line ? entry->line : entry->name);
         spare -= spare && is_forgettable(entry);
     }
+
     size_t fitting = size < limit ? (limit - size) / (numbers + REVOCATION_SIZE) : 0;
     return fitting < spare ? fitting : spare;
 }
@@ -225,6 +233,7 @@ static void format(struct account_table *table, size_t removals, struct buf *out
     uint64_t forgotten = forget_until(table, removals);
     if (forgotten > table->horizon)
         table->horizon = forgotten;
+
     buf_addf(out, "%" PRIu64 " %" PRIu64 "\n", table->revision, table->horizon);
     for (const struct account_entry *entry = table->first; entry; entry = entry->next)
         if (!is_forgettable(entry) || entry->revision > forgotten)
@@ -254,6 +263,7 @@ void account_table_commit(struct account_table *table, uint64_t now_ms, struct b
     for (struct account_entry *entry = table->first; entry; entry = entry->next)
         if (entry->revision == UNCOMMITTED)
             entry->revision = table->revision;
+
     format(table, removals, out);
     while (table->size_limit && out->len - start > table->size_limit && removals) {
         buf_truncate(out, start);

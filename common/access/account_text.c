@@ -65,11 +65,13 @@ void account_text_mark_permissions(struct account_text *account)
         buf_truncate(&account->prefixes, 0);
         buf_adds(&account->prefixes, " " DETAILS_PREFIX);
     }
+
     if (account->permissions & RIGHT_CIPHERTEXT) {
         account->permissions &= ~(unsigned)RIGHT_CIPHERTEXT;
         buf_addf(&account->prefixes, "%s " CREDENTIALS_CIPHERTEXT_MARK,
                  account->prefixes.len ? "" : " /");
     }
+
     if (!(account->permissions & RIGHT_METRICS))
         return;
     account->permissions &= ~(unsigned)RIGHT_METRICS;
@@ -94,11 +96,13 @@ static const char *check_change_of_kind(const struct account_text *wanted,
     if (parent &&
         (!*parent || (old->permissions && (!old_parent || strcmp(parent, old_parent) != 0))))
         return "the parent of an access key cannot be empty, and cannot change";
+
     const char *status = wanted->details[DETAIL_STATUS];
     if (strcmp(buf_text(&old->comment), ACCOUNT_ROOT_MARK) == 0 &&
         (wanted->details[DETAIL_POLICIES] || (status && strcmp(status, STATUS_DISABLED) == 0)))
         return "the root access key cannot be disabled or have policies, because the next start "
                "would undo that; rotate or remove it instead";
+
     if (!gives_permissions(wanted) && !wanted->prefixes.len)
         return NULL;
     if (account_details_replace_permissions(wanted->details) || old_parent)
@@ -132,6 +136,7 @@ const char *account_text_check_change(const struct account_text *wanted,
     const char *why = check_change_of_kind(wanted, old);
     if (why || (why = check_membership(wanted, old)) || wanted->details[DETAIL_POLICIES])
         return why;
+
     if (permissions == RIGHT_METRICS && wanted->prefixes.len)
         return "the metrics permission alone covers no keys, so it takes no buckets or prefixes";
     if (permissions != RIGHT_METRICS && old->permissions == RIGHT_METRICS && !wanted->prefixes.len)
@@ -154,6 +159,7 @@ static bool combine_details(char *details[DETAIL_COUNT], const struct account_te
         details[i] = is_cleared ? NULL : value;
         any |= details[i] && i != DETAIL_DIALECT;
     }
+
     if (!details[DETAIL_DOCUMENT])
         details[DETAIL_DIALECT] = NULL;
     return any;
@@ -175,19 +181,23 @@ void account_text_compose(struct buf *line, const char *name, const struct accou
     const char *secret = buf_text(wanted->secret.len ? &wanted->secret : &old->secret);
     uint64_t expires_ms = wanted->expires_ms ? wanted->expires_ms : old->expires_ms;
     unsigned permissions = wanted->permissions ? wanted->permissions : old->permissions;
+
     if (account_details_replace_permissions(details))
         permissions = RIGHT_POLICY;
     if (!permissions)
         permissions = anonymous ? RIGHT_DOWNLOAD : RIGHT_READ | RIGHT_WRITE;
+
     struct account_text marked = {.permissions = permissions};
     buf_adds(&marked.prefixes, buf_text(wanted->prefixes.len ? &wanted->prefixes : &old->prefixes));
     account_text_mark_permissions(&marked);
+
     buf_addf(line, "%s ", name);
     credentials_add_secret(line, anonymous ? "-" : secret);
     buf_addc(line, ' ');
     credentials_add_permissions(line, marked.permissions & ~(unsigned)RIGHT_KEYS);
     add_expiry(line, ',', has_details ? DETAILS_GUARD_MS : expires_ms);
     buf_adds(line, buf_text(&marked.prefixes));
+
     if (permissions & RIGHT_KEYS)
         buf_adds(line, " " CREDENTIALS_KEYS_MARK);
     if (has_details) {
@@ -197,6 +207,7 @@ void account_text_compose(struct buf *line, const char *name, const struct accou
     }
     if (old->comment.len)
         buf_addf(line, " %s", buf_text(&old->comment));
+
     line->failed |= !account_text_ok(wanted) || !account_text_ok(old) || !account_text_ok(&marked);
     account_text_free(&marked);
 }
@@ -227,10 +238,12 @@ void account_text_add_json(struct buf *out, const struct account_text *account)
     credentials_add_permissions(&permissions, account->permissions);
     add_words(out, "permissions", buf_text(&permissions));
     add_words(out, "prefixes", buf_text(&account->prefixes));
+
     if (account->expires_ms == EXPIRES_NEVER)
         json_put_text(out, "expires", "never");
     else if (account->expires_ms)
         json_put_text(out, "expires", account_text_time(account->expires_ms, time));
+
     for (enum account_detail i = 0; i < DETAIL_COUNT; i++)
         if (account->details[i] && is_list(i))
             add_words(out, account_detail_names[i], account->details[i]);
@@ -259,11 +272,13 @@ static bool parse_prefixes(struct account_text *account, const struct json *list
         long len = word && *word == '/' ? key_decode(bytes, KEY_MAX, word, strlen(word)) : -1;
         if (len < 0 || memchr(bytes, 0, (size_t)len) || strchr(word, '*'))
             return false;
+
         last = account->prefixes.len;
         buf_addc(&account->prefixes, ' ');
         key_encode(&account->prefixes, bytes, (size_t)len);
         credentials_take_ciphertext_mark(&account->permissions, &account->prefixes, last);
     }
+
     if (account->permissions && buf_ok(&account->prefixes) &&
         strcmp(buf_text(&account->prefixes) + last, " " CREDENTIALS_METRICS_MARK) == 0)
         credentials_take_metrics_mark(&account->permissions, &account->prefixes, last);
@@ -277,12 +292,14 @@ static bool parse_names(struct account_text *account, enum account_detail detail
     bool ok = json_is_list(list) &&
               json_count(list) <= (detail == DETAIL_GROUPS ? (size_t)GROUPS_JOINED_MAX
                                                            : (size_t)POLICIES_ATTACHED_MAX);
+
     for (size_t i = 0; ok && i < json_count(list); i++) {
         const char *name = json_text(json_item(list, i));
         ok = name && !account_text_check_name(name);
         if (ok && !policy_list_has(buf_text(&names), name))
             buf_addf(&names, "%s%s", i ? "," : "", name);
     }
+
     account_text_set(account, detail, buf_text(&names));
     account->failed |= !buf_ok(&names);
     return ok;
@@ -297,6 +314,7 @@ static bool parse_details(struct account_text *account, const struct json *json)
         if (value && !(is_list(i) ? parse_names(account, i, value) : json_text(value) != NULL))
             return false;
     }
+
     if (account_details_replace_permissions(account->details) &&
         strcmp(buf_text(&account->prefixes), " " DETAILS_PREFIX) == 0) {
         account->permissions = RIGHT_POLICY;
@@ -309,6 +327,7 @@ const char *account_text_parse_json(struct account_text *account, const struct j
 {
     const char *expires = string_member(json, "expires");
     const char *secret = string_member(json, "secret_key");
+
     if (!parse_permissions(account, json_member(json, "permissions")))
         return "'permissions' must be a list of download, read, write, admin, keys, metrics or "
                "ciphertext";
@@ -317,10 +336,12 @@ const char *account_text_parse_json(struct account_text *account, const struct j
     if (!parse_details(account, json))
         return "'policies' must be a list of at most 32 names, and so must 'groups'; 'document' "
                "and the other details must be strings";
+
     if (strcmp(expires, "never") == 0)
         account->expires_ms = EXPIRES_NEVER;
     else if (json_member(json, "expires") && !credentials_parse_time(expires, &account->expires_ms))
         return "'expires' must be 'never', a date, or a time such as 2030-01-31T12:00:00Z";
+
     if (json_member(json, "secret_key") && account_text_check_secret(secret))
         return "'secret_key' " SECRET_KEY_RULE;
     buf_adds(&account->secret, secret);
@@ -334,6 +355,7 @@ const char *account_text_check_name(const char *name)
     size_t len = 0;
     while (name[len] > ' ' && name[len] <= '~' && !strchr("/:,\"'#", name[len]))
         len++;
+
     if (len && len <= NAME_LENGTH_MAX && !name[len])
         return NULL;
     return "a name must have 1 to 128 printable ASCII characters, without spaces, quotes, '/', "
@@ -347,6 +369,7 @@ const char *account_text_check_secret(const char *secret)
         if (secret[i] != ' ' && ((unsigned char)secret[i] < ' ' || text_space(secret + i)))
             return "it must contain only the secret key, which cannot have line breaks, tabs or "
                    "special spaces";
+
     if (!len || len > SECRET_LENGTH_MAX || strcmp(secret, "-") == 0)
         return "it must contain a secret key of at most 256 bytes";
     if (*secret == ' ' || secret[len - 1] == ' ') /* The console's sign-in would drop that space. */

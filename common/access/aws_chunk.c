@@ -26,6 +26,7 @@ static enum aws_chunk_event size_line(struct aws_chunk *chunk)
         size = size << 4 | (uint64_t)hex_value(*at);
     if (at == chunk->line || (*at && *at != ';') || size > INT64_MAX)
         return AWS_CHUNK_BAD;
+
     chunk->value = strncmp(at, extension, strlen(extension)) == 0 ? at + strlen(extension) : "";
     chunk->left = size;
     chunk->state = size ? DATA_CR : TRAILERS;
@@ -37,9 +38,11 @@ static enum aws_chunk_event trailer_line(struct aws_chunk *chunk)
     char *rest = chunk->line;
     if (++chunk->trailers > TRAILERS_MAX)
         return AWS_CHUNK_BAD;
+
     chunk->state = *rest ? TRAILERS : COMPLETE;
     if (!*rest)
         return AWS_CHUNK_MORE;
+
     chunk->name = strsep(&rest, ":");
     if (!rest)
         return AWS_CHUNK_BAD;
@@ -51,6 +54,8 @@ static enum aws_chunk_event step(struct aws_chunk *chunk, char byte)
 {
     if (chunk->state == BROKEN || !byte || chunk->line_len == sizeof chunk->line)
         return AWS_CHUNK_BAD;
+
+    /* The data of each chunk is followed by CRLF. */
     if (chunk->state == DATA_CR) {
         chunk->state = DATA_LF;
         return byte == '\r' ? AWS_CHUNK_MORE : AWS_CHUNK_BAD;
@@ -59,13 +64,17 @@ static enum aws_chunk_event step(struct aws_chunk *chunk, char byte)
         chunk->state = SIZE;
         return byte == '\n' ? AWS_CHUNK_END : AWS_CHUNK_BAD;
     }
+
     if (byte != '\n') {
         chunk->line[chunk->line_len++] = byte;
         return AWS_CHUNK_MORE;
     }
+
+    /* The line is complete. A trailer may end without a CR, but a size may not. */
     bool cr = chunk->line_len && chunk->line[chunk->line_len - 1] == '\r';
     chunk->line[chunk->line_len - cr] = 0;
     chunk->line_len = 0;
+
     if (chunk->state != SIZE)
         return trailer_line(chunk);
     return cr ? size_line(chunk) : AWS_CHUNK_BAD;

@@ -59,6 +59,7 @@ static char *recode(char *to, const char *from, const char *end, bool is_name)
         if (escaped && (end - from < 3 || key_decode(&c, 1, from, 3) != 1))
             return NULL;
         from += escaped ? 3 : 1;
+
         unsigned char byte = (unsigned char)c;
         if (byte && byte < 128 && (isalnum(byte) || strchr("-_.~", byte))) {
             if (escaped && is_name)
@@ -70,6 +71,7 @@ static char *recode(char *to, const char *from, const char *end, bool is_name)
             *to++ = digits[byte & 15];
         }
     }
+
     *to = 0;
     return to + 1;
 }
@@ -87,6 +89,7 @@ static bool parse_query(struct query *query, const struct http_head *head)
     query->count = 0;
     if (head->query_len > HTTP_URI_MAX)
         return false;
+
     struct parameter raw;
     for (size_t at = 0; query_next(head->query, head->query_len, &at, &raw);) {
         if (query->count == PARAMETERS_MAX)
@@ -96,6 +99,7 @@ static bool parse_query(struct query *query, const struct http_head *head)
         if (!value || !(to = recode(value, raw.value, raw.value + raw.value_len, false)))
             return false;
     }
+
     qsort(query->parameters, query->count, sizeof query->parameters[0], by_name_and_value);
     return true;
 }
@@ -110,8 +114,10 @@ static void add_values(struct buf *out, const struct http_head *head, const char
         const struct http_header *header = &head->headers[i];
         if (strncasecmp(header->name, name, len) != 0 || header->name[len])
             continue;
+
         buf_adds(out, comma);
         comma = ",";
+
         for (const char *at = header->value; *at;) {
             size_t n = strcspn(at, squeeze ? " \t" : "");
             buf_add(out, at, n);
@@ -129,8 +135,10 @@ static bool add_target(struct buf *out, const struct http_head *head)
     long len = key_decode(path, sizeof path, head->path, head->path_len);
     if (len < 0 || !parse_query(&query, head))
         return false;
+
     key_encode(out, path, (size_t)len);
     buf_addc(out, '\n');
+
     for (size_t i = 0, added = 0; i < query.count; i++) {
         const struct http_header *p = &query.parameters[i];
         if (strcmp(p->name, "X-Amz-Signature") != 0)
@@ -148,6 +156,7 @@ enum status canonical_v4(struct buf *out, const struct http_head *head, const ch
                  head->query);
     else if (!add_target(out, head))
         return ST_BAD_REQUEST;
+
     /* The limit stops a request from inflating the text by listing one long header many times. */
     size_t count = 0, limit = out->len + HTTP_HEAD_MAX;
     for (const char *name = names; *name; name += *name == ';') {
@@ -160,6 +169,7 @@ enum status canonical_v4(struct buf *out, const struct http_head *head, const ch
         add_values(out, head, name, len, true);
         name += len;
     }
+
     buf_addf(out, "\n\n%s\n%s", names, body_hash);
     return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
 }
@@ -202,6 +212,7 @@ static bool could_hide_parameter(const struct http_header *parameter)
         at += strlen("%26");
         const char *end = at + strcspn(at, "%");
         (void)snprintf(name, sizeof name, "%.*s", (int)(end - at), at);
+
         bool ends_name = !*end || !strncmp(end, "%3D", 3) || !strncmp(end, "%26", 3);
         if (!is_override ||
             (ends_name && canonical_v2_covers(name) && strcmp(name, parameter->name) >= 0))
@@ -216,19 +227,23 @@ enum status canonical_v2(struct buf *out, const struct http_head *head, const ch
     struct query query;
     if (!parse_query(&query, head))
         return ST_BAD_REQUEST;
+
     const char *md5 = http_head_header(head, "Content-MD5");
     const char *type = http_head_header(head, "Content-Type");
     buf_addf(out, "%s\n%s\n%s\n%s\n", head->method_name, md5 ? md5 : "", type ? type : "", date);
+
     /* Add the x-amz- headers in sorted order. A presigned URL may carry them as parameters. */
     for (const char *name = "";;) {
         const struct http_header *header = first_amz(NULL, head->headers, head->header_count, name);
         const struct http_header *next = first_amz(header, query.parameters, query.count, name);
         if (!next)
             break;
+
         name = next->name;
         for (const char *c = name; *c; c++)
             buf_addc(out, (char)tolower((unsigned char)*c));
         buf_addc(out, ':');
+
         if (next == header)
             add_values(out, head, name, strlen(name), false);
         else if (strstr(next->value, "%0A"))
@@ -237,12 +252,14 @@ enum status canonical_v2(struct buf *out, const struct http_head *head, const ch
             add_decoded(out, next->value);
         buf_addc(out, '\n');
     }
+
     if (host_bucket)
         buf_addf(out, "/%s", host_bucket);
     buf_add(out, head->path, head->path_len);
     if (slash && !host_bucket && head->path_len > 1 &&
         !memchr(head->path + 1, '/', head->path_len - 1))
         buf_addc(out, '/');
+
     for (size_t i = 0, added = 0; i < query.count; i++) {
         const struct http_header *p = &query.parameters[i];
         if (!canonical_v2_covers(p->name))
@@ -252,5 +269,6 @@ enum status canonical_v2(struct buf *out, const struct http_head *head, const ch
         buf_addf(out, "%c%s%s", added++ ? '&' : '?', p->name, *p->value ? "=" : "");
         add_decoded(out, p->value);
     }
+
     return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
 }

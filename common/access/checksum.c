@@ -83,9 +83,11 @@ bool checksum_parse(struct checksum_value *value, enum checksum_algorithm algori
     uint64_t parts = 0;
     if (!algorithm || len < at || base64_decode(bytes, sizeof bytes, text, at) != (long)size)
         return false;
+
     if (at < len && (text[at++] != '-' || len - at > PARTS_DIGITS ||
                      !decimal_parse_bytes(text + at, len - at, &parts) || !parts))
         return false;
+
     *value = (struct checksum_value){.algorithm = algorithm, .parts = (unsigned)parts};
     value->base64[base64_encode(value->base64, bytes, size)] = 0;
     return true;
@@ -133,13 +135,16 @@ static enum status read_value(struct checksum_request *request, const char *name
     enum status st = read_algorithm(&value.algorithm, name, why);
     if (st)
         return st;
+
     *why = "an x-amz-checksum- value is not base64, or has the wrong length for its algorithm";
     if (text && !checksum_parse(&value, value.algorithm, text, strlen(text)))
         return ST_CHECKSUM;
+
     *why = "the request has more than one x-amz-checksum- value; send only one";
     if ((request->value.algorithm && request->value.algorithm != value.algorithm) ||
         (request->value.base64[0] && !checksum_matches(&request->value, &value)))
         return ST_CHECKSUM;
+
     request->value = value;
     request->trailing |= !text;
     return ST_OK;
@@ -151,11 +156,13 @@ enum status checksum_read_request(struct checksum_request *request, const struct
     enum checksum_algorithm preferred = CHECKSUM_NONE;
     enum status st = ST_OK;
     *request = (struct checksum_request){0};
+
     for (size_t i = 0; i < head->header_count && !st; i++) {
         const char *name = head->headers[i].name, *text = head->headers[i].value;
         const char *suffix = header_suffix(name);
         if (!*text) /* Some clients send unset options as empty headers. */
             continue;
+
         if (!strcasecmp(name, "x-amz-trailer") ||
             (!strcasecmp(name, "Trailer") && header_suffix(text))) {
             st = read_value(request, header_suffix(text) ? header_suffix(text) : "", NULL, why);
@@ -170,6 +177,7 @@ enum status checksum_read_request(struct checksum_request *request, const struct
             st = read_value(request, suffix, text, why);
         }
     }
+
     /* As in S3, a header that only names an algorithm is ignored if the request has a checksum, in
      * a header or in a trailer. */
     if (!request->value.algorithm)
@@ -212,6 +220,7 @@ void checksum_add_part(struct checksum *sum, enum checksum_type type,
         sum->parts++;
         return;
     }
+
     uint64_t crc = big_endian_decode(bytes, len > 0 ? (size_t)len : 0);
     if (sum->algorithm == CHECKSUM_CRC32)
         sum->crc = zip_crc32_combine((uint32_t)sum->crc, (uint32_t)crc, size);
@@ -231,6 +240,7 @@ enum status checksum_end(struct checksum *sum, struct checksum_value *result)
     } else if (!crypto_hash_end(sum->hash, bytes)) {
         return ST_NO_MEMORY;
     }
+
     *result = (struct checksum_value){.algorithm = sum->algorithm, .parts = sum->parts};
     result->base64[base64_encode(result->base64, bytes, size)] = 0;
     return ST_OK;

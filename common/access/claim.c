@@ -1,4 +1,5 @@
-/* The places are tried in the same order as in signature.c. */
+/* Finds the access key that a request claims to have. The query and the headers are tried in the
+ * same order as in signature.c. */
 #include "common/access/claim.h"
 
 #include <stdio.h>
@@ -21,6 +22,7 @@ static void read_header(const char *header, char claim[CLAIM_SIZE])
     char pair[DECODED_SIZE] = "";
     const char *rest = header + strcspn(header, " "), *credential = strstr(rest, "Credential=");
     rest += strspn(rest, " ");
+
     if (!strncasecmp(header, "AWS4-", strlen("AWS4-")) && credential)
         copy_until(claim, credential + strlen("Credential="), "/,");
     else if (!strncasecmp(header, "AWS ", strlen("AWS ")))
@@ -35,6 +37,7 @@ void claim_read(const struct http_head *head, char claim[CLAIM_SIZE])
     char value[DECODED_SIZE];
     const char *header = http_head_header(head, "Authorization");
     claim[0] = 0;
+
     if (key_query(head->query, head->query_len, "X-Amz-Credential", value, sizeof value) >= 0)
         copy_until(claim, value, "/");
     else if (key_query(head->query, head->query_len, "AWSAccessKeyId", value, sizeof value) >= 0)
