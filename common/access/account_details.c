@@ -90,9 +90,17 @@ bool account_details_replace_permissions(char *const details[DETAIL_COUNT])
 static bool is_text(const char *text, size_t max)
 {
     size_t left = text ? strlen(text) : 0;
-    for (size_t len; left && left <= max && (len = text_utf8(text, left)); left -= len)
+    if (left > max)
+        return false;
+
+    while (left) {
+        size_t len = text_utf8(text, left);
+        if (!len)
+            return false;
         text += len;
-    return !left;
+        left -= len;
+    }
+    return true;
 }
 
 static const char *check_list(const char *list, size_t max, const char *too_long)
@@ -100,8 +108,10 @@ static const char *check_list(const char *list, size_t max, const char *too_long
     char entry[POLICY_ENTRY_SIZE];
     for (size_t count = 1; policy_list_next(&list, entry); count++) {
         const char *why = account_text_check_name(entry + strlen(POLICY_ENTRY));
-        if (why || count > max)
-            return why ? why : too_long;
+        if (why)
+            return why;
+        if (count > max)
+            return too_long;
     }
     return NULL;
 }
@@ -111,8 +121,11 @@ static const char *check_values(char *const details[DETAIL_COUNT], bool is_group
     const char *why = check_list(details[DETAIL_POLICIES], POLICIES_ATTACHED_MAX,
                                  is_group ? "a group can have at most 32 policies"
                                           : "an access key can have at most 32 policies");
-    if (why || (why = check_list(details[DETAIL_GROUPS], GROUPS_JOINED_MAX,
-                                 "an access key can be in at most 32 groups")))
+    if (why)
+        return why;
+    why = check_list(details[DETAIL_GROUPS], GROUPS_JOINED_MAX,
+                     "an access key can be in at most 32 groups");
+    if (why)
         return why;
 
     if (details[DETAIL_STATUS] && strcmp(details[DETAIL_STATUS], STATUS_DISABLED) != 0)
@@ -125,15 +138,16 @@ static const char *check_values(char *const details[DETAIL_COUNT], bool is_group
         !is_text(details[DETAIL_PARENT], TEXT_DETAIL_MAX) ||
         !is_text(details[DETAIL_DESCRIPTION], TEXT_DETAIL_MAX))
         return "a name or a description must be at most 1,024 bytes of UTF-8";
-    return is_text(details[DETAIL_DOCUMENT], POLICY_DOCUMENT_MAX)
-               ? NULL
-               : "a policy must be at most 20 KiB of UTF-8";
+    if (!is_text(details[DETAIL_DOCUMENT], POLICY_DOCUMENT_MAX))
+        return "a policy must be at most 20 KiB of UTF-8";
+    return NULL;
 }
 
 const char *account_details_check(const char *name, char *const details[DETAIL_COUNT])
 {
     const char *group = group_entry_name(name);
-    bool is_policy = !group && policy_entry_name(name), has_parent = details[DETAIL_PARENT];
+    bool is_policy = !group && policy_entry_name(name);
+    bool has_parent = details[DETAIL_PARENT];
 
     if (group && (!details[DETAIL_POLICIES] || account_text_check_name(group)))
         return "a group must have a valid name and a list of policies, which may be empty";

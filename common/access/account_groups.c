@@ -65,8 +65,12 @@ bool account_groups_list(const struct account_table *table, struct group_list *l
 
     for (entry = table->first; entry; entry = entry->next)
         count += entry->line && group_entry_name(entry->name);
-    if (!count || !(list->groups = wire_allocate(&list->memory, count, sizeof *list->groups)))
-        return !count;
+    if (!count)
+        return true;
+
+    list->groups = wire_allocate(&list->memory, count, sizeof *list->groups);
+    if (!list->groups)
+        return false;
 
     for (entry = table->first; entry; entry = entry->next)
         if (entry->line && group_entry_name(entry->name))
@@ -181,8 +185,11 @@ static enum status set_group(const struct editing *editing, const char *entry)
     char random[IDENTITY_SIZE + 1];
     SCOPED_ACCOUNT_TEXT group = {0};
     enum status st = account_request_find(editing->table, entry, &group);
-    if (st == ST_NOT_FOUND && !(st = durable_new_identity(random)))
-        buf_adds(&group.secret, random);
+    if (st == ST_NOT_FOUND) {
+        st = durable_new_identity(random);
+        if (!st)
+            buf_adds(&group.secret, random);
+    }
     if (st)
         return st;
 
@@ -202,7 +209,9 @@ static enum status set_group(const struct editing *editing, const char *entry)
         ok = account_overrides_check(editing->table, entry, group.details[DETAIL_POLICIES],
                                      editing->why);
 
-    return ok ? save(editing, entry, &group) : ST_CONDITION;
+    if (!ok)
+        return ST_CONDITION;
+    return save(editing, entry, &group);
 }
 
 static enum status remove_group(const struct editing *editing, const char *entry)
@@ -217,18 +226,21 @@ static enum status remove_group(const struct editing *editing, const char *entry
 /* A new group would unlock the members of a lost one, without the Deny that it may have had. */
 static bool check_new_name(const struct editing *editing, const char *entry)
 {
-    SCOPED_BUF use = BUF_INIT;
-    if (strcmp(editing->change->name, "none") == 0)
+    if (strcmp(editing->change->name, "none") == 0) {
         buf_adds(editing->why, "'--group none' means no groups, so choose another name");
-    else if (!account_links_check_unused(entry, editing->table, &use) ||
-             !account_links_check_unused(entry, editing->others, &use))
+        return false;
+    }
+
+    SCOPED_BUF use = BUF_INIT;
+    if (!account_links_check_unused(entry, editing->table, &use) ||
+        !account_links_check_unused(entry, editing->others, &use)) {
         buf_addf(editing->why,
                  "cannot create the group. Although it is missing, %s, by moving them to another "
                  "group with 'larder key add NAME --update --group LIST'",
                  buf_text(&use));
-    else
-        return true;
-    return false;
+        return false;
+    }
+    return true;
 }
 
 static bool check_entry(const struct editing *editing, const char *entry)
@@ -260,11 +272,15 @@ enum status account_groups_apply(const struct group_change *change, struct accou
     }
 
     (void)snprintf(entry, sizeof entry, GROUP_ENTRY "%s", name);
-    enum status st = check_entry(&editing, entry) ? set_members(&editing) : ST_CONDITION;
+    if (!check_entry(&editing, entry))
+        return ST_CONDITION;
+    enum status st = set_members(&editing);
     if (st)
         return st;
 
     table->changed = true;
     table->follows_mirror = false;
-    return (change->action == GROUP_REMOVE ? remove_group : set_group)(&editing, entry);
+    if (change->action == GROUP_REMOVE)
+        return remove_group(&editing, entry);
+    return set_group(&editing, entry);
 }

@@ -34,8 +34,10 @@ static bool check_unused(const char *used, const struct account_table *table, bo
         if (!account_request_read_line(&user, entry->line, why))
             return false;
 
-        if (group ? policy_list_has(user.details[DETAIL_GROUPS], group)
-                  : policy_list_has(user.details[DETAIL_POLICIES], policy_entry_name(used))) {
+        bool uses_it =
+            group ? policy_list_has(user.details[DETAIL_GROUPS], group)
+                  : policy_list_has(user.details[DETAIL_POLICIES], policy_entry_name(used));
+        if (uses_it) {
             explain_use(used, entry->name, why);
             return false;
         }
@@ -109,8 +111,9 @@ bool account_links_check(const struct account_request *request, const struct acc
         return false;
     }
 
-    return !parent ||
-           check_parent(parent, account_table_line(others, parent) ? others : table, why);
+    if (!parent)
+        return true;
+    return check_parent(parent, account_table_line(others, parent) ? others : table, why);
 }
 
 static bool is_removed(const struct account_table *table, const char *name)

@@ -96,7 +96,8 @@ static bool import_line(const struct merge *merge, const char *name, const char 
     struct account_entry *entry = account_table_find(table, name);
     if (merge->source == SOURCE_MIRROR && entry && !entry->line)
         return false;
-    if (!(entry = account_table_find_or_add(table, name)))
+    entry = account_table_find_or_add(table, name);
+    if (!entry)
         return false;
 
     uint64_t digest = account_line_digest(line, ACCOUNT_LINE);
@@ -108,10 +109,11 @@ static bool import_line(const struct merge *merge, const char *name, const char 
     entry->imported = digest;
     entry->was_listed = is_listed;
 
-    if (!is_new || !revives_secret(merge, name, line))
-        return is_new;
-    refuse(merge, name);
-    return false;
+    if (is_new && revives_secret(merge, name, line)) {
+        refuse(merge, name);
+        return false;
+    }
+    return is_new;
 }
 
 /* An imported file may add a line again that it has removed itself, but not one that was removed or
@@ -317,11 +319,15 @@ static void normalize_stored(struct account_table *table, const char *name, cons
     SCOPED_ACCOUNT_TEXT account = {0};
     SCOPED_BUF line = BUF_INIT;
 
-    if (stored &&
-        (strstr(stored, DETAILS_MARK) || strstr(given, DETAILS_PREFIX) ||
-         account_line_is_root(given)) &&
-        strcmp(stored, given) != 0 && !account_request_find(table, name, &account))
-        account_text_compose(&line, name, &account, &account);
+    bool may_need_normalizing =
+        stored && (strstr(stored, DETAILS_MARK) || strstr(given, DETAILS_PREFIX) ||
+                   account_line_is_root(given));
+    if (!may_need_normalizing || strcmp(stored, given) == 0)
+        return;
+
+    if (account_request_find(table, name, &account))
+        return;
+    account_text_compose(&line, name, &account, &account);
 
     if (line.len && buf_ok(&line) && has_space_for(table, name, line.data))
         account_table_import(table, name, line.data);
@@ -404,13 +410,17 @@ enum status account_merge(struct account_table *table, const struct buf *content
 {
     struct merge merge = {.table = table, .source = source};
     SCOPED_BUF text = BUF_INIT;
-    bool ok = source != SOURCE_MIRROR || (text_decode(&text, buf_text(content), content->len) &&
-                                          account_stamp_parse(&merge.stamp, buf_text(&text)));
+    bool ok = true;
+    if (source == SOURCE_MIRROR)
+        ok = text_decode(&text, buf_text(content), content->len) &&
+             account_stamp_parse(&merge.stamp, buf_text(&text));
 
     examine_history(&merge);
     merge.rules = choose_rules(&merge);
 
-    enum status st = ok ? merge_accounts(&merge, content, why) : ST_NO_MEMORY;
+    enum status st = ST_NO_MEMORY;
+    if (ok)
+        st = merge_accounts(&merge, content, why);
     account_stamp_free(&merge.stamp);
     return st;
 }

@@ -66,11 +66,16 @@ void account_overrides_update(struct account_table *table)
     for (entry = table->first; entry && !updates_all; entry = entry->next)
         updates_all = has_changed(table, entry) && policy_entry_has_builtin_name(entry->name);
 
-    for (entry = table->first; entry; entry = entry->next)
-        if (entry->line && (updates_all || has_changed(table, entry)) &&
-            (strstr(entry->line, GROUPS_MARK) || strstr(entry->line, OVERRIDES_WORD)) &&
-            !update_entry(table, entry->name))
+    for (entry = table->first; entry; entry = entry->next) {
+        bool may_grow = entry->line && (updates_all || has_changed(table, entry));
+        if (!may_grow)
+            continue;
+
+        bool may_use_overrides =
+            strstr(entry->line, GROUPS_MARK) || strstr(entry->line, OVERRIDES_WORD);
+        if (may_use_overrides && !update_entry(table, entry->name))
             table->failed = true;
+    }
 }
 
 void account_overrides_keep(const struct account_table *table, const char *name,

@@ -40,8 +40,9 @@ static const char *generate_secret(struct account_request *request)
 static const char *parse_policy(struct account_request *request, const struct json *json)
 {
     buf_addf(&request->name, POLICY_ENTRY "%s", string_member(json, "policy"));
-    return json_member(json, "access_key") ? "send either 'policy' or 'access_key'"
-                                           : account_text_parse_json(&request->wanted, json);
+    if (json_member(json, "access_key"))
+        return "send either 'policy' or 'access_key'";
+    return account_text_parse_json(&request->wanted, json);
 }
 
 static const char *parse_object(struct account_request *request, const struct json *json)
@@ -65,7 +66,9 @@ static const char *parse_object(struct account_request *request, const struct js
 
     buf_adds(&request->name, anonymous ? ANONYMOUS : name);
     const char *why = account_text_parse_json(&request->wanted, json);
-    if (why || (action == ACCOUNT_ADD && (why = account_text_check_name(name))))
+    if (!why && action == ACCOUNT_ADD)
+        why = account_text_check_name(name);
+    if (why)
         return why;
 
     if (anonymous && (rotates || request->wanted.secret.len))
@@ -74,8 +77,10 @@ static const char *parse_object(struct account_request *request, const struct js
         request->wanted.permissions != RIGHT_METRICS)
         return "name what becomes public in 'prefixes'";
 
-    bool generates = (action == ACCOUNT_ADD || rotates) && !request->wanted.secret.len;
-    return generates && !anonymous ? generate_secret(request) : NULL;
+    bool needs_secret = (action == ACCOUNT_ADD || rotates) && !request->wanted.secret.len;
+    if (needs_secret && !anonymous)
+        return generate_secret(request);
+    return NULL;
 }
 
 const char *account_request_parse(struct account_request *request, const struct buf *body)
@@ -117,9 +122,12 @@ bool account_request_read_line(struct account_text *account, const char *line, s
 {
     SCOPED_BUF text = BUF_INIT;
     buf_addf(&text, "%s\n", line);
-    return buf_ok(&text) &&
-           !credentials_scan_eager(&text, "the access key", read_account, account, why) &&
-           account_text_ok(account) && account->permissions;
+    if (!buf_ok(&text))
+        return false;
+
+    if (credentials_scan_eager(&text, "the access key", read_account, account, why))
+        return false;
+    return account_text_ok(account) && account->permissions;
 }
 
 enum status account_request_find(const struct account_table *table, const char *name,
@@ -154,8 +162,9 @@ static bool count(struct census *census, const struct account_table *table, stru
 {
     SCOPED_BUF lines = BUF_INIT;
     account_table_add_lines(table, false, &lines);
-    return buf_ok(&lines) &&
-           !credentials_scan_eager(&lines, "the access keys", count_account, census, why);
+    if (!buf_ok(&lines))
+        return false;
+    return credentials_scan_eager(&lines, "the access keys", count_account, census, why) == ST_OK;
 }
 
 /* Reads what a change starts from. The line of a policy has a secret key that nobody is told. */
@@ -187,11 +196,11 @@ static enum status edit(const struct account_request *request, struct account_ta
     if (read_old(request, present, &old, why))
         account_text_compose(&line, name, &request->wanted, &old);
     const char *conflict = account_text_check_change(&request->wanted, &old);
-    if (line.len && buf_ok(&line))
-        st = request->action == ACCOUNT_ADD && present &&
-                     !(request->force && account_overrides_match(present, line.data))
-                 ? ST_CONDITION
-                 : ST_OK;
+    if (line.len && buf_ok(&line)) {
+        bool is_duplicate = request->action == ACCOUNT_ADD && present &&
+                            !(request->force && account_overrides_match(present, line.data));
+        st = is_duplicate ? ST_CONDITION : ST_OK;
+    }
 
     if (st == ST_CONDITION && policy_entry_name(name))
         buf_addf(why, "the store already has the policy '%s'", policy_entry_name(name));
@@ -235,10 +244,13 @@ static const char *check_request(const struct account_request *request)
 
     if (policy && (!document || !*document || wanted->secret.len || wanted->expires_ms))
         return "a policy must have a document, and cannot have a secret key or expire";
-    if ((wanted->secret.len || (adds_key && strcmp(name, ANONYMOUS) != 0)) &&
-        account_text_check_secret(buf_text(&wanted->secret)))
+    bool has_secret = wanted->secret.len || (adds_key && strcmp(name, ANONYMOUS) != 0);
+    if (has_secret && account_text_check_secret(buf_text(&wanted->secret)))
         return "a secret key " SECRET_KEY_RULE;
-    return adds_key || policy ? account_text_check_name(policy ? policy : name) : NULL;
+
+    if (policy)
+        return account_text_check_name(policy);
+    return adds_key ? account_text_check_name(name) : NULL;
 }
 
 enum status account_request_apply(const struct account_request *request,
@@ -277,8 +289,10 @@ enum status account_request_apply(const struct account_request *request,
     if (!count(&before, table, why))
         return ST_NO_MEMORY;
     enum status st = edit(request, table, why);
-    if (st || !count(&after, table, why) || !count(&after, others, why))
-        return st ? st : ST_BAD_REQUEST;
+    if (st)
+        return st;
+    if (!count(&after, table, why) || !count(&after, others, why))
+        return ST_BAD_REQUEST;
 
     /* Refuse a change that would leave nobody to use or administer the store. */
     if (!after.accounts && policy)

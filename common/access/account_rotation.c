@@ -101,15 +101,22 @@ enum status account_rotation_apply(const struct json *request, struct account_ta
         char untold[IDENTITY_SIZE + 1];
         if (!has_secret_key(entry))
             continue;
-        if (json_member(secrets, entry->name))
+
+        if (json_member(secrets, entry->name)) {
             st = replace_secret(table, entry, string_member(secrets, entry->name), &old);
-        else if (!(st = durable_new_identity(untold)))
+            continue;
+        }
+
+        /* An access key that one in `others` hides gets a secret key that nobody is told. */
+        st = durable_new_identity(untold);
+        if (!st)
             st = replace_secret(table, entry, untold, &old);
     }
     if (st == ST_BAD_REQUEST)
         buf_adds(why, "each secret key must be new, and " SECRET_KEY_RULE);
 
-    if (!st && account_table_line(table, WEB_SECRET_ENTRY) && !web_session_replace_secret(table))
+    bool has_web_secret = !st && account_table_line(table, WEB_SECRET_ENTRY);
+    if (has_web_secret && !web_session_replace_secret(table))
         st = ST_NO_MEMORY;
 
     account_table_revoke(table, ERA_LINE, true);

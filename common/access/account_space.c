@@ -52,9 +52,12 @@ static bool is_obsolete(const struct account_table *table, const struct account_
                         uint64_t now_ms)
 {
     SCOPED_ACCOUNT_TEXT account = {0};
-    return entry->line && entry->revision <= table->revision && strstr(entry->line, DETAILS_MARK) &&
-           !account_request_find(table, entry->name, &account) && account.details[DETAIL_PARENT] &&
-           account.expires_ms && account.expires_ms < now_ms &&
+    bool may_be_obsolete =
+        entry->line && entry->revision <= table->revision && strstr(entry->line, DETAILS_MARK);
+    if (!may_be_obsolete || account_request_find(table, entry->name, &account))
+        return false;
+
+    return account.details[DETAIL_PARENT] && account.expires_ms && account.expires_ms < now_ms &&
            now_ms - account.expires_ms > EXPIRED_MS;
 }
 

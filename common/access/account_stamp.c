@@ -66,7 +66,8 @@ static int by_number(const void *a, const void *b)
 bool account_stamp_parse(struct account_stamp *stamp, const char *text)
 {
     const char *at = find_stamp(text, &stamp->revision);
-    if (!(stamp->digests = calloc(strcspn(at, "\r\n") / 2 + 1, sizeof *stamp->digests)))
+    stamp->digests = calloc(strcspn(at, "\r\n") / 2 + 1, sizeof *stamp->digests);
+    if (!stamp->digests)
         return false;
 
     while (*at++ == ' ' && decimal_next(&at, &stamp->digests[stamp->count]))

@@ -68,7 +68,8 @@ struct account_entry *account_table_find_or_add(struct account_table *table, con
         return entry;
 
     size_t size = strlen(name) + 1;
-    if ((entry = calloc(1, sizeof *entry + size)))
+    entry = calloc(1, sizeof *entry + size);
+    if (entry)
         entry->name = memcpy(entry + 1, name, size);
     if (!entry || !tsearch(entry, &table->tree, by_name)) {
         free(entry);
@@ -76,8 +77,12 @@ struct account_entry *account_table_find_or_add(struct account_table *table, con
         return NULL;
     }
 
-    *(table->last ? &table->last->next : &table->first) = entry;
-    return table->last = entry;
+    if (table->last)
+        table->last->next = entry;
+    else
+        table->first = entry;
+    table->last = entry;
+    return entry;
 }
 
 static void entry_free(void *arg)
@@ -103,7 +108,10 @@ const char *account_table_line(const struct account_table *table, const char *na
 void account_table_import(struct account_table *table, const char *name, const char *line)
 {
     struct account_entry *entry = account_table_find_or_add(table, name);
-    if (!entry || (line && entry->line ? strcmp(line, entry->line) == 0 : line == entry->line))
+    if (!entry)
+        return;
+    bool is_same = line && entry->line ? strcmp(line, entry->line) == 0 : line == entry->line;
+    if (is_same)
         return;
 
     free(entry->line);
@@ -168,12 +176,23 @@ static bool parse_entry(struct account_table *table, const char **at)
         return false;
 
     size_t name_len = strcspn(*at, " \n"), len = strcspn(*at, "\n");
-    char *name = name_len && (*at)[len] ? strndup(*at, name_len) : NULL;
-    struct account_entry *entry =
-        name && !account_table_find(table, name) ? account_table_find_or_add(table, name) : NULL;
-    free(name);
-    if (!entry || (len > name_len && !(entry->line = strndup(*at, len))))
+    if (!name_len || !(*at)[len])
         return false;
+
+    char *name = strndup(*at, name_len);
+    struct account_entry *entry = NULL;
+    if (name && !account_table_find(table, name))
+        entry = account_table_find_or_add(table, name);
+    free(name);
+    if (!entry)
+        return false;
+
+    /* A removed account has only its name. */
+    if (len > name_len) {
+        entry->line = strndup(*at, len);
+        if (!entry->line)
+            return false;
+    }
 
     entry->revision = revision;
     entry->imported = imported;
@@ -204,7 +223,8 @@ size_t account_table_spare_revocations(const struct account_table *table, size_t
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
         size += numbers + (entry->imported ? digest : 0) +
                 strlen(entry->line ? entry->line : entry->name);
-        spare -= spare && is_forgettable(entry);
+        if (spare && is_forgettable(entry))
+            spare--;
     }
 
     size_t fitting = size < limit ? (limit - size) / (numbers + REVOCATION_SIZE) : 0;
@@ -267,7 +287,8 @@ void account_table_commit(struct account_table *table, uint64_t now_ms, struct b
     format(table, removals, out);
     while (table->size_limit && out->len - start > table->size_limit && removals) {
         buf_truncate(out, start);
-        format(table, removals /= 2, out);
+        removals /= 2;
+        format(table, removals, out);
     }
     out->failed |= table->failed;
 }

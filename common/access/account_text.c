@@ -93,13 +93,15 @@ static const char *check_change_of_kind(const struct account_text *wanted,
                                         const struct account_text *old)
 {
     const char *parent = wanted->details[DETAIL_PARENT], *old_parent = old->details[DETAIL_PARENT];
-    if (parent &&
-        (!*parent || (old->permissions && (!old_parent || strcmp(parent, old_parent) != 0))))
+    bool changes_parent =
+        parent && old->permissions && (!old_parent || strcmp(parent, old_parent) != 0);
+    if (changes_parent || (parent && !*parent))
         return "the parent of an access key cannot be empty, and cannot change";
 
     const char *status = wanted->details[DETAIL_STATUS];
-    if (strcmp(buf_text(&old->comment), ACCOUNT_ROOT_MARK) == 0 &&
-        (wanted->details[DETAIL_POLICIES] || (status && strcmp(status, STATUS_DISABLED) == 0)))
+    bool is_root = strcmp(buf_text(&old->comment), ACCOUNT_ROOT_MARK) == 0;
+    bool disables = status && strcmp(status, STATUS_DISABLED) == 0;
+    if (is_root && (wanted->details[DETAIL_POLICIES] || disables))
         return "the root access key cannot be disabled or have policies, because the next start "
                "would undo that; rotate or remove it instead";
 
@@ -134,7 +136,9 @@ const char *account_text_check_change(const struct account_text *wanted,
 {
     unsigned permissions = wanted->permissions ? wanted->permissions : old->permissions;
     const char *why = check_change_of_kind(wanted, old);
-    if (why || (why = check_membership(wanted, old)) || wanted->details[DETAIL_POLICIES])
+    if (!why)
+        why = check_membership(wanted, old);
+    if (why || wanted->details[DETAIL_POLICIES])
         return why;
 
     if (permissions == RIGHT_METRICS && wanted->prefixes.len)
@@ -289,9 +293,9 @@ static bool parse_names(struct account_text *account, enum account_detail detail
                         const struct json *list)
 {
     SCOPED_BUF names = BUF_INIT;
-    bool ok = json_is_list(list) &&
-              json_count(list) <= (detail == DETAIL_GROUPS ? (size_t)GROUPS_JOINED_MAX
-                                                           : (size_t)POLICIES_ATTACHED_MAX);
+    size_t max =
+        detail == DETAIL_GROUPS ? (size_t)GROUPS_JOINED_MAX : (size_t)POLICIES_ATTACHED_MAX;
+    bool ok = json_is_list(list) && json_count(list) <= max;
 
     for (size_t i = 0; ok && i < json_count(list); i++) {
         const char *name = json_text(json_item(list, i));
@@ -311,8 +315,15 @@ static bool parse_details(struct account_text *account, const struct json *json)
         const struct json *value =
             i == DETAIL_OVERRIDES ? NULL : json_member(json, account_detail_names[i]);
         account_text_set(account, i, json_text(value));
-        if (value && !(is_list(i) ? parse_names(account, i, value) : json_text(value) != NULL))
+        if (!value)
+            continue;
+
+        if (is_list(i)) {
+            if (!parse_names(account, i, value))
+                return false;
+        } else if (!json_text(value)) {
             return false;
+        }
     }
 
     if (account_details_replace_permissions(account->details) &&
@@ -376,7 +387,7 @@ const char *account_text_check_secret(const char *secret)
         return "the secret key cannot start or end with a space";
     if (credentials_is_encoded_secret(secret))
         return "give the secret key itself, and not its form in the credentials file";
-    return strchr("\"'", *secret) && secret[len - 1] == *secret
-               ? "write the secret key without quotes"
-               : NULL;
+    if (strchr("\"'", *secret) && secret[len - 1] == *secret)
+        return "write the secret key without quotes";
+    return NULL;
 }

@@ -77,7 +77,9 @@ static enum aws_chunk_event step(struct aws_chunk *chunk, char byte)
 
     if (chunk->state != SIZE)
         return trailer_line(chunk);
-    return cr ? size_line(chunk) : AWS_CHUNK_BAD;
+    if (!cr)
+        return AWS_CHUNK_BAD;
+    return size_line(chunk);
 }
 
 enum aws_chunk_event aws_chunk_next(struct aws_chunk *chunk, char byte)

@@ -96,7 +96,10 @@ static bool parse_query(struct query *query, const struct http_head *head)
             return false;
         char *value = recode(to, raw.name, raw.name + raw.name_len, true);
         query->parameters[query->count++] = (struct http_header){to, value};
-        if (!value || !(to = recode(value, raw.value, raw.value + raw.value_len, false)))
+        if (!value)
+            return false;
+        to = recode(value, raw.value, raw.value + raw.value_len, false);
+        if (!to)
             return false;
     }
 
@@ -256,8 +259,9 @@ enum status canonical_v2(struct buf *out, const struct http_head *head, const ch
     if (host_bucket)
         buf_addf(out, "/%s", host_bucket);
     buf_add(out, head->path, head->path_len);
-    if (slash && !host_bucket && head->path_len > 1 &&
-        !memchr(head->path + 1, '/', head->path_len - 1))
+    bool lacks_slash = slash && !host_bucket && head->path_len > 1 &&
+                       !memchr(head->path + 1, '/', head->path_len - 1);
+    if (lacks_slash)
         buf_addc(out, '/');
 
     for (size_t i = 0, added = 0; i < query.count; i++) {

@@ -84,9 +84,14 @@ bool checksum_parse(struct checksum_value *value, enum checksum_algorithm algori
     if (!algorithm || len < at || base64_decode(bytes, sizeof bytes, text, at) != (long)size)
         return false;
 
-    if (at < len && (text[at++] != '-' || len - at > PARTS_DIGITS ||
-                     !decimal_parse_bytes(text + at, len - at, &parts) || !parts))
-        return false;
+    /* A composite checksum ends with '-' and the number of parts. */
+    if (at < len) {
+        if (text[at] != '-')
+            return false;
+        at++;
+        if (len - at > PARTS_DIGITS || !decimal_parse_bytes(text + at, len - at, &parts) || !parts)
+            return false;
+    }
 
     *value = (struct checksum_value){.algorithm = algorithm, .parts = (unsigned)parts};
     value->base64[base64_encode(value->base64, bytes, size)] = 0;
