@@ -44,6 +44,7 @@ static struct layout layout_of(const struct buf *content)
     file.width = encoding == TEXT_BYTES ? 1 : 2;
     file.big_endian = encoding == TEXT_UTF16_BE;
     file.end = content->len - content->len % file.width;
+
     size_t lf = find_unit(&file, file.start, '\n');
     if (lf == file.end)
         file.line_ending = find_unit(&file, file.start, '\r') < file.end ? "\r" : "\n";
@@ -67,11 +68,14 @@ static void add_encoded(struct buf *out, const struct layout *file, const char *
         buf_adds(out, text);
         return;
     }
+
     for (const char *end = text + strlen(text); text < end;) {
         size_t len = text_utf8(text, (size_t)(end - text));
         uint32_t c = len ? (unsigned char)*text & (len == 1 ? 0x7fU : 0x7fU >> len) : 0xfffd;
         for (size_t i = 1; i < len; i++)
             c = c << 6 | ((unsigned char)text[i] & 0x3fU);
+
+        /* A code point beyond 16 bits needs a surrogate pair. */
         if (c >= 0x10000)
             add_unit(out, file, 0xd800 + ((c - 0x10000) >> 10));
         add_unit(out, file, c >= 0x10000 ? 0xdc00 + (c & 0x3ff) : c);
@@ -93,6 +97,7 @@ bool credentials_edit_line(struct buf *out, const struct buf *content, unsigned 
     for (unsigned i = 1; i < number; i++)
         from = next_line(&file, from);
     size_t to = next_line(&file, from);
+
     buf_add(out, file.bytes, from);
     if (line) {
         if (from > file.start && unit_at(&file, from - file.width) != file.separator)
@@ -110,6 +115,7 @@ static void add_permissions_for_keys(struct buf *out, unsigned permissions)
         buf_adds(out, permissions & RIGHT_KEYS ? "admin,keys" : "admin");
         return;
     }
+
     if (permissions & RIGHT_READ)
         buf_adds(out, permissions & RIGHT_LIST ? "read" : "download");
     if (permissions & RIGHT_WRITE)

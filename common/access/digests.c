@@ -53,12 +53,14 @@ static bool read_value(char base64[DIGEST_TEXT], size_t size, const char *text)
         base64[digits] = 0;
         return true;
     }
+
     bool colons = *text == ':';
     text += colons;
     if (strspn(text, BASE64_DIGITS) != digits)
         return false;
     memcpy(base64, text, digits);
     base64[digits] = 0;
+
     text += digits + strspn(text + digits, "=");
     if (colons && *text++ != ':')
         return false;
@@ -73,10 +75,12 @@ static enum status read_list(struct digests *digests, const char *at, bool *know
         size_t len = strcspn(at, "=, \t");
         if (!len || at[len] != '=')
             return ST_BAD_REQUEST;
+
         for (size_t i = CHECKSUM_CRC32; i < DIGEST_ALGORITHMS; i++) {
             char value[DIGEST_TEXT];
             if (len != strlen(algorithms[i].name) || strncasecmp(at, algorithms[i].name, len) != 0)
                 continue;
+
             if (!read_value(value, algorithms[i].size, at + len + 1))
                 return ST_BAD_REQUEST;
             if (digests->expected[i][0] && strcmp(digests->expected[i], value) != 0)
@@ -96,8 +100,10 @@ static enum status read_header(struct digests **out, const struct http_head *hea
     for (size_t i = 0; i < head->header_count; i++) {
         if (!*head->headers[i].value || strcasecmp(head->headers[i].name, name) != 0)
             continue;
+
         if (!*out && !(*out = calloc(1, sizeof **out)))
             return ST_NO_MEMORY;
+
         present = true;
         enum status st = read_list(*out, head->headers[i].value, &known);
         if (st) {
@@ -108,6 +114,7 @@ static enum status read_header(struct digests **out, const struct http_head *hea
             return st;
         }
     }
+
     if (!present || known)
         return ST_OK;
     *why = "a Content-Digest, Repr-Digest or Digest header names only algorithms that larder "
@@ -135,10 +142,12 @@ enum status digests_new(struct digests **out, const struct http_head *head, cons
     enum status st = ST_OK;
     *out = NULL;
     *why = NULL;
+
     for (size_t i = 0; i < sizeof headers / sizeof headers[0] && !st; i++)
         st = read_header(out, head, headers[i], why);
     if (!st && *out)
         st = begin(*out);
+
     if (st) {
         digests_free(*out);
         *out = NULL;
@@ -150,6 +159,7 @@ void digests_add(struct digests *digests, const void *data, size_t len)
 {
     if (!digests)
         return;
+
     for (size_t i = 0; i < CHECKSUM_ALGORITHMS; i++)
         checksum_add(&digests->sums[i], data, len);
     if (digests->sha512)
@@ -164,6 +174,7 @@ static enum status check_one(struct digests *digests, size_t algorithm)
     unsigned char bytes[SHA512_SIZE];
     char text[DIGEST_TEXT];
     const char *expected = digests->expected[algorithm], *actual = sum.base64;
+
     enum status st;
     if (algorithm == DIGEST_SHA512)
         st = crypto_hash_end(digests->sha512, bytes) ? ST_OK : ST_NO_MEMORY;
@@ -171,6 +182,7 @@ static enum status check_one(struct digests *digests, size_t algorithm)
         st = md5_finish(digests->md5, bytes);
     else
         st = checksum_end(&digests->sums[algorithm], &sum);
+
     if (!st && algorithm >= CHECKSUM_ALGORITHMS) {
         text[base64_encode(text, bytes, algorithms[algorithm].size)] = 0;
         actual = text;
@@ -191,6 +203,7 @@ void digests_free(struct digests *digests)
 {
     if (!digests)
         return;
+
     for (size_t i = 0; i < CHECKSUM_ALGORITHMS; i++)
         checksum_free(&digests->sums[i]);
     crypto_hash_free(digests->sha512);

@@ -1,4 +1,4 @@
-/* Implements oidc_extra.h. */
+/* Parses and checks the items of --oidc-extra-issuer, and links their options into a list. */
 #include "common/access/oidc_extra.h"
 
 #include <stdlib.h>
@@ -27,6 +27,7 @@ static bool next_word(const char **at, struct buf *word, struct buf *why)
         else
             buf_addc(word, **at);
     *at += strspn(*at, " \t");
+
     return is_quoted ? fail(why, "a double quote is not closed")
                      : buf_ok(word) || fail(why, "out of memory");
 }
@@ -37,6 +38,7 @@ static bool set(const struct option_spec *option, const char *value)
         return options_list_add(option->target, value);
     if (option->kind == OPTION_FLAG)
         return *(bool *)option->target = true;
+
     char **text = option->target;
     free(*text);
     return (*text = strdup(value)) != NULL;
@@ -47,10 +49,12 @@ static bool apply_word(struct oidc_options *extra, const char *word, struct buf 
     const struct option_spec specs[] = {OIDC_OPTION_SPECS(*extra)};
     size_t len = strcspn(word, "=");
     const char *value = word + len + (word[len] != 0);
+
     for (size_t i = 0; text_choice(WORDS, word, len) >= 0 && i < sizeof specs / sizeof *specs; i++)
         if (text_choice(specs[i].name + strlen("oidc-"), word, len) >= 0 &&
             (specs[i].kind == OPTION_FLAG) == !*value)
             return set(&specs[i], value) || fail(why, "out of memory");
+
     buf_addf(why,
              "'%.*s' is not one of audience=AUDIENCE, party=CLIENT, subject=SUBJECT=POLICY, "
              "ca=FILE, client-id=ID, role-policies=POLICY, insecure-http and other-address",
@@ -66,9 +70,11 @@ static bool read_item(struct oidc_options *extra, const char *item, struct buf *
     if (!oidc_is_url(buf_text(&word)) || strchr(word.data, '?'))
         return fail(why, "this is not an issuer's URL. A comma starts the next issuer, so separate "
                          "the words with spaces, and repeat a word to give several values");
+
     if (!extra->issuer && !(extra->issuer = strdup(word.data)))
         return fail(why, "out of memory");
     oidc_normalize_issuer(extra->issuer);
+
     while (*item)
         if (!next_word(&item, &word, why) || !apply_word(extra, buf_text(&word), why))
             return false;
@@ -84,6 +90,7 @@ static bool set_id(struct oidc_options *extra, struct buf *why)
              extra->client_id ? extra->client_id : "");
     if (!buf_ok(&text) || !crypto_digest(CRYPTO_SHA256, text.data, text.len, digest))
         return fail(why, "out of memory");
+
     crypto_hex(digest, hex);
     memcpy(extra->id, hex, sizeof extra->id - 1);
     return true;
@@ -95,16 +102,20 @@ static bool add_item(struct oidc_options *options, const char *item, struct buf 
     size_t count = 0;
     for (; last->next; last = last->next)
         count++;
+
     struct oidc_options *added = last->next = calloc(1, sizeof *added);
     if (!added)
         return fail(why, "out of memory");
     if (!read_item(added, item, why) || !set_id(added, why))
         return false;
+
+    /* An item with the URL and client ID of an earlier one adds to that one. */
     for (struct oidc_options *same = options->next; same != added; same = same->next)
         if (!strcmp(same->id, added->id)) {
             oidc_extra_free(last);
             return read_item(same, item, why);
         }
+
     return count < OIDC_EXTRA_MAX || fail(why, "a store can have at most 8 extra issuers");
 }
 
@@ -128,11 +139,13 @@ bool oidc_extra_parse(struct oidc_options *options, struct buf *why)
     for (size_t i = 0; options->issuer && !invalid && i < options->extra_issuers.count; i++)
         if (!add_item(options, options->extra_issuers.items[i], &cause))
             invalid = options->extra_issuers.items[i];
+
     for (struct oidc_options *extra = options->next; !invalid && extra; extra = extra->next)
         if (!check(extra, &cause))
             invalid = extra->issuer;
     if (!invalid)
         return true;
+
     buf_add(&url, invalid, strcspn(invalid, " \t"));
     buf_addf(why, "--oidc-extra-issuer '%s': %s", options_redact(buf_text(&url)), buf_text(&cause));
     return false;

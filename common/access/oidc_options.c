@@ -1,4 +1,5 @@
-/* Implements oidc_options.h. */
+/* Checks the options for OpenID Connect, compares the URLs of issuers, and reads the client secret.
+ */
 #include "common/access/oidc_options.h"
 
 #include <ctype.h>
@@ -61,6 +62,7 @@ bool oidc_is_url(const char *text)
     if (text[len] || len >= OIDC_URL_SIZE ||
         !(has_scheme(text, "https://") || has_scheme(text, "http://")))
         return false;
+
     const char *host = after_scheme(text);
     return strcspn(host, "/?:") && !memchr(host, '@', strcspn(host, "/?"));
 }
@@ -99,6 +101,7 @@ bool oidc_options_name_issuer(const struct oidc_options *options, const char *an
         return true;
     if (!options->other_address || !oidc_is_url(iss))
         return false;
+
     const char *path = oidc_url_path(announced);
     return strlen(path) > 1 && !strcmp(path, oidc_url_path(iss));
 }
@@ -175,6 +178,7 @@ static bool check_grants(const struct oidc_options *options, struct buf *why)
             return false;
         }
     }
+
     for (size_t i = 0; i < options->role_policies.count; i++) {
         const char *name = options->role_policies.items[i], *fault = account_text_check_name(name);
         if (fault) {
@@ -182,6 +186,7 @@ static bool check_grants(const struct oidc_options *options, struct buf *why)
             return false;
         }
     }
+
     for (size_t i = 0; i < options->subjects.count; i++) {
         const char *item = options->subjects.items[i], *end = item + strcspn(item, OIDC_ESCAPED);
         if (*end != '=' || end == item || strchr(end + 1, '=') || !end[1]) {
@@ -192,6 +197,7 @@ static bool check_grants(const struct oidc_options *options, struct buf *why)
                      item);
             return false;
         }
+
         const char *fault = account_text_check_name(end + 1);
         if (fault) {
             buf_addf(why,
@@ -214,9 +220,11 @@ bool oidc_options_check(struct oidc_options *options, struct buf *why)
         trim(texts[i]);
     if (!options->issuer)
         return true;
+
     if (!check_urls(options, why) || !check_grants(options, why))
         return false;
     oidc_normalize_issuer(options->issuer);
+
     if (!options->client_id && !options->audiences.count && !options->parties.count)
         buf_adds(why, "--oidc-issuer needs --oidc-client-id for the console, or --oidc-audience "
                       "or --oidc-party for workloads");
@@ -242,6 +250,7 @@ bool oidc_options_read_secret(const struct oidc_options *options, struct buf *se
     SCOPED_BUF content = BUF_INIT, text = BUF_INIT;
     if (!path)
         return true;
+
     enum status st = durable_read_limited(AT_FDCWD, path, OIDC_CLIENT_SECRET_MAX, &content);
     int error = errno;
     /* A path that does not exist is not shown, because it may be the secret itself. */
@@ -255,6 +264,7 @@ bool oidc_options_read_secret(const struct oidc_options *options, struct buf *se
                  file_advice_secret_name(path), file_advice_unreadable(path, error));
         return false;
     }
+
     const char *line = !st && text_decode(&text, buf_text(&content), content.len) && text.len
                            ? text_trim(text.data)
                            : "";
@@ -265,6 +275,7 @@ bool oidc_options_read_secret(const struct oidc_options *options, struct buf *se
                  path);
         return false;
     }
+
     buf_adds(secret, line);
     return true;
 }
@@ -275,6 +286,7 @@ bool oidc_options_check_files(const struct oidc_options *options, struct buf *wh
     SCOPED_BUF secret = BUF_INIT;
     if (!options->issuer)
         return true;
+
     for (const struct oidc_options *each = options; each; each = each->next)
         if (each->ca &&
             !http_tls_check_files(&(struct http_tls_files){.ca = each->ca}, "",
@@ -282,5 +294,6 @@ bool oidc_options_check_files(const struct oidc_options *options, struct buf *wh
             buf_adds(why, fault);
             return false;
         }
+
     return oidc_options_read_secret(options, &secret, why);
 }

@@ -71,16 +71,20 @@ static enum status handle_trailer(struct payload *p)
     const char *name = p->chunk.name, *value = p->chunk.value;
     if (p->proof == ALL_SIGNED)
         return ST_INCOMPLETE;
+
     if (p->proof != NO_PROOF) {
         if (strcasecmp(name, "x-amz-trailer-signature") == 0) {
             p->proof = ALL_SIGNED;
             return check_signature(p, true);
         }
+
+        /* The signature of the trailers covers each as "name:value" and a newline. */
         p->proof = TRAILER_SIGNATURE;
         const char *const line[] = {name, ":", value, "\n"};
         for (size_t i = 0; i < sizeof line / sizeof line[0]; i++)
             crypto_hash_add(p->hash, line[i], strlen(line[i]));
     }
+
     if (!strncasecmp(name, CHECKSUM_HEADERS, strlen(CHECKSUM_HEADERS)))
         return read_trailing_checksum(p, name, value);
     if (!strcasestr(name, "digest"))
@@ -111,6 +115,7 @@ static enum status check_body(struct payload *p)
         (p->source.length >= 0 && p->delivered != (uint64_t)p->source.length) ||
         (p->expected.trailing && !p->expected.value.base64[0]))
         return ST_INCOMPLETE;
+
     if (p->proof == TRAILER_SIGNATURE)
         return ST_SIGNATURE;
     if (p->proof == BODY_HASH) {
@@ -120,11 +125,13 @@ static enum status check_body(struct payload *p)
         if (!crypto_equal(digest, p->body_hash, sizeof digest))
             return ST_PAYLOAD_HASH;
     }
+
     enum status st = digests_check(p->digests);
     if (st) {
         p->why = st == ST_CHECKSUM ? DIGESTS_MISMATCH : NULL;
         return st;
     }
+
     const struct checksum_value expected = p->expected.value;
     st = checksum_end(&p->checksum, &p->expected.value);
     return st || !expected.base64[0] || checksum_matches(&expected, &p->expected.value)
@@ -171,6 +178,7 @@ static size_t on_data(void *arg, const char *data, size_t len)
             on_end(p, st);
             break;
         }
+
         size_t offered = p->framed && p->chunk.left < len - at ? (size_t)p->chunk.left : len - at;
         bool freed = false;
         p->freed = &freed;
@@ -178,10 +186,12 @@ static size_t on_data(void *arg, const char *data, size_t len)
         if (freed)
             return at + consumed;
         p->freed = NULL;
+
         if (p->hash)
             crypto_hash_add(p->hash, data + at, consumed);
         checksum_add(&p->checksum, data + at, consumed);
         digests_add(p->digests, data + at, consumed);
+
         if (p->framed)
             p->chunk.left -= consumed;
         p->delivered += consumed;
@@ -199,6 +209,7 @@ static void source_read(struct http_source *source, const struct http_body_sink 
     p->begun = true;
     p->sink = sink;
     p->arg = arg;
+
     if (p->origin)
         p->origin->read(p->origin, &request_sink, p);
     else
@@ -222,6 +233,7 @@ static enum status read_proof(struct payload *p, const struct http_head *head)
     const char *form = http_head_header(head, "x-amz-content-sha256");
     if (!form || strcmp(form, UNSIGNED_PAYLOAD) == 0)
         return ST_OK;
+
     if (crypto_unhex(form, p->body_hash))
         p->proof = BODY_HASH;
     else if (strcmp(form, "STREAMING-AWS4-HMAC-SHA256-PAYLOAD") == 0 ||
@@ -229,6 +241,7 @@ static enum status read_proof(struct payload *p, const struct http_head *head)
         p->proof = p->signer.has_key ? CHUNK_SIGNATURES : NO_PROOF;
     else if (strcmp(form, "STREAMING-UNSIGNED-PAYLOAD-TRAILER") != 0)
         return ST_PAYLOAD_HASH;
+
     p->framed = p->proof != BODY_HASH;
     if (p->proof != NO_PROOF && !(p->hash = crypto_hash_new(CRYPTO_SHA256)))
         return ST_NO_MEMORY;
@@ -241,6 +254,7 @@ static enum status read_length(struct payload *p, const struct http_head *head)
     p->source.length = p->framed || head->chunked ? -1 : (int64_t)head->length;
     if (!p->framed || !decoded)
         return ST_OK;
+
     uint64_t length;
     if (strlen(decoded) > 18 || !decimal_parse(decoded, &length))
         return ST_INCOMPLETE;
@@ -259,6 +273,7 @@ static bool has_unannounced_framing(const struct payload *p, const struct http_h
         return false;
     if (decoded && !head->chunked && strtoull(decoded, NULL, 10) != head->length)
         return true;
+
     for (size_t i = 0; i < head->header_count; i++)
         if (!strcasecmp(head->headers[i].name, "Content-Encoding") &&
             strcasestr(head->headers[i].value, "aws-chunked"))
@@ -271,6 +286,7 @@ static enum status read_checksum(struct payload *p, const struct http_head *head
     enum status st = checksum_read_request(&p->expected, head, why);
     if (st)
         return st;
+
     if (p->expected.trailing && !p->framed) {
         *why = "a trailing checksum can only be verified in an aws-chunked body; set "
                "x-amz-content-sha256 to STREAMING-UNSIGNED-PAYLOAD-TRAILER, or send the checksum "
@@ -290,9 +306,11 @@ enum status payload_new(struct payload **out, struct http_request *req,
     struct payload *p = calloc(1, sizeof *p);
     if (!p)
         return ST_NO_MEMORY;
+
     p->source = (struct http_source){.read = source_read, .resume = source_resume};
     p->req = req;
     p->signer = *signer;
+
     enum status st = read_proof(p, head);
     if (!st)
         st = read_length(p, head);
@@ -306,6 +324,7 @@ enum status payload_new(struct payload **out, struct http_request *req,
         st = digests_new(&p->digests, head, why);
     if (!st && checksums)
         st = read_checksum(p, head, why);
+
     if (st)
         payload_free(p);
     else
@@ -348,6 +367,7 @@ void payload_free(struct payload *p)
 {
     if (!p)
         return;
+
     if (p->freed)
         *p->freed = true;
     crypto_hash_free(p->hash);

@@ -33,6 +33,7 @@ PRINTF_LIKE(3, 4) static void refuse(struct check *c, enum status st, const char
     va_list args;
     if (c->st && (c->st != ST_DENIED || st == ST_DENIED))
         return;
+
     c->st = st;
     va_start(args, format);
     (void)vsnprintf(c->verdict->why, sizeof c->verdict->why, format, args);
@@ -56,6 +57,7 @@ static void add_strict_json(struct buf *out, const char *text)
                 buf_add(out, at - 1, 2);
             continue;
         }
+
         quoted ^= *at == '"';
         const char *next = !quoted && *at == ',' ? at + 1 + strspn(at + 1, SPACE) : "";
         if (*next != ']' && *next != '}')
@@ -69,14 +71,17 @@ static struct json *decode(struct check *c, const char *policy)
     SCOPED_BUF bytes = BUF_INIT, text = BUF_INIT, strict = BUF_INIT;
     struct json *json = NULL;
     char error[200];
+
     for (; *policy; policy++)
         if (!strchr(SPACE, *policy))
             buf_addc(&text, *policy);
     char *to = buf_extend(&bytes, text.len + 1);
     long len = to ? base64_decode(to, text.len, buf_text(&text), text.len) : -1;
+
     buf_truncate(&text, 0);
     if (len > 0 && text_decode(&text, to, (size_t)len))
         add_strict_json(&strict, buf_text(&text));
+
     if (!to || !buf_ok(&text) || !buf_ok(&strict))
         refuse(c, ST_NO_MEMORY, "%s", status_text(ST_NO_MEMORY));
     else if (len <= 0)
@@ -117,8 +122,10 @@ static void match(struct check *c, bool exact, const char *name, const char *exp
     const char *value = multipart_field(c->fields, name);
     if (!value)
         value = "";
+
     buf_add(&c->covered, name, strlen(name) + 1);
     buf_addc(&c->covered, 0);
+
     if (exact ? strcmp(value, expected) != 0 : !starts_with(name, value, expected))
         refuse(c, ST_DENIED,
                "Invalid according to Policy: Policy Condition failed: [\"%s\", \"$%.64s\", "
@@ -157,6 +164,7 @@ static void limit_size(struct check *c, const struct json *condition)
                "Invalid Policy: content-length-range needs a minimum and a maximum in bytes");
         return;
     }
+
     if (min > c->verdict->min_size)
         c->verdict->min_size = min;
     if (max < c->verdict->max_size)
@@ -172,6 +180,7 @@ static bool check_list(struct check *c, const struct json *condition)
     int kind = word ? text_choice("eq|starts-with|content-length-range", word, strlen(word)) : -1;
     if (kind < 0 || json_count(condition) != 3)
         return false;
+
     if (kind == RANGE)
         limit_size(c, condition);
     else if (name && *name == '$' && expected)
@@ -185,6 +194,7 @@ static void check_conditions(struct check *c, const struct json *conditions)
 {
     if (!json_count(conditions))
         refuse(c, ST_BAD_REQUEST, "Invalid Policy: 'conditions' must be a list of conditions");
+
     for (size_t i = 0; i < json_count(conditions); i++) {
         const struct json *condition = json_item(conditions, i);
         c->members = 0;
@@ -203,6 +213,7 @@ static void check_coverage(struct check *c)
     struct http_header field;
     if (!buf_ok(&c->covered))
         refuse(c, ST_NO_MEMORY, "%s", status_text(ST_NO_MEMORY));
+
     for (size_t at = 0; !c->st && multipart_next_field(c->fields, &at, &field.name, &field.value);)
         if (!allow_list_has_header(exempt_fields, &field) &&
             !multipart_field(&c->covered, field.name))
@@ -228,10 +239,12 @@ enum status post_policy_check(const char *policy, const struct buf *fields, uint
     SCOPED_JSON *json = decode(&c, policy);
     if (!json)
         return c.st;
+
     json_each(json, check_member, &c);
     check_expiration(&c, json_text(json_member(json, "expiration")), now_ms);
     check_conditions(&c, json_member(json, "conditions"));
     check_coverage(&c);
+
     buf_free(&c.covered);
     return c.st;
 }

@@ -57,9 +57,11 @@ static char *decode(char **space, const char *from, size_t len)
     long decoded = key_decode(text, len, text, len);
     if (decoded < 0)
         return NULL;
+
     for (long i = 0; i < decoded; i++)
         if (((unsigned char)text[i] < ' ' && text[i] != '\t') || text[i] == 0x7f)
             return NULL;
+
     text[decoded] = 0;
     *space += decoded + 1;
     return text;
@@ -83,10 +85,12 @@ static enum status add_header(struct http_head *head, char **space,
     char *decoded = decode(space, parameter->value, parameter->value_len);
     if (!name || !decoded || !http_is_token(name))
         return ST_BAD_REQUEST;
+
     const char *value = trim(decoded), *existing = http_head_header(head, name);
     if (existing)
         return !strcmp(existing, value) || allow_list_has(defaults, parameter) ? ST_OK
                                                                                : ST_BAD_REQUEST;
+
     if (head->header_count == HTTP_HEADERS_MAX)
         return ST_METADATA_TOO_LARGE;
     head->headers[head->header_count++] = (struct http_header){name, value};
@@ -99,6 +103,8 @@ enum status query_headers_merge(const struct http_head *head, struct http_head *
     size_t size = 0;
     bool has_placeholder = false;
     *merged = NULL;
+
+    /* Measure the parameters that become headers. */
     for (size_t at = 0; query_next(head->query, head->query_len, &at, &parameter);)
         if (is_header(&parameter)) {
             size += parameter.name_len + parameter.value_len + 2;
@@ -106,16 +112,19 @@ enum status query_headers_merge(const struct http_head *head, struct http_head *
         }
     if (!size)
         return ST_OK;
+
     struct merged *copy = malloc(sizeof *copy + size);
     if (!copy)
         return ST_NO_MEMORY;
     copy->head = *head;
+
     char *space = copy->text;
     enum status st = ST_OK;
     for (size_t at = 0; !st && query_next(head->query, head->query_len, &at, &parameter);)
         if (is_header(&parameter) && !allow_list_has(placeholder, &parameter) &&
             !(has_placeholder && allow_list_has(placeholder_algorithm, &parameter)))
             st = add_header(&copy->head, &space, &parameter);
+
     if (st)
         free(copy);
     else

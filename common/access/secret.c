@@ -78,6 +78,7 @@ static bool prove(const struct subject *s, char proof[PROOF_SIZE])
     long path_len = key_decode(path, sizeof path, s->path, s->path_len);
     if (path_len < 0)
         return false;
+
     SCOPED_BUF text = BUF_INIT;
     buf_addf(&text, "%s\n%" PRIu64 "\n%s\n%.*s\n", s->kind, s->until, s->method, (int)s->query_len,
              s->query);
@@ -88,6 +89,7 @@ static bool prove(const struct subject *s, char proof[PROOF_SIZE])
     }
     buf_addc(&text, '\n');
     buf_add(&text, path, (size_t)path_len);
+
     if (!buf_ok(&text) || !crypto_hmac(CRYPTO_SHA256, key, sizeof key, text.data, text.len, mac))
         return false;
     crypto_hex(mac, hex);
@@ -104,6 +106,7 @@ static bool split_ticket(const char *query, size_t *len, char proof[PROOF_SIZE])
     size_t last_len = (size_t)(query + *len - last), name = strlen(TICKET);
     if (last_len < name || memcmp(last, TICKET, name) != 0)
         return false;
+
     (void)snprintf(proof, PROOF_SIZE, "%.*s", (int)(last_len - name), last + name);
     *len = separator ? (size_t)(separator - query) : 0;
     return true;
@@ -144,13 +147,16 @@ void secret_add_ticket(struct buf *url, enum ticket_for target, const struct htt
 {
     if (!is_set || !buf_ok(url))
         return;
+
     char proof[PROOF_SIZE];
     struct subject s = subject_of(request);
+
     /* If the request came with a ticket, the new ticket must expire no later than that one.
      * Otherwise a client could renew its ticket forever, by being redirected back and forth between
      * a volume server and a master. */
     if (split_ticket(s.query, &s.query_len, proof) && strtoull(proof, NULL, 10) < s.until)
         s.until = strtoull(proof, NULL, 10);
+
     s.kind = ticket_kinds[target];
     s.headers = NULL;
     s.path = strchrnul(url->data + strlen("https://"), '/');
@@ -158,10 +164,12 @@ void secret_add_ticket(struct buf *url, enum ticket_for target, const struct htt
     s.query = s.path + s.path_len + (s.path[s.path_len] == '?');
     s.query_len = strlen(s.query);
     (void)split_ticket(s.query, &s.query_len, proof);
+
     if (!prove(&s, proof)) {
         url->failed = true;
         return;
     }
+
     const char *end = s.query_len ? s.query + s.query_len : s.path + s.path_len;
     buf_truncate(url, (size_t)(end - url->data));
     buf_addf(url, "%c" TICKET "%s", s.query_len ? '&' : '?', proof);
@@ -188,10 +196,12 @@ bool secret_ticket_holder(const struct http_head *head, char *access_key, size_t
     size_t len = head->query_len;
     if (http_head_header(head, HEADER_SIGNATURE) || !split_ticket(head->query, &len, proof))
         return false;
+
     const char *separator = memrchr(head->query, '&', len), *end = head->query + len;
     const char *last = separator ? separator + 1 : head->query;
     if ((size_t)(end - last) < strlen(HOLDER) || memcmp(last, HOLDER, strlen(HOLDER)) != 0)
         return false;
+
     const char *name = last + strlen(HOLDER);
     long n = key_decode(access_key, size - 1, name, (size_t)(end - name));
     access_key[n < 0 ? 0 : n] = '\0';
@@ -211,6 +221,7 @@ const char *secret_refusal(const struct http_head *head, enum ticket_for server)
     const char *signature = http_head_header(head, HEADER_SIGNATURE);
     struct subject s = subject_of(head);
     uint64_t now = s.until - LIFETIME_S, latest = s.until + LIFETIME_S;
+
     if (signature) {
         (void)snprintf(given, sizeof given, "%s", signature);
     } else if (split_ticket(s.query, &s.query_len, given)) {
@@ -220,12 +231,14 @@ const char *secret_refusal(const struct http_head *head, enum ticket_for server)
         return "this server accepts only signed requests; give the masters and the larder command "
                "the same --secret FILE, and read through a master";
     }
+
     s.until = strtoull(given, NULL, 10);
     if (!prove(&s, expected) || !crypto_equal(given, expected, PROOF_SIZE))
         return signature ? "this server has a different cluster secret, so it may belong to "
                            "another store, or a proxy modified the "
                            "request; give all programs of one store the same --secret FILE"
                          : "the ticket in the URL is not for this request; ask the master again";
+
     if (s.until < now || s.until > latest)
         return signature ? "the clocks of this server and the sender differ by more than 15 "
                            "minutes; synchronize them"
@@ -267,11 +280,13 @@ const char *secret_proven_browser(const struct http_head *head)
     const char *proof = address ? http_head_header(head, HEADER_BROWSER_PROOF) : NULL;
     if (!proof)
         return NULL;
+
     char given[PROOF_SIZE] = "", expected[PROOF_SIZE] = "";
     struct subject s = subject_of(head);
     uint64_t now = s.until - LIFETIME_S, latest = s.until + LIFETIME_S;
     (void)snprintf(given, sizeof given, "%s", proof);
     s.until = strtoull(given, NULL, 10);
+
     bool valid = s.until >= now && s.until <= latest && prove_browser(s, address, expected) &&
                  crypto_equal(given, expected, PROOF_SIZE);
     return valid ? address : NULL;
@@ -296,6 +311,7 @@ bool secret_normalize(struct buf *out, const struct buf *raw)
 {
     if (!text_decode(out, buf_text(raw), raw->len))
         return false;
+
     bool is_text = out->len && strlen(out->data) == out->len;
     buf_truncate(out, is_text ? drop_white_space(out->data) : 0);
     if (!is_text)
@@ -327,6 +343,7 @@ static bool read_key(const char *option, const char *path, unsigned char derived
         error = derive_key(&raw, derived);
     else if (st != ST_CORRUPT)
         error = file_advice_unreadable(path, errno);
+
     if (error)
         (void)snprintf(
             why, SECRET_WHY, "%s: cannot use the file %s: %s%s", option,
@@ -363,6 +380,7 @@ void secret_check_file(const char *path, struct buf *failures)
     struct stat info;
     if (!path || (stat(path, &info) == 0 && !S_ISREG(info.st_mode)))
         return;
+
     if (read_key("--secret", path, current, why)) {
         if (memcmp(current, key, sizeof key) == 0)
             return;
@@ -371,6 +389,7 @@ void secret_check_file(const char *path, struct buf *failures)
                        "Restart all servers to change it, or restore the file",
                        path);
     }
+
     log_event(LOG_ERROR, "secret",
               "event=secret-refused error=\"%s\" doing=\"the old secret stays in use\"", why);
     buf_addf(failures, "\n  %s. The old secret stays in use.", why);

@@ -1,4 +1,4 @@
-/* Implements secret_cipher.h with OpenSSL's EVP interface. */
+/* Encrypts and decrypts texts with AES-256-GCM, through OpenSSL's EVP interface. */
 #include "common/access/secret_cipher.h"
 
 #include <limits.h>
@@ -65,6 +65,7 @@ enum decrypted secret_decrypt(struct buf *out, const char *purpose, const char *
         result = DECRYPTED_PREVIOUS;
     else
         buf_clear(out);
+
     free(box);
     return result;
 }

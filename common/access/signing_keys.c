@@ -29,6 +29,7 @@ bool signing_key_derive(const char *secret, const char *scope, unsigned char key
     SCOPED_BUF first = BUF_INIT;
     buf_adds(&first, "AWS4");
     buf_adds(&first, secret);
+
     bool ok = buf_ok(&first) &&
               crypto_hmac(CRYPTO_SHA256, first.data, first.len, scope, strcspn(scope, "/"), key);
     for (const char *at = strchr(scope, '/'); ok && at; at = strchr(at + 1, '/'))
@@ -46,6 +47,7 @@ bool signing_keys_find(const struct signing_key_id *id, unsigned char key[SHA256
     (void)pthread_mutex_lock(&lock);
     const struct slot slot = *slot_of(id);
     (void)pthread_mutex_unlock(&lock);
+
     if (!crypto_equal(&slot.id, id, sizeof *id))
         return false;
     memcpy(key, slot.key, SHA256_SIZE);

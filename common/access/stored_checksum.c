@@ -32,11 +32,13 @@ struct stored_checksum stored_checksum_of(const char *lines)
     const char *at = stored_headers_find(lines, STORED_CHECKSUM, &len);
     if (!at)
         return in_old_format(lines);
+
     struct stored_checksum saved = {.value.algorithm = checksum_named(at, word_length(at)),
                                     .parts = ""};
     at += word_length(at);
     if (*at++ != ' ')
         return saved;
+
     len = word_length(at);
     if (checksum_parse(&saved.value, saved.value.algorithm, at, len)) {
         saved.type = saved.value.parts ? CHECKSUM_COMPOSITE : CHECKSUM_FULL_OBJECT;
@@ -67,8 +69,11 @@ void stored_checksum_add(struct buf *lines, const struct checksum_value *value, 
     char text[STORED_HEADERS_MAX], formatted[CHECKSUM_TEXT];
     if (!value->base64[0])
         return;
+
     int len = snprintf(text, sizeof text, "%s %s", checksum_name(value->algorithm),
                        checksum_format(value, formatted));
+
+    /* Store the checksums of the parts too, if they fit. */
     if (parts && (size_t)len + strlen(parts) < sizeof text) {
         memcpy(text + len, parts, strlen(parts) + 1);
         if (!stored_headers_add(lines, STORED_CHECKSUM, text))

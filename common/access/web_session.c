@@ -1,4 +1,4 @@
-/* Implements web_session.h. */
+/* Describes a web identity for its session token, and builds its account from that description. */
 #include "common/access/web_session.h"
 
 #include <inttypes.h>
@@ -121,6 +121,7 @@ static void add_principal(struct buf *out, const struct oidc_options *issuer, co
     add_encoded(out, subject, SIZE_MAX);
     if (out->len <= PRINCIPAL_MAX)
         return;
+
     const char *unique = has_main_url(issuer) ? subject : out->data;
     out->failed |= !crypto_digest(CRYPTO_SHA256, unique, strlen(unique), digest);
     crypto_hex(digest, hex);
@@ -142,6 +143,7 @@ const char *web_session_missing_policy(struct credentials *credentials,
         if (name && !credentials_have_policy(credentials, name))
             return name;
     }
+
     for (size_t i = 0; web_session_has_role(issuer, audience) && i < issuer->role_policies.count;
          i++)
         if (!credentials_have_policy(credentials, issuer->role_policies.items[i]))
@@ -163,6 +165,7 @@ static void add_policies(struct buf *list, const struct oidc_options *issuer, co
         add_policy(list, issuer == options && web_session_may_claim(name) ? name : NULL);
     }
     list->failed |= claimed != NULL;
+
     for (size_t i = 0; i < issuer->subjects.count; i++)
         add_policy(list, oidc_options_policy_for(issuer->subjects.items[i], subject));
     for (size_t i = 0; web_session_has_role(issuer, audience) && i < issuer->role_policies.count;
@@ -178,6 +181,7 @@ static bool make_salt(char salt[SHA256_HEX + 1], const struct oidc_options *issu
     SCOPED_BUF text = BUF_INIT;
     buf_add(&text, issuer->issuer, oidc_issuer_length(issuer->issuer));
     buf_addf(&text, "\n%s\n%s", oidc_options_claim(issuer), is_admin ? issuer->admin : "");
+
     bool ok = buf_ok(&text) && secret_derive("web sessions", key) &&
               crypto_hmac(CRYPTO_SHA256, key, sizeof key, text.data, text.len, mac);
     if (ok)
@@ -205,6 +209,7 @@ struct account *web_session_open(struct credentials *credentials, const char *de
     char salt[SHA256_HEX + 1];
     SCOPED_BUF words = BUF_INIT, principal = BUF_INIT, display_name = BUF_INIT, policies = BUF_INIT;
     buf_adds(&words, description);
+
     char *audience = buf_ok(&words) ? words.data : NULL;
     char *id = strsep(&audience, " ");
     const char *kind = strsep(&id, "@");
@@ -215,10 +220,12 @@ struct account *web_session_open(struct credentials *credentials, const char *de
         !key_decode_in_place(subject) || !key_decode_in_place(name) ||
         !key_decode_in_place(audience) || !is_accepted(issuer, audience))
         return NULL;
+
     bool is_admin = issuer->admin && !strcmp(kind, kinds[WEB_ADMIN]);
     bool is_console = is_admin || (!id && !strcmp(kind, kinds[WEB_CONSOLE]));
     if (!is_console && strcmp(kind, kinds[WEB_S3]) != 0)
         return NULL;
+
     add_principal(&principal, issuer, subject);
     buf_addf(&display_name, "%s%s", buf_text(&principal), *name ? "/" : "");
     add_encoded(&display_name, name, NAME_SHOWN);
@@ -227,6 +234,7 @@ struct account *web_session_open(struct credentials *credentials, const char *de
     if (!buf_ok(&principal) || !buf_ok(&display_name) || !buf_ok(&policies) ||
         !make_salt(salt, issuer, is_admin))
         return NULL;
+
     /* Another issuer's claims could pass for those of a person from the main issuer. */
     return credentials_new_identity(
         credentials, &(struct web_identity){.principal = principal.data,
@@ -252,6 +260,7 @@ bool web_session_replace_secret(struct account_table *table)
     SCOPED_BUF line = BUF_INIT;
     if (durable_new_identity(random))
         return false;
+
     buf_adds(&entry.secret, random);
     account_text_set(&entry, DETAIL_DOCUMENT, POLICY_DENY_ALL);
     account_text_compose(&line, WEB_SECRET_ENTRY, &entry, &entry);
