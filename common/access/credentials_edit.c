@@ -71,7 +71,9 @@ static void add_encoded(struct buf *out, const struct layout *file, const char *
 
     for (const char *end = text + strlen(text); text < end;) {
         size_t len = text_utf8(text, (size_t)(end - text));
-        uint32_t c = len ? (unsigned char)*text & (len == 1 ? 0x7fU : 0x7fU >> len) : 0xfffd;
+        uint32_t c = 0xfffd; /* The replacement character stands for an invalid byte. */
+        if (len)
+            c = (unsigned char)*text & (len == 1 ? 0x7fU : 0x7fU >> len);
         for (size_t i = 1; i < len; i++)
             c = c << 6 | ((unsigned char)text[i] & 0x3fU);
 

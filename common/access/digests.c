@@ -71,7 +71,11 @@ static bool read_value(char base64[DIGEST_TEXT], size_t size, const char *text)
 /* Parses a list of "ALGORITHM=VALUE". Sets `*known` if the list has a supported algorithm. */
 static enum status read_list(struct digests *digests, const char *at, bool *known)
 {
-    for (; *(at += strspn(at, ", \t")); at += strcspn(at, ",")) {
+    for (;; at += strcspn(at, ",")) {
+        at += strspn(at, ", \t");
+        if (!*at)
+            break;
+
         size_t len = strcspn(at, "=, \t");
         if (!len || at[len] != '=')
             return ST_BAD_REQUEST;
@@ -101,7 +105,9 @@ static enum status read_header(struct digests **out, const struct http_head *hea
         if (!*head->headers[i].value || strcasecmp(head->headers[i].name, name) != 0)
             continue;
 
-        if (!*out && !(*out = calloc(1, sizeof **out)))
+        if (!*out)
+            *out = calloc(1, sizeof **out);
+        if (!*out)
             return ST_NO_MEMORY;
 
         present = true;
@@ -129,10 +135,18 @@ static enum status begin(struct digests *digests)
     for (enum checksum_algorithm i = CHECKSUM_CRC32; i < CHECKSUM_ALGORITHMS; i++)
         if (digests->expected[i][0] && checksum_begin(&digests->sums[i], i))
             return ST_NO_MEMORY;
-    if ((digests->expected[DIGEST_SHA512][0] &&
-         !(digests->sha512 = crypto_hash_new(CRYPTO_SHA512))) ||
-        (digests->expected[DIGEST_MD5][0] && !(digests->md5 = md5_new())))
-        return ST_NO_MEMORY;
+
+    if (digests->expected[DIGEST_SHA512][0]) {
+        digests->sha512 = crypto_hash_new(CRYPTO_SHA512);
+        if (!digests->sha512)
+            return ST_NO_MEMORY;
+    }
+
+    if (digests->expected[DIGEST_MD5][0]) {
+        digests->md5 = md5_new();
+        if (!digests->md5)
+            return ST_NO_MEMORY;
+    }
     return ST_OK;
 }
 
@@ -183,11 +197,14 @@ static enum status check_one(struct digests *digests, size_t algorithm)
     else
         st = checksum_end(&digests->sums[algorithm], &sum);
 
-    if (!st && algorithm >= CHECKSUM_ALGORITHMS) {
+    if (st)
+        return st;
+
+    if (algorithm >= CHECKSUM_ALGORITHMS) {
         text[base64_encode(text, bytes, algorithms[algorithm].size)] = 0;
         actual = text;
     }
-    return st || !strncmp(expected, actual, strlen(expected)) ? st : ST_CHECKSUM;
+    return strncmp(expected, actual, strlen(expected)) == 0 ? ST_OK : ST_CHECKSUM;
 }
 
 enum status digests_check(struct digests *digests)
@@ -215,10 +232,15 @@ enum status digests_check_empty(const struct http_head *head, const char **why)
 {
     struct digests *digests;
     enum status st = digests_new(&digests, head, why);
-    if (!st && (st = digests_check(digests)) == ST_CHECKSUM)
-        *why = "the request has no body, so it does not match its Content-Digest, Repr-Digest or "
-               "Digest header. These headers describe a request's own body, so "
-               "leave them out of a copy or CreateMultipartUpload";
+    if (!st) {
+        st = digests_check(digests);
+        if (st == ST_CHECKSUM)
+            *why =
+                "the request has no body, so it does not match its Content-Digest, Repr-Digest or "
+                "Digest header. These headers describe a request's own body, so "
+                "leave them out of a copy or CreateMultipartUpload";
+    }
+
     digests_free(digests);
     return st;
 }

@@ -28,20 +28,26 @@ static bool next_word(const char **at, struct buf *word, struct buf *why)
             buf_addc(word, **at);
     *at += strspn(*at, " \t");
 
-    return is_quoted ? fail(why, "a double quote is not closed")
-                     : buf_ok(word) || fail(why, "out of memory");
+    if (is_quoted)
+        return fail(why, "a double quote is not closed");
+    if (!buf_ok(word))
+        return fail(why, "out of memory");
+    return true;
 }
 
 static bool set(const struct option_spec *option, const char *value)
 {
     if (option->kind == OPTION_LIST)
         return options_list_add(option->target, value);
-    if (option->kind == OPTION_FLAG)
-        return *(bool *)option->target = true;
+    if (option->kind == OPTION_FLAG) {
+        *(bool *)option->target = true;
+        return true;
+    }
 
     char **text = option->target;
     free(*text);
-    return (*text = strdup(value)) != NULL;
+    *text = strdup(value);
+    return *text != NULL;
 }
 
 static bool apply_word(struct oidc_options *extra, const char *word, struct buf *why)
@@ -50,10 +56,17 @@ static bool apply_word(struct oidc_options *extra, const char *word, struct buf 
     size_t len = strcspn(word, "=");
     const char *value = word + len + (word[len] != 0);
 
-    for (size_t i = 0; text_choice(WORDS, word, len) >= 0 && i < sizeof specs / sizeof *specs; i++)
-        if (text_choice(specs[i].name + strlen("oidc-"), word, len) >= 0 &&
-            (specs[i].kind == OPTION_FLAG) == !*value)
-            return set(&specs[i], value) || fail(why, "out of memory");
+    bool is_known = text_choice(WORDS, word, len) >= 0;
+    for (size_t i = 0; is_known && i < sizeof specs / sizeof *specs; i++) {
+        bool has_name = text_choice(specs[i].name + strlen("oidc-"), word, len) >= 0;
+        bool is_flag = specs[i].kind == OPTION_FLAG;
+        if (!has_name || is_flag != !*value)
+            continue;
+
+        if (!set(&specs[i], value))
+            return fail(why, "out of memory");
+        return true;
+    }
 
     buf_addf(why,
              "'%.*s' is not one of audience=AUDIENCE, party=CLIENT, subject=SUBJECT=POLICY, "
@@ -71,7 +84,9 @@ static bool read_item(struct oidc_options *extra, const char *item, struct buf *
         return fail(why, "this is not an issuer's URL. A comma starts the next issuer, so separate "
                          "the words with spaces, and repeat a word to give several values");
 
-    if (!extra->issuer && !(extra->issuer = strdup(word.data)))
+    if (!extra->issuer)
+        extra->issuer = strdup(word.data);
+    if (!extra->issuer)
         return fail(why, "out of memory");
     oidc_normalize_issuer(extra->issuer);
 
@@ -103,7 +118,8 @@ static bool add_item(struct oidc_options *options, const char *item, struct buf 
     for (; last->next; last = last->next)
         count++;
 
-    struct oidc_options *added = last->next = calloc(1, sizeof *added);
+    struct oidc_options *added = calloc(1, sizeof *added);
+    last->next = added;
     if (!added)
         return fail(why, "out of memory");
     if (!read_item(added, item, why) || !set_id(added, why))
@@ -116,7 +132,9 @@ static bool add_item(struct oidc_options *options, const char *item, struct buf 
             return read_item(same, item, why);
         }
 
-    return count < OIDC_EXTRA_MAX || fail(why, "a store can have at most 8 extra issuers");
+    if (count >= OIDC_EXTRA_MAX)
+        return fail(why, "a store can have at most 8 extra issuers");
+    return true;
 }
 
 static bool check(struct oidc_options *extra, struct buf *why)

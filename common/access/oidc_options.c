@@ -143,23 +143,28 @@ static void trim(char **option)
 static bool check_urls(const struct oidc_options *options, struct buf *why)
 {
     const char *url = options->issuer, *redirect = options->redirect_uri;
-    if (!oidc_is_url(url) || strchr(url, '?'))
+    if (!oidc_is_url(url) || strchr(url, '?')) {
         buf_addf(why,
                  "--oidc-issuer: '%s' is not an https:// URL without a user name or a query. Give "
                  "the URL that the tokens have in their 'iss' claim",
                  options_redact(url));
-    else if (!oidc_options_allow_url(options, url))
+        return false;
+    }
+    if (!oidc_options_allow_url(options, url)) {
         buf_adds(why, "--oidc-issuer: " OIDC_HTTP_RISK
                       ". Use https://, or accept that risk with --oidc-insecure-http");
-    else if (redirect && !oidc_is_url(redirect) && strcmp(redirect, OIDC_CALLBACK) != 0 &&
-             strcmp(redirect, OIDC_MINIO_CALLBACK) != 0)
+        return false;
+    }
+
+    if (redirect && !oidc_is_url(redirect) && strcmp(redirect, OIDC_CALLBACK) != 0 &&
+        strcmp(redirect, OIDC_MINIO_CALLBACK) != 0) {
         buf_addf(why,
                  "--oidc-redirect-uri: '%s' is neither a URL, nor " OIDC_CALLBACK
                  " or " OIDC_MINIO_CALLBACK ". Give the URI that is registered with the issuer",
                  options_redact(redirect));
-    else
-        return true;
-    return false;
+        return false;
+    }
+    return true;
 }
 
 /* A subject cannot have a plain '=', because the list's commas would then split a name such as
@@ -265,9 +270,10 @@ bool oidc_options_read_secret(const struct oidc_options *options, struct buf *se
         return false;
     }
 
-    const char *line = !st && text_decode(&text, buf_text(&content), content.len) && text.len
-                           ? text_trim(text.data)
-                           : "";
+    const char *line = "";
+    bool is_decoded = !st && text_decode(&text, buf_text(&content), content.len);
+    if (is_decoded && text.len)
+        line = text_trim(text.data);
     if (!*line || strpbrk(line, "\r\n")) {
         buf_addf(why,
                  "--oidc-client-secret-file: %s must contain only the client secret, on one line "
@@ -287,13 +293,16 @@ bool oidc_options_check_files(const struct oidc_options *options, struct buf *wh
     if (!options->issuer)
         return true;
 
-    for (const struct oidc_options *each = options; each; each = each->next)
-        if (each->ca &&
-            !http_tls_check_files(&(struct http_tls_files){.ca = each->ca}, "",
-                                  each == options ? "--oidc-ca" : "--oidc-extra-issuer", fault)) {
+    for (const struct oidc_options *each = options; each; each = each->next) {
+        if (!each->ca)
+            continue;
+
+        const char *option = each == options ? "--oidc-ca" : "--oidc-extra-issuer";
+        if (!http_tls_check_files(&(struct http_tls_files){.ca = each->ca}, "", option, fault)) {
             buf_adds(why, fault);
             return false;
         }
+    }
 
     return oidc_options_read_secret(options, &secret, why);
 }

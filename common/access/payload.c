@@ -111,9 +111,10 @@ static enum status handle_framing(struct payload *p, char byte)
 
 static enum status check_body(struct payload *p)
 {
-    if ((p->framed && !aws_chunk_complete(&p->chunk)) ||
-        (p->source.length >= 0 && p->delivered != (uint64_t)p->source.length) ||
-        (p->expected.trailing && !p->expected.value.base64[0]))
+    bool lacks_chunks = p->framed && !aws_chunk_complete(&p->chunk);
+    bool has_wrong_length = p->source.length >= 0 && p->delivered != (uint64_t)p->source.length;
+    bool lacks_trailer = p->expected.trailing && !p->expected.value.base64[0];
+    if (lacks_chunks || has_wrong_length || lacks_trailer)
         return ST_INCOMPLETE;
 
     if (p->proof == TRAILER_SIGNATURE)
@@ -134,9 +135,9 @@ static enum status check_body(struct payload *p)
 
     const struct checksum_value expected = p->expected.value;
     st = checksum_end(&p->checksum, &p->expected.value);
-    return st || !expected.base64[0] || checksum_matches(&expected, &p->expected.value)
-               ? st
-               : ST_CHECKSUM;
+    if (st || !expected.base64[0])
+        return st;
+    return checksum_matches(&expected, &p->expected.value) ? ST_OK : ST_CHECKSUM;
 }
 
 static void on_end(void *arg, enum status st)
@@ -243,9 +244,11 @@ static enum status read_proof(struct payload *p, const struct http_head *head)
         return ST_PAYLOAD_HASH;
 
     p->framed = p->proof != BODY_HASH;
-    if (p->proof != NO_PROOF && !(p->hash = crypto_hash_new(CRYPTO_SHA256)))
-        return ST_NO_MEMORY;
-    return ST_OK;
+    if (p->proof == NO_PROOF)
+        return ST_OK;
+
+    p->hash = crypto_hash_new(CRYPTO_SHA256);
+    return p->hash ? ST_OK : ST_NO_MEMORY;
 }
 
 static enum status read_length(struct payload *p, const struct http_head *head)
@@ -293,8 +296,10 @@ static enum status read_checksum(struct payload *p, const struct http_head *head
                "as a header";
         return ST_BAD_REQUEST;
     }
-    return p->expected.value.parts ? ST_CHECKSUM
-                                   : checksum_begin(&p->checksum, p->expected.value.algorithm);
+
+    if (p->expected.value.parts)
+        return ST_CHECKSUM;
+    return checksum_begin(&p->checksum, p->expected.value.algorithm);
 }
 
 enum status payload_new(struct payload **out, struct http_request *req,

@@ -86,8 +86,11 @@ static struct json *decode(struct check *c, const char *policy)
         refuse(c, ST_NO_MEMORY, "%s", status_text(ST_NO_MEMORY));
     else if (len <= 0)
         refuse(c, ST_BAD_REQUEST, "Invalid Policy: the field 'policy' is not valid base64");
-    else if (!(json = json_parse(buf_text(&strict), strict.len, error)))
-        refuse(c, ST_BAD_REQUEST, "Invalid Policy: Invalid JSON: %s", error);
+    else {
+        json = json_parse(buf_text(&strict), strict.len, error);
+        if (!json)
+            refuse(c, ST_BAD_REQUEST, "Invalid Policy: Invalid JSON: %s", error);
+    }
     return json;
 }
 
@@ -108,7 +111,11 @@ static bool starts_with(const char *name, const char *value, const char *prefix)
 {
     bool is_list = !strcasecmp(name, "Content-Type");
     while (!strncmp(value, prefix, strlen(prefix))) {
-        if (!is_list || !(value = strchr(value + strlen(prefix), ',')))
+        if (!is_list)
+            return true;
+
+        value = strchr(value + strlen(prefix), ',');
+        if (!value)
             return true;
         value += strspn(value, ", \t");
     }

@@ -87,9 +87,10 @@ static enum status add_header(struct http_head *head, char **space,
         return ST_BAD_REQUEST;
 
     const char *value = trim(decoded), *existing = http_head_header(head, name);
-    if (existing)
-        return !strcmp(existing, value) || allow_list_has(defaults, parameter) ? ST_OK
-                                                                               : ST_BAD_REQUEST;
+    if (existing) {
+        bool is_harmless = !strcmp(existing, value) || allow_list_has(defaults, parameter);
+        return is_harmless ? ST_OK : ST_BAD_REQUEST;
+    }
 
     if (head->header_count == HTTP_HEADERS_MAX)
         return ST_METADATA_TOO_LARGE;
@@ -120,10 +121,15 @@ enum status query_headers_merge(const struct http_head *head, struct http_head *
 
     char *space = copy->text;
     enum status st = ST_OK;
-    for (size_t at = 0; !st && query_next(head->query, head->query_len, &at, &parameter);)
-        if (is_header(&parameter) && !allow_list_has(placeholder, &parameter) &&
-            !(has_placeholder && allow_list_has(placeholder_algorithm, &parameter)))
+    for (size_t at = 0; !st && query_next(head->query, head->query_len, &at, &parameter);) {
+        if (!is_header(&parameter))
+            continue;
+
+        bool is_ignored = allow_list_has(placeholder, &parameter) ||
+                          (has_placeholder && allow_list_has(placeholder_algorithm, &parameter));
+        if (!is_ignored)
             st = add_header(&copy->head, &space, &parameter);
+    }
 
     if (st)
         free(copy);

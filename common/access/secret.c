@@ -268,9 +268,12 @@ void secret_add_browser(struct buf *lines, const struct http_head *head, const c
 {
     char proof[PROOF_SIZE];
     buf_addf(lines, HEADER_BROWSER ": %s\r\n", address);
-    if (is_set && prove_browser(subject_of(head), address, proof))
+    if (!is_set)
+        return;
+
+    if (prove_browser(subject_of(head), address, proof))
         buf_addf(lines, HEADER_BROWSER_PROOF ": %s\r\n", proof);
-    else if (is_set)
+    else
         lines->failed = true;
 }
 
@@ -323,11 +326,14 @@ bool secret_normalize(struct buf *out, const struct buf *raw)
 static const char *derive_key(const struct buf *raw, unsigned char derived[SHA256_SIZE])
 {
     SCOPED_BUF text = BUF_INIT;
-    bool ok = secret_normalize(&text, raw);
-    if (ok && text.len < SECRET_MIN)
+    if (!secret_normalize(&text, raw))
+        return status_text(ST_NO_MEMORY);
+    if (text.len < SECRET_MIN)
         return "it has fewer than 16 characters";
-    ok = ok && crypto_digest(CRYPTO_SHA256, text.data, text.len, derived);
-    return ok ? NULL : status_text(ST_NO_MEMORY);
+
+    if (!crypto_digest(CRYPTO_SHA256, text.data, text.len, derived))
+        return status_text(ST_NO_MEMORY);
+    return NULL;
 }
 
 /* Reads the file and derives the key. On failure, fills `why` and returns false. The message
@@ -344,15 +350,17 @@ static bool read_key(const char *option, const char *path, unsigned char derived
     else if (st != ST_CORRUPT)
         error = file_advice_unreadable(path, errno);
 
-    if (error)
-        (void)snprintf(
-            why, SECRET_WHY, "%s: cannot use the file %s: %s%s", option,
-            file_advice_secret_name(path), error,
-            (st && st != ST_NOT_FOUND) || derived == previous_key
-                ? ""
-                : ". If the store already has a secret, copy it from one of its servers; "
-                  "for a new store, see larder-secrets(7)");
-    return !error;
+    if (!error)
+        return true;
+
+    bool needs_advice = (!st || st == ST_NOT_FOUND) && derived != previous_key;
+    (void)snprintf(why, SECRET_WHY, "%s: cannot use the file %s: %s%s", option,
+                   file_advice_secret_name(path), error,
+                   needs_advice
+                       ? ". If the store already has a secret, copy it from one of its servers; "
+                         "for a new store, see larder-secrets(7)"
+                       : "");
+    return false;
 }
 
 bool secret_setup(const char *path, char why[SECRET_WHY])
@@ -368,8 +376,13 @@ bool secret_setup(const char *path, char why[SECRET_WHY])
 
 bool secret_setup_previous(const char *path, char why[SECRET_WHY])
 {
-    has_previous = path && read_key("--previous-secret", path, previous_key, why);
-    return has_previous || !path;
+    if (!path) {
+        has_previous = false;
+        return true;
+    }
+
+    has_previous = read_key("--previous-secret", path, previous_key, why);
+    return has_previous;
 }
 
 /* Checks only regular files, because a secret that came through a pipe cannot be read again. */

@@ -40,9 +40,14 @@ static bool decrypt_box(const unsigned char *key, unsigned char *box, int len, v
 
 bool secret_encrypt(struct buf *out, const char *purpose, const struct buf *text)
 {
+    if (text->len >= INT_MAX)
+        return false;
+    unsigned char *box = malloc(text->len + OVERHEAD);
+    if (!box)
+        return false;
+
     unsigned char key[SECRET_DERIVED_SIZE];
-    unsigned char *box = text->len < INT_MAX ? malloc(text->len + OVERHEAD) : NULL;
-    bool ok = box && buf_ok(text) && secret_derive(purpose, key) &&
+    bool ok = buf_ok(text) && secret_derive(purpose, key) &&
               encrypt_box(key, buf_text(text), (int)text->len, box);
     if (ok)
         base64_add(out, box, text->len + OVERHEAD);
@@ -53,12 +58,20 @@ bool secret_encrypt(struct buf *out, const char *purpose, const struct buf *text
 enum decrypted secret_decrypt(struct buf *out, const char *purpose, const char *encrypted,
                               size_t len)
 {
+    buf_clear(out);
+    if (len <= OVERHEAD || len >= INT_MAX)
+        return DECRYPT_FAILED;
+    unsigned char *box = malloc(len);
+    if (!box)
+        return DECRYPT_FAILED;
+
+    int size = (int)base64_decode((char *)box, len, encrypted, len) - OVERHEAD;
+    char *text = NULL;
+    if (size >= 0)
+        text = buf_extend(out, (size_t)size);
+
     unsigned char key[SECRET_DERIVED_SIZE];
     enum decrypted result = DECRYPT_FAILED;
-    buf_clear(out);
-    unsigned char *box = len > OVERHEAD && len < INT_MAX ? malloc(len) : NULL;
-    int size = box ? (int)base64_decode((char *)box, len, encrypted, len) - OVERHEAD : -1;
-    char *text = size < 0 ? NULL : buf_extend(out, (size_t)size);
     if (text && secret_derive(purpose, key) && decrypt_box(key, box, size, text))
         result = DECRYPTED;
     else if (text && secret_derive_previous(purpose, key) && decrypt_box(key, box, size, text))

@@ -98,5 +98,7 @@ enum status stored_checksum_add_choice(struct buf *lines, enum checksum_algorith
     char text[32];
     (void)snprintf(text, sizeof text, "%s%s%s", checksum_name(algorithm), type ? " " : "",
                    type ? checksum_type_name(type) : "");
-    return algorithm ? stored_headers_add(lines, STORED_CHECKSUM, text) : ST_OK;
+    if (!algorithm)
+        return ST_OK;
+    return stored_headers_add(lines, STORED_CHECKSUM, text);
 }

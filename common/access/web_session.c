@@ -214,11 +214,17 @@ struct account *web_session_open(struct credentials *credentials, const char *de
     char *id = strsep(&audience, " ");
     const char *kind = strsep(&id, "@");
     const struct oidc_options *issuer = find_issuer(id);
-    char *subject = strsep(&audience, " "), *claims = strsep(&audience, " "),
-         *name = strsep(&claims, "?"), *claimed = strsep(&audience, " ");
-    if (!issuer || !kind || !audience || !subject || !name || !*subject ||
-        !key_decode_in_place(subject) || !key_decode_in_place(name) ||
-        !key_decode_in_place(audience) || !is_accepted(issuer, audience))
+    char *subject = strsep(&audience, " ");
+    char *claims = strsep(&audience, " ");
+    char *name = strsep(&claims, "?");
+    char *claimed = strsep(&audience, " ");
+    if (!issuer || !kind || !audience || !subject || !name || !*subject)
+        return NULL;
+
+    if (!key_decode_in_place(subject) || !key_decode_in_place(name) ||
+        !key_decode_in_place(audience))
+        return NULL;
+    if (!is_accepted(issuer, audience))
         return NULL;
 
     bool is_admin = issuer->admin && !strcmp(kind, kinds[WEB_ADMIN]);
@@ -231,8 +237,10 @@ struct account *web_session_open(struct credentials *credentials, const char *de
     add_encoded(&display_name, name, NAME_SHOWN);
     if (!web_session_missing_policy(credentials, issuer, subject, audience))
         add_policies(&policies, issuer, subject, audience, claimed);
-    if (!buf_ok(&principal) || !buf_ok(&display_name) || !buf_ok(&policies) ||
-        !make_salt(salt, issuer, is_admin))
+    if (!buf_ok(&principal) || !buf_ok(&display_name) || !buf_ok(&policies))
+        return NULL;
+
+    if (!make_salt(salt, issuer, is_admin))
         return NULL;
 
     /* Another issuer's claims could pass for those of a person from the main issuer. */
