@@ -1,4 +1,5 @@
-/* The reserved abbreviations of options; see abbreviations.h. */
+/* Lists the abbreviations that keep their meaning although a newer option has made them ambiguous.
+ */
 #include "common/base/abbreviations.h"
 
 #include <stdio.h>
@@ -70,6 +71,7 @@ bool abbreviation_is_reserved(const char *program, const char *option, const cha
     size_t len = strlen(abbreviation);
     if (strncmp(option, abbreviation, len) != 0)
         return false;
+
     for (size_t shortest = 1; shortest <= len; shortest++) {
         char entry[80];
         (void)snprintf(entry, sizeof entry, "%.*s/%s", (int)shortest, option, option + shortest);

@@ -23,9 +23,11 @@ static bool reserve(struct buf *b, size_t more)
         b->failed = true;
         return false;
     }
+
     size_t need = b->len + more + 1;
     if (b->data && need <= b->cap)
         return true;
+
     size_t cap = b->cap ? b->cap : 64;
     while (cap < need)
         cap *= 2;
@@ -34,6 +36,7 @@ static bool reserve(struct buf *b, size_t more)
         b->failed = true;
         return false;
     }
+
     b->data = data;
     b->cap = cap;
     return true;
@@ -91,6 +94,7 @@ void buf_addf(struct buf *b, const char *format, ...)
     va_start(args, format);
     va_list args_copy;
     va_copy(args_copy, args);
+
     size_t space = b->data && !b->failed ? b->cap - b->len : 0;
     int len = vsnprintf(space ? b->data + b->len : NULL, space, format, args);
     bool fits = len >= 0 && (size_t)len < space;
@@ -98,10 +102,12 @@ void buf_addf(struct buf *b, const char *format, ...)
         b->failed = true;
     else if (!fits && reserve(b, (size_t)len))
         (void)vsnprintf(b->data + b->len, (size_t)len + 1, format, args_copy);
+
     if (!b->failed)
         b->len += (size_t)len;
     else if (space)
         b->data[b->len] = 0; /* Discard the truncated output. */
+
     va_end(args_copy);
     va_end(args);
 }

@@ -28,8 +28,8 @@
  * memory. */
 enum { READ_MAX = 1024 * 1024 };
 
-/* Writes all of the data and syncs the file. A write() that returns 0 counts as an error, because
- * retrying it could loop forever. */
+/* Writes all of the data, but does not sync it. A write() that returns 0 counts as an error,
+ * because retrying it could loop forever. */
 enum status durable_write_all(int fd, const char *data, size_t len)
 {
     while (len) {
@@ -38,6 +38,7 @@ enum status durable_write_all(int fd, const char *data, size_t len)
             continue;
         if (n <= 0)
             return n < 0 ? status_of_errno(errno) : ST_IO;
+
         data += n;
         len -= (size_t)n;
     }
@@ -52,20 +53,24 @@ enum status durable_write(int dir_fd, const char *name, const void *data, size_t
     char temp[256];
     if (snprintf(temp, sizeof temp, "%s.new", name) >= (int)sizeof temp)
         return ST_INTERNAL;
+
     int fd = openat(dir_fd, temp, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644);
     if (fd < 0)
         return status_of_errno(errno);
+
     enum status st = durable_write_all(fd, data, len);
     if (!st && fsync(fd))
         st = status_of_errno(errno);
     if (close(fd) && !st)
         st = status_of_errno(errno);
+
     if (!st && renameat(dir_fd, temp, dir_fd, name))
         st = status_of_errno(errno);
     if (st) {
         (void)unlinkat(dir_fd, temp, 0);
         return st;
     }
+
     return fsync(dir_fd) ? status_of_errno(errno) : ST_OK;
 }
 
@@ -79,6 +84,7 @@ enum status durable_read_limited(int dir_fd, const char *name, size_t limit, str
     int fd = openat(dir_fd, name, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return status_of_errno(errno);
+
     enum status st = ST_OK;
     char chunk[4096];
     for (;;) {
@@ -89,12 +95,14 @@ enum status durable_read_limited(int dir_fd, const char *name, size_t limit, str
             st = status_of_errno(errno);
         if (n <= 0)
             break;
+
         buf_add(out, chunk, (size_t)n);
         if (out->len > limit) {
             st = ST_CORRUPT;
             break;
         }
     }
+
     (void)close(fd);
     if (!st && !buf_ok(out))
         st = ST_NO_MEMORY;
@@ -107,6 +115,7 @@ enum status durable_mkdir(int dir_fd, const char *name)
         return fsync(dir_fd) ? status_of_errno(errno) : ST_OK;
     if (errno != EEXIST)
         return status_of_errno(errno);
+
     /* mkdirat() also fails with EEXIST if the name belongs to a file. */
     struct stat info;
     if (fstatat(dir_fd, name, &info, 0))
@@ -124,11 +133,13 @@ int durable_lock(int dir_fd, const char *name, enum status *st)
         *st = status_of_errno(errno);
         return -1;
     }
+
     if (flock(fd, LOCK_EX | LOCK_NB)) {
         *st = errno == EWOULDBLOCK ? ST_LOCKED : status_of_errno(errno);
         (void)close(fd);
         return -1;
     }
+
     *st = ST_OK;
     return fd;
 }
@@ -162,6 +173,7 @@ enum status swap_sync_files(const char *dir)
     DIR *list = opendir(dir);
     if (!list)
         return status_of_errno(errno);
+
     enum status st = ST_OK;
     const struct dirent *entry;
     while (!st && (entry = readdir(list))) {
@@ -171,6 +183,7 @@ enum status swap_sync_files(const char *dir)
         st = asprintf(&path, "%s/%s", dir, entry->d_name) < 0 ? ST_NO_MEMORY : sync_path(path);
         free(path);
     }
+
     (void)closedir(list);
     return st ? st : sync_path(dir);
 }
@@ -194,6 +207,7 @@ bool swap_exchange(const char *dir, const char *path, const char *old)
     bool exchanged = renameat2(AT_FDCWD, path, AT_FDCWD, dir, RENAME_EXCHANGE) == 0;
     if (exchanged && rename(path, old) == 0)
         return true;
+
     int err = errno;
     /* If the exchange succeeded but the rename failed, the old directory is now at `path`. Exchange
      * the two again to restore their names. */
@@ -207,6 +221,7 @@ bool swap_exchange(const char *dir, const char *path, const char *old)
     } else {
         err = errno;
     }
+
     errno = err;
     return false;
 }

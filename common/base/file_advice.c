@@ -69,6 +69,7 @@ const char *file_advice_unreadable(const char *path, int err)
     char visible[PATH_MAX];
     struct stat info = {0};
     SCOPED_BUF out = BUF_INIT;
+
     if (err == EACCES) {
         (void)snprintf(visible, sizeof visible, "%s", path);
         find_visible(visible, &info);
@@ -84,6 +85,7 @@ const char *file_advice_unreadable(const char *path, int err)
         bool wrong_path = err == ENOENT || err == ENOTDIR || err == EISDIR;
         buf_addf(&out, "%s%s", strerror(err), wrong_path ? ". Check the path" : "");
     }
+
     (void)snprintf(text, sizeof text, "%s", buf_ok(&out) ? buf_text(&out) : strerror(err));
     return text;
 }
@@ -117,10 +119,12 @@ static bool explain_absent(const struct diagnosis *d, int err)
 {
     char visible[PATH_MAX], copy[PATH_MAX], user[USER_SIZE];
     struct stat info = {0}, link;
+
     (void)snprintf(visible, sizeof visible, "%s", d->dir);
     (void)snprintf(copy, sizeof copy, "%s", d->dir);
     find_visible(visible, &info);
     const char *parent = dirname(copy);
+
     if (err == ENOTDIR) {
         buf_addf(d->cause, "%s is not a directory", visible);
         buf_adds(d->remedy, "correct the path");
@@ -165,12 +169,14 @@ static bool explain_access(const struct diagnosis *d, const char *path, unsigned
     struct stat info;
     if (stat(path, &info) != 0)
         return false;
+
     const char *name = strrchr(path, '/');
     bool writes = S_ISDIR(info.st_mode) || (name && strcasecmp(name, "/lock") == 0);
     if (eaccess(path, R_OK | (writes ? W_OK : 0) | (S_ISDIR(info.st_mode) ? X_OK : 0)) != 0) {
         if (errno != EACCES)
             return errno == EROFS && explain_read_only(d, path);
         add_denial(d->cause, eaccess(path, R_OK) == 0 ? "write to" : "read", path, &info);
+
         if (info.st_uid == geteuid()) {
             buf_addf(d->remedy, "run 'chmod -R u+rwX %s'", d->dir);
         } else {
@@ -180,6 +186,7 @@ static bool explain_access(const struct diagnosis *d, const char *path, unsigned
         }
         return true;
     }
+
     DIR *dir = depth ? opendir(path) : NULL;
     bool found = false;
     for (const struct dirent *entry; dir && !found && (entry = readdir(dir));) {
@@ -201,8 +208,10 @@ static bool explain_present(const struct diagnosis *d, const char *subdir)
                       snprintf(path, sizeof path, "%s/%s", d->dir, subdir) < (int)sizeof path &&
                       stat(path, &info) == 0 && eaccess(d->dir, R_OK) == 0;
     const char *top = has_subdir ? path : d->dir;
+
     if (stat(top, &info) != 0 || S_ISDIR(info.st_mode))
         return explain_access(d, top, subdir && !has_subdir ? 0 : SEARCH_DEPTH);
+
     buf_addf(d->cause, "%s is not a directory", top);
     buf_adds(d->remedy, "correct the path, or move that file away");
     return true;
@@ -215,6 +224,7 @@ bool file_advice_directory(const char *dir, const char *subdir, enum status st, 
     struct stat info;
     if (st == ST_LOCKED || st == ST_FOREIGN || st == ST_NO_MEMORY)
         return false;
+
     if (st == ST_BUSY) {
         buf_adds(cause, strerror(EMFILE));
         buf_adds(remedy, "raise the limit with 'ulimit -n', or with LimitNOFILE= under systemd");
@@ -225,6 +235,7 @@ bool file_advice_directory(const char *dir, const char *subdir, enum status st, 
         buf_adds(remedy, "free some space there; check 'df', 'df -i' and any disk quota");
         return true;
     }
+
     return stat(dir, &info) == 0 ? explain_present(&diagnosis, subdir)
                                  : explain_absent(&diagnosis, errno);
 }

@@ -71,8 +71,10 @@ bool file_watch_is_due(struct file_watch *watch)
             idle_note_work();
         }
     }
+
     if (!watch->pending || has_pipe || loop_now_ms() - watch->seen_ms < FILE_WATCH_QUIET_MS)
         return false;
+
     const char *written = find_written(watch->paths);
     if (written && !watch->postponed)
         log_postponed(written);

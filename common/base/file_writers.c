@@ -92,6 +92,7 @@ static void aim(struct source *source, const char *path, const char *name)
         inotify, path, IN_MODIFY | IN_CLOSE_WRITE | IN_MOVE | IN_DELETE | IN_EXCL_UNLINK);
     if (watch == old && strcmp(source->name, name) == 0)
         return;
+
     *source = (struct source){.watch = watch < 0 ? 0 : watch};
     (void)snprintf(source->name, sizeof source->name, "%s", name);
     if (old && !is_in_use(old))
@@ -113,12 +114,14 @@ static void update(struct tracked *file)
     char real[PATH_MAX], name[NAME_MAX + 1];
     if (inotify < 0 && (inotify = inotify_init1(IN_NONBLOCK | IN_CLOEXEC)) < 0)
         return;
+
     bool is_watched = file->sources[OF_FILE].watch && file->sources[OF_DIRECTORY].watch;
     if ((has_changed(file) || !is_watched) && realpath(file->path, real)) {
         aim(&file->sources[OF_FILE], real, "");
         (void)snprintf(name, sizeof name, "%s", strrchr(real, '/') + 1);
         aim(&file->sources[OF_DIRECTORY], dirname(real), name);
     }
+
     read_events();
 }
 
@@ -151,6 +154,7 @@ static enum writers try_lease(const char *path)
     int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0)
         return WRITERS_UNKNOWN;
+
     enum writers writers = WRITERS_UNKNOWN;
     if (!is_remote(fd) && fcntl(fd, F_SETSIG, SIGURG) == 0) {
         if (fcntl(fd, F_SETLEASE, F_RDLCK) == 0)
@@ -158,6 +162,7 @@ static enum writers try_lease(const char *path)
         else if (errno == EAGAIN)
             writers = WRITERS_SOME;
     }
+
     (void)close(fd); /* This ends the lease. */
     return writers;
 }
@@ -183,9 +188,12 @@ bool file_writers_exist(const char *path)
     /* A file without a name, such as /dev/fd/3, stays open because that keeps it in existence. */
     if (stat(path, &info) || !S_ISREG(info.st_mode) || !info.st_nlink)
         return false;
+
     enum writers writers = try_lease(path);
     if (writers != WRITERS_UNKNOWN)
         return writers == WRITERS_SOME;
+
+    /* A lease could not tell, so the events from inotify decide. */
     (void)pthread_mutex_lock(&lock);
     struct tracked *file = find(path);
     if (file)

@@ -1,4 +1,5 @@
-/* See idle.h. */
+/* Tracks when the process last had work, so that periodic tasks can run less often while it is
+ * idle. */
 #include "common/base/idle.h"
 
 #include <stdatomic.h>
@@ -6,7 +7,7 @@
 #include "common/base/beat.h"
 #include "common/base/loop.h"
 
-static _Atomic uint64_t idle_from_ms; /* from loop_now_ms(), or 0 before the first work */
+static _Atomic uint64_t idle_from_ms; /* A time from loop_now_ms(), or 0 before the first work. */
 
 /* Every request calls this, so the shared variable is written only once per GRAIN_MS. */
 void idle_note_work(void)

@@ -28,6 +28,7 @@ void json_add_string(struct buf *out, const void *bytes, size_t len)
 {
     const unsigned char *s = bytes;
     buf_addc(out, '"');
+
     for (size_t i = 0; i < len;) {
         size_t plain = plain_length(s + i, len - i);
         size_t n = plain ? plain : text_utf8(s + i, len - i);
@@ -43,6 +44,7 @@ void json_add_string(struct buf *out, const void *bytes, size_t len)
         }
         i += n;
     }
+
     buf_addc(out, '"');
 }
 

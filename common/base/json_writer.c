@@ -1,4 +1,5 @@
-/* See json_writer.h. Strings are escaped by json_add_string(). */
+/* Appends JSON values to a buffer, with the commas between them. json_add_string() escapes strings.
+ */
 #include "common/base/json_writer.h"
 
 #include <math.h>
@@ -18,6 +19,7 @@ static void begin_value(struct buf *out, const char *name)
         buf_truncate(out, end);
         buf_add(out, ",\n", had_break ? 2 : 1);
     }
+
     if (name) {
         json_add_string(out, name, strlen(name));
         buf_addc(out, ':');

@@ -72,6 +72,7 @@ static int format_time(char *to, size_t max)
     clock_gettime(CLOCK_REALTIME, &now);
     if (!gmtime_r(&now.tv_sec, &parts))
         return 0;
+
     size_t len = strftime(to, max, "%Y-%m-%dT%H:%M:%S", &parts);
     int more = snprintf(to + len, max - len, ".%03ldZ", now.tv_nsec / 1000000);
     return (int)len + (more > 0 ? more : 0);
@@ -104,6 +105,7 @@ static size_t format_line(char line[LINE_SIZE], enum log_level level, const char
         len += more;
     if ((size_t)len > LINE_SIZE - 2)
         len = LINE_SIZE - 2;
+
     mask_controls(line, (size_t)len);
     line[len++] = '\n';
     return (size_t)len;
@@ -217,6 +219,7 @@ static void reopen_file(void)
     struct stat output;
     if (!log_path[0] || fstat(STDERR_FILENO, &old))
         return;
+
     int fd =
         open(log_path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, old.st_mode & 0777);
     if (fd < 0) {
@@ -227,6 +230,7 @@ static void reopen_file(void)
             log_path, strerror(errno));
         return;
     }
+
     if (fstat(STDOUT_FILENO, &output) == 0 && output.st_dev == old.st_dev &&
         output.st_ino == old.st_ino)
         (void)dup2(fd, STDOUT_FILENO);
@@ -258,6 +262,8 @@ static void *write_log(UNUSED void *arg)
             atomic_store(&busy, false);
             (void)pthread_cond_wait(&queue.more, &queue.lock);
         }
+
+        /* Take the filled buffer, and let new lines go to the other one. */
         const char *text = queue.text[queue.active];
         size_t used = queue.used;
         unsigned dropped = queue.dropped;
@@ -267,9 +273,11 @@ static void *write_log(UNUSED void *arg)
         queue.dropped = 0;
         queue.reopen = false;
         (void)pthread_mutex_unlock(&queue.lock);
+
         if (reopen)
             reopen_file();
         unreported += write_lines(text, used) + dropped;
+
         if (unreported &&
             log_directly(
                 LOG_WARN,
@@ -310,12 +318,14 @@ void log_start(void)
 {
     static const int crashes[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGABRT};
     pthread_t thread;
+
     find_path();
     if (!thread_start(&thread, write_log, NULL))
         return;
     (void)pthread_detach(thread);
     atomic_store(&started, true);
     (void)atexit(log_finish);
+
     for (size_t i = 0; i < sizeof crashes / sizeof crashes[0]; i++) {
         struct sigaction before;
         struct sigaction ours = {.sa_handler = on_crash, .sa_flags = (int)SA_RESETHAND};

@@ -20,6 +20,7 @@ bool log_is_repeat(const char *subject, const char *failure)
     for (size_t i = 0; i < LINES; i++)
         if (lines[i].hash == hash && now < lines[i].until_ms)
             return true;
+
     lines[oldest].hash = hash;
     lines[oldest].until_ms = now + QUIET_MS;
     oldest = (oldest + 1) % LINES;

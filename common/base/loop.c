@@ -58,6 +58,7 @@ static void deliver(struct loop *loop)
     loop->first = NULL;
     loop->last = &loop->first;
     (void)pthread_mutex_unlock(&loop->lock);
+
     while (message) {
         /* The callback may free the message. */
         struct loop_message *next = message->next;
@@ -76,6 +77,7 @@ static void on_wake(evutil_socket_t fd, short what UNUSED, void *arg)
     while (read(fd, &count, sizeof count) < 0 && errno == EINTR)
         continue;
     deliver(loop);
+
     (void)pthread_mutex_lock(&loop->lock);
     bool stop = loop->stopping && !loop->first;
     (void)pthread_mutex_unlock(&loop->lock);
@@ -131,10 +133,12 @@ static struct event_base *new_base(void)
     struct event_config *config = event_config_new();
     if (!config)
         return NULL;
+
     (void)event_config_set_flag(config, EVENT_BASE_FLAG_NOLOCK);
 #ifndef __SANITIZE_THREAD__
     (void)event_config_set_flag(config, EVENT_BASE_FLAG_EPOLL_USE_CHANGELIST);
 #endif
+
     struct event_base *base = try_base(config);
     event_config_free(config);
     return base;
@@ -157,22 +161,27 @@ struct loop *loop_new(void)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     (void)pthread_once(&once, set_callbacks);
+
     struct loop *loop = calloc(1, sizeof *loop);
     if (!loop)
         return NULL;
     loop->last = &loop->first;
     loop->later_last = &loop->later;
+
     struct timespec step = {0};
     (void)clock_getres(CLOCK_MONOTONIC_COARSE, &step);
     loop->clock_step_ms = (unsigned)(step.tv_nsec / 1000000);
+
     loop->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     loop->lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
+
     if (loop->wake_fd >= 0 && has_descriptors(loop->wake_fd))
         loop->base = new_base();
     if (loop->base)
         loop->wake = event_new(loop->base, loop->wake_fd, EV_READ | EV_PERSIST, on_wake, loop);
     if (loop->wake && event_add(loop->wake, NULL) == 0)
         return loop;
+
     loop_free(loop);
     return NULL;
 }
@@ -183,7 +192,9 @@ void loop_free(struct loop *loop)
 {
     if (!loop)
         return;
+
     deliver(loop);
+
     if (loop->wake)
         event_free(loop->wake);
     if (loop->base)
@@ -207,6 +218,7 @@ static void run_later(struct loop *loop)
     struct loop_later end = {.fn = NULL};
     if (!loop->later)
         return;
+
     loop_later(loop, &end);
     for (;;) {
         struct loop_later *later = loop->later;
@@ -228,6 +240,7 @@ void loop_run(struct loop *loop)
             break;
         run_later(loop);
     }
+
     (void)pthread_mutex_lock(&loop->lock);
     loop->stopping = false; /* Allow the loop to be run again. */
     (void)pthread_mutex_unlock(&loop->lock);
@@ -298,6 +311,7 @@ void loop_group_post(struct loop_group *group)
                 loop_group_add(&others, message->loop, message);
             }
         }
+
         post_list(first->loop, first, last);
         *group = others;
     }
@@ -319,6 +333,7 @@ void loop_later_clear(struct loop *loop, struct loop_later *later)
 {
     if (!later->set)
         return;
+
     struct loop_later **at = &loop->later;
     while (*at != later)
         at = &(*at)->next;
@@ -340,6 +355,7 @@ struct loop_timer *loop_timer_new(struct loop *loop, void (*fn)(void *arg), void
     struct loop_timer *timer = malloc(sizeof *timer);
     if (!timer)
         return NULL;
+
     timer->loop = loop;
     timer->fn = fn;
     timer->arg = arg;
@@ -395,6 +411,7 @@ struct loop_watch *loop_watch_new(struct loop *loop, int fd, bool readable, bool
     struct loop_watch *watch = malloc(sizeof *watch);
     if (!watch)
         return NULL;
+
     watch->fn = fn;
     watch->arg = arg;
     int what = EV_PERSIST | (readable ? EV_READ : 0) | (writable ? EV_WRITE : 0);

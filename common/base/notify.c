@@ -24,12 +24,15 @@ static int send_state(const char *name, const char *state)
     size_t len = strlen(name);
     if (len >= sizeof to.sun_path)
         return ENAMETOOLONG;
+
     memcpy(to.sun_path, name, len + 1);
     if (*name == '@')
         to.sun_path[0] = 0;
+
     int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return errno;
+
     int error = 0;
     if (setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit) ||
         sendto(fd, state, strlen(state), MSG_NOSIGNAL, (const struct sockaddr *)&to,

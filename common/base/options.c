@@ -119,6 +119,7 @@ static bool set_number(const struct option_program *program, const struct option
     unsigned long long number = 0;
     uint64_t whole = 0;
     const char *problem = NULL;
+
     if (option->kind != OPTION_UNSIGNED)
         problem = quantity_parse(option->kind == OPTION_SIZE ? QUANTITY_SIZE : QUANTITY_DURATION,
                                  value, strlen(value), &number);
@@ -128,6 +129,7 @@ static bool set_number(const struct option_program *program, const struct option
         problem = "is not a whole number";
     if (problem)
         return bad_value(program, where, value, problem);
+
     bool fits = in_limits(option, number) && (option->kind == OPTION_SIZE || number <= UINT32_MAX);
     if (!fits) {
         char limits[80];
@@ -136,6 +138,7 @@ static bool set_number(const struct option_program *program, const struct option
                        option->kind == OPTION_DURATION ? " milliseconds" : "");
         return bad_value(program, where, value, limits);
     }
+
     if (option->kind == OPTION_SIZE)
         *(unsigned long long *)option->target = number;
     else
@@ -158,6 +161,7 @@ static bool set_flag(const struct option_program *program, const struct option_s
     enum option_switch state = parse_flag(value);
     if (state == OPTION_UNSET)
         return bad_value(program, where, value, "is not true or false");
+
     if (option->kind == OPTION_SWITCH)
         *(enum option_switch *)option->target = state;
     else
@@ -212,10 +216,12 @@ bool options_list_add(struct option_list *list, const char *value)
         free(copy);
         if (more)
             list->items = more;
+
         if (!item || !more) {
             free(item);
             return false;
         }
+
         if (*item)
             more[list->count++] = item;
         else
@@ -353,12 +359,15 @@ static char *clean_value(const struct option_program *program, const struct opti
     bool directory = option->argument && strcmp(option->argument, "DIR") == 0;
     char *quote = *value == '"' || *value == '\'' ? strchr(value + 1, *value) : NULL;
     const char *rest = quote ? text_trim(quote + 1) : NULL;
+
     if (rest && (!*rest || *rest == '#')) {
         *quote = 0;
         return value + 1;
     }
+
     if (directory)
         return check_directory(program, where, value) ? value : NULL;
+
     char *comment = find_comment(value);
     if (!comment)
         return value;
@@ -368,6 +377,7 @@ static char *clean_value(const struct option_program *program, const struct opti
                         "value in quotes");
         return NULL;
     }
+
     *comment = 0;
     return text_trim(value);
 }
@@ -380,6 +390,7 @@ static bool config_line(const struct option_program *program, char *line, const 
     line = text_trim(line);
     if (!*line || *line == '#')
         return true;
+
     char *equals = strchr(line, '='), *comment = find_comment(line);
     if (comment && (!equals || comment < equals)) {
         *comment = 0;
@@ -389,6 +400,7 @@ static bool config_line(const struct option_program *program, char *line, const 
         *equals = 0;
     char *name = text_trim(line);
     char *value = equals ? text_trim(equals + 1) : NULL;
+
     char where[300];
     /* Error messages quote `name`. If the '=' was forgotten, it includes the value, or the start
      * of one that has an '='. That may be a password, so only the first word is shown. */
@@ -404,6 +416,7 @@ static bool config_line(const struct option_program *program, char *line, const 
             return apply(program, option, where, "false", origin, number);
         option = NULL;
     }
+
     if (!option && value && !subset && find_option(program, "store"))
         return fail(program, where,
                     "unknown option (see --help). If this file configures 'larder server', give "
@@ -413,6 +426,7 @@ static bool config_line(const struct option_program *program, char *line, const 
                fail(program, where,
                     value ? "unknown option (see --help)"
                           : "unknown option (see --help); write each line as NAME = VALUE");
+
     if (!value && !is_flag(option))
         return fail(program, where, "the value is missing; write NAME = VALUE");
     if (value && !(value = clean_value(program, option, where, value)))
@@ -427,6 +441,7 @@ static bool config_lines(const struct option_program *program, const char *text,
 {
     SCOPED_BUF utf8 = BUF_INIT;
     bool ok = text_decode(&utf8, text, len) || fail(program, origin, "out of memory");
+
     char *line = utf8.data;
     const char *end = utf8.len ? line + utf8.len : line;
     bool follows_backslash = false;
@@ -438,6 +453,7 @@ static bool config_lines(const struct option_program *program, const char *text,
             ok = false;
             break;
         }
+
         char *next = stop + (stop[0] == '\r' && stop[1] == '\n') + 1;
         *stop = 0;
         bool has_backslash = stop > line && stop[-1] == '\\';
@@ -510,10 +526,12 @@ static void print_option(const struct option_spec *option)
         (void)snprintf(letter, sizeof letter, "-%c, ", option->letter);
     (void)snprintf(left, sizeof left, "  %s--%s%s%s", letter, option->name,
                    option->argument ? " " : "", option->argument ? option->argument : "");
+
     if (strlen(left) >= HELP_INDENT - 1) {
         (void)printf("%s\n", left);
         *left = 0;
     }
+
     const char *text = option->help;
     do {
         size_t len = line_length(text);
@@ -557,6 +575,7 @@ static void make_tables(const struct option_program *program, struct tables *tab
     struct option *to = tables->longs;
     char *letter = tables->letters;
     assert(program->count <= OPTIONS_MAX);
+
     for (size_t i = 0; i < count_listed(program); i++) {
         const struct option_spec *option = &program->options[i];
         bool flag = is_flag(option);
@@ -572,6 +591,7 @@ static void make_tables(const struct option_program *program, struct tables *tab
                 *letter++ = ':';
         }
     }
+
     *to++ = (struct option){"config", required_argument, NULL, CODE_CONFIG};
     *to++ = (struct option){"help", no_argument, NULL, CODE_HELP};
     *to++ = (struct option){"version", no_argument, NULL, CODE_VERSION};
@@ -600,6 +620,7 @@ static void add_abbreviations(const struct option_program *program, struct table
     struct option *to = tables->longs;
     while (to->name)
         to++;
+
     size_t count = 0;
     for (int i = 1; i < argc && count < ABBREVIATIONS_MAX; i++) {
         const char *name = argv[i] + strspn(argv[i], "-");
@@ -644,10 +665,12 @@ static void report_mistake(const struct option_program *program, const struct ta
     int count = 0;
     while (copy && count < argc && (copy[count] = strdup(options_redact(argv[count]))))
         count++;
+
     optind = 0;
     opterr = 1;
     for (int code = 0; copy && count == argc && code != -1 && code != '?';)
         code = getopt_long_only(argc, copy, tables->letters, tables->longs, NULL);
+
     (void)fprintf(stderr, "Try '%s --help'.\n", program->name);
     while (count > 0)
         free(copy[--count]);
@@ -666,6 +689,7 @@ static enum options_result parse_arguments(const struct option_program *program,
             report_mistake(program, tables, argc, argv);
             return OPTIONS_BAD;
         }
+
         /* The user means "verbose", and must not be told that the command has succeeded. Only the
          * commands of `larder`, whose names have a space, have work to do without arguments. */
         bool has_work = argc > 2 || strchr(program->name, ' ');
@@ -675,6 +699,7 @@ static enum options_result parse_arguments(const struct option_program *program,
                 program->name);
             return OPTIONS_BAD;
         }
+
         if (code == CODE_HELP || code == CODE_VERSION) {
             if (code == CODE_HELP)
                 print_help(program);
@@ -682,6 +707,7 @@ static enum options_result parse_arguments(const struct option_program *program,
                 (void)printf("%s %s\n", program->name, LARDER_VERSION);
             return OPTIONS_EXIT;
         }
+
         if (code == CODE_CONFIG) {
             if (first && !read_config(program, optarg))
                 return OPTIONS_BAD;
@@ -689,6 +715,7 @@ static enum options_result parse_arguments(const struct option_program *program,
         }
         if (first)
             continue;
+
         const struct option_spec *option = spec_of(program, code);
         /* The first occurrence of a list on the command line replaces the list from the config
          * file. Further occurrences append to it. */
@@ -696,6 +723,7 @@ static enum options_result parse_arguments(const struct option_program *program,
         if (is_list(option) && !*given)
             options_list_clear(option->target);
         *given = true;
+
         bool negated = code >= CODE_NEGATED && code < CODE_OPTION;
         char where[80];
         (void)snprintf(where, sizeof where, "--%s", option->name);
@@ -711,6 +739,7 @@ enum options_result options_parse(const struct option_program *program, int argc
     struct tables tables = {0};
     make_tables(program, &tables);
     add_abbreviations(program, &tables, argc, argv);
+
     memset(was_set, 0, sizeof was_set);
     enum options_result result = parse_arguments(program, &tables, argc, argv, true);
     if (result == OPTIONS_OK)

@@ -89,6 +89,7 @@ static struct pool_job *next_job(struct pool *pool)
     (void)pthread_mutex_lock(&pool->lock);
     while (!pool->first && !pool->stopping)
         wait_for_work(pool);
+
     struct pool_job *job = pool->first;
     if (job) {
         pool->first = job->next;
@@ -109,11 +110,13 @@ static void *work(void *arg)
     (void)pthread_mutex_lock(&pool->lock);
     pool->waking = false;
     (void)pthread_mutex_unlock(&pool->lock);
+
     while ((job = next_job(pool))) {
         void (*done)(void *arg) = job->done;
         job->run(job->arg);
         if (!done)
             continue;
+
         job->message.fn = done;
         job->message.arg = job->arg;
         /* The job must not be accessed after this call, because `done` may free it. */
@@ -127,6 +130,7 @@ struct pool *pool_new(unsigned threads, size_t max_queued)
     struct pool *pool = calloc(1, sizeof *pool + threads * sizeof pool->thread[0]);
     if (!pool)
         return NULL;
+
     pool->last = &pool->first;
     pool->max_queued = max_queued;
     pool->max_threads = threads;
@@ -135,6 +139,7 @@ struct pool *pool_new(unsigned threads, size_t max_queued)
         free(pool);
         return NULL;
     }
+
     /* Start the first thread now, so that jobs can run even if no more threads can be created
      * later. */
     (void)pthread_mutex_lock(&pool->lock);
@@ -142,6 +147,7 @@ struct pool *pool_new(unsigned threads, size_t max_queued)
     (void)pthread_mutex_unlock(&pool->lock);
     if (started)
         return pool;
+
     pool_free(pool);
     return NULL;
 }
@@ -150,14 +156,17 @@ void pool_free(struct pool *pool)
 {
     if (!pool)
         return;
+
     (void)pthread_mutex_lock(&pool->lock);
     pool->stopping = true;
     unsigned threads = pool->threads; /* No thread is started once `stopping` is set. */
     (void)pthread_mutex_unlock(&pool->lock);
+
     for (unsigned i = 0; i < threads; i++)
         (void)sem_post(&pool->work);
     for (unsigned i = 0; i < threads; i++)
         (void)pthread_join(pool->thread[i], NULL);
+
     (void)sem_destroy(&pool->work);
     (void)pthread_mutex_destroy(&pool->lock);
     free(pool);

@@ -61,10 +61,12 @@ static const char *parse_number(const char **at, const char *end, const char *ma
     const char *begin = *at;
     const char *text = begin;
     *number = (struct number){0, 0, 1};
+
     while (text < end && isdigit((unsigned char)*text))
         text++;
     if (!decimal_parse_bytes(begin, (size_t)(text - begin), &number->whole))
         return text == begin ? malformed : quantity_too_large;
+
     if (text < end && (*text == '.' || *text == ',')) {
         const char *fraction = ++text;
         for (; text < end && isdigit((unsigned char)*text); text++) {
@@ -73,12 +75,14 @@ static const char *parse_number(const char **at, const char *end, const char *ma
             number->numerator = number->numerator * 10 + (unsigned)(*text - '0');
             number->denominator *= 10;
         }
+
         if (text == fraction)
             return malformed;
         if ((text - fraction == 3 && number->whole) ||
             (text < end && (*text == '.' || *text == ',')))
             return quantity_ambiguous;
     }
+
     *at = text;
     return NULL;
 }
@@ -111,11 +115,13 @@ const char *quantity_parse(enum quantity kind, const char *text, size_t len, uns
     const char *end = text + len;
     unsigned long long sum = 0;
     const char *at = skip_spaces(text, end);
+
     do {
         struct number number;
         const char *problem = parse_number(&at, end, malformed, &number);
         if (problem)
             return problem;
+
         const char *word = at = skip_spaces(at, end);
         while (at < end && isalpha((unsigned char)*at))
             at++;
@@ -129,12 +135,15 @@ const char *quantity_parse(enum quantity kind, const char *text, size_t len, uns
             /* A number without a unit may not follow one with a unit, as in "1h30". */
             return malformed;
         }
+
         if (!add_scaled(&sum, &number, scale))
             return quantity_too_large;
+
         at = skip_spaces(at, end);
         if (at == word && at < end)
             return malformed;
     } while (at < end);
+
     *to = sum;
     return NULL;
 }

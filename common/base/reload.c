@@ -35,10 +35,12 @@ void reload_respond(const siginfo_t *hangup, const struct buf *failures)
     struct sockaddr_un address;
     if (hangup->si_code != SI_QUEUE)
         return;
+
     socklen_t len = address_of(&address, hangup->si_value.sival_int);
     const char *result = !buf_ok(failures) ? strerror(ENOMEM)
                          : failures->len   ? buf_text(failures)
                                            : success;
+
     int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)
         return; /* The sender repeats its request, and eventually reports a timeout. */
@@ -60,9 +62,11 @@ static bool receive_result(int fd, pid_t server, char result[RESULT_MAX])
                              .msg_iovlen = 1,
                              .msg_control = &control,
                              .msg_controllen = sizeof control};
+
     ssize_t len = recvmsg(fd, &message, MSG_DONTWAIT);
     if (len < 0 || !CMSG_FIRSTHDR(&message) || control.header.cmsg_type != SCM_CREDENTIALS)
         return false;
+
     result[len] = 0;
     memcpy(&sender, CMSG_DATA(&control.header), sizeof sender);
     return sender.pid == server;
@@ -78,14 +82,17 @@ static bool signal_and_wait(int fd, pid_t server, int number, struct buf *why)
                      errno == EPERM ? ". Run this command as the server's user, or as root" : "");
             return false;
         }
+
         if (poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, REPEAT_MS) <= 0 ||
             !receive_result(fd, server, result))
             continue;
+
         if (strcmp(result, success) == 0)
             return true;
         buf_adds(why, result);
         return false;
     }
+
     buf_addf(why,
              "it did not confirm the reload within %d seconds. It may still be starting, be an "
              "older version, or run in another network namespace; its log shows the result",

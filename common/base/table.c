@@ -32,6 +32,7 @@ uint64_t hash_bytes(uint64_t seed, const char *bytes, size_t len)
         memcpy(&word, bytes, sizeof word);
         hash = mix(hash ^ word, 0x9e3779b97f4a7c15);
     }
+
     word = 0;
     memcpy(&word, bytes, len);
     return mix(mix(hash ^ word, 0xd6e8feb86659fd93), seed | 1);
@@ -45,6 +46,7 @@ void *grow_list(void *list, size_t count, size_t *capacity, size_t size)
 {
     if (count < *capacity)
         return list;
+
     size_t doubled = *capacity ? *capacity * 2 : FIRST_CAPACITY;
     void *grown = reallocarray(list, doubled, size);
     if (grown)

@@ -109,9 +109,11 @@ size_t text_utf8(const void *bytes, size_t len)
                              : 0;
     if (n == 0 || n > len)
         return 0;
+
     for (size_t i = 1; i < n; i++)
         if ((s[i] & 0xc0) != 0x80)
             return 0;
+
     /* The second byte reveals overlong forms (after e0 and f0), surrogates (after ed) and code
      * points above U+10FFFF (after f4). */
     if (n == 3 && ((s[0] == 0xe0 && s[1] < 0xa0) || (s[0] == 0xed && s[1] > 0x9f)))
@@ -142,6 +144,7 @@ static void add_character(struct buf *out, uint32_t c)
         buf_addc(out, (char)c);
         return;
     }
+
     unsigned more = c < 0x800 ? 1 : c < 0x10000 ? 2 : 3; /* The number of continuation bytes. */
     static const unsigned char first[] = {0, 0xc0, 0xe0, 0xf0};
     buf_addc(out, (char)(first[more] | c >> (6 * more)));
@@ -161,6 +164,7 @@ static void add_utf16(struct buf *out, const unsigned char *text, size_t len, bo
             add_character(out, 0x10000 + ((high - 0xd800) << 10) + (c - 0xdc00));
         else if (high || low)
             add_character(out, 0xfffd);
+
         high = c >= 0xd800 && c < 0xdc00 ? c : 0;
         if (!high && !low)
             add_character(out, c);
@@ -173,6 +177,7 @@ enum text_encoding text_encoding_of(const char *text, size_t len, size_t *mark_l
     *mark_len = len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
     if (len < 2)
         return TEXT_BYTES;
+
     if ((bytes[0] ^ bytes[1]) == 1 && (bytes[0] | 1) == 0xff) { /* FF FE or FE FF */
         *mark_len = 2;
         return bytes[0] == 0xfe ? TEXT_UTF16_BE : TEXT_UTF16_LE;
@@ -228,6 +233,7 @@ char *text_trim(char *text)
     size_t space;
     while ((space = text_space(text)) > 0)
         text += space;
+
     char *end = text; /* Points just past the last byte that is not white space. */
     for (char *at = text; *at;) {
         space = text_space(at);

@@ -1,4 +1,4 @@
-/* This file implements the thread helpers of thread.h with POSIX threads. */
+/* Starts threads with all signals blocked, and pauses, wakes and stops background threads. */
 #include "common/base/thread.h"
 
 #include <signal.h>
@@ -58,6 +58,7 @@ void thread_stop(struct thread *thread)
     thread->stopping = true;
     (void)pthread_cond_signal(&thread->changed);
     (void)pthread_mutex_unlock(&thread->lock);
+
     if (!thread->joined)
         (void)pthread_join(thread->id, NULL);
     thread->joined = true;

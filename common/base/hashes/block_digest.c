@@ -1,4 +1,5 @@
-/* Computes block digests (block_digest.h). */
+/* Computes block digests with xxHash: an XXH3 checksum of each block, and a digest of those
+ * checksums. */
 #include "common/base/hashes/block_digest.h"
 
 #include <inttypes.h>
@@ -28,11 +29,13 @@ struct block_digest *block_digest_new(void)
     struct block_digest *digest = calloc(1, sizeof *digest);
     if (!digest)
         return NULL;
+
     digest->block = XXH3_createState();
     digest->sums = XXH3_createState();
     if (digest->block && digest->sums && XXH3_64bits_reset(digest->block) == XXH_OK &&
         XXH3_128bits_reset(digest->sums) == XXH_OK)
         return digest;
+
     block_digest_free(digest);
     return NULL;
 }

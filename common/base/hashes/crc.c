@@ -39,6 +39,7 @@ static uint64_t update(int kind, uint64_t crc, const unsigned char *at, size_t l
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     pthread_once(&once, make_tables);
     uint64_t(*t)[256] = tables[kind];
+
     for (; len >= 8; len -= 8, at += 8) {
         uint64_t w;
         memcpy(&w, at, sizeof w);
@@ -46,6 +47,7 @@ static uint64_t update(int kind, uint64_t crc, const unsigned char *at, size_t l
         crc = t[7][w & 255] ^ t[6][w >> 8 & 255] ^ t[5][w >> 16 & 255] ^ t[4][w >> 24 & 255] ^
               t[3][w >> 32 & 255] ^ t[2][w >> 40 & 255] ^ t[1][w >> 48 & 255] ^ t[0][w >> 56];
     }
+
     for (; len > 0; len--, at++)
         crc = t[0][(crc ^ *at) & 255] ^ crc >> 8;
     return crc;

@@ -1,5 +1,6 @@
-/* This file implements the digests and HMACs of crypto.h with OpenSSL's EVP interface. */
 /*
+ * Computes digests and HMACs with OpenSSL's EVP interface.
+ *
  * Looking up an algorithm by name takes longer than computing a short digest, so each algorithm is
  * fetched once per process. So does creating a context, so each thread reuses its contexts.
  */
@@ -57,6 +58,7 @@ static void fetch(void)
         OSSL_PARAM params[] = {OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, a->name, 0),
                                OSSL_PARAM_construct_end()};
         a->digest = EVP_MD_fetch(NULL, a->name, NULL);
+
         EVP_MAC_CTX *hmac = EVP_MAC_CTX_new(mac);
         if (hmac && EVP_MAC_init(hmac, any_key, sizeof any_key, params))
             a->hmac = hmac;
@@ -64,6 +66,7 @@ static void fetch(void)
             EVP_MAC_CTX_free(hmac);
     }
     EVP_MAC_free(mac);
+
     has_contexts_key = pthread_key_create(&contexts_key, free_contexts) == 0;
 }
 
@@ -88,6 +91,7 @@ bool crypto_digest(enum crypto_kind kind, const void *data, size_t len, unsigned
     const struct algorithm *a = algorithm(kind);
     if (!contexts.digest[kind])
         contexts.digest[kind] = EVP_MD_CTX_new();
+
     EVP_MD_CTX *digest = contexts.digest[kind];
     return release_contexts(digest && a->digest && EVP_DigestInit_ex2(digest, a->digest, NULL) &&
                             EVP_DigestUpdate(digest, data, len) &&
@@ -100,6 +104,7 @@ bool crypto_hmac(enum crypto_kind kind, const void *key, size_t key_len, const v
     const struct algorithm *a = algorithm(kind);
     if (!contexts.hmac[kind] && a->hmac)
         contexts.hmac[kind] = EVP_MAC_CTX_dup(a->hmac);
+
     EVP_MAC_CTX *hmac = contexts.hmac[kind];
     size_t written;
     /* If the key were NULL, OpenSSL would use the previous one. */

@@ -32,11 +32,13 @@ static void log_failure(void)
 static EVP_MD *fetch_algorithm(void)
 {
     (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL); /* Threads may outlive main(). */
+
     OSSL_LIB_CTX *library = OSSL_LIB_CTX_new();
     OSSL_PROVIDER *provider = library ? OSSL_PROVIDER_load(library, "default") : NULL;
     EVP_MD *fetched = provider ? EVP_MD_fetch(library, "MD5", "-fips") : NULL;
     if (fetched)
         return fetched;
+
     if (provider)
         (void)OSSL_PROVIDER_unload(provider);
     OSSL_LIB_CTX_free(library);
@@ -76,9 +78,11 @@ struct md5 *md5_new(void)
     struct md5 *md5 = calloc(1, sizeof *md5);
     if (!md5)
         return NULL;
+
     md5->context = EVP_MD_CTX_new();
     if (start_digest(md5->context))
         return md5;
+
     log_failure();
     md5_free(md5);
     return NULL;
@@ -133,9 +137,11 @@ static EVP_MD_CTX *thread_context(void)
     (void)pthread_once(&once, create_context_key);
     if (!has_context_key)
         return NULL;
+
     EVP_MD_CTX *context = pthread_getspecific(context_key);
     if (context)
         return context;
+
     context = EVP_MD_CTX_new();
     if (pthread_setspecific(context_key, context) == 0)
         return context;
@@ -150,6 +156,7 @@ enum status md5_pair(const void *a, size_t a_len, const void *b, size_t b_len,
     if (start_digest(context) && EVP_DigestUpdate(context, a, a_len) &&
         EVP_DigestUpdate(context, b, b_len) && EVP_DigestFinal_ex(context, digest, NULL))
         return ST_OK;
+
     log_failure();
     /* OpenSSL does not promise that a context can be reused after a failure without a reset. */
     (void)EVP_MD_CTX_reset(context);
@@ -176,12 +183,14 @@ int md5_parse(const char *text, char hex[MD5_HEX + 1])
 {
     size_t len = strlen(text);
     unsigned char digest[MD5_SIZE];
+
     if (len != MD5_HEX) {
         if (base64_decode((char *)digest, MD5_SIZE, text, len) != MD5_SIZE)
             return -1;
         md5_hex(digest, hex);
         return 0;
     }
+
     /* This runs for every record in a listing, so the digits are copied instead of being decoded
      * and encoded again. Setting bit 0x20 makes a letter lower case, and leaves a digit unchanged.
      */
