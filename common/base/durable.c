@@ -71,7 +71,9 @@ enum status durable_write(int dir_fd, const char *name, const void *data, size_t
         return st;
     }
 
-    return fsync(dir_fd) ? status_of_errno(errno) : ST_OK;
+    if (fsync(dir_fd))
+        return status_of_errno(errno);
+    return ST_OK;
 }
 
 enum status durable_read(int dir_fd, const char *name, struct buf *out)
@@ -180,12 +182,18 @@ enum status swap_sync_files(const char *dir)
         char *path = NULL;
         if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
             continue;
-        st = asprintf(&path, "%s/%s", dir, entry->d_name) < 0 ? ST_NO_MEMORY : sync_path(path);
+        if (asprintf(&path, "%s/%s", dir, entry->d_name) < 0)
+            st = ST_NO_MEMORY;
+        else
+            st = sync_path(path);
         free(path);
     }
 
     (void)closedir(list);
-    return st ? st : sync_path(dir);
+    if (st)
+        return st;
+
+    return sync_path(dir);
 }
 
 /* dirname() may modify its argument, so it is given a copy. */

@@ -173,8 +173,11 @@ static bool explain_access(const struct diagnosis *d, const char *path, unsigned
     const char *name = strrchr(path, '/');
     bool writes = S_ISDIR(info.st_mode) || (name && strcasecmp(name, "/lock") == 0);
     if (eaccess(path, R_OK | (writes ? W_OK : 0) | (S_ISDIR(info.st_mode) ? X_OK : 0)) != 0) {
+        if (errno == EROFS)
+            return explain_read_only(d, path);
         if (errno != EACCES)
-            return errno == EROFS && explain_read_only(d, path);
+            return false;
+
         add_denial(d->cause, eaccess(path, R_OK) == 0 ? "write to" : "read", path, &info);
 
         if (info.st_uid == geteuid()) {
@@ -236,6 +239,7 @@ bool file_advice_directory(const char *dir, const char *subdir, enum status st, 
         return true;
     }
 
-    return stat(dir, &info) == 0 ? explain_present(&diagnosis, subdir)
-                                 : explain_absent(&diagnosis, errno);
+    if (stat(dir, &info) != 0)
+        return explain_absent(&diagnosis, errno);
+    return explain_present(&diagnosis, subdir);
 }

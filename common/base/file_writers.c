@@ -55,9 +55,9 @@ static void apply_event(const struct inotify_event *event)
     for (size_t i = 0; i < tracked_count; i++)
         for (size_t s = 0; s < SOURCES; s++) {
             struct source *source = &tracked[i].sources[s];
-            if (event->mask & IN_Q_OVERFLOW ||
-                (event->wd == source->watch &&
-                 !strcmp(event->len ? event->name : "", source->name)))
+            bool concerns_source =
+                event->wd == source->watch && !strcmp(event->len ? event->name : "", source->name);
+            if (event->mask & IN_Q_OVERFLOW || concerns_source)
                 source->is_written = event->mask & IN_MODIFY;
         }
 }
@@ -65,14 +65,18 @@ static void apply_event(const struct inotify_event *event)
 static void read_events(void)
 {
     alignas(struct inotify_event) char events[4096];
-    ssize_t len;
-    /* NOLINTNEXTLINE(clang-analyzer-unix.BlockInCriticalSection): it does not block. */
-    for (int i = 0; i < READS_MAX && (len = read(inotify, events, sizeof events)) > 0; i++)
+    for (int i = 0; i < READS_MAX; i++) {
+        /* NOLINTNEXTLINE(clang-analyzer-unix.BlockInCriticalSection): it does not block. */
+        ssize_t len = read(inotify, events, sizeof events);
+        if (len <= 0)
+            return;
+
         for (size_t at = 0; at < (size_t)len;) {
             const struct inotify_event *event = (const void *)(events + at);
             apply_event(event);
             at += sizeof *event + event->len;
         }
+    }
 }
 
 static bool is_in_use(int watch)
@@ -99,24 +103,30 @@ static void aim(struct source *source, const char *path, const char *name)
         (void)inotify_rm_watch(inotify, old);
 }
 
-/* Returns whether the path leads to another file than last time, or that may have been moved. */
-static bool has_changed(struct tracked *file)
+/* Updates `aimed`. Returns whether the path leads to another file than last time, or to a file that
+ * may have been moved. */
+static bool update_stat(struct tracked *file)
 {
     const struct stat old = file->aimed, *now = &file->aimed;
-    return stat(file->path, &file->aimed) || now->st_dev != old.st_dev ||
-           now->st_ino != old.st_ino || now->st_ctim.tv_sec != old.st_ctim.tv_sec ||
-           now->st_ctim.tv_nsec != old.st_ctim.tv_nsec;
+    if (stat(file->path, &file->aimed))
+        return true;
+
+    return now->st_dev != old.st_dev || now->st_ino != old.st_ino ||
+           now->st_ctim.tv_sec != old.st_ctim.tv_sec || now->st_ctim.tv_nsec != old.st_ctim.tv_nsec;
 }
 
 /* While the file is missing, its former directory stays watched. */
 static void update(struct tracked *file)
 {
     char real[PATH_MAX], name[NAME_MAX + 1];
-    if (inotify < 0 && (inotify = inotify_init1(IN_NONBLOCK | IN_CLOEXEC)) < 0)
+    if (inotify < 0)
+        inotify = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
+    if (inotify < 0)
         return;
 
     bool is_watched = file->sources[OF_FILE].watch && file->sources[OF_DIRECTORY].watch;
-    if ((has_changed(file) || !is_watched) && realpath(file->path, real)) {
+    bool has_changed = update_stat(file);
+    if ((has_changed || !is_watched) && realpath(file->path, real)) {
         aim(&file->sources[OF_FILE], real, "");
         (void)snprintf(name, sizeof name, "%s", strrchr(real, '/') + 1);
         aim(&file->sources[OF_DIRECTORY], dirname(real), name);

@@ -100,7 +100,10 @@ static size_t replace_non_ascii(char *to, const char *text, size_t len)
 struct json *json_parse_names(const char *text, size_t len, char *error)
 {
     struct json *json = json_parse(text, len, error);
-    char *copy = json ? NULL : malloc(len ? len : 1);
+    if (json)
+        return json;
+
+    char *copy = malloc(len ? len : 1);
     if (copy)
         json = json_parse(copy, replace_non_ascii(copy, text, len), NULL);
     free(copy);

@@ -245,7 +245,8 @@ static unsigned write_lines(const char *text, size_t len)
     unsigned failed = 0;
     for (const char *end = text + len; text < end;) {
         size_t line = (size_t)((const char *)memchr(text, '\n', (size_t)(end - text)) - text) + 1;
-        failed += !write_line(text, line);
+        if (!write_line(text, line))
+            failed++;
         text += line;
     }
     atomic_fetch_add(&lost, failed);
@@ -278,8 +279,9 @@ static void *write_log(UNUSED void *arg)
             reopen_file();
         unreported += write_lines(text, used) + dropped;
 
-        if (unreported &&
-            log_directly(
+        if (!unreported)
+            continue;
+        if (log_directly(
                 LOG_WARN,
                 "lines_lost=%u because=\"standard error was blocked or could not be written\"",
                 unreported))

@@ -116,8 +116,12 @@ static bool has_descriptors(int fd)
     enum { NEEDED = 6 }; /* Twice as many as an event_base needs. */
     int fds[NEEDED];
     size_t count = 0;
-    while (count < NEEDED && (fds[count] = fcntl(fd, F_DUPFD_CLOEXEC, 0)) >= 0)
-        count++;
+    for (; count < NEEDED; count++) {
+        fds[count] = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+        if (fds[count] < 0)
+            break;
+    }
+
     for (size_t i = 0; i < count; i++)
         (void)close(fds[i]);
     return count == NEEDED;
@@ -291,7 +295,10 @@ void loop_group_add(struct loop_group *group, struct loop *loop, struct loop_mes
 {
     message->loop = loop;
     message->next = NULL;
-    *(group->first ? &group->last->next : &group->first) = message;
+    if (group->first)
+        group->last->next = message;
+    else
+        group->first = message;
     group->last = message;
 }
 
@@ -374,7 +381,9 @@ static uint64_t rounded_delay_us(const struct loop *loop, uint64_t ms)
 {
     enum { LONG_MS = 100, UNDER_US = 200 };
     uint64_t step = loop->clock_step_ms;
-    return ms < LONG_MS || step <= 1 ? ms * 1000 : (ms + step - 1) / step * step * 1000 - UNDER_US;
+    if (ms < LONG_MS || step <= 1)
+        return ms * 1000;
+    return (ms + step - 1) / step * step * 1000 - UNDER_US;
 }
 
 void loop_timer_set(struct loop_timer *timer, uint64_t ms)

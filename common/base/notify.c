@@ -45,7 +45,10 @@ static int send_state(const char *name, const char *state)
 void notify_manager(const char *state)
 {
     const char *name = getenv("NOTIFY_SOCKET");
-    int error = name && *name ? send_state(name, state) : 0;
+    if (!name || !*name)
+        return;
+
+    int error = send_state(name, state);
     if (error)
         log_event(LOG_WARN, "notify",
                   "state=\"%s\" socket=\"%s\" error=\"%s\" advice=\"the service manager was not "

@@ -64,16 +64,17 @@ const char *options_redact(const char *text)
     size_t name = *text == '-' ? strcspn(text, "=:@") : 0;
     const char *at = strrchr(text, '@');
     const char *scheme = strstr(text, "://");
-    if (name && text[name] == '=')
+
+    if (name && text[name] == '=') {
         (void)snprintf(shown, sizeof shown, "%.*s=***", (int)name, text);
-    else if (at)
-        (void)snprintf(shown, sizeof shown, "%.*s***%s",
-                       (int)(scheme && scheme == strchr(text, ':') && scheme < at
-                                 ? (size_t)(scheme - text) + strlen("://")
-                                 : name),
-                       text, at);
-    else
+        return shown;
+    }
+    if (!at)
         return text;
+
+    bool has_scheme = scheme && scheme == strchr(text, ':') && scheme < at;
+    size_t kept = has_scheme ? (size_t)(scheme - text) + strlen("://") : name;
+    (void)snprintf(shown, sizeof shown, "%.*s***%s", (int)kept, text, at);
     return shown;
 }
 
@@ -267,6 +268,8 @@ static bool set_option(const struct option_program *program, const struct option
                        const char *where, const char *value)
 {
     was_set[option - program->options] = true;
+
+    bool is_stored;
     switch (option->kind) {
     case OPTION_FLAG:
     case OPTION_SWITCH:
@@ -275,14 +278,21 @@ static bool set_option(const struct option_program *program, const struct option
         return set_choice(program, option, where, value);
     case OPTION_TEXT:
         warn_if_replaced(program, option, where, value);
-        return set_text(option->target, value) || fail(program, where, "out of memory");
+        is_stored = set_text(option->target, value);
+        break;
     case OPTION_LIST:
-        return options_list_add(option->target, value) || fail(program, where, "out of memory");
+        is_stored = options_list_add(option->target, value);
+        break;
     case OPTION_REPEATED:
-        return add_verbatim(option->target, value) || fail(program, where, "out of memory");
+        is_stored = add_verbatim(option->target, value);
+        break;
     default:
         return set_number(program, option, where, value);
     }
+
+    if (!is_stored)
+        return fail(program, where, "out of memory");
+    return true;
 }
 
 /* Sets an option, and reports it to the trace. `file` is NULL for the command line. */
@@ -291,9 +301,12 @@ static bool apply(const struct option_program *program, const struct option_spec
 {
     if (!only_traces && !set_option(program, option, where, value))
         return false;
+    if (!tracing)
+        return true;
+
     if (is_flag(option))
         value = parse_flag(value) == OPTION_ON ? "true" : "false";
-    return !tracing || tracing->note(tracing->arg, option, value, file, line);
+    return tracing->note(tracing->arg, option, value, file, line);
 }
 
 /* --- Config files --- */
@@ -348,7 +361,10 @@ static bool check_directory(const struct option_program *program, const char *wh
                   "directory in quotes";
     else if (!is_utf8(value))
         problem = "is not valid UTF-8; save the file as UTF-8";
-    return !problem || access(value, F_OK) == 0 || bad_value(program, where, value, problem);
+
+    if (!problem || access(value, F_OK) == 0)
+        return true;
+    return bad_value(program, where, value, problem);
 }
 
 /* Removes the surrounding quotes and a trailing comment from a value, in place. Returns the result,
@@ -409,28 +425,33 @@ static bool config_line(const struct option_program *program, char *line, const 
                    shown < 100 ? shown : 100, name);
 
     const struct option_spec *option = find_option(program, name);
-    if (!option && !value && strlen(name) > 3 && strncasecmp(name, "no", 2) == 0 &&
-        strchr("-_", name[2])) {
+    bool is_negated = !option && !value && strlen(name) > 3 && strncasecmp(name, "no", 2) == 0 &&
+                      strchr("-_", name[2]);
+    if (is_negated) {
         option = find_option(program, name + 3);
         if (option && is_flag(option))
             return apply(program, option, where, "false", origin, number);
         option = NULL;
     }
 
-    if (!option && value && !subset && find_option(program, "store"))
+    if (!option && subset)
+        return true;
+    if (!option && value && find_option(program, "store"))
         return fail(program, where,
                     "unknown option (see --help). If this file configures 'larder server', give "
                     "--store DIR instead of --config");
     if (!option)
-        return subset ||
-               fail(program, where,
+        return fail(program, where,
                     value ? "unknown option (see --help)"
                           : "unknown option (see --help); write each line as NAME = VALUE");
 
     if (!value && !is_flag(option))
         return fail(program, where, "the value is missing; write NAME = VALUE");
-    if (value && !(value = clean_value(program, option, where, value)))
-        return false;
+    if (value) {
+        value = clean_value(program, option, where, value);
+        if (!value)
+            return false;
+    }
     return apply(program, option, where, value, origin, number);
 }
 
@@ -440,8 +461,10 @@ static bool config_lines(const struct option_program *program, const char *text,
                          const char *origin, bool subset)
 {
     SCOPED_BUF utf8 = BUF_INIT;
-    bool ok = text_decode(&utf8, text, len) || fail(program, origin, "out of memory");
+    if (!text_decode(&utf8, text, len))
+        return fail(program, origin, "out of memory");
 
+    bool ok = true;
     char *line = utf8.data;
     const char *end = utf8.len ? line + utf8.len : line;
     bool follows_backslash = false;
@@ -663,8 +686,11 @@ static void report_mistake(const struct option_program *program, const struct ta
 {
     char **copy = calloc((size_t)argc + 1, sizeof *copy);
     int count = 0;
-    while (copy && count < argc && (copy[count] = strdup(options_redact(argv[count]))))
-        count++;
+    for (; copy && count < argc; count++) {
+        copy[count] = strdup(options_redact(argv[count]));
+        if (!copy[count])
+            break;
+    }
 
     optind = 0;
     opterr = 1;

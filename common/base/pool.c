@@ -46,9 +46,11 @@ static void *work(void *arg);
  * all of its threads, or if the system cannot create one. */
 static bool start_thread(struct pool *pool)
 {
-    if (pool->stopping || pool->threads == pool->max_threads ||
-        !thread_start(&pool->thread[pool->threads], work, pool))
+    if (pool->stopping || pool->threads == pool->max_threads)
         return false;
+    if (!thread_start(&pool->thread[pool->threads], work, pool))
+        return false;
+
     pool->threads++;
     pool->waking = true;
     return true;

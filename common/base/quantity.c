@@ -78,8 +78,9 @@ static const char *parse_number(const char **at, const char *end, const char *ma
 
         if (text == fraction)
             return malformed;
-        if ((text - fraction == 3 && number->whole) ||
-            (text < end && (*text == '.' || *text == ',')))
+        bool may_be_thousands = text - fraction == 3 && number->whole;
+        bool has_second_separator = text < end && (*text == '.' || *text == ',');
+        if (may_be_thousands || has_second_separator)
             return quantity_ambiguous;
     }
 
@@ -122,7 +123,8 @@ const char *quantity_parse(enum quantity kind, const char *text, size_t len, uns
         if (problem)
             return problem;
 
-        const char *word = at = skip_spaces(at, end);
+        at = skip_spaces(at, end);
+        const char *word = at;
         while (at < end && isalpha((unsigned char)*at))
             at++;
         unsigned long long scale = kinds[kind].default_scale;
@@ -130,7 +132,8 @@ const char *quantity_parse(enum quantity kind, const char *text, size_t len, uns
             next = find_unit(next, word, (size_t)(at - word));
             if (!next)
                 return malformed;
-            scale = next++->scale;
+            scale = next->scale;
+            next++;
         } else if (next != kinds[kind].units) {
             /* A number without a unit may not follow one with a unit, as in "1h30". */
             return malformed;

@@ -37,9 +37,11 @@ void reload_respond(const siginfo_t *hangup, const struct buf *failures)
         return;
 
     socklen_t len = address_of(&address, hangup->si_value.sival_int);
-    const char *result = !buf_ok(failures) ? strerror(ENOMEM)
-                         : failures->len   ? buf_text(failures)
-                                           : success;
+    const char *result = success;
+    if (!buf_ok(failures))
+        result = strerror(ENOMEM);
+    else if (failures->len)
+        result = buf_text(failures);
 
     int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)
@@ -83,8 +85,9 @@ static bool signal_and_wait(int fd, pid_t server, int number, struct buf *why)
             return false;
         }
 
-        if (poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, REPEAT_MS) <= 0 ||
-            !receive_result(fd, server, result))
+        if (poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, REPEAT_MS) <= 0)
+            continue;
+        if (!receive_result(fd, server, result))
             continue;
 
         if (strcmp(result, success) == 0)
@@ -107,12 +110,18 @@ bool reload_request(pid_t server, struct buf *why)
     int number = 0;
     bool ok = getrandom(&number, sizeof number, 0) == sizeof number;
     socklen_t len = address_of(&address, number);
-    int fd = ok ? socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0) : -1;
+
+    int fd = -1;
+    if (ok)
+        fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     ok = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_PASSCRED, &on, sizeof on) == 0 &&
          bind(fd, (struct sockaddr *)&address, len) == 0;
-    if (!ok)
+
+    if (ok)
+        ok = signal_and_wait(fd, server, number, why);
+    else
         buf_addf(why, "cannot create a socket for the result: %s", strerror(errno));
-    ok = ok && signal_and_wait(fd, server, number, why);
+
     if (fd >= 0)
         (void)close(fd);
     return ok;

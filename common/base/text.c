@@ -75,7 +75,9 @@ long base64_decode(char *to, size_t max, const char *text, size_t len)
 {
     if (len == 0 || len % 4)
         return -1;
-    size_t pad = text[len - 1] == '=' ? (text[len - 2] == '=' ? 2 : 1) : 0;
+    size_t pad = 0;
+    if (text[len - 1] == '=')
+        pad = text[len - 2] == '=' ? 2 : 1;
     size_t bytes = len / 4 * 3 - pad;
     if (bytes > max)
         return -1;
@@ -95,18 +97,27 @@ long base64_decode(char *to, size_t max, const char *text, size_t len)
 
 /* --- Unicode --- */
 
+/* Returns the length of a character that starts with this byte, or 0 if no character does. */
+static size_t utf8_length(unsigned char first)
+{
+    if (first < 0x80)
+        return 1;
+    if (first < 0xc2)
+        return 0;
+    if (first < 0xe0)
+        return 2;
+    if (first < 0xf0)
+        return 3;
+    return first < 0xf5 ? 4 : 0;
+}
+
 /* The rules are those of RFC 3629, section 4. They must be applied strictly, because json.c relies
  * on this check when it writes a string. A client's JSON parser would reject the whole document if
  * one invalid character got through. */
 size_t text_utf8(const void *bytes, size_t len)
 {
     const unsigned char *s = bytes;
-    size_t n = s[0] < 0x80   ? 1
-               : s[0] < 0xc2 ? 0
-               : s[0] < 0xe0 ? 2
-               : s[0] < 0xf0 ? 3
-               : s[0] < 0xf5 ? 4
-                             : 0;
+    size_t n = utf8_length(s[0]);
     if (n == 0 || n > len)
         return 0;
 
@@ -145,7 +156,12 @@ static void add_character(struct buf *out, uint32_t c)
         return;
     }
 
-    unsigned more = c < 0x800 ? 1 : c < 0x10000 ? 2 : 3; /* The number of continuation bytes. */
+    unsigned more = 3; /* The number of continuation bytes. */
+    if (c < 0x800)
+        more = 1;
+    else if (c < 0x10000)
+        more = 2;
+
     static const unsigned char first[] = {0, 0xc0, 0xe0, 0xf0};
     buf_addc(out, (char)(first[more] | c >> (6 * more)));
     while (more-- > 0)

@@ -93,9 +93,9 @@ bool crypto_digest(enum crypto_kind kind, const void *data, size_t len, unsigned
         contexts.digest[kind] = EVP_MD_CTX_new();
 
     EVP_MD_CTX *digest = contexts.digest[kind];
-    return release_contexts(digest && a->digest && EVP_DigestInit_ex2(digest, a->digest, NULL) &&
-                            EVP_DigestUpdate(digest, data, len) &&
-                            EVP_DigestFinal_ex(digest, out, NULL));
+    bool ok = digest && a->digest && EVP_DigestInit_ex2(digest, a->digest, NULL) &&
+              EVP_DigestUpdate(digest, data, len) && EVP_DigestFinal_ex(digest, out, NULL);
+    return release_contexts(ok);
 }
 
 bool crypto_hmac(enum crypto_kind kind, const void *key, size_t key_len, const void *data,
@@ -108,9 +108,9 @@ bool crypto_hmac(enum crypto_kind kind, const void *key, size_t key_len, const v
     EVP_MAC_CTX *hmac = contexts.hmac[kind];
     size_t written;
     /* If the key were NULL, OpenSSL would use the previous one. */
-    return release_contexts(hmac && EVP_MAC_init(hmac, key_len ? key : "", key_len, NULL) &&
-                            EVP_MAC_update(hmac, data, len) &&
-                            EVP_MAC_final(hmac, out, &written, a->size));
+    bool ok = hmac && EVP_MAC_init(hmac, key_len ? key : "", key_len, NULL) &&
+              EVP_MAC_update(hmac, data, len) && EVP_MAC_final(hmac, out, &written, a->size);
+    return release_contexts(ok);
 }
 
 struct crypto_hash {
@@ -121,23 +121,33 @@ struct crypto_hash {
 struct crypto_hash *crypto_hash_new(enum crypto_kind kind)
 {
     struct crypto_hash *hash = calloc(1, sizeof *hash);
-    if (hash && (hash->context = EVP_MD_CTX_new()) &&
-        EVP_DigestInit_ex2(hash->context, algorithm(kind)->digest, NULL))
+    if (!hash)
+        return NULL;
+
+    hash->context = EVP_MD_CTX_new();
+    if (hash->context && EVP_DigestInit_ex2(hash->context, algorithm(kind)->digest, NULL))
         return hash;
+
     crypto_hash_free(hash);
     return NULL;
 }
 
 void crypto_hash_add(struct crypto_hash *hash, const void *data, size_t len)
 {
-    hash->failed = hash->failed || !EVP_DigestUpdate(hash->context, data, len);
+    if (hash->failed)
+        return;
+    hash->failed = !EVP_DigestUpdate(hash->context, data, len);
 }
 
 bool crypto_hash_end(struct crypto_hash *hash, unsigned char *out)
 {
-    hash->failed = hash->failed || !EVP_DigestFinal_ex(hash->context, out, NULL) ||
-                   !EVP_DigestInit_ex2(hash->context, NULL, NULL);
-    return !hash->failed;
+    if (hash->failed)
+        return false;
+
+    bool ok = EVP_DigestFinal_ex(hash->context, out, NULL) &&
+              EVP_DigestInit_ex2(hash->context, NULL, NULL);
+    hash->failed = !ok;
+    return ok;
 }
 
 void crypto_hash_free(struct crypto_hash *hash)
