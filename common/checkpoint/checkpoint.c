@@ -81,6 +81,7 @@ static enum status write_block(struct buf *out, char type, const void *payload, 
     buf_add(out, payload, len);
     if (!buf_ok(out))
         return ST_NO_MEMORY;
+
     enum status st =
         md5_pair(point->chain, MD5_SIZE, out->data + start, out->len - start, point->chain);
     buf_add(out, point->chain, sizeof point->chain);
@@ -94,8 +95,10 @@ enum status checkpoint_begin(struct buf *out, const struct checkpoint_header *he
     memset(point, 0, sizeof *point);
     unsigned char added = (unsigned char)head->marks;
     point->chain[0] = added; /* The digests thus cover the choice of version. */
+
     buf_add(out, magic, MAGIC_SIZE);
     add_number(out, 4, VERSION + (uint64_t)added);
+
     memcpy(payload, head->id, IDENTITY_SIZE);
     memcpy(payload + IDENTITY_SIZE, head->store, IDENTITY_SIZE);
     put_number(payload + (size_t)2 * IDENTITY_SIZE, 8, head->sequence);
@@ -169,11 +172,13 @@ static enum status check_start(struct checkpoint_reader *reader, const char *byt
     uint64_t version = big_endian_decode(bytes + MAGIC_SIZE, 4);
     if (memcmp(bytes, magic, MAGIC_SIZE) != 0)
         return fault(reader, 0, "this is not a larder checkpoint");
+
     uint64_t added = version - VERSION;
     reader->head.marks = added & FORMAT_MARKS_ALL;
     reader->point.chain[0] = (unsigned char)added;
     if (added <= FORMAT_MARKS_ALL)
         return ST_OK;
+
     (void)fault(reader, MAGIC_SIZE, "format version %" PRIu64 " is not supported", version);
     return ST_NOT_IMPLEMENTED;
 }
@@ -191,10 +196,12 @@ static enum status read_head(struct checkpoint_reader *reader, const char *paylo
     struct checkpoint_header *head = &reader->head;
     if (len != HEAD_SIZE || !is_identity(payload) || !is_identity(payload + IDENTITY_SIZE))
         return fault(reader, FRAME_SIZE, "the header is malformed");
+
     memcpy(head->id, payload, IDENTITY_SIZE);
     memcpy(head->store, payload + IDENTITY_SIZE, IDENTITY_SIZE);
     head->sequence = big_endian_decode(payload + (size_t)2 * IDENTITY_SIZE, 8);
     head->made_ms = big_endian_decode(payload + (size_t)2 * IDENTITY_SIZE + 8, 8);
+
     reader->phase = PHASE_DATA;
     return reader->sink->header ? reader->sink->header(reader->arg, head) : ST_OK;
 }
@@ -206,6 +213,7 @@ static enum status read_entry(struct checkpoint_reader *reader, const char *payl
     struct buf *last_key = &reader->last_key;
     if (len - *at < ENTRY_SIZE)
         return fault(reader, FRAME_SIZE + *at, "a block ends in the middle of an entry");
+
     size_t key_len = (size_t)big_endian_decode(payload + *at, 2);
     size_t value_len = (size_t)big_endian_decode(payload + *at + 2, 4);
     const char *key = payload + *at + ENTRY_SIZE;
@@ -214,10 +222,12 @@ static enum status read_entry(struct checkpoint_reader *reader, const char *payl
         return fault(reader, FRAME_SIZE + *at, "an entry has no key or exceeds its block");
     if (key_order(key, key_len, buf_text(last_key), last_key->len) <= 0)
         return fault(reader, FRAME_SIZE + *at, "the keys are not in ascending order");
+
     buf_clear(last_key);
     buf_add(last_key, key, key_len);
     if (!buf_ok(last_key))
         return ST_NO_MEMORY;
+
     *at += ENTRY_SIZE + key_len + value_len;
     reader->point.entries++;
     reader->point.bytes += key_len + value_len;
@@ -252,15 +262,18 @@ static enum status block_size(struct checkpoint_reader *reader, const char *byte
     *size = 0;
     if (reader->phase == PHASE_COMPLETE)
         return fault(reader, 0, "there is extra data after the end");
+
     enum status st = first && len >= start ? check_start(reader, bytes) : ST_OK;
     if (st || len < start + FRAME_SIZE)
         return st;
+
     char type = bytes[start];
     uint64_t payload = big_endian_decode(bytes + start + 1, 4);
     if (first ? type != 'H' : type != 'D' && type != 'E')
         return fault(reader, start, "the block type is invalid");
     if (payload > CHECKPOINT_BLOCK_MAX)
         return fault(reader, start + 1, "a block of %" PRIu64 " bytes is too large", payload);
+
     *size = start + FRAME_SIZE + (size_t)payload + MD5_SIZE;
     return ST_OK;
 }
@@ -274,15 +287,18 @@ static enum status read_block(struct checkpoint_reader *reader, const char *byte
     const char *payload = block + FRAME_SIZE;
     size_t len = size - start - MD5_SIZE;
     size_t payload_len = len - FRAME_SIZE;
+
     enum status st = md5_pair(reader->point.chain, MD5_SIZE, block, len, digest);
     if (!st && memcmp(digest, block + len, MD5_SIZE) != 0)
         st = fault(reader, 0, "a block is corrupt or out of order");
+
     if (!st && block[0] == 'H')
         st = read_head(reader, payload, payload_len);
     else if (!st && block[0] == 'D')
         st = read_data(reader, payload, payload_len);
     else if (!st)
         st = read_end(reader, payload, payload_len);
+
     memcpy(reader->point.chain, digest, sizeof digest);
     return !st && reader->sink->block ? reader->sink->block(reader->arg, bytes, size) : st;
 }
@@ -292,8 +308,10 @@ enum status checkpoint_reader_feed(struct checkpoint_reader *reader, const void 
     struct buf *pending = &reader->pending;
     if (reader->failure)
         return reader->failure;
+
     buf_add(pending, data, len);
     enum status st = buf_ok(pending) ? ST_OK : ST_NO_MEMORY;
+
     size_t at = 0;
     while (!st && at < pending->len) {
         size_t size;
@@ -304,12 +322,15 @@ enum status checkpoint_reader_feed(struct checkpoint_reader *reader, const void 
         reader->offset += size;
         at += size;
     }
+
+    /* Keep only the bytes of a block that is still incomplete. */
     if (at == pending->len && pending->cap > KEEP_MAX)
         buf_free(pending);
     if (at && pending->len) {
         memmove(pending->data, pending->data + at, pending->len - at);
         buf_truncate(pending, pending->len - at);
     }
+
     reader->failure = st;
     return st;
 }

@@ -53,6 +53,7 @@ static void add_resume_query(struct buf *url, const struct checkpoint_reader *re
     const struct buf *key = checkpoint_reader_key(reader);
     char chain[MD5_HEX + 1];
     md5_hex(point->chain, chain);
+
     url_put_text(url, "id", checkpoint_reader_header(reader)->id);
     url_put_uint(url, "entries", point->entries);
     url_put_uint(url, "bytes", point->bytes);
@@ -109,6 +110,7 @@ static bool fetch_data(void *arg, const char *data, size_t len)
         buf_add(&state->reason, data, len < space ? len : space);
         return true;
     }
+
     state->read = checkpoint_reader_feed(state->spec->reader, data, len);
     return !state->read && !asked_to_stop(state);
 }
@@ -126,15 +128,18 @@ static void attempt(struct fetch_state *state)
 {
     const struct checkpoint_fetch *spec = state->spec;
     SCOPED_BUF url = BUF_INIT;
+
     checkpoint_reader_drop_partial(spec->reader);
     buf_clear(&state->reason);
     state->http = 0;
     state->read = ST_OK;
+
     buf_addf(&url, "%s" ROUTE_CHECKPOINT, spec->masters[state->master]);
     if (checkpoint_reader_begun(spec->reader))
         add_resume_query(&url, spec->reader);
     else if (spec->local)
         url_put_flag(&url, "own");
+
     const struct http_call_spec call = {.method = "GET",
                                         .url = buf_text(&url),
                                         .write = fetch_data,
@@ -143,6 +148,7 @@ static void attempt(struct fetch_state *state)
                                         .connect_timeout_ms = 3000};
     state->call = buf_ok(&url) ? http_call_start(state->client, &call) : NULL;
     state->sent = ST_NO_MEMORY;
+
     if (state->call) {
         loop_timer_set(state->tick, TICK_MS);
         loop_run(state->loop);
@@ -159,6 +165,7 @@ static bool pause_fetch(struct fetch_state *state)
     unsigned shift = state->failures < 6 ? state->failures : 6;
     unsigned left = (unsigned)PAUSE_MS << shift;
     left = left < PAUSE_MAX_MS ? left : PAUSE_MAX_MS;
+
     for (; left >= PAUSE_MS && !asked_to_stop(state); left -= PAUSE_MS) {
         const struct timespec time = {.tv_nsec = PAUSE_MS * 1000000L};
         (void)nanosleep(&time, NULL);
@@ -184,6 +191,7 @@ static void describe_failure(const struct fetch_state *state, enum status st, st
     /* If the error came from one of the caller's callbacks, the caller writes the message. */
     if (!why || !from_fetch)
         return;
+
     if (st == ST_CORRUPT || st == ST_NOT_IMPLEMENTED)
         buf_addf(why, "could not read the checkpoint from %s: %s", master,
                  checkpoint_reader_error(state->spec->reader));
@@ -219,8 +227,10 @@ static enum status prepare_retry(struct fetch_state *state)
         return ST_CLOSED;
     if (state->sent == ST_NO_MEMORY)
         return ST_NO_MEMORY;
+
     if (state->http == 410 && checkpoint_reader_begun(state->spec->reader))
         return restart(state);
+
     /* A 4xx status means, for example, that the server is not a master or is too old. Retrying is
      * useful only if there is another master to ask. */
     bool refused = state->http >= 400 && state->http < 500;
@@ -228,10 +238,12 @@ static enum status prepare_retry(struct fetch_state *state)
     bool only_master = !state->spec->masters[1];
     if (timed_out || (refused && only_master))
         return state->sent ? state->sent : ST_PEER;
+
     /* If the download has not started and even the last master is unreachable, do not wait. */
     if (state->sent == ST_UNAVAILABLE && !checkpoint_reader_begun(state->spec->reader) &&
         !state->spec->masters[state->master + 1])
         return ST_UNAVAILABLE;
+
     fail_over(state);
     return pause_fetch(state) ? ST_CLOSED : ST_OK;
 }
@@ -241,10 +253,12 @@ enum status checkpoint_fetch(const struct checkpoint_fetch *fetch, struct buf *w
     struct fetch_state state = {.spec = fetch, .block_ms = loop_now_ms()};
     state.timeout_ms = fetch->timeout_ms ? fetch->timeout_ms : TIMEOUT_MS;
     state.offset = checkpoint_reader_offset(fetch->reader);
+
     state.loop = loop_new();
     state.client = state.loop ? http_client_new(state.loop, 1) : NULL;
     state.tick = state.client ? loop_timer_new(state.loop, fetch_tick, &state) : NULL;
     enum status st = state.tick ? ST_OK : ST_NO_MEMORY;
+
     while (!st && !checkpoint_reader_complete(fetch->reader)) {
         attempt(&state);
         if (!checkpoint_reader_complete(fetch->reader) || state.read)
@@ -252,6 +266,7 @@ enum status checkpoint_fetch(const struct checkpoint_fetch *fetch, struct buf *w
     }
     if (st)
         describe_failure(&state, st, why);
+
     loop_timer_free(state.tick);
     http_client_free(state.client);
     loop_free(state.loop);

@@ -62,6 +62,7 @@ static enum status explain(enum status st, struct buf *why, const char *format, 
     char text[600];
     if (!st || !why || why->len)
         return st;
+
     va_list args;
     va_start(args, format);
     (void)vsnprintf(text, sizeof text, format, args);
@@ -109,9 +110,11 @@ static enum status open_fresh(struct checkpoint_load *load, struct buf *why)
     const struct ldb_options options = {
         .create = true, .exclusive = true, .buffer_bytes = BUFFER_BYTES};
     char *error = NULL;
+
     enum status st = path_exists(load->path) ? ldb_destroy(load->path) : ST_OK;
     if (!st)
         st = ldb_open(&load->db, load->path, &options, &error);
+
     if (st == ST_LOCKED)
         (void)explain(st, why, "%s is in use by another process", load->path);
     else
@@ -155,14 +158,17 @@ enum status checkpoint_load_begin(struct checkpoint_load **out, const char *dir,
     struct checkpoint_load *load = calloc(1, sizeof *load);
     if (!load)
         return ST_NO_MEMORY;
+
     load->kind = kind;
     load->path = sibling_path(dir, ".checkpoint-new");
     load->batch = ldb_batch_new();
+
     enum status st = load->path && load->batch ? open_fresh(load, why) : ST_NO_MEMORY;
     if (st) {
         checkpoint_load_free(load);
         return st;
     }
+
     *out = load;
     return ST_OK;
 }
@@ -242,6 +248,7 @@ static enum status mark_restored(struct checkpoint_load *load)
     json_put_uint(&text, "made", load->head.made_ms);
     json_put_uint(&text, "sequence", load->head.sequence);
     json_close_object(&text);
+
     if (!buf_ok(&text))
         return ST_NO_MEMORY;
     return put(load, INDEX_RESTORED, strlen(INDEX_RESTORED), text.data, text.len);
@@ -263,15 +270,18 @@ static enum status put_restore_entries(struct checkpoint_load *load)
     uint64_t sequence = load->head.sequence < now_us ? now_us : load->head.sequence + 1;
     int len = snprintf(text, sizeof text, "%" PRIu64, sequence);
     enum status st = put(load, INDEX_SEQUENCE, strlen(INDEX_SEQUENCE), text, (size_t)len);
+
     /* Volumes identify the store by the ID of its first index. If the backup has no INDEX_STORE
      * entry, it was taken from that first index, so the ID in its header is the store's ID. */
     if (!st && load->head.store[0])
         st = put(load, INDEX_STORE, strlen(INDEX_STORE), load->head.store, IDENTITY_SIZE);
+
     /* The store had come this far, so the master distrusts a clock that is far from it. */
     len =
         snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64, load->head.made_ms, load->head.made_ms);
     if (!st && load->head.made_ms)
         st = put(load, INDEX_CLOCK, strlen(INDEX_CLOCK), text, (size_t)len);
+
     char id[FORMAT_MARKS_TEXT];
     if (!st && *format_marks_text(load->head.marks, ' ', id))
         st = put(load, INDEX_ID, strlen(INDEX_ID), id, strlen(id));
@@ -286,6 +296,7 @@ static enum status sum_database(struct ldb *db, struct sum *sum)
     struct ldb_iter *iter = ldb_iter_new(db);
     if (!iter)
         return ST_NO_MEMORY;
+
     enum status st = ST_OK;
     for (ldb_iter_seek(iter, "", 0); ldb_iter_valid(iter) && !st; ldb_iter_next(iter)) {
         size_t key_len;
@@ -294,6 +305,7 @@ static enum status sum_database(struct ldb *db, struct sum *sum)
         const char *value = ldb_iter_value(iter, &value_len);
         st = add_sum(sum, key, key_len, value, value_len);
     }
+
     if (!st)
         st = ldb_iter_status(iter);
     ldb_iter_free(iter);
@@ -306,12 +318,14 @@ static enum status verify(struct checkpoint_load *load, struct buf *why)
     const struct ldb_options options = {.buffer_bytes = BUFFER_BYTES};
     struct sum sum = {0};
     char *error = NULL;
+
     enum status st = ldb_open(&load->db, load->path, &options, &error);
     if (!st)
         st = sum_database(load->db, &sum);
     if (!st && (sum.entries != load->sum.entries || sum.bytes != load->sum.bytes ||
                 memcmp(sum.digest_xor, load->sum.digest_xor, sizeof sum.digest_xor) != 0))
         st = ST_CORRUPT;
+
     (void)explain(st, why, "could not verify %s after writing it: %s; check the disk", load->path,
                   error ? error : status_text(st));
     free(error);
@@ -326,11 +340,13 @@ enum status checkpoint_load_finish(struct checkpoint_load *load, struct buf *why
     enum status st = load->kind == CHECKPOINT_LOAD_RESTORE ? put_restore_entries(load) : ST_OK;
     if (!st)
         st = flush(load, true, why);
+
     if (!st) {
         ldb_close(load->db);
         load->db = NULL;
         st = verify(load, why);
     }
+
     if (!st) {
         ldb_close(load->db);
         load->db = NULL; /* checkpoint_load_free() no longer removes the directory. */
@@ -367,12 +383,14 @@ enum status checkpoint_load_swap(const char *dir, struct buf *why)
     char *plain_dir = sibling_path(dir, "");
     char *fresh = sibling_path(dir, ".checkpoint-new");
     char *old = sibling_path(dir, ".checkpoint-old");
+
     enum status st = ST_NO_MEMORY;
     if (plain_dir && fresh && old)
         st = put_in_place(plain_dir, fresh, old, why);
     /* If this fails, the next start of the master removes the old index. */
     if (!st && path_exists(old))
         (void)!ldb_destroy(old);
+
     free(plain_dir);
     free(fresh);
     free(old);
@@ -420,20 +438,25 @@ enum status checkpoint_load_clean(const char *dir, struct buf *why)
     char *fresh = sibling_path(dir, ".checkpoint-new");
     char *old = sibling_path(dir, ".checkpoint-old");
     enum status st = plain_dir && fresh && old ? ST_OK : ST_NO_MEMORY;
+
     bool any = !st && (path_exists(fresh) || path_exists(old));
     if (any && is_locked(dir))
         st = explain(ST_LOCKED, why, "%s is in use by a restore or by another master", dir);
+
+    /* Undo a swap that was interrupted between its two renames. */
     if (any && !st && !path_exists(plain_dir) && path_exists(old)) {
         if (rename(old, plain_dir))
             st = explain(status_of_errno(errno), why, "could not move %s back: %s", old,
                          strerror(errno));
     }
+
     if (!st)
         st = remove_leftover(fresh, why);
     if (!st)
         st = remove_leftover(old, why);
     if (any && !st)
         st = sync_parent(plain_dir, why);
+
     free(plain_dir);
     free(fresh);
     free(old);
@@ -471,6 +494,7 @@ enum status checkpoint_load_fetch(const char *const *masters, const char *dir,
     enum status st = checkpoint_load_begin(&joining.load, dir, CHECKPOINT_LOAD_COPY, why);
     if (!st && !(reader = checkpoint_reader_new(&checkpoint_load_sink, joining.load)))
         st = ST_NO_MEMORY;
+
     if (!st) {
         const struct checkpoint_fetch fetch = {.masters = masters,
                                                .reader = reader,
@@ -481,10 +505,12 @@ enum status checkpoint_load_fetch(const char *const *masters, const char *dir,
         st = checkpoint_fetch(&fetch, why);
         (void)checkpoint_load_explain(joining.load, st, why);
     }
+
     if (!st)
         st = checkpoint_load_finish(joining.load, why);
     if (!st)
         *head = *checkpoint_reader_header(reader);
+
     checkpoint_reader_free(reader);
     checkpoint_load_free(joining.load);
     return st;

@@ -1,4 +1,4 @@
-/* Implements cipher_label.h. */
+/* Makes, formats, parses and verifies the labels of encrypted objects. */
 #include "common/encryption/cipher_label.h"
 
 #include <assert.h>
@@ -53,6 +53,7 @@ bool cipher_label_mask(const struct cipher_label *label, const struct client_key
     long len = base64_decode((char *)bytes, sizeof bytes, base64, strlen(base64));
     if (len <= 0 || !client_key_derive(key->bytes, &how, mask, (size_t)len))
         return false;
+
     for (long i = 0; i < len; i++)
         bytes[i] ^= mask[i];
     base64[base64_encode(base64, bytes, (size_t)len)] = 0;
@@ -85,6 +86,7 @@ static void add_line(struct buf *lines, const char *header, const struct cipher_
     add_word(lines, label->id, sizeof label->id);
     add_word(lines, label->check, sizeof label->check);
     add_word(lines, label->name, sizeof label->name);
+
     if (label->kind == CIPHER_UPLOAD)
         add_word(lines, label->layout_key, sizeof label->layout_key);
     if (label->kind == CIPHER_JOINED) {
@@ -122,6 +124,8 @@ bool cipher_label_join(struct buf *lines, struct buf *index_lines,
         return false;
     if (lines->len - before <= CIPHER_LABEL_USUAL)
         return true;
+
+    /* The label with the sizes is too long, so only the index gets the sizes. */
     buf_truncate(lines, before);
     segments_add_layout(&unsized, segments, count, false);
     return add_joined(lines, STORED_ENCRYPTED, *upload, &unsized) &&
@@ -146,10 +150,12 @@ bool cipher_label_parse(struct cipher_label *label, const char *text)
         !read_word(&text, label->check, sizeof label->check) ||
         !read_word(&text, label->name, sizeof label->name))
         return false;
+
     if (*text != ' ')
         return true;
     if (!read_word(&text, word, sizeof word))
         return false;
+
     label->kind = *text == ' ' ? CIPHER_JOINED : CIPHER_UPLOAD;
     label->layout = label->kind == CIPHER_JOINED ? text + 1 : NULL;
     memcpy(label->layout ? label->seal : label->layout_key, word, sizeof word);
@@ -213,6 +219,7 @@ enum cipher_verdict cipher_label_verify(const struct cipher_label *label,
         return CIPHER_OTHER_NAME;
     if (label->kind == CIPHER_SINGLE)
         return CIPHER_VALID;
+
     bool is_valid =
         derive_layout_key(&own, key, name) &&
         (label->kind == CIPHER_UPLOAD

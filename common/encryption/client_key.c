@@ -1,4 +1,4 @@
-/* Implements client_key.h with OpenSSL. */
+/* Derives keys from a client's encryption key with OpenSSL's HKDF. */
 #include "common/encryption/client_key.h"
 
 #include <assert.h>
@@ -21,12 +21,14 @@ bool client_key_derive(const unsigned char secret[CLIENT_KEY_SIZE], const struct
     if (!crypto_digest(CRYPTO_SHA256, how->context, how->context_len,
                        mempcpy(info, how->purpose, purpose_len)))
         return false;
+
     const OSSL_PARAM params[] = {
         OSSL_PARAM_construct_utf8_string(OSSL_KDF_PARAM_DIGEST, digest, 0),
         OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_KEY, (void *)secret, CLIENT_KEY_SIZE),
         OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_SALT, (void *)how->salt, how->salt_len),
         OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_INFO, info, purpose_len + SHA256_SIZE),
         OSSL_PARAM_construct_end()};
+
     EVP_KDF *kdf = EVP_KDF_fetch(NULL, "HKDF", NULL);
     EVP_KDF_CTX *context = kdf ? EVP_KDF_CTX_new(kdf) : NULL;
     bool ok = context && EVP_KDF_derive(context, out, len, params) > 0;

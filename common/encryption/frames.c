@@ -1,4 +1,4 @@
-/* Implements frames.h with OpenSSL. */
+/* Encrypts and decrypts frames with OpenSSL, and checks that they arrive in the expected order. */
 #include "common/encryption/frames.h"
 
 #include <assert.h>
@@ -33,6 +33,7 @@ struct frames *frames_new(const struct client_key *key, const struct key *name,
         free(frames);
         return NULL;
     }
+
     frames->key = *key;
     frames->name = *name;
     memcpy(frames->salt, id, OBJECT_ID_SIZE);
@@ -78,6 +79,7 @@ bool frames_are_likely(const unsigned char *start, int64_t size)
     unsigned values = 0;
     if (!frame_read_head(&head, start))
         return false;
+
     for (const unsigned char *at = head.id; at < start + FRAME_HEAD; at++)
         values += !memchr(head.id, *at, (size_t)(at - head.id));
     return values >= 20 && (head.length == FRAME_TEXT ||
@@ -117,6 +119,7 @@ bool frames_seal(struct frames *frames, unsigned char *frame, size_t len, unsign
         (RAND_bytes(frames->salt + OBJECT_ID_SIZE, SALT_SIZE) != 1 || !begin_segment(frames, true)))
         return false;
     frames->state = is_last ? AFTER_LAST : IN_SEGMENT;
+
     frame[0] = FORMAT;
     frame[AT_LAST] = is_last;
     put_number(frame + AT_PART, 2, part);
@@ -141,6 +144,7 @@ static bool is_expected(const struct frames *frames, const struct frame_head *he
         return false;
     if (!frames->has_layout)
         return frames->state != BETWEEN_SEGMENTS || head->part > frames->part;
+
     uint64_t end = frames->index * FRAME_TEXT + head->length;
     return head->part == segment->part &&
            (!frames->expected.has_size ||
@@ -152,13 +156,16 @@ bool frames_open(struct frames *frames, unsigned char *frame)
     struct frame_head head;
     if (!frame_read_head(&head, frame) || !is_expected(frames, &head))
         return false;
+
     if (frames->state != IN_SEGMENT) {
         memcpy(frames->salt + OBJECT_ID_SIZE, frame + AT_SALT, SALT_SIZE);
         if (!begin_segment(frames, false))
             return false;
     }
+
     if (!transform(frames, frame, head.length, false))
         return false;
+
     frames->part = head.part;
     frames->state = IN_SEGMENT;
     if (head.is_last) {

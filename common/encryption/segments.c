@@ -1,4 +1,4 @@
-/* Implements segments.h. */
+/* Writes and parses the layouts of joined objects, and finds the frames that hold a range. */
 #include "common/encryption/segments.h"
 
 #include <inttypes.h>
@@ -26,10 +26,12 @@ void segments_add_layout(struct buf *out, const struct segment *segments, size_t
     for (size_t i = 0; i < count; i++)
         size += segments[i].size;
     buf_addf(out, "%" PRIu64, size);
+
     for (size_t first = 0, end = 1; first < count; first = end++) {
         while (end < count && segments[end].part == segments[end - 1].part + 1 &&
                (!with_sizes || segments[end].size == segments[first].size))
             end++;
+
         buf_addc(out, ' ');
         if (segments[first].part != (first ? segments[first - 1].part : 0) + 1)
             buf_addf(out, "%u:", segments[first].part);
@@ -65,6 +67,8 @@ bool segments_next(struct segment_cursor *cursor)
         cursor->segment.part++;
         return true;
     }
+
+    /* Parse the next run, which has the form [FIRST:]COUNT[xSIZE]. */
     if (!read_after(&at, ' ', &first))
         return false;
     if (!read_after(&at, ':', &count)) {
@@ -72,6 +76,7 @@ bool segments_next(struct segment_cursor *cursor)
         first = cursor->segment.part + 1;
     }
     bool has_size = read_after(&at, 'x', &size);
+
     if (first <= cursor->segment.part || first > PART_NUMBER_MAX || !count ||
         count > PART_NUMBER_MAX + 1 - first || size > SEGMENT_MAX)
         return false;
@@ -85,6 +90,7 @@ bool segments_read_layout(struct segment_cursor *cursor, const char *layout, uin
     *cursor = (struct segment_cursor){.runs = layout};
     if (!decimal_next(&cursor->runs, &size) || !segments_next(cursor))
         return false;
+
     struct segment_cursor each = *cursor;
     do {
         if (each.has_size != cursor->has_size)
@@ -94,6 +100,7 @@ bool segments_read_layout(struct segment_cursor *cursor, const char *layout, uin
     } while (segments_next(&each));
     if (*each.runs && *each.runs != '\n')
         return false;
+
     if (cursor->has_size)
         return plain_sum == size && stored_sum == stored;
 
@@ -109,6 +116,7 @@ static struct frame_span locate(struct segment_cursor cursor, uint64_t byte)
         byte -= size;
         start += segment_stored_size(size);
     }
+
     uint64_t index = byte / FRAME_TEXT, offset = start + index * FRAME_MAX;
     return (struct frame_span){cursor, index, byte % FRAME_TEXT, offset,
                                MIN(offset + FRAME_MAX, start + segment_stored_size(size))};
@@ -119,6 +127,7 @@ struct frame_span segments_span(struct segment_cursor first, uint64_t stored, ui
 {
     if (!first.has_size || !length)
         return (struct frame_span){.cursor = first, .skip = offset, .end = stored};
+
     struct frame_span span = locate(first, offset);
     span.end = locate(first, offset + length - 1).end;
     return span;

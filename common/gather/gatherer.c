@@ -135,6 +135,7 @@ static unsigned choose(const struct gatherer *gatherer, const struct piece *piec
             unsigned source = 1U << first_of(rest), number = number_of(gatherer, first_of(rest));
             if (number == piece->number)
                 return source;
+
             if (!(numbers & 1U << number))
                 inputs |= source;
             numbers |= 1U << number;
@@ -150,6 +151,7 @@ static unsigned ready_inputs(const struct gatherer *gatherer, const struct piece
     unsigned ready = in_state(piece, STREAM_READY);
     if (gatherer->context.plan.vote)
         return ready == (gatherer->allowed & ~piece->failed) ? ready : 0;
+
     const unsigned sets[] = {ready & sources_of(gatherer, piece->number), ready};
     return choose(gatherer, piece, sets, sizeof sets / sizeof *sets);
 }
@@ -167,6 +169,7 @@ static void close_streams(struct gatherer *gatherer, struct piece *piece, unsign
         if (piece->funded & 1U << source && host->release_memory)
             host->release_memory(host->arg, STREAM_BYTES);
     }
+
     piece->open &= ~sources;
     piece->funded &= ~sources;
 }
@@ -192,6 +195,7 @@ static enum status open_streams(struct gatherer *gatherer, struct piece *piece, 
         size_t source = first_of(rest);
         bool funded = !host->take_memory || host->take_memory(host->arg, STREAM_BYTES);
         bool held = !funded && piece != &gatherer->pieces[gatherer->current] && may_hold(gatherer);
+
         piece->streams[source] =
             stream_open(&gatherer->context, source, piece->offset, piece->end, held);
         piece->open |= 1U << source;
@@ -211,6 +215,7 @@ static bool begin_salvaging(struct gatherer *gatherer, struct piece *piece)
     unsigned sources = piece->failed & context->may_be_corrupt & ~piece->retried;
     if (context->plan.goal == GATHER_PROOF || context->plan.vote)
         return false;
+
     context->salvaged |= sources;
     piece->retried |= sources;
     piece->failed &= ~sources;
@@ -223,8 +228,10 @@ static unsigned best_inputs(const struct gatherer *gatherer, const struct piece 
 {
     if (gatherer->context.plan.vote)
         return gatherer->allowed & ~piece->failed;
+
     unsigned untried = gatherer->allowed & ~piece->open & ~piece->failed;
     unsigned trusted = untried & ~gatherer->doubted & ~slow;
+
     /* If the goal is a fragment, prefer copying it to computing it, even if it is late in the
      * plan. */
     unsigned copies =
@@ -255,12 +262,15 @@ static enum status supply(struct gatherer *gatherer, struct piece *piece)
     close_streams(gatherer, piece, failed | in_state(piece, STREAM_ENDED));
     piece->failed |= failed;
     gatherer->doubted |= failed | stalled;
+
     for (unsigned rest = piece->open; rest; rest &= rest - 1)
         stream_release(piece->streams[first_of(rest)]);
+
     unsigned slow = avoidable_slow_sources(gatherer);
     for (unsigned rest = slow & piece->open; rest; rest &= rest - 1)
         if (stream_wait_ms(piece->streams[first_of(rest)]) >= SLOW_STALL_MS)
             stalled |= 1U << first_of(rest);
+
     unsigned inputs = best_inputs(gatherer, piece, stalled, slow);
     if (!inputs && begin_salvaging(gatherer, piece))
         inputs = best_inputs(gatherer, piece, stalled, slow);
@@ -282,6 +292,7 @@ static void park(struct gatherer *gatherer)
                 close_streams(gatherer, piece, 1U << source & ~piece->funded);
         }
     }
+
     buf_free(&gatherer->decoded);
     if (gatherer->park_after_ms < PARK_AFTER_MAX_MS)
         gatherer->park_after_ms *= 2;
@@ -297,6 +308,7 @@ static void adopt_successors(struct gatherer *gatherer, struct piece *piece)
         struct stream *successor = piece->successors[source];
         if (!successor)
             continue;
+
         if (stream_state(successor) == STREAM_READY) {
             piece->successors[source] = NULL;
             close_streams(gatherer, piece, 1U << source);
@@ -327,10 +339,12 @@ static void deliver(struct gatherer *gatherer, struct piece *piece, const void *
 {
     assert(len && len <= piece->end - piece->offset);
     piece->offset += len;
+
     /* Let the failed sources be tried again at the new offset. A vote waits for every source that
      * it tries, so it retries only the sources that may have a bad sector. */
     piece->failed &= gatherer->context.plan.vote ? ~gatherer->context.may_be_corrupt : 0;
     piece->retried = 0;
+
     if (!gatherer->sink->data(gatherer->arg, data, len)) {
         gatherer->phase = PAUSED;
         loop_timer_set(gatherer->timer, gatherer->park_after_ms);
@@ -346,9 +360,11 @@ static bool deliver_at_once(void *arg, const struct stream *stream, const char *
     if (gatherer->phase != DELIVERING || gatherer->current == gatherer->count ||
         __builtin_popcount(piece->open) != 1 || gatherer->context.plan.vote)
         return false;
+
     size_t source = first_of(piece->open);
     if (piece->streams[source] != stream || number_of(gatherer, source) != piece->number)
         return false;
+
     deliver(gatherer, piece, data, len);
     if (gatherer->phase == PAUSED)
         stream_pause(piece->streams[source]);
@@ -362,10 +378,12 @@ static enum status deliver_unread(struct gatherer *gatherer, struct piece *piece
     unsigned numbers[GATHER_SOURCES_MAX] = {0};
     struct code code = gatherer->context.plan.manifest.code;
     size_t len = DECODE_MAX, count = 0;
+
     for (unsigned rest = piece->open; rest; rest &= rest - 1) {
         numbers[count] = number_of(gatherer, first_of(rest));
         inputs[count++] = stream_peek(piece->streams[first_of(rest)], piece->offset, &len);
     }
+
     unsigned char *bytes = inputs[0];
     if (gatherer->context.plan.vote) {
         const struct vote_inputs all = {piece->offset, len, count, numbers, inputs};
@@ -380,6 +398,7 @@ static enum status deliver_unread(struct gatherer *gatherer, struct piece *piece
         if (piece->parity_inputs != piece->open &&
             !parity_prepare(&piece->parity, code, numbers, piece->number))
             return ST_INTERNAL;
+
         piece->parity_inputs = piece->open;
         buf_clear(&gatherer->decoded);
         bytes = (unsigned char *)buf_extend(&gatherer->decoded, len);
@@ -388,6 +407,7 @@ static enum status deliver_unread(struct gatherer *gatherer, struct piece *piece
         parity_compute(&piece->parity, inputs, bytes, len);
         atomic_fetch_add(gatherer->context.host.bytes_computed, len);
     }
+
     deliver(gatherer, piece, bytes, len);
     for (unsigned rest = piece->open; rest; rest &= rest - 1)
         stream_consume(piece->streams[first_of(rest)], len);
@@ -425,18 +445,22 @@ static void step_opening(struct gatherer *gatherer)
         struct piece *piece = &gatherer->pieces[i];
         if (settle(gatherer, piece))
             continue;
+
         is_open = false;
         enum status st = supply(gatherer, piece);
         if (st) {
             end(gatherer, st);
             return;
         }
+
+        /* The memory budget is used up, so open each later piece only when its turn comes. */
         if (i > 0 && (flowing(piece) & ~piece->funded)) {
             gatherer->opens_ahead = false;
             close_pieces(gatherer, 1);
             schedule(gatherer);
         }
     }
+
     if (is_open) {
         gatherer->phase = DELIVERING;
         schedule(gatherer);
@@ -451,6 +475,7 @@ static void step_delivering(struct gatherer *gatherer)
         struct piece *piece = &gatherer->pieces[gatherer->current];
         if (gatherer->phase == PAUSED)
             return;
+
         if (piece->offset == piece->end) {
             if (in_state(piece, STREAM_WAITING)) /* Let responses end, to reuse connections. */
                 return;
@@ -462,6 +487,7 @@ static void step_delivering(struct gatherer *gatherer)
             return;
         }
     }
+
     end(gatherer, st);
 }
 
@@ -515,8 +541,10 @@ struct gatherer *gatherer_new(const struct gather_host *host, const struct gathe
         free(new);
         return NULL;
     }
+
     new->step = (struct loop_later){.fn = step, .arg = new};
     new->park_after_ms = PARK_AFTER_MS;
+
     new->context.plan = *plan;
     new->context.key = *key;
     new->context.generation = generation;
@@ -525,6 +553,7 @@ struct gatherer *gatherer_new(const struct gather_host *host, const struct gathe
     new->context.offer = deliver_at_once;
     new->context.changed = schedule;
     new->context.arg = new;
+
     allow_sources(new);
     return new;
 }
@@ -533,6 +562,7 @@ void gatherer_free(struct gatherer *gatherer)
 {
     if (!gatherer)
         return;
+
     stop(gatherer);
     loop_timer_free(gatherer->timer);
     buf_free(&gatherer->decoded);
@@ -546,8 +576,10 @@ void gatherer_read(struct gatherer *gatherer, uint64_t offset, uint64_t length,
     uint64_t width = fragment_width(plan->manifest.code, plan->manifest.size);
     unsigned first = plan->goal == GATHER_FRAGMENT ? plan->fragment : 1;
     assert(offset + length <= (plan->goal == GATHER_FRAGMENT ? width : plan->manifest.size));
+
     stop(gatherer);
     gatherer->current = gatherer->count = 0;
+
     while (length) {
         uint64_t from = offset % width, len = length < width - from ? length : width - from;
         gatherer->pieces[gatherer->count++] = (struct piece){
@@ -555,6 +587,7 @@ void gatherer_read(struct gatherer *gatherer, uint64_t offset, uint64_t length,
         offset += len;
         length -= len;
     }
+
     gatherer->sink = sink;
     gatherer->arg = arg;
     gatherer->phase = OPENING;
@@ -567,6 +600,7 @@ void gatherer_resume(struct gatherer *gatherer)
     assert(gatherer->phase == PAUSED);
     gatherer->phase = DELIVERING;
     step_parking(gatherer);
+
     struct piece *piece = &gatherer->pieces[gatherer->current];
     for (unsigned rest = piece->open; rest; rest &= rest - 1)
         stream_resume(piece->streams[first_of(rest)]);
@@ -580,12 +614,14 @@ void gatherer_explain(const struct gatherer *gatherer, enum status st, struct bu
         buf_adds(out, status_text(st));
         return;
     }
+
     bool has_replicas = code_equal(context->plan.manifest.code, REPLICAS_AS_CODE);
     if (has_replicas)
         buf_adds(out, "a part of the object is intact in no replica");
     else
         buf_addf(out, "fewer than %u fragments of the object can be read",
                  context->plan.manifest.code.data);
+
     for (size_t i = 0; i < context->plan.count; i++) {
         const char *address = context->plan.sources[i].address, *failure = context->failures[i];
         if (*failure && has_replicas)
@@ -593,6 +629,7 @@ void gatherer_explain(const struct gatherer *gatherer, enum status st, struct bu
         else if (*failure)
             buf_addf(out, "; fragment %u at %s: %s", number_of(gatherer, i), address, failure);
     }
+
     buf_adds(out, context->unreachable ? ". Check that the volume servers can reach each other"
                                        : ". See 'larder status'");
 }

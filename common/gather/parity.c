@@ -18,6 +18,7 @@ bool parity_prepare(struct parity *parity, struct code code, const unsigned *num
     size_t k = code.data;
     assert(k <= CODE_DATA_MAX && code.parity <= CODE_PARITY_MAX);
     assert(wanted >= 1 && wanted <= code_fragments(code));
+
     gf_gen_rs_matrix(matrix, (int)code_fragments(code), code.data);
     for (size_t i = 0; i < k; i++) {
         assert(numbers[i] >= 1 && numbers[i] <= code_fragments(code));
@@ -25,12 +26,14 @@ bool parity_prepare(struct parity *parity, struct code code, const unsigned *num
     }
     if (gf_invert_matrix(rows, inverse, code.data))
         return false;
+
     /* Multiply the wanted fragment's row by the inverse, to get each input's weight. The inverse
      * turns the inputs into the data fragments, and the row turns those into the wanted
      * fragment. */
     for (size_t i = 0; i < k; i++)
         for (size_t d = 0; d < k; d++)
             weights[i] ^= gf_mul(matrix[(wanted - 1) * k + d], inverse[d * k + i]);
+
     parity->inputs = code.data;
     ec_init_tables(code.data, 1, weights, parity->tables);
     return true;

@@ -61,6 +61,7 @@ void slow_sources_note_wait(struct slow_sources *slow, const char *address, uint
 {
     if (wait_ms < SHORT_WAIT_MS)
         return;
+
     uint64_t hash = hash_of(address);
     struct waits *waits = &slow->slots[hash % SLOTS];
     (void)pthread_mutex_lock(&slow->lock);
@@ -68,6 +69,7 @@ void slow_sources_note_wait(struct slow_sources *slow, const char *address, uint
         *waits = (struct waits){.hash = hash, .average_ms = wait_ms};
     waits->average_ms = (waits->average_ms + wait_ms) / 2;
     waits->last_ms = now_ms;
+
     /* Waits that overlap count once, because one delay of a disk affects all of its readers. */
     if (wait_ms >= LONG_WAIT_MS && now_ms >= waits->last_long_ms + LONG_WAIT_MS) {
         waits->last_long_ms = now_ms;
@@ -93,6 +95,7 @@ unsigned slow_sources_find(struct slow_sources *slow, const struct gather_plan *
 {
     uint64_t average_ms[GATHER_SOURCES_MAX] = {0};
     unsigned candidates = 0, found = 0;
+
     (void)pthread_mutex_lock(&slow->lock);
     for (size_t i = 0; i < plan->count; i++) {
         uint64_t hash = hash_of(plan->sources[i].address);
@@ -103,10 +106,12 @@ unsigned slow_sources_find(struct slow_sources *slow, const struct gather_plan *
         candidates |= (unsigned)(waits->streak >= SLOW_STREAK) << i;
     }
     (void)pthread_mutex_unlock(&slow->lock);
+
     for (; candidates; candidates &= candidates - 1) {
         size_t source = (size_t)__builtin_ctz(candidates), faster = 0;
         for (size_t i = 0; i < plan->count; i++)
             faster += average_ms[i] * FACTOR <= average_ms[source];
+
         /* A source is slow if at least K sources are much faster, and fewer than K are not. K
          * equally slow sources indicate a general load, under which the parity fragments seem fast
          * only because they are not being read. */

@@ -131,6 +131,7 @@ void stream_release(struct stream *stream)
 {
     if (!stream->hold || keeps_hold(stream) || stream->release || !stream->call)
         return;
+
     SCOPED_BUF path = BUF_INIT;
     enum status st = add_path(stream, &path);
     url_put_uint(&path, RELEASE_PARAMETER, stream->hold);
@@ -139,6 +140,7 @@ void stream_release(struct stream *stream)
                                         .arg = stream,
                                         .connect_timeout_ms = CONNECT_TIMEOUT_MS,
                                         .timeout_ms = TIMEOUT_MS};
+
     if (!st)
         stream->release = call_source(stream, &path, &spec);
 }
@@ -182,14 +184,17 @@ static bool check_response(const struct stream *stream)
     char etag[MD5_HEX + 3], range[80];
     bool needs_blocks = fragment_size(stream) > CHECKSUMS_ABOVE && !stream->context->plan.vote;
     int status = http_call_status(stream->call);
+
     (void)snprintf(etag, sizeof etag, "\"%s\"", fragment_md5(stream));
     (void)snprintf(range, sizeof range, "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64, stream->offset,
                    stream->offset + stream->expected - 1, fragment_size(stream));
+
     stream->context->found_missing |= status == 404;
     if (status == 404)
         return fail(stream, "it is missing or corrupt");
     if (status != 206)
         return fail(stream, status == 200 ? "its server ignored the range" : status_reason(status));
+
     if (!header_is(stream, "ETag", etag) ||
         (needs_blocks && !header_is(stream, HEADER_VERIFIED, "blocks")))
         return fail(stream, "its server cannot verify it");
@@ -215,6 +220,7 @@ static bool keep(struct stream *stream, const char *data, size_t len)
         buf_truncate(&stream->bytes, unread(stream));
         stream->read = 0;
     }
+
     buf_add(&stream->bytes, data, len);
     stream->context->changed(stream->context->arg);
     return buf_ok(&stream->bytes) || fail(stream, status_text(ST_NO_MEMORY));
@@ -254,18 +260,22 @@ static bool source_data(void *arg, const char *data, size_t len)
         accept_short_response(stream);
     if (is_first && !(check_response(stream) && take_metadata(stream)))
         return false;
+
     /* Take the hold's number from the response. If more bytes follow the first, the hold has
      * ended. */
     if (!is_first || !decimal_parse(http_call_header(stream->call, HEADER_HOLD), &stream->hold))
         stream->hold = 0;
+
     note_wait(stream);
     if (len > stream->expected)
         return fail(stream, "its server sent too many bytes");
+
     context->failures[stream->source][0] = '\0';
     if (!unread(stream) && context->offer(context->arg, stream, data, len))
         advance(stream, len);
     else if (!keep(stream, data, len))
         return false;
+
     stream->expected -= len;
     resume_if_short(stream);
     return stream->expected || add_padding(stream);
@@ -285,6 +295,7 @@ static void source_ended(void *arg, struct http_call *call, enum status st)
     struct stream *stream = arg;
     struct stream_context *context = stream->context;
     int status = http_call_status(call);
+
     if (stream->expected && fragment_size(stream) > CHECKSUMS_ABOVE &&
         (status == 404 || status == 500 || (status == 206 && st != ST_CLOSED)))
         context->may_be_corrupt |= 1U << stream->source;
@@ -302,10 +313,12 @@ static void source_ended(void *arg, struct http_call *call, enum status st)
     } else if (st != ST_CLOSED && stream->expected) {
         (void)fail(stream, status_text(st ? st : ST_PEER));
     }
+
     if (!stream->expected)
         slow_sources_note_response(context->host.slow,
                                    context->plan.sources[stream->source].address,
                                    stream->longest_wait_ms);
+
     stream->call = NULL;
     context->changed(context->arg);
 }
@@ -319,12 +332,14 @@ static bool request(struct stream *stream)
     char range[64];
     (void)snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-%" PRIu64, stream->offset,
                    stream->offset + stream->expected - 1);
+
     enum status st = add_path(stream, &path);
     url_put_text(&path, "md5", fragment_md5(stream));
     if (stream->salvages)
         url_put_uint(&path, SALVAGE_PARAMETER, fragment_size(stream));
     if (context->plan.vote)
         url_put_flag(&path, UNVERIFIED_PARAMETER);
+
     const char *const headers[] = {range, stream->is_held ? HEADER_HOLD ": 1" : NULL, NULL};
     const struct http_call_spec spec = {.method = "GET",
                                         .headers = headers,
@@ -344,6 +359,7 @@ struct stream *stream_open(struct stream_context *context, size_t source, uint64
 {
     const struct gather_plan *plan = &context->plan;
     assert(source < plan->count && offset < end);
+
     struct stream *stream = malloc(sizeof *stream);
     if (!stream)
         return NULL;
@@ -353,12 +369,15 @@ struct stream *stream_open(struct stream_context *context, size_t source, uint64
                               .offset = offset,
                               .read_ms = loop_coarse_ms(),
                               .salvages = plan->vote || context->salvaged >> source & 1};
+
     if (code_equal(plan->manifest.code, REPLICAS_AS_CODE))
         stream->label = REPLICA_LABEL;
+
     uint64_t size = fragment_size(stream);
     if (offset < size)
         stream->expected = (end < size ? end : size) - offset;
     stream->padding = (size_t)(end - offset - stream->expected);
+
     set_held(stream, held);
     if (stream->expected ? request(stream) : add_padding(stream))
         return stream;
@@ -370,12 +389,14 @@ void stream_close(struct stream *stream)
 {
     if (!stream)
         return;
+
     if (stream->call) {
         note_wait(stream);
         http_call_cancel(stream->call);
     }
     if (stream->release)
         http_call_cancel(stream->release);
+
     set_held(stream, false);
     buf_free(&stream->bytes);
     free(stream);

@@ -30,6 +30,7 @@ static bool collect(struct ballots *ballots, const struct gather_plan *plan,
     struct code code = plan->manifest.code;
     size_t others[GATHER_SOURCES_MAX], count = 0;
     unsigned seen = 0;
+
     for (size_t i = 0; i < inputs->count; i++) {
         if (inputs->numbers[i] == wanted_number(plan))
             ballots->list[ballots->count++] = inputs->bytes[i];
@@ -37,6 +38,7 @@ static bool collect(struct ballots *ballots, const struct gather_plan *plan,
             others[count++] = i;
         seen |= 1U << inputs->numbers[i];
     }
+
     size_t groups = count > code.data ? count : count == code.data;
     for (size_t group = 0; group < groups; group++, space += inputs->len) {
         unsigned char *bytes[CODE_DATA_MAX];
@@ -46,6 +48,7 @@ static bool collect(struct ballots *ballots, const struct gather_plan *plan,
             bytes[i] = inputs->bytes[others[(group + i) % count]];
             numbers[i] = inputs->numbers[others[(group + i) % count]];
         }
+
         if (!parity_prepare(&parity, code, numbers, wanted_number(plan)))
             return false;
         parity_compute(&parity, bytes, space, inputs->len);
@@ -90,12 +93,14 @@ enum status vote_count(struct vote *vote, const struct gather_plan *plan,
     struct label label = {plan->manifest.code, (uint8_t)wanted_number(plan)};
     struct ballots ballots = {0};
     unsigned choices = plan->vote - 1;
+
     unsigned char *space = malloc(inputs->count * inputs->len);
     if (!space)
         return ST_NO_MEMORY;
     bool ok =
         collect(&ballots, plan, inputs, space) && choose(vote, &ballots, choices, inputs, out);
     free(space);
+
     bool is_last = inputs->offset + inputs->len == label_file_size(label, plan->manifest.size);
     bool is_repeated = is_last && choices >> vote->ties;
     return ok && !is_repeated ? ST_OK : ST_UNAVAILABLE;
