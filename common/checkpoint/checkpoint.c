@@ -203,7 +203,9 @@ static enum status read_head(struct checkpoint_reader *reader, const char *paylo
     head->made_ms = big_endian_decode(payload + (size_t)2 * IDENTITY_SIZE + 8, 8);
 
     reader->phase = PHASE_DATA;
-    return reader->sink->header ? reader->sink->header(reader->arg, head) : ST_OK;
+    if (!reader->sink->header)
+        return ST_OK;
+    return reader->sink->header(reader->arg, head);
 }
 
 /* Reads the entry at offset *at of the payload, passes it to the sink, and advances *at. */
@@ -236,7 +238,10 @@ static enum status read_entry(struct checkpoint_reader *reader, const char *payl
 
 static enum status read_data(struct checkpoint_reader *reader, const char *payload, size_t len)
 {
-    enum status st = len ? ST_OK : fault(reader, 0, "a block is empty");
+    if (!len)
+        return fault(reader, 0, "a block is empty");
+
+    enum status st = ST_OK;
     for (size_t at = 0; at < len && !st;)
         st = read_entry(reader, payload, len, &at);
     return st;
@@ -263,13 +268,16 @@ static enum status block_size(struct checkpoint_reader *reader, const char *byte
     if (reader->phase == PHASE_COMPLETE)
         return fault(reader, 0, "there is extra data after the end");
 
-    enum status st = first && len >= start ? check_start(reader, bytes) : ST_OK;
+    enum status st = ST_OK;
+    if (first && len >= start)
+        st = check_start(reader, bytes);
     if (st || len < start + FRAME_SIZE)
         return st;
 
     char type = bytes[start];
     uint64_t payload = big_endian_decode(bytes + start + 1, 4);
-    if (first ? type != 'H' : type != 'D' && type != 'E')
+    bool is_expected = first ? type == 'H' : type == 'D' || type == 'E';
+    if (!is_expected)
         return fault(reader, start, "the block type is invalid");
     if (payload > CHECKPOINT_BLOCK_MAX)
         return fault(reader, start + 1, "a block of %" PRIu64 " bytes is too large", payload);
@@ -300,7 +308,9 @@ static enum status read_block(struct checkpoint_reader *reader, const char *byte
         st = read_end(reader, payload, payload_len);
 
     memcpy(reader->point.chain, digest, sizeof digest);
-    return !st && reader->sink->block ? reader->sink->block(reader->arg, bytes, size) : st;
+    if (!st && reader->sink->block)
+        st = reader->sink->block(reader->arg, bytes, size);
+    return st;
 }
 
 enum status checkpoint_reader_feed(struct checkpoint_reader *reader, const void *data, size_t len)

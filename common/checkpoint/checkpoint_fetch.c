@@ -64,7 +64,7 @@ static void add_resume_query(struct buf *url, const struct checkpoint_reader *re
 
 /* Returns true if a block has arrived since the last call, and in that case restarts the
  * timeout. */
-static bool made_progress(struct fetch_state *state)
+static bool note_progress(struct fetch_state *state)
 {
     uint64_t offset = checkpoint_reader_offset(state->spec->reader);
     bool moved = offset != state->offset;
@@ -76,22 +76,26 @@ static bool made_progress(struct fetch_state *state)
     return moved;
 }
 
-static bool has_timed_out(struct fetch_state *state)
+/* Returns true if no block has arrived for too long. A new block restarts the timeout. */
+static bool check_timeout(struct fetch_state *state)
 {
-    return !made_progress(state) && loop_now_ms() - state->block_ms >= state->timeout_ms;
+    if (note_progress(state))
+        return false;
+    return loop_now_ms() - state->block_ms >= state->timeout_ms;
 }
 
 static bool asked_to_stop(struct fetch_state *state)
 {
     const struct checkpoint_fetch *spec = state->spec;
-    state->stopped = state->stopped || (spec->stopped && spec->stopped(spec->arg));
+    if (!state->stopped && spec->stopped)
+        state->stopped = spec->stopped(spec->arg);
     return state->stopped;
 }
 
 static void fetch_tick(void *arg)
 {
     struct fetch_state *state = arg;
-    if (state->call && (asked_to_stop(state) || has_timed_out(state))) {
+    if (state->call && (asked_to_stop(state) || check_timeout(state))) {
         http_call_cancel(state->call);
         state->call = NULL;
         state->sent = ST_PEER_TIMEOUT;
@@ -146,7 +150,9 @@ static void attempt(struct fetch_state *state)
                                         .done = fetch_done,
                                         .arg = state,
                                         .connect_timeout_ms = 3000};
-    state->call = buf_ok(&url) ? http_call_start(state->client, &call) : NULL;
+    state->call = NULL;
+    if (buf_ok(&url))
+        state->call = http_call_start(state->client, &call);
     state->sent = ST_NO_MEMORY;
 
     if (state->call) {
@@ -179,8 +185,10 @@ static bool pause_fetch(struct fetch_state *state)
 static void fail_over(struct fetch_state *state)
 {
     const char *const *masters = state->spec->masters;
-    if (++state->failures % TRIES && checkpoint_reader_begun(state->spec->reader))
+    state->failures++;
+    if (state->failures % TRIES && checkpoint_reader_begun(state->spec->reader))
         return;
+
     state->master = masters[state->master + 1] ? state->master + 1 : 0;
 }
 
@@ -200,13 +208,15 @@ static void describe_failure(const struct fetch_state *state, enum status st, st
                  (int)strcspn(buf_text(&state->reason), "\n"), buf_text(&state->reason));
     else if (st == ST_UNAVAILABLE)
         buf_addf(why, "no master responds at %s", master);
+    else if (st == ST_CLOSED)
+        buf_addf(why, "%s: stopped", master);
+    else if (st == ST_PEER_TIMEOUT)
+        buf_addf(why, "%s: it does not respond; check whether it is suspended or overloaded",
+                 master);
+    else if (st == ST_PEER)
+        buf_addf(why, "%s: the connection was lost repeatedly", master);
     else
-        buf_addf(why, "%s: %s", master,
-                 st == ST_CLOSED ? "stopped"
-                 : st == ST_PEER_TIMEOUT
-                     ? "it does not respond; check whether it is suspended or overloaded"
-                 : st == ST_PEER ? "the connection was lost repeatedly"
-                                 : status_text(st));
+        buf_addf(why, "%s: %s", master, status_text(st));
 }
 
 static enum status restart(struct fetch_state *state)
@@ -214,7 +224,9 @@ static enum status restart(struct fetch_state *state)
     const struct checkpoint_fetch *spec = state->spec;
     checkpoint_reader_reset(spec->reader);
     state->offset = 0;
-    return spec->restart ? spec->restart(spec->arg) : ST_OK;
+    if (!spec->restart)
+        return ST_OK;
+    return spec->restart(spec->arg);
 }
 
 /* Decides what to do after an attempt that did not complete the checkpoint. Returns ST_OK if
@@ -234,7 +246,7 @@ static enum status prepare_retry(struct fetch_state *state)
     /* A 4xx status means, for example, that the server is not a master or is too old. Retrying is
      * useful only if there is another master to ask. */
     bool refused = state->http >= 400 && state->http < 500;
-    bool timed_out = has_timed_out(state);
+    bool timed_out = check_timeout(state);
     bool only_master = !state->spec->masters[1];
     if (timed_out || (refused && only_master))
         return state->sent ? state->sent : ST_PEER;
@@ -255,8 +267,10 @@ enum status checkpoint_fetch(const struct checkpoint_fetch *fetch, struct buf *w
     state.offset = checkpoint_reader_offset(fetch->reader);
 
     state.loop = loop_new();
-    state.client = state.loop ? http_client_new(state.loop, 1) : NULL;
-    state.tick = state.client ? loop_timer_new(state.loop, fetch_tick, &state) : NULL;
+    if (state.loop)
+        state.client = http_client_new(state.loop, 1);
+    if (state.client)
+        state.tick = loop_timer_new(state.loop, fetch_tick, &state);
     enum status st = state.tick ? ST_OK : ST_NO_MEMORY;
 
     while (!st && !checkpoint_reader_complete(fetch->reader)) {

@@ -111,7 +111,9 @@ static enum status open_fresh(struct checkpoint_load *load, struct buf *why)
         .create = true, .exclusive = true, .buffer_bytes = BUFFER_BYTES};
     char *error = NULL;
 
-    enum status st = path_exists(load->path) ? ldb_destroy(load->path) : ST_OK;
+    enum status st = ST_OK;
+    if (path_exists(load->path))
+        st = ldb_destroy(load->path);
     if (!st)
         st = ldb_open(&load->db, load->path, &options, &error);
 
@@ -163,7 +165,9 @@ enum status checkpoint_load_begin(struct checkpoint_load **out, const char *dir,
     load->path = sibling_path(dir, ".checkpoint-new");
     load->batch = ldb_batch_new();
 
-    enum status st = load->path && load->batch ? open_fresh(load, why) : ST_NO_MEMORY;
+    enum status st = ST_NO_MEMORY;
+    if (load->path && load->batch)
+        st = open_fresh(load, why);
     if (st) {
         checkpoint_load_free(load);
         return st;
@@ -285,7 +289,10 @@ static enum status put_restore_entries(struct checkpoint_load *load)
     char id[FORMAT_MARKS_TEXT];
     if (!st && *format_marks_text(load->head.marks, ' ', id))
         st = put(load, INDEX_ID, strlen(INDEX_ID), id, strlen(id));
-    return st ? st : mark_restored(load);
+
+    if (!st)
+        st = mark_restored(load);
+    return st;
 }
 
 /* --- Finishing --- */
@@ -337,7 +344,9 @@ static enum status verify(struct checkpoint_load *load, struct buf *why)
  * start of a master. */
 enum status checkpoint_load_finish(struct checkpoint_load *load, struct buf *why)
 {
-    enum status st = load->kind == CHECKPOINT_LOAD_RESTORE ? put_restore_entries(load) : ST_OK;
+    enum status st = ST_OK;
+    if (load->kind == CHECKPOINT_LOAD_RESTORE)
+        st = put_restore_entries(load);
     if (!st)
         st = flush(load, true, why);
 
@@ -370,11 +379,14 @@ static enum status put_in_place(const char *dir, const char *fresh, const char *
                                 struct buf *why)
 {
     /* A simple rename works if DIR is missing or empty. */
-    if (rename(fresh, dir) == 0 ||
-        ((errno == ENOTEMPTY || errno == EEXIST) && swap_exchange(dir, fresh, old)))
-        return sync_parent(dir, why);
-    return explain(status_of_errno(errno), why, "could not move %s to %s: %s", fresh, dir,
-                   strerror(errno));
+    bool is_moved = rename(fresh, dir) == 0;
+    if (!is_moved && (errno == ENOTEMPTY || errno == EEXIST))
+        is_moved = swap_exchange(dir, fresh, old);
+    if (!is_moved)
+        return explain(status_of_errno(errno), why, "could not move %s to %s: %s", fresh, dir,
+                       strerror(errno));
+
+    return sync_parent(dir, why);
 }
 
 /* The old index is removed only after the rename of the new one is durable. */
@@ -401,9 +413,11 @@ static enum status remove_leftover(const char *path, struct buf *why)
 {
     if (!path_exists(path))
         return ST_OK;
+
     enum status st = ldb_destroy(path);
-    return st == ST_LOCKED ? explain(st, why, "%s is in use by a restore", path)
-                           : explain(st, why, "could not remove %s; remove it by hand", path);
+    if (st == ST_LOCKED)
+        return explain(st, why, "%s is in use by a restore", path);
+    return explain(st, why, "could not remove %s; remove it by hand", path);
 }
 
 /* Returns true if another process has locked DIR, as a master or for a restore. That process may
@@ -413,7 +427,10 @@ static bool is_locked(const char *dir)
 {
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
     char *path = sibling_path(dir, "/LOCK");
-    int fd = path ? open(path, O_RDWR | O_CLOEXEC) : -1;
+    if (!path)
+        return false;
+
+    int fd = open(path, O_RDWR | O_CLOEXEC);
     bool held = fd >= 0 && fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
     if (fd >= 0)
         (void)close(fd);
@@ -492,8 +509,11 @@ enum status checkpoint_load_fetch(const char *const *masters, const char *dir,
     struct joining joining = {NULL, stopped, arg};
     struct checkpoint_reader *reader = NULL;
     enum status st = checkpoint_load_begin(&joining.load, dir, CHECKPOINT_LOAD_COPY, why);
-    if (!st && !(reader = checkpoint_reader_new(&checkpoint_load_sink, joining.load)))
-        st = ST_NO_MEMORY;
+    if (!st) {
+        reader = checkpoint_reader_new(&checkpoint_load_sink, joining.load);
+        if (!reader)
+            st = ST_NO_MEMORY;
+    }
 
     if (!st) {
         const struct checkpoint_fetch fetch = {.masters = masters,

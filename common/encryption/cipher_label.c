@@ -68,9 +68,14 @@ bool cipher_label_make(struct cipher_label *label, const struct client_key *key,
     *label = (struct cipher_label){.kind = is_upload ? CIPHER_UPLOAD : CIPHER_SINGLE};
     if (id)
         memcpy(label->id, id, OBJECT_ID_SIZE);
-    return (id || RAND_bytes(label->id, OBJECT_ID_SIZE) == 1) &&
-           derive_check(label, key, label->check) && digest_name(name, label->name) &&
-           (!is_upload || derive_layout_key(label, key, name));
+    else if (RAND_bytes(label->id, OBJECT_ID_SIZE) != 1)
+        return false;
+
+    if (!derive_check(label, key, label->check) || !digest_name(name, label->name))
+        return false;
+    if (is_upload)
+        return derive_layout_key(label, key, name);
+    return true;
 }
 
 static void add_word(struct buf *line, const unsigned char *bytes, size_t len)
@@ -170,9 +175,12 @@ static const char *find(const struct meta *meta, const char *header)
 
 bool cipher_label_read(struct cipher_label *label, const struct meta *meta)
 {
-    const char *text = find(meta, STORED_ENCRYPTED),
-               *indexed = text ? find(meta, INDEXED_LABEL) : NULL;
-    return text && cipher_label_parse(label, indexed ? indexed : text);
+    const char *text = find(meta, STORED_ENCRYPTED);
+    if (!text)
+        return false;
+
+    const char *indexed = find(meta, INDEXED_LABEL);
+    return cipher_label_parse(label, indexed ? indexed : text);
 }
 
 bool meta_is_encrypted(const struct meta *meta)
@@ -220,11 +228,11 @@ enum cipher_verdict cipher_label_verify(const struct cipher_label *label,
     if (label->kind == CIPHER_SINGLE)
         return CIPHER_VALID;
 
-    bool is_valid =
-        derive_layout_key(&own, key, name) &&
-        (label->kind == CIPHER_UPLOAD
-             ? crypto_equal(own.layout_key, label->layout_key, sizeof own.layout_key)
-             : derive_seal(&own) && crypto_equal(own.seal, label->seal, sizeof own.seal));
+    bool is_valid = derive_layout_key(&own, key, name);
+    if (is_valid && label->kind == CIPHER_UPLOAD)
+        is_valid = crypto_equal(own.layout_key, label->layout_key, sizeof own.layout_key);
+    else if (is_valid)
+        is_valid = derive_seal(&own) && crypto_equal(own.seal, label->seal, sizeof own.seal);
     explicit_bzero(own.layout_key, sizeof own.layout_key);
     return is_valid ? CIPHER_VALID : CIPHER_ALTERED;
 }

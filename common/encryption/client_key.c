@@ -18,8 +18,9 @@ bool client_key_derive(const unsigned char secret[CLIENT_KEY_SIZE], const struct
     unsigned char info[PURPOSE_MAX + SHA256_SIZE];
     size_t purpose_len = strlen(how->purpose);
     assert(purpose_len <= PURPOSE_MAX);
-    if (!crypto_digest(CRYPTO_SHA256, how->context, how->context_len,
-                       mempcpy(info, how->purpose, purpose_len)))
+
+    unsigned char *context_digest = mempcpy(info, how->purpose, purpose_len);
+    if (!crypto_digest(CRYPTO_SHA256, how->context, how->context_len, context_digest))
         return false;
 
     const OSSL_PARAM params[] = {

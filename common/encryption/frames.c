@@ -29,7 +29,11 @@ struct frames *frames_new(const struct client_key *key, const struct key *name,
 {
     struct frames *frames = calloc(1, sizeof *frames);
     assert(key->is_set);
-    if (!frames || !(frames->cipher = EVP_CIPHER_CTX_new())) {
+    if (!frames)
+        return NULL;
+
+    frames->cipher = EVP_CIPHER_CTX_new();
+    if (!frames->cipher) {
         free(frames);
         return NULL;
     }
@@ -102,22 +106,33 @@ static bool transform(struct frames *frames, unsigned char *frame, size_t len, b
     EVP_CIPHER_CTX *cipher = frames->cipher;
     unsigned char nonce[NONCE_SIZE], *text = frame + FRAME_HEAD, *tag = text + len;
     int unused;
-    put_number(nonce, sizeof nonce, frames->index++);
-    return EVP_CipherInit_ex2(cipher, NULL, NULL, nonce, encrypts, NULL) &&
-           EVP_CipherUpdate(cipher, NULL, &unused, frame, FRAME_HEAD) &&
-           EVP_CipherUpdate(cipher, text, &unused, text, (int)len) &&
-           (encrypts || EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_SET_TAG, FRAME_TAG, tag) > 0) &&
-           EVP_CipherFinal_ex(cipher, tag, &unused) > 0 &&
-           (!encrypts || EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_GET_TAG, FRAME_TAG, tag) > 0);
+    put_number(nonce, sizeof nonce, frames->index);
+    frames->index++;
+
+    /* The head is authenticated, but only the text is encrypted. */
+    if (!EVP_CipherInit_ex2(cipher, NULL, NULL, nonce, encrypts, NULL) ||
+        !EVP_CipherUpdate(cipher, NULL, &unused, frame, FRAME_HEAD) ||
+        !EVP_CipherUpdate(cipher, text, &unused, text, (int)len))
+        return false;
+
+    if (encrypts)
+        return EVP_CipherFinal_ex(cipher, tag, &unused) > 0 &&
+               EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_GET_TAG, FRAME_TAG, tag) > 0;
+    return EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_SET_TAG, FRAME_TAG, tag) > 0 &&
+           EVP_CipherFinal_ex(cipher, tag, &unused) > 0;
 }
 
 bool frames_seal(struct frames *frames, unsigned char *frame, size_t len, unsigned part,
                  bool is_last)
 {
     assert(frames->state != AFTER_LAST && (is_last ? len <= FRAME_TEXT : len == FRAME_TEXT));
-    if (frames->state == BEFORE_FIRST &&
-        (RAND_bytes(frames->salt + OBJECT_ID_SIZE, SALT_SIZE) != 1 || !begin_segment(frames, true)))
-        return false;
+
+    if (frames->state == BEFORE_FIRST) {
+        if (RAND_bytes(frames->salt + OBJECT_ID_SIZE, SALT_SIZE) != 1)
+            return false;
+        if (!begin_segment(frames, true))
+            return false;
+    }
     frames->state = is_last ? AFTER_LAST : IN_SEGMENT;
 
     frame[0] = FORMAT;

@@ -111,10 +111,11 @@ bool segments_read_layout(struct segment_cursor *cursor, const char *layout, uin
 /* Returns the span of the frame that holds one byte. */
 static struct frame_span locate(struct segment_cursor cursor, uint64_t byte)
 {
-    uint64_t start = 0, size;
-    while (byte >= (size = cursor.segment.size) && segments_next(&cursor)) {
+    uint64_t start = 0, size = cursor.segment.size;
+    while (byte >= size && segments_next(&cursor)) {
         byte -= size;
         start += segment_stored_size(size);
+        size = cursor.segment.size;
     }
 
     uint64_t index = byte / FRAME_TEXT, offset = start + index * FRAME_MAX;

@@ -274,7 +274,9 @@ static enum status supply(struct gatherer *gatherer, struct piece *piece)
     unsigned inputs = best_inputs(gatherer, piece, stalled, slow);
     if (!inputs && begin_salvaging(gatherer, piece))
         inputs = best_inputs(gatherer, piece, stalled, slow);
-    return inputs ? open_streams(gatherer, piece, inputs) : ST_UNAVAILABLE;
+    if (!inputs)
+        return ST_UNAVAILABLE;
+    return open_streams(gatherer, piece, inputs);
 }
 
 /* --- Parking --- */
@@ -389,8 +391,10 @@ static enum status deliver_unread(struct gatherer *gatherer, struct piece *piece
         const struct vote_inputs all = {piece->offset, len, count, numbers, inputs};
         buf_clear(&gatherer->decoded);
         bytes = (unsigned char *)buf_extend(&gatherer->decoded, len);
-        enum status st = bytes ? vote_count(&gatherer->vote, &gatherer->context.plan, &all, bytes)
-                               : ST_NO_MEMORY;
+        if (!bytes)
+            return ST_NO_MEMORY;
+
+        enum status st = vote_count(&gatherer->vote, &gatherer->context.plan, &all, bytes);
         if (st)
             return st;
     } else if (numbers[0] != piece->number) {
@@ -483,8 +487,10 @@ static void step_delivering(struct gatherer *gatherer)
             gatherer->current++;
         } else if (settle(gatherer, piece)) {
             st = deliver_unread(gatherer, piece);
-        } else if (!(st = supply(gatherer, piece)) && !ready_inputs(gatherer, piece)) {
-            return;
+        } else {
+            st = supply(gatherer, piece);
+            if (!st && !ready_inputs(gatherer, piece))
+                return;
         }
     }
 
@@ -537,7 +543,11 @@ struct gatherer *gatherer_new(const struct gather_host *host, const struct gathe
                               const struct key *key, uint64_t generation, enum naming naming)
 {
     struct gatherer *new = calloc(1, sizeof *new);
-    if (!new || !(new->timer = loop_timer_new(host->loop, timer_fired, new))) {
+    if (!new)
+        return NULL;
+
+    new->timer = loop_timer_new(host->loop, timer_fired, new);
+    if (!new->timer) {
         free(new);
         return NULL;
     }

@@ -97,8 +97,9 @@ static struct http_call *call_source(const struct stream *stream, const struct b
 {
     const struct stream_context *context = stream->context;
     const char *address = context->plan.sources[stream->source].address;
-    return buf_ok(path) ? context->host.call(context->host.arg, address, buf_text(path), spec)
-                        : NULL;
+    if (!buf_ok(path))
+        return NULL;
+    return context->host.call(context->host.arg, address, buf_text(path), spec);
 }
 
 /* --- Holds --- */
@@ -200,17 +201,22 @@ static bool check_response(const struct stream *stream)
         return fail(stream, "its server cannot verify it");
     if (!header_is(stream, "Content-Range", range))
         return fail(stream, "it has the wrong size");
-    return !is_sealed_for_another(stream) || fail(stream, "it belongs to another object");
+    if (is_sealed_for_another(stream))
+        return fail(stream, "it belongs to another object");
+    return true;
 }
 
 static bool take_metadata(const struct stream *stream)
 {
     struct stream_context *context = stream->context;
     const struct gather_host *host = &context->host;
-    if (!context->has_metadata)
-        context->has_metadata =
-            !host->take_metadata || host->take_metadata(host->arg, stream->call);
-    return context->has_metadata || fail(stream, status_text(ST_NO_MEMORY));
+    if (context->has_metadata)
+        return true;
+
+    if (host->take_metadata && !host->take_metadata(host->arg, stream->call))
+        return fail(stream, status_text(ST_NO_MEMORY));
+    context->has_metadata = true;
+    return true;
 }
 
 static bool keep(struct stream *stream, const char *data, size_t len)
@@ -223,14 +229,18 @@ static bool keep(struct stream *stream, const char *data, size_t len)
 
     buf_add(&stream->bytes, data, len);
     stream->context->changed(stream->context->arg);
-    return buf_ok(&stream->bytes) || fail(stream, status_text(ST_NO_MEMORY));
+    if (!buf_ok(&stream->bytes))
+        return fail(stream, status_text(ST_NO_MEMORY));
+    return true;
 }
 
 static bool add_padding(struct stream *stream)
 {
     static const char zeros[CODE_DATA_MAX];
     assert(stream->padding <= sizeof zeros);
-    return !stream->padding || keep(stream, zeros, stream->padding);
+    if (!stream->padding)
+        return true;
+    return keep(stream, zeros, stream->padding);
 }
 
 static void advance(struct stream *stream, size_t len)
@@ -256,10 +266,14 @@ static bool source_data(void *arg, const char *data, size_t len)
     struct stream *stream = arg;
     struct stream_context *context = stream->context;
     bool is_first = !stream->has_yielded && !unread(stream);
-    if (is_first && stream->salvages)
-        accept_short_response(stream);
-    if (is_first && !(check_response(stream) && take_metadata(stream)))
-        return false;
+    if (is_first) {
+        if (stream->salvages)
+            accept_short_response(stream);
+        if (!check_response(stream))
+            return false;
+        if (!take_metadata(stream))
+            return false;
+    }
 
     /* Take the hold's number from the response. If more bytes follow the first, the hold has
      * ended. */
@@ -278,7 +292,9 @@ static bool source_data(void *arg, const char *data, size_t len)
 
     stream->expected -= len;
     resume_if_short(stream);
-    return stream->expected || add_padding(stream);
+    if (stream->expected)
+        return true;
+    return add_padding(stream);
 }
 
 /* Returns true if the source has served its file, or has refused it for a reason that lasts. A
@@ -296,8 +312,9 @@ static void source_ended(void *arg, struct http_call *call, enum status st)
     struct stream_context *context = stream->context;
     int status = http_call_status(call);
 
-    if (stream->expected && fragment_size(stream) > CHECKSUMS_ABOVE &&
-        (status == 404 || status == 500 || (status == 206 && st != ST_CLOSED)))
+    bool refused_or_broke_off =
+        status == 404 || status == 500 || (status == 206 && st != ST_CLOSED);
+    if (stream->expected && fragment_size(stream) > CHECKSUMS_ABOVE && refused_or_broke_off)
         context->may_be_corrupt |= 1U << stream->source;
     if (is_conclusive(st, status))
         context->unavailable &= ~(1U << stream->source);
@@ -379,10 +396,16 @@ struct stream *stream_open(struct stream_context *context, size_t source, uint64
     stream->padding = (size_t)(end - offset - stream->expected);
 
     set_held(stream, held);
-    if (stream->expected ? request(stream) : add_padding(stream))
-        return stream;
-    stream_close(stream);
-    return NULL;
+    bool ok;
+    if (stream->expected)
+        ok = request(stream);
+    else
+        ok = add_padding(stream);
+    if (!ok) {
+        stream_close(stream);
+        return NULL;
+    }
+    return stream;
 }
 
 void stream_close(struct stream *stream)

@@ -77,8 +77,11 @@ static bool choose(struct vote *vote, const struct ballots *ballots, unsigned ch
         const unsigned char *winner = find_winner(ballots, at);
         uint64_t offset = inputs->offset + at;
         if (!winner) {
-            if (offset >= vote->tie_end && 1U << ++vote->ties > GATHER_VOTES_MAX)
-                return false;
+            if (offset >= vote->tie_end) {
+                vote->ties++;
+                if (1U << vote->ties > GATHER_VOTES_MAX)
+                    return false;
+            }
             vote->tie_end = offset + TIE_GAP;
             winner = ballots->list[choices >> (vote->ties - 1) & 1];
         }
@@ -97,8 +100,10 @@ enum status vote_count(struct vote *vote, const struct gather_plan *plan,
     unsigned char *space = malloc(inputs->count * inputs->len);
     if (!space)
         return ST_NO_MEMORY;
-    bool ok =
-        collect(&ballots, plan, inputs, space) && choose(vote, &ballots, choices, inputs, out);
+
+    bool ok = collect(&ballots, plan, inputs, space);
+    if (ok)
+        ok = choose(vote, &ballots, choices, inputs, out);
     free(space);
 
     bool is_last = inputs->offset + inputs->len == label_file_size(label, plan->manifest.size);
