@@ -290,6 +290,7 @@ static void merge_line(struct merge *merge, const struct account *given,
 {
     const char *name = account_name(given);
     bool is_root = merge->source == SOURCE_MIRROR && account_line_is_root(line);
+
     if (is_root && revives_secret(merge, name, line)) {
         merge->has_revoked_root = true;
     } else if (!is_root && !account->details[DETAIL_GROUPS] && ends_membership(merge, name, line)) {
@@ -303,6 +304,7 @@ static void merge_line(struct merge *merge, const struct account *given,
         account->permissions |= is_first_admin(merge, given) ? RIGHT_KEYS : 0;
         account_overrides_keep(merge->table, name, account);
         account_text_compose(&imported, name, account, account);
+
         if (is_root)
             account_table_set(merge->table, name, buf_text(&imported));
         else
