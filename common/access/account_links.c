@@ -34,10 +34,10 @@ static bool check_unused(const char *used, const struct account_table *table, bo
         if (!account_request_read_line(&user, entry->line, why))
             return false;
 
-        bool uses_it =
+        bool is_used =
             group ? policy_list_has(user.details[DETAIL_GROUPS], group)
                   : policy_list_has(user.details[DETAIL_POLICIES], policy_entry_name(used));
-        if (uses_it) {
+        if (is_used) {
             explain_use(used, entry->name, why);
             return false;
         }

@@ -115,8 +115,8 @@ enum status account_rotation_apply(const struct json *request, struct account_ta
     if (st == ST_BAD_REQUEST)
         buf_adds(why, "each secret key must be new, and " SECRET_KEY_RULE);
 
-    bool has_web_secret = !st && account_table_line(table, WEB_SECRET_ENTRY);
-    if (has_web_secret && !web_session_replace_secret(table))
+    bool must_replace_web_secret = !st && account_table_line(table, WEB_SECRET_ENTRY);
+    if (must_replace_web_secret && !web_session_replace_secret(table))
         st = ST_NO_MEMORY;
 
     account_table_revoke(table, ERA_LINE, true);

@@ -82,11 +82,11 @@ static struct json *decode(struct check *c, const char *policy)
     if (len > 0 && text_decode(&text, to, (size_t)len))
         add_strict_json(&strict, buf_text(&text));
 
-    if (!to || !buf_ok(&text) || !buf_ok(&strict))
+    if (!to || !buf_ok(&text) || !buf_ok(&strict)) {
         refuse(c, ST_NO_MEMORY, "%s", status_text(ST_NO_MEMORY));
-    else if (len <= 0)
+    } else if (len <= 0) {
         refuse(c, ST_BAD_REQUEST, "Invalid Policy: the field 'policy' is not valid base64");
-    else {
+    } else {
         json = json_parse(buf_text(&strict), strict.len, error);
         if (!json)
             refuse(c, ST_BAD_REQUEST, "Invalid Policy: Invalid JSON: %s", error);
