@@ -226,9 +226,12 @@ static bool accept_one(struct http_listener *listener)
     struct http_server *server = listener->server;
     struct sockaddr_in6 address = {0};
     int fd = next_socket(listener, &address);
-    bool lacks_descriptors = fd < 0 && (errno == EMFILE || errno == ENFILE);
-    if (lacks_descriptors && evict_connection(server))
+    int err = errno; /* An eviction overwrites errno, even if it frees no descriptor. */
+    bool lacks_descriptors = fd < 0 && (err == EMFILE || err == ENFILE);
+    if (lacks_descriptors && evict_connection(server)) {
         fd = next_socket(listener, &address);
+        err = errno;
+    }
 
     if (fd >= 0) {
         server->accept_failing = false;
@@ -239,12 +242,12 @@ static bool accept_one(struct http_listener *listener)
         return true;
     }
 
-    if (errno != EMFILE && errno != ENFILE && errno != ENOBUFS && errno != ENOMEM)
-        return errno != EAGAIN;
+    if (err != EMFILE && err != ENFILE && err != ENOBUFS && err != ENOMEM)
+        return err != EAGAIN;
     if (!server->accept_failing) /* The failure is logged once, not on every retry. */
         log_event(LOG_WARN, "http",
                   "port=%u error=\"cannot accept connections, so they stay queued: %s\"",
-                  server->options.port, strerror(errno));
+                  server->options.port, strerror(err));
 
     /* Stop watching the socket until sweep() tries again. */
     server->accept_failing = true;
