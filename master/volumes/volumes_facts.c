@@ -154,8 +154,11 @@ static void apply_facts(struct volumes *volumes, struct volume *volume,
     if (before.removed != facts->removed)
         volumes_apply_zoning(volumes);
 
-    if (before.draining != facts->draining || (facts->removed && !before.removed) ||
-        disks_need_sweep(volume, &before))
+    /* disks_need_sweep() also logs the replaced disks, which no longer matter after a removal. */
+    bool needs_sweep = facts->removed && !before.removed;
+    if (!needs_sweep)
+        needs_sweep = disks_need_sweep(volume, &before);
+    if (needs_sweep || before.draining != facts->draining)
         volumes->loss_count++;
 }
 
