@@ -210,16 +210,23 @@ static void check_shard(struct master *master, const struct shard_view *view, st
 
 /* --- The index and the master cluster --- */
 
+#define RESTORED_ADVICE                                                                            \
+    "If you still have a newer index, restart the master with it. Otherwise, run "                 \
+    "'larder verify --repair' to reconcile the index with the volumes"
+
 static void check_restored(struct master *master, struct health *health)
 {
     if (!trust_needs_reconciling(master))
         return;
+
+    const char *advice = RESTORED_ADVICE;
+    if (index_is_takeover(master->index))
+        advice = RESTORED_ADVICE ". If machines are lost for good, add '--without MACHINE,...'";
+
     if (shards_are_unknown(master->shards))
         health_add(health, HEALTH_ALL, SHARDS_UNKNOWN_ADVICE, SHARDS_UNKNOWN);
     else
-        health_add(health, shards_active(master->shards) ? HEALTH_ALL : HEALTH_WRITES,
-                   "If you still have a newer index, restart the master with it. Otherwise, run "
-                   "'larder verify --repair' to reconcile the index with the volumes",
+        health_add(health, shards_active(master->shards) ? HEALTH_ALL : HEALTH_WRITES, advice,
                    "the index was restored from a backup or is an older copy, %s",
                    shards_active(master->shards) ? "so it may not match the volumes"
                                                  : "so only objects that have not been changed or "

@@ -755,7 +755,8 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
     } else if (facts->id[0] && strcmp(facts->id, report->id) != 0) {
         volumes->loss_count += volume->state != VOLUME_FOREIGN; /* Its replicas are gone. */
         volumes_set_state(volume, VOLUME_FOREIGN,
-                          report->id[0] ? "its directory has a different identity; "
+                          report->id[0] ? "its directory has a different identity, which is "
+                                          "expected for a moment after --replace; otherwise, "
                                           "see larder-recovery(7), 'A volume is foreign'"
                                         : "the server at its address is not a larder-volume; "
                                           "see larder-recovery(7), 'A volume is foreign'");

@@ -31,6 +31,11 @@ bool index_restored(const struct index *index UNUSED)
     return false;
 }
 
+bool index_is_takeover(const struct index *index UNUSED)
+{
+    return false;
+}
+
 enum status index_health(struct index *index UNUSED)
 {
     return ST_OK;
