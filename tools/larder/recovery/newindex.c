@@ -278,8 +278,14 @@ static enum status make_shadow(const char *dir, const char *shadow)
     int to = open(shadow, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     enum status st = to < 0 ? status_of_errno(errno) : ST_OK;
 
-    const struct dirent *entry;
-    while (!st && (entry = readdir(list))) {
+    while (!st) {
+        errno = 0;
+        const struct dirent *entry = readdir(list);
+        if (!entry) {
+            st = status_of_errno(errno); /* At the end of the directory, errno is still 0. */
+            break;
+        }
+
         const char *name = entry->d_name;
         if (name[0] == '.' || strcmp(name, "LOCK") == 0 || is_info_log(name))
             continue;
