@@ -2,6 +2,7 @@
  * questions and edits of server.conf that they share. */
 #include "tools/larder/commands/machine/job.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -121,9 +122,13 @@ static bool begin(struct job *job, char *const *dirs, size_t count)
 
     if (!service_open(&job->service, job->by_hand))
         return false;
+
     /* Relative paths in server.conf begin at the root, as they do for the service. */
-    if (chdir("/") != 0)
+    if (chdir("/") != 0) {
+        output_error("cannot change to the root directory: %s", strerror(errno));
         return false;
+    }
+
     if (count && (!service_lock(&job->service) || !server_conf_check(&job->service)))
         return false;
     if (!job_reload(job) || !check_environment(job, store))
