@@ -79,19 +79,34 @@ static bool find_members(struct members *members, struct client *client, const c
         return false;
     }
 
-    bool ok = status.has_cluster;
-    const struct status_texts *addresses = &status.cluster.member_addresses;
-    if (!ok)
+    if (!status.has_cluster) {
         output_error("the store has only one master, so there is nothing to compare");
-    for (size_t i = 0; i < addresses->count && ok; i++)
-        ok = *addresses->list[i] && add_member(members, addresses->list[i]);
+        return false;
+    }
+
+    const struct status_texts *addresses = &status.cluster.member_addresses;
+    for (size_t i = 0; i < addresses->count; i++) {
+        if (!*addresses->list[i]) {
+            output_error(
+                "could not %s: %s reports a master without an address. See 'larder status'", action,
+                client_responder(client));
+            return false;
+        }
+        if (!add_member(members, addresses->list[i]))
+            return false;
+    }
 
     /* Also include the masters that the user listed, because one that has just started may not be
      * registered as a member yet. */
     bool explicit_list = masters || getenv("LARDER_MASTER");
-    for (const char *const *url = client_masters(client); explicit_list && *url && ok; url++)
-        ok = add_member(members, *url + url_scheme_length(*url));
-    return ok && members->count;
+    for (const char *const *url = client_masters(client); explicit_list && *url; url++)
+        if (!add_member(members, *url + url_scheme_length(*url)))
+            return false;
+
+    if (!members->count)
+        output_error("could not %s: %s reports none. Name them with --master", action,
+                     client_responder(client));
+    return members->count > 0;
 }
 
 /* --- Reading the digests --- */
