@@ -127,7 +127,7 @@ bool disk_add(struct job *job)
     unsigned added = 0;
     if (!job_require_store(job) || !check_none_missing(job) || !plan(job, &added))
         return false;
-    if (job_is_dry(job))
+    if (job_end_if_dry_run(job))
         return true;
 
     bool has_started = added ? apply(job) : service_start(&job->service);

@@ -418,7 +418,7 @@ bool disk_remove(struct job *job)
 
     if (!continues && !plan(job, &removal))
         return false;
-    if (job_is_dry(job))
+    if (job_end_if_dry_run(job))
         return true;
 
     if (removal.drains && !drain_with_advice(job, &removal))

@@ -184,7 +184,7 @@ bool disk_replace(struct job *job)
     else if (!plan(job, rebuilds))
         return false;
 
-    if (job_is_dry(job))
+    if (job_end_if_dry_run(job))
         return true;
 
     /* An interrupted run may have replaced the disks already. */

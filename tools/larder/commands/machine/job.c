@@ -386,7 +386,7 @@ bool job_accept_loss(struct job *job)
     return job->options.allow_loss;
 }
 
-bool job_is_dry(const struct job *job)
+bool job_end_if_dry_run(const struct job *job)
 {
     if (job->options.dry_run)
         say("Nothing was changed, because of --dry-run.\n");

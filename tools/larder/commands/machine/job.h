@@ -108,7 +108,7 @@ bool job_confirm_outage(const struct job *job) MUST_CHECK;
 /* Asks whether to accept the loss that has just been described, unless the options decide. */
 bool job_accept_loss(struct job *job) MUST_CHECK;
 /* Returns true, after saying so, if the job ends here because of --dry-run. */
-bool job_is_dry(const struct job *job) MUST_CHECK;
+bool job_end_if_dry_run(const struct job *job) MUST_CHECK;
 
 /* --- Changes --- */
 

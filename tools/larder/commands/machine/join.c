@@ -408,7 +408,7 @@ static bool join_store(struct job *job, struct contact *contact, const struct bu
         if (!job_announce_restart(job))
             return false;
     }
-    if (job_is_dry(job))
+    if (job_end_if_dry_run(job))
         return true;
 
     if (!is_set_up && !set_up(job, contact, token))

@@ -101,7 +101,7 @@ static bool work(struct job *job)
         return false;
     if (!is_exposed(job) && !expose(job))
         return false;
-    if (job_is_dry(job))
+    if (job_end_if_dry_run(job))
         return true;
 
     if (job->options.listen) {
