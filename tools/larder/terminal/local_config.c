@@ -356,6 +356,7 @@ void local_config_discover(void)
     has_searched = true;
     local_config_find_dir(&dir);
 
+    clear_results();
     is_service = false;
     if (dir.len) {
         /* The first file that describes a store is used. */

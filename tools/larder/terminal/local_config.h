@@ -25,7 +25,7 @@ bool local_config_load_store(const char *dir) MUST_CHECK;
  * nothing if a proxy is set up, because the same address may then lead to another machine. */
 void local_config_load_for(const char *masters);
 /* Loads the first of server.conf, master.conf and volume.conf that describes a store. It skips
- * files that are missing, unreadable or invalid. */
+ * files that are missing, unreadable or invalid. It discards whatever was loaded before. */
 void local_config_discover(void);
 /* Returns whether that search has found the store of the service larder-server. */
 bool local_config_is_service(void);

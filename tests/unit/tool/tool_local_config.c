@@ -1,0 +1,65 @@
+/* How a command finds the store on its machine, also if it searches more than once. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/base/buf.h"
+#include "tests/unit/rows.h"
+#include "tools/larder/terminal/local_config.h"
+
+static void write_file(const char *path, const char *text)
+{
+    FILE *file = fopen(path, "we");
+    ck_assert_ptr_nonnull(file);
+    ck_assert_int_ge(fputs(text, file), 0);
+    ck_assert_int_eq(fclose(file), 0);
+}
+
+static bool is_text(const char *found, const char *expected)
+{
+    return found && expected ? strcmp(found, expected) == 0 : found == expected;
+}
+
+START_TEST(a_search_replaces_the_earlier_results)
+{
+    static const struct {
+        const char *name, *file, *text, *master, *ca, *secret;
+    } rows[] = {
+        {"a master", "master.conf", "port = 3100\nsecret = /first\n", "127.0.0.1:3100", NULL,
+         "/first"},
+        {"a master with TLS", "master.conf",
+         "tls-cert = /cert\ntls-ca = /ca\nadvertise = store.example:3000\n",
+         "https://store.example:3000,https://127.0.0.1:3000", "/ca", NULL},
+        {"a volume server", "volume.conf", "master = store.example:3100\nsecret = /second\n",
+         "store.example:3100", NULL, "/second"},
+        {"no store", "master.conf", "port = 3000\n", NULL, NULL, NULL},
+    };
+    char dir[] = "/tmp/larder-local-config-XXXXXX";
+    ck_assert_ptr_nonnull(mkdtemp(dir));
+    ck_assert_int_eq(setenv("LARDER_CONFIG_DIR", dir, 1), 0);
+
+    FOR_EACH (row, rows) {
+        SCOPED_BUF path = BUF_INIT;
+        buf_addf(&path, "%s/%s", dir, row->file);
+        write_file(buf_text(&path), row->text);
+
+        local_config_discover();
+        local_config_discover();
+        ck_assert_int_eq(unlink(buf_text(&path)), 0);
+
+        ck_row(is_text(local_config_master(), row->master));
+        ck_row(is_text(local_config_ca(), row->ca));
+        ck_row(is_text(local_config_secret(), row->secret));
+    }
+    ck_assert_int_eq(rmdir(dir), 0);
+}
+END_TEST
+
+int main(void)
+{
+    const TTest *const tests[] = {a_search_replaces_the_earlier_results, NULL};
+    Suite *suite = suite_create("tool_local_config");
+    (void)suite_case(suite, "local_config", tests);
+    return suite_run(suite);
+}
