@@ -60,8 +60,10 @@ static enum status decide(struct shards *shards, struct map_change *change)
     change->change.term = index_reading_term(index);
 
     const struct shard_map *now = shards_hold(shards);
+    if (!st && shards->map_unreadable)
+        st = ST_CORRUPT;
     struct shard_map *map = NULL;
-    if (!st && !shards->map_unreadable)
+    if (!st)
         map = shard_map_copy(now, SHARDS_MAX);
     bool restored = shards->restored;
     shards_release(shards);
