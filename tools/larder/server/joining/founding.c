@@ -20,6 +20,7 @@
 #include "common/protocol/headers.h"
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/failover/etcd_program.h"
+#include "tools/larder/server/failover/planner.h"
 #include "tools/larder/server/failover/roster_client.h"
 #include "tools/larder/server/joining/empty_reply.h"
 #include "tools/larder/server/network/listed_name.h"
@@ -120,17 +121,28 @@ bool founding_make_token(struct machine *machine, struct roster *roster)
     return true;
 }
 
+/* Counts the roster's machines, except those that the store has given up. A machine that is joining
+ * knows no volumes yet, so it counts them all. */
+static size_t count_machines(const struct membership *members)
+{
+    size_t count = 0;
+    for (size_t i = 0; members->roster && i < members->roster->count; i++)
+        if (!members->volumes.count || !planner_is_gone(members, &members->roster->machines[i]))
+            count++;
+    return count;
+}
+
 void founding_warn(const struct machine *machine)
 {
-    const struct roster *roster = machine->members->roster;
+    size_t count = count_machines(machine->members);
     size_t listed = machine->options->peers.count;
     SCOPED_BUF ca = BUF_INIT, key = BUF_INIT;
 
-    if (listed && roster && roster->count > listed)
+    if (listed && count > listed)
         output_error(
             "warning: the store has %zu machines, but --machines lists %zu. List them all, "
             "or a second store may be created if the listed ones lose their disks",
-            roster->count, listed);
+            count, listed);
 
     if (listed && machine->token.ca_key.len && certificates_derive_ca(&ca, &key) &&
         !certificates_signed_by(&machine->token.ca, &ca))
