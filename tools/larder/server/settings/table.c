@@ -31,7 +31,9 @@ static const struct setting_spec rows[] = {
     {"machines", OPTION_LIST, "HOST[:PORT],...",
      "all machines of the store, which then create or join it together; needs --secret",
      MEMBER(machines)},
-    {"replace", OPTION_LIST, "DIR", "refill this empty directory in place of a lost disk",
+    {"replace", OPTION_LIST, "DIR",
+     "refill this empty directory in place of a lost disk, or rebuild the index if this directory "
+     "has lost it",
      MEMBER(replace), .scope = SCOPE_ACTION},
     {"without", OPTION_LIST, "DIR", "start without this disk, which remains part of the store",
      MEMBER(without), .scope = SCOPE_ACTION},
