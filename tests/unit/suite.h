@@ -1,4 +1,4 @@
-/* What every unit test program ends with: a run of its suite, and an exit status for it. */
+/* Runs the suite of a unit test program, and returns its exit status. */
 #ifndef LARDER_TESTS_UNIT_SUITE_H
 #define LARDER_TESTS_UNIT_SUITE_H
 
@@ -15,7 +15,7 @@ static inline void suite_mark_point(const char *file, int line)
 }
 #define _mark_point suite_mark_point
 
-/* A case's tests, ended by NULL. */
+/* Adds a case with these tests. The list ends with NULL. */
 static inline TCase *suite_case(Suite *suite, const char *name, const TTest *const *tests)
 {
     TCase *tcase = tcase_create(name);
@@ -26,7 +26,7 @@ static inline TCase *suite_case(Suite *suite, const char *name, const TTest *con
     return tcase;
 }
 
-/* Runs the suite and frees it; 0 where every test passed. */
+/* Runs the suite and frees it. Returns 0 if every test has passed. */
 static inline int suite_run(Suite *suite)
 {
     SRunner *runner = srunner_create(suite);

@@ -1,4 +1,5 @@
-/* The master's options: defaults, what belongs together, what is refused. */
+/* Tests the master's options: their defaults, the options that depend on each other, and
+ * refusals. */
 #include "master/config.h"
 
 #include <stdio.h>
@@ -72,7 +73,7 @@ START_TEST(minikeyvalues_options)
     ck_assert_str_eq(config.fallback, "other");
     ck_assert(config.protect);
     ck_assert_uint_eq(config.voltimeout_ms, 2000);
-    ck_assert_int_eq(rest, 16); /* the word behind them */
+    ck_assert_int_eq(rest, 16); /* This is the first word after the options. */
 }
 END_TEST
 
@@ -173,7 +174,7 @@ START_TEST(bad_command_lines)
         "--db /x --replicas 0",
         "--db /x --replicas 17",
         "--db /x --subvolumes 0",
-        "--db /x --subvolumes 4097", /* a volume knows sv00 to svFFF */
+        "--db /x --subvolumes 4097", /* A volume has only sv00 to svFFF. */
         "--db /x --port 65536",
         "--db /x --port x",
         "--db /x --sync=some",
@@ -188,7 +189,7 @@ START_TEST(bad_command_lines)
         "--db /x --fallback a:x",
         "--db /x --s3 a",
     };
-    ck_assert_ptr_nonnull(freopen("/dev/null", "w", stderr)); /* it complains there */
+    ck_assert_ptr_nonnull(freopen("/dev/null", "w", stderr)); /* This hides the error messages. */
     ck_assert_int_eq(read_line(lines[_i]), OPTIONS_BAD);
 }
 END_TEST

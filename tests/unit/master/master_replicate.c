@@ -1,8 +1,8 @@
-/* One value to several places, with volumes whose bytes the test moves: slow, failing, silent ones.
- * Time is the test's own. */
+/* Tests the upload of one object to several volumes that are slow, fail or do not respond. The test
+ * moves the bytes, and uses a fake clock. */
 #include "tests/unit/master/replicate_fixture.h"
 
-/* --- all goes well --- */
+/* --- The usual case --- */
 
 START_TEST(stores_on_all_volumes)
 {
@@ -14,21 +14,21 @@ START_TEST(stores_on_all_volumes)
     ck_assert(strstr(call->fields, "Content-Type: image/png\n") != NULL);
     ck_assert_uint_eq(call_reads(call, 100), HTTP_READ_PAUSE);
     ck_assert_uint_eq(replicate_data(rep, "value", 5), 5);
-    ck_assert_uint_gt(call->resumed, 0); /* no wake-up is lost */
+    ck_assert_uint_gt(call->resumed, 0); /* No wake-up is lost. */
     replicate_end(rep);
     for (int i = 0; i < 3; i++) {
         ck_assert_uint_eq(takes_all(locations[i]), 5);
         ck_assert_mem_eq(call_to(locations[i])->got, "value", 5);
         loop_turns();
         ck_assert_uint_eq(ends, 0);
-        stores(locations[i], i ? VALUE_MD5 : NULL); /* a plain server says no MD5 */
+        stores(locations[i], i ? VALUE_MD5 : NULL); /* A plain server reports no MD5. */
     }
     ck_ended(ST_OK);
     check_results("SSSUU");
     ck_assert_str_eq(replicate_md5(rep), VALUE_MD5);
     ck_assert_uint_eq(replicate_length(rep), 5);
     time_passes(600000);
-    ck_ended(ST_OK); /* once */
+    ck_ended(ST_OK); /* The callback has run only once. */
 }
 END_TEST
 
@@ -40,7 +40,7 @@ START_TEST(a_chunked_value_ends_with_its_last_byte)
     struct http_call *call = call_to("v1:1");
     ck_assert_uint_eq(replicate_data(rep, "value", 5), 5);
     ck_assert_uint_eq(call_reads(call, 100), 5);
-    ck_assert_uint_eq(call_reads(call, 100), HTTP_READ_PAUSE); /* there may be more */
+    ck_assert_uint_eq(call_reads(call, 100), HTTP_READ_PAUSE); /* More bytes may follow. */
     replicate_end(rep);
     ck_assert_uint_eq(call_reads(call, 100), 0);
     for (int i = 0; i < 3; i++)
@@ -50,7 +50,7 @@ START_TEST(a_chunked_value_ends_with_its_last_byte)
 }
 END_TEST
 
-/* --- the window --- */
+/* --- The window --- */
 
 START_TEST(the_slowest_sets_the_pace)
 {
@@ -59,7 +59,7 @@ START_TEST(the_slowest_sets_the_pace)
     ck_assert_uint_eq(takes_all("v1:1"), WINDOW);
     ck_assert_uint_eq(takes_all("v2:1"), WINDOW);
     loop_turns();
-    ck_assert_uint_eq(rooms, 0); /* v3 has taken nothing yet */
+    ck_assert_uint_eq(rooms, 0); /* v3 has not read anything yet. */
     ck_assert_uint_eq(replicate_data(rep, big + WINDOW, 1), 0);
     ck_assert_uint_eq(call_reads(call_to("v3:1"), 1000), 1000);
     loop_turns();
@@ -89,7 +89,7 @@ START_TEST(a_long_value_arrives_whole)
 }
 END_TEST
 
-/* --- replicas that fail --- */
+/* --- Replicas that fail --- */
 
 START_TEST(another_takes_over_while_the_beginning_is_here)
 {
@@ -105,10 +105,10 @@ START_TEST(another_takes_over_while_the_beginning_is_here)
     call_ends(call_to("v4:1"), why[_i], 0);
     ck_trace("PUT:v5:1 ");
     call_ends(call_to("v5:1"), why[_i], 0);
-    ck_trace(""); /* nobody is left */
+    ck_trace(""); /* No candidate is left. */
     loop_turns();
-    ck_assert_uint_eq(ends, 0); /* two suffice */
-    check_results("FFFFF");     /* those under way may come to hold it, too */
+    ck_assert_uint_eq(ends, 0); /* Two replicas are enough. */
+    check_results("FFFFF");     /* The calls in progress may leave a file too. */
 }
 END_TEST
 
@@ -123,7 +123,7 @@ START_TEST(nobody_takes_over_what_has_gone_by)
     ck_trace("");
     ck_assert_uint_eq(replicate_data(rep, big + WINDOW + 1, 1), 1);
     call_ends(call_to("v1:1"), ST_PEER, 0);
-    ck_ended(ST_UNAVAILABLE); /* at once: one is not enough */
+    ck_ended(ST_UNAVAILABLE); /* It fails at once, because one replica is not enough. */
 }
 END_TEST
 
@@ -145,7 +145,8 @@ START_TEST(what_the_volume_says_counts)
     call_ends(call_to("v1:1"), ST_OK, answers[_i].status);
     ck_assert_int_eq(replicate_result(rep, 0), answers[_i].good ? REPLICA_STORED : REPLICA_FAILED);
     ck_assert_int_eq(call_to("v4:1") == NULL, answers[_i].good);
-    ck_assert_uint_eq(fake_volumes[0].failures, 0); /* it answers */
+    /* The volume has responded, so it is not down. */
+    ck_assert_uint_eq(fake_volumes[0].failures, 0);
 }
 END_TEST
 
@@ -158,7 +159,7 @@ START_TEST(an_answer_before_the_end_is_no_success)
     ck_assert_int_eq(replicate_result(rep, 0), REPLICA_FAILED);
     ck_assert_uint_eq(replicate_data(rep, "ue", 2), 2);
     replicate_end(rep);
-    ck_assert_uint_eq(call_reads(call_to("v2:1"), 4), 4); /* one byte is still to come */
+    ck_assert_uint_eq(call_reads(call_to("v2:1"), 4), 4); /* One byte is still to come. */
     stores("v2:1", NULL);
     ck_assert_int_eq(replicate_result(rep, 1), REPLICA_FAILED);
 }
@@ -175,7 +176,7 @@ START_TEST(too_few_copies)
     ck_assert_uint_eq(ends, 0);
     if (_i == 0) {
         takes_and_stores("v3:1");
-        ck_ended(ST_OK); /* two of three */
+        ck_ended(ST_OK); /* Two of three replicas are enough. */
         check_results("FSS");
     } else {
         call_ends(call_to("v3:1"), ST_OK, _i == 1 ? 507 : 503);
@@ -210,22 +211,22 @@ START_TEST(calls_cannot_be_started)
 }
 END_TEST
 
-/* --- the watch --- */
+/* --- Stalled replicas --- */
 
 START_TEST(a_replica_that_stands_still_is_dropped)
 {
     start_big();
-    (void)replicate_data(rep, big, WINDOW + 1); /* one byte does not fit */
+    (void)replicate_data(rep, big, WINDOW + 1); /* The last byte does not fit. */
     (void)takes_all("v1:1");
     (void)takes_all("v3:1");
     time_passes(4900);
     ck_trace("");
     time_passes(600);
-    ck_trace("cancel:v2:1 PUT:v4:1 "); /* the beginning is still there */
+    ck_trace("cancel:v2:1 PUT:v4:1 "); /* The window still has the object's first bytes. */
     ck_assert_uint_eq(fake_volumes[1].failures, 1);
     (void)takes_all("v4:1");
     loop_turns();
-    ck_assert_uint_eq(rooms, 1); /* and the client may go on */
+    ck_assert_uint_eq(rooms, 1); /* The client may continue. */
     ck_assert_uint_eq(ends, 0);
 }
 END_TEST
@@ -246,7 +247,7 @@ START_TEST(a_replica_on_a_congested_link_gets_longer)
 }
 END_TEST
 
-/* Two of three stand still: they go on after a minute, or never. */
+/* Two of three replicas stall. They either continue after a minute, or never. */
 START_TEST(replicas_that_are_needed_are_waited_for)
 {
     spec.candidate_count = 3;
@@ -261,7 +262,7 @@ START_TEST(replicas_that_are_needed_are_waited_for)
         return;
     }
     (void)takes_all("v2:1");
-    time_passes(4000); /* the last one has held the others up only from now on */
+    time_passes(4000); /* Only from now on does the last replica hold the others up. */
     (void)takes_all("v3:1");
     time_passes(1000);
     ck_trace("");

@@ -1,4 +1,5 @@
-/* Long values, whose MD5 the volumes tell, and when it is computed here all the same. */
+/* For a large object, the master relies on the MD5 that the volume servers report. These tests
+ * cover that, and the cases in which the master computes the MD5 itself. */
 #include "tests/unit/master/replicate_fixture.h"
 
 static char big_md5[MD5_HEX + 1];
@@ -12,7 +13,7 @@ static void set_up(void)
     fake_worker.master->own_md5_until_ms = 0;
 }
 
-/* All of the value goes through the window, to whoever takes it. */
+/* Passes the rest of the object through the window, to every call in progress. */
 static void give_big_from(size_t given)
 {
     while (given < BIG) {
@@ -34,7 +35,7 @@ START_TEST(what_the_volumes_agree_on_is_the_md5)
     for (int i = 0; i < 3; i++) {
         loop_turns();
         ck_assert_uint_eq(ends, 0);
-        stores(locations[i], OTHER_MD5); /* nobody here knows better */
+        stores(locations[i], OTHER_MD5); /* The master has no MD5 to compare. */
     }
     ck_ended(ST_OK);
     check_results("SSSUU");
@@ -48,11 +49,11 @@ START_TEST(nothing_is_stored_where_they_differ)
     give_big_from(0);
     for (int i = 0; i < 3; i++) {
         loop_turns();
-        ck_assert_uint_eq(ends, 0); /* what the others make of it must be known, too */
+        ck_assert_uint_eq(ends, 0); /* It waits for the other volumes' MD5s. */
         stores(locations[i], i == _i ? OTHER_MD5 : big_md5);
     }
     ck_ended(ST_PEER);
-    for (int i = 0; i < 3; i++) /* each of them may have a file now */
+    for (int i = 0; i < 3; i++) /* Each volume may have a file now. */
         ck_assert_int_ne(replicate_result(rep, (size_t)i), REPLICA_UNUSED);
 }
 END_TEST
@@ -73,12 +74,12 @@ START_TEST(after_that_it_is_computed_here)
         stores(locations[i], i == 2 ? OTHER_MD5 : big_md5);
     ck_ended(_i ? ST_PEER : ST_OK);
     if (!_i)
-        check_results("SSFUU"); /* it is known who was wrong */
+        check_results("SSFUU"); /* The master knows which volume was wrong. */
 }
 END_TEST
 
-/* Each wrong copy counts anew, also while it is computed here: else a volume that goes on like this
- * would make a PUT fail every minute. */
+/* Each wrong replica extends the time for which the master computes MD5s itself. Otherwise, a
+ * volume that stays wrong would fail one PUT every minute. */
 START_TEST(it_goes_on_while_a_volume_is_wrong)
 {
     for (int round = 0; round < 3; round++) {
@@ -109,7 +110,7 @@ START_TEST(who_tells_no_md5_does_not_count)
 }
 END_TEST
 
-/* One of them alone, of two that are wanted, is no success; so its word alone never counts. */
+/* One replica is too few if two are needed, so a single volume's MD5 never counts on its own. */
 START_TEST(one_alone_is_too_few)
 {
     start_big();
@@ -121,7 +122,7 @@ START_TEST(one_alone_is_too_few)
 }
 END_TEST
 
-/* Where a copy would count that nothing can be compared with, it is computed here. */
+/* The master computes the MD5 if a replica could count without being compared with another. */
 START_TEST(it_is_computed_here_where_they_cannot_tell)
 {
     if (_i == 0)
@@ -141,7 +142,8 @@ START_TEST(it_is_computed_here_where_they_cannot_tell)
 }
 END_TEST
 
-/* A plain server takes over from a volume that failed: what has come in by then is counted. */
+/* A plain server replaces a volume that has failed. The master's MD5 must include the earlier
+ * bytes. */
 START_TEST(a_plain_volume_takes_over)
 {
     fake_volumes[3].kind = VOLUME_PLAIN;
@@ -162,12 +164,12 @@ START_TEST(a_plain_volume_takes_over)
 }
 END_TEST
 
-/* A candidate for which nothing can be compared any more is passed over. */
+/* A candidate is skipped if its replica could no longer be verified. */
 START_TEST(no_memory_to_compute_it)
 {
     fake_volumes[3].kind = VOLUME_PLAIN;
     start_big();
-    memory_arm(2); /* the first notes why v2 failed */
+    memory_arm(2); /* The first allocation records why v2 has failed. */
     call_ends(call_to("v2:1"), ST_PEER, 0);
     memory.left = 0;
     ck_trace("PUT:v5:1 ");

@@ -1,7 +1,8 @@
-/* Values that are sent when they are whole, and digests that are compared before their end. */
+/* Tests small objects, which are sent once they are complete, and MD5s that are checked before the
+ * last byte. */
 #include "tests/unit/master/replicate_fixture.h"
 
-/* --- short values: sent as soon as they are complete --- */
+/* --- Small objects are sent as soon as they are complete --- */
 
 static void start_short(void)
 {
@@ -9,7 +10,7 @@ static void start_short(void)
     start();
     ck_trace("");
     ck_assert_uint_eq(replicate_data(rep, "val", 3), 3);
-    time_passes(60000); /* the client takes its time */
+    time_passes(60000); /* The client is slow. */
     ck_trace("");
     ck_assert_uint_eq(ends, 0);
     ck_assert_uint_eq(replicate_data(rep, "ue", 2), 2);
@@ -76,8 +77,8 @@ START_TEST(a_short_value_that_breaks_off_reaches_nobody)
 }
 END_TEST
 
-/* Too few can have it; but one has all bytes, and what it makes of them must be known before
- * anybody is answered: else its file could turn up after the key was deleted. */
+/* The upload has failed, but one volume has all bytes. The master must wait for that volume's
+ * response, or its file could appear after the key was deleted. */
 START_TEST(a_failure_waits_for_who_has_it_all)
 {
     spec.length = _i ? -1 : 5;
@@ -109,17 +110,17 @@ START_TEST(a_short_value_needs_volumes_in_the_end)
 }
 END_TEST
 
-/* --- the client's digest --- */
+/* --- The client's MD5 --- */
 
 START_TEST(the_last_byte_waits_for_the_digest)
 {
     spec.expected_md5 = VALUE_MD5;
-    spec.digest = _i == 0; /* needed in any case */
+    spec.digest = _i == 0; /* The MD5 is computed in either case. */
     start();
     ck_assert_uint_eq(replicate_data(rep, "value", 5), 5);
     for (int i = 0; i < 3; i++)
         ck_assert_uint_eq(takes_all(locations[i]), 4);
-    time_passes(60000); /* nobody is to blame for that */
+    time_passes(60000); /* This wait does not count against the volumes. */
     replicate_end(rep);
     for (int i = 0; i < 3; i++) {
         ck_assert_uint_eq(takes_all(locations[i]), 1);
@@ -144,7 +145,7 @@ START_TEST(a_wrong_value_is_never_complete)
 }
 END_TEST
 
-/* Volumes that compare it themselves get all at once, and the digest beforehand. */
+/* Volumes that verify the MD5 themselves get it in advance, and get all bytes at once. */
 START_TEST(the_volumes_compare_the_digest)
 {
     spec.expected_md5 = VALUE_MD5;
@@ -165,14 +166,14 @@ START_TEST(the_volumes_compare_the_digest)
             stores(locations[i], VALUE_MD5);
         ck_ended(ST_OK);
         check_results("SSSUU");
-    } else if (_i == 1) { /* one says that it has stored something else all the same */
+    } else if (_i == 1) { /* One volume still reports another MD5. */
         stores(locations[0], OTHER_MD5);
         stores(locations[1], VALUE_MD5);
         stores(locations[2], VALUE_MD5);
         takes_and_stores(locations[3]);
         ck_ended(ST_OK);
         check_results("FSSSU");
-    } else { /* what the source has is damaged */
+    } else { /* The source is corrupt. */
         call_ends(call_to(locations[1]), ST_OK, 422);
         ck_ended(ST_DIGEST);
     }
@@ -209,7 +210,7 @@ static void play_without_memory(unsigned k, int64_t length)
     loop_turns();
     memory.left = 0;
     ck_assert_uint_eq(ends, rep != NULL);
-    ck_assert(!rep || ended == ST_OK); /* the spares serve for what cannot be started */
+    ck_assert(!rep || ended == ST_OK); /* Spare candidates replace the calls that cannot start. */
     replicate_free(rep);
     rep = NULL;
 }

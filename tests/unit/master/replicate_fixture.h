@@ -1,5 +1,4 @@
-/* A value on its way to several volumes, whose bytes the test moves: for the tests of replicate.c.
- */
+/* What the tests of replicate.c share: an upload to several volumes, whose bytes the test moves. */
 #ifndef LARDER_TESTS_UNIT_REPLICATE_FIXTURE_H
 #define LARDER_TESTS_UNIT_REPLICATE_FIXTURE_H
 
@@ -12,7 +11,7 @@
 
 enum { WINDOW = 512 * 1024, BIG = 3 * 1024 * 1024, AT_ONCE = 64 * 1024 };
 
-#define VALUE_MD5 "2063c1608d6e0baf80249c42e2be5804" /* of "value" */
+#define VALUE_MD5 "2063c1608d6e0baf80249c42e2be5804" /* The MD5 of "value". */
 #define OTHER_MD5 "00000000000000000000000000000001"
 
 static const char *const locations[] = {"v1:1", "v2:1", "v3:1", "v4:1", "v5:1"};
@@ -50,7 +49,7 @@ static inline void setup(void)
                                    .candidate_count = 5,
                                    .wanted = 3,
                                    .minimum = 2,
-                                   .length = -1, /* what is short and known goes another way */
+                                   .length = -1, /* A small known length takes another path. */
                                    .digest = true,
                                    .resume = has_room,
                                    .done = has_ended,
@@ -85,7 +84,7 @@ static inline void give_value(void)
     replicate_end(rep);
 }
 
-/* The volume takes all that there is for it just now. How much. */
+/* Lets the volume read all the bytes that are ready for it, and returns their number. */
 static inline size_t takes_all(const char *location)
 {
     struct http_call *call = call_to(location);
@@ -105,14 +104,14 @@ static inline void stores(const char *location, const char *md5)
     call_ends(call, ST_OK, 201);
 }
 
-/* It took all, and says so. */
+/* Lets the volume read everything, and respond with success. */
 static inline void takes_and_stores(const char *location)
 {
     (void)takes_all(location);
     stores(location, NULL);
 }
 
-/* A letter a candidate: Unused, Stored, Failed. */
+/* Checks the results, with one letter per candidate: Unused, Stored or Failed. */
 static inline void check_results(const char *expected)
 {
     char results[8] = "";

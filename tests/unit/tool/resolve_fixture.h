@@ -1,4 +1,4 @@
-/* A key, what was found of it, and what an index should say of it then. */
+/* Sets up a key and the files that a scan has found of it, and resolves them to a record. */
 #ifndef LARDER_TESTS_UNIT_RESOLVE_FIXTURE_H
 #define LARDER_TESTS_UNIT_RESOLVE_FIXTURE_H
 
@@ -19,7 +19,7 @@ static const char *const volumes[VOLUMES] = {"a:1", "b:1", "c:1", "d:1"};
 
 static struct scan_group group;
 static struct resolution got;
-static const char *unseen; /* the volume that was left out; NULL: none */
+static const char *unseen; /* The volume that was left out, or NULL. */
 
 static inline void begin_key(const char *text)
 {
@@ -35,7 +35,7 @@ static inline void end_key(void)
     scan_group_free(&group);
 }
 
-/* A sound copy of 10 bytes. */
+/* Adds an intact replica of 10 bytes. */
 static inline struct scan_file *add_copy(size_t volume, uint64_t generation, const char *md5)
 {
     struct scan_file file = {
@@ -52,7 +52,7 @@ static inline void add_mark(struct scan_list *list, size_t volume, uint64_t gene
     ck_assert_int_eq(scan_list_add(list, &mark), ST_OK);
 }
 
-/* Of a store with `count` of the volumes. */
+/* Resolves the key for a store that has `count` of the volumes. */
 static inline void resolve_key(size_t count, unsigned replicas, const struct record *known,
                                uint64_t made_ms)
 {

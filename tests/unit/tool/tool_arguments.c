@@ -1,4 +1,4 @@
-/* Keys on the command line; and what goes wrong there. */
+/* Tests keys on the command line, and mistakes in a command's arguments. */
 #include "tools/larder/terminal/arguments.h"
 
 #include <stdlib.h>
@@ -70,7 +70,7 @@ START_TEST(the_longest_key)
     text[KEY_MAX] = 'x';
     text[KEY_MAX + 1] = 0;
     ck_assert(!arguments_key(text, false, &key));
-    ck_assert(!arguments_key(text + 1, false, &key)); /* the '/' is added */
+    ck_assert(!arguments_key(text + 1, false, &key)); /* The '/' is added. */
 }
 END_TEST
 
@@ -98,7 +98,7 @@ START_TEST(numbers_of_arguments)
 }
 END_TEST
 
-/* Runs a command with up to three arguments; none of these may reach a server. */
+/* Runs a command with up to three arguments. No such command may reach a server. */
 static int run(int (*command)(int argc, char **argv), const char *a, const char *b, const char *c)
 {
     char *argv[5] = {strdup("larder x"), a ? strdup(a) : NULL, b ? strdup(b) : NULL,
@@ -108,7 +108,7 @@ static int run(int (*command)(int argc, char **argv), const char *a, const char 
     memcpy(given, argv, sizeof given);
     int result = command(argc, argv);
     for (size_t i = 0; i < 4; i++)
-        free(given[i]); /* getopt may have put argv into another order */
+        free(given[i]); /* getopt may have reordered argv. */
     return result;
 }
 

@@ -1,4 +1,4 @@
-/* larder bench: its histogram, sizes, values and URLs. */
+/* Tests the histogram, the sizes, the objects and the URLs of `larder bench`. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 #include "tools/larder/bench/benchplan.h"
 #include "tools/larder/bench/benchreport.h"
 
-/* --- the histogram --- */
+/* --- The histogram --- */
 
 START_TEST(an_empty_histogram_says_nothing)
 {
@@ -25,7 +25,7 @@ START_TEST(every_duration_is_told_within_its_precision)
         static struct benchhist hist;
         memset(&hist, 0, sizeof hist);
         benchhist_add(&hist, ns);
-        benchhist_add(&hist, UINT64_MAX / 4); /* so that the largest does not cut it off */
+        benchhist_add(&hist, UINT64_MAX / 4); /* This keeps the maximum from capping the median. */
         uint64_t told = benchhist_quantile(&hist, 0.5);
         ck_assert_uint_ge(told, ns);
         ck_assert_uint_le(told, ns + ns / 128);
@@ -73,7 +73,7 @@ START_TEST(what_lasts_for_ever_is_counted_too)
 }
 END_TEST
 
-/* --- sizes --- */
+/* --- Sizes --- */
 
 START_TEST(one_size)
 {
@@ -140,7 +140,7 @@ START_TEST(a_range_is_log_uniform)
 {
     enum { DRAWN = 100000 };
     struct benchsize size;
-    unsigned below = 0; /* the middle of the range, in factors of two */
+    unsigned below = 0; /* The sizes below the range's geometric middle. */
     uint64_t state = 1;
     ck_assert(benchsize_parse(&size, "1K-1M") == NULL);
     for (int i = 0; i < DRAWN; i++) {
@@ -155,9 +155,9 @@ START_TEST(a_range_is_log_uniform)
 }
 END_TEST
 
-/* --- values --- */
+/* --- Objects --- */
 
-/* free() its sequence. */
+/* The caller frees the plan's `sequence`. */
 static struct benchplan plan_of(uint64_t seed)
 {
     struct benchplan plan = {.seed = seed};
@@ -166,7 +166,7 @@ static struct benchplan plan_of(uint64_t seed)
     return plan;
 }
 
-/* The first `size` bytes of a value, gathered from its pieces. */
+/* Returns the first `size` bytes of an object, gathered from its pieces. */
 static char *whole_value(const struct benchplan *plan, const struct benchobject *value, size_t size)
 {
     char *bytes = malloc(size);
@@ -215,7 +215,7 @@ START_TEST(every_wrong_byte_is_seen)
 }
 END_TEST
 
-/* The first bytes are part of what is stored: a later version has to read them. */
+/* These bytes are stored, so a later release must be able to check them. */
 START_TEST(values_stay_what_they_are)
 {
     struct benchplan plan = plan_of(1);
@@ -241,7 +241,7 @@ START_TEST(other_keys_seeds_and_places_have_other_bytes)
     ck_assert(!benchobject_matches(&plan, &other, 8, bytes + 8, 64));
     benchobject_of(&others, "/a", 2, &other);
     ck_assert(!benchobject_matches(&others, &other, 0, bytes, 64));
-    /* A block that was put where another belongs. */
+    /* A block at the wrong offset is noticed. */
     for (size_t block = 4096; block <= (size_t)1 << 20; block *= 2)
         ck_assert(!benchobject_matches(&plan, &value, 65536, bytes + 65536 + block, 4096));
     free(bytes);
@@ -312,7 +312,7 @@ START_TEST(keys_sort_as_their_numbers)
 }
 END_TEST
 
-/* --- the tally --- */
+/* --- The tally --- */
 
 START_TEST(tallies_add_up)
 {

@@ -1,4 +1,4 @@
-/* What verify says of a key, from its record and what is on the volumes. */
+/* Tests what `larder verify` finds for a key, given its record and the files on the volumes. */
 #include "tools/larder/recovery/examine.h"
 
 #include <stdlib.h>
@@ -15,7 +15,7 @@
 
 static const char *const names[] = {"a:1/sv00", "b:1/sv01", "c:1/sv02"};
 
-static const char *unseen; /* a place that was left out; NULL: none */
+static const char *unseen; /* A location that was left out, or NULL. */
 static struct info info;
 static struct scan_group group;
 static struct findings findings;
@@ -27,7 +27,7 @@ static void add_file(size_t location, uint64_t generation)
     ck_assert_int_eq(scan_list_add(&group.files, &file), ST_OK);
 }
 
-/* A live key of generation 5 with copies at the first two places, all as it should be. */
+/* Sets up a healthy live key with replicas at the first two locations. */
 static void setup_key(const char *key, uint64_t generation)
 {
     info_init(&info);
@@ -109,7 +109,7 @@ START_TEST(another_version_in_its_place_does_not_help)
 {
     group.files.items[1].generation = 4;
     compare_as(&info);
-    ck_assert_uint_eq(findings.count, 2); /* the copy is missing, and the old one is extra */
+    ck_assert_uint_eq(findings.count, 2); /* The replica is missing, and the old file is extra. */
 }
 END_TEST
 
@@ -147,7 +147,7 @@ START_TEST(a_put_under_way_is_no_problem)
         ck_assert_int_eq(record_add_garbage(&info.record, 5, NAMING_LARDER, replica_at(names[i])),
                          ST_OK);
     expect_nothing();
-    info.record.location_count = 2; /* for teardown */
+    info.record.location_count = 2; /* teardown() needs this. */
 }
 END_TEST
 
@@ -170,7 +170,7 @@ START_TEST(md5s)
 {
     memcpy(group.files.items[0].md5, MD5_B, sizeof MD5_B);
     expect(PROBLEM_MD5, names[0]);
-    group.files.items[0].md5[0] = 0; /* a plain server does not know */
+    group.files.items[0].md5[0] = 0; /* A plain server reports no MD5. */
     expect_nothing();
 }
 END_TEST
@@ -215,10 +215,10 @@ START_TEST(namings_that_agree_are_one)
 {
     teardown();
     setup_key("/key", 0);
-    info.record.naming = NAMING_MKV; /* as it is read from minikeyvalue's records */
+    info.record.naming = NAMING_MKV; /* A record in minikeyvalue's format has this naming. */
     expect_nothing();
     teardown();
-    setup_key("/k?k?k?", 0); /* here they are two */
+    setup_key("/k?k?k?", 0); /* For this key, the two namings differ. */
     info.record.naming = NAMING_MKV;
     compare_as(&info);
     ck_assert_uint_eq(findings.count, 4);

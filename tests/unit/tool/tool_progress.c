@@ -1,4 +1,4 @@
-/* The figures of progress, and how long a throttle waits. */
+/* Tests progress lines, and how long a throttle waits. */
 #include "tools/larder/terminal/output.h"
 
 #include "common/base/buf.h"
@@ -44,8 +44,8 @@ START_TEST(durations)
 }
 END_TEST
 
-/* With a total, a part, or neither; more than the total is no negative time, and no time at all
- * divides nothing by zero. */
+/* A line may have a total, a fraction, or neither. Exceeding the total gives no negative time, and
+ * an elapsed time of 0 causes no division by zero. */
 START_TEST(lines_of_progress)
 {
     static const struct {
@@ -58,7 +58,7 @@ START_TEST(lines_of_progress)
         {{"looking", "keys", 700, 0, -1, 1000}, "looking: 700 keys, 700/s"},
         {{"x", "y", 150, 100, -1, 1000}, "x: 150 of 100 y (100 %), 150/s, 0:00 left"},
         {{"x", "y", 5, 10, -1, 0}, "x: 5 of 10 y (50 %), 0/s"},
-        /* Nothing is foretold too early. */
+        /* The remaining time is not predicted too early. */
         {{"x", "y", 1, 100, -1, 100}, "x: 1 of 100 y (1 %), 10/s"},
         {{"x", "y", 1, 100, -1, 1000}, "x: 1 of 100 y (1 %), 1/s, 1:39 left"},
         {{"x", "y", 0, 100, -1, 1000}, "x: 0 of 100 y (0 %), 0/s"},
@@ -84,9 +84,9 @@ START_TEST(a_throttle_lets_bytes_take_their_time)
 {
     struct throttle *throttle = throttle_new(1000);
     ck_assert_uint_eq(throttle_wait_ms(throttle, 500, 10000), 500);
-    /* Another thread, at the same moment: both together keep the rate. */
+    /* Another thread asks at the same moment, and both together keep to the rate. */
     ck_assert_uint_eq(throttle_wait_ms(throttle, 500, 10000), 1000);
-    /* All of it was waited for. */
+    /* Both waits are over by now. */
     ck_assert_uint_eq(throttle_wait_ms(throttle, 500, 11000), 500);
     throttle_free(throttle);
 }

@@ -1,7 +1,8 @@
-/* Which version of a key a rebuild takes, which copies of it, and what becomes of the others. */
+/* Tests which version of a key and which replicas a rebuild chooses, and what happens to the
+ * rest. */
 #include "tests/unit/tool/resolve_fixture.h"
 
-static size_t order[VOLUMES]; /* the volumes in the order of placement for the key */
+static size_t order[VOLUMES]; /* The volumes in the key's order of placement. */
 
 static void setup_key(const char *text)
 {
@@ -17,7 +18,7 @@ static void setup(void)
     setup_key("/key");
 }
 
-/* On the volume that stands at `rank` in the order of placement. */
+/* Adds a replica on the volume that has this rank in the order of placement. */
 static struct scan_file *copy(size_t rank, uint64_t generation, const char *md5)
 {
     return add_copy(order[rank], generation, md5);
@@ -33,7 +34,8 @@ static void choose(void)
     resolve_key(VOLUMES, 3, NULL, 0);
 }
 
-/* The places of the record that is chosen are those of these ranks (as digits), in this order. */
+/* Checks that the chosen record has the volumes with these ranks, which are digits, in this
+ * order. */
 static void chooses(const char *ranks)
 {
     choose();
@@ -295,7 +297,7 @@ START_TEST(a_tombstone_alone_is_kept_for_its_holders)
 }
 END_TEST
 
-/* A damaged copy above the tombstone must not bring back what is below it. */
+/* A corrupt replica that is newer than the tombstone must not revive an older, deleted version. */
 START_TEST(falling_back_stops_at_the_tombstone)
 {
     struct scan_file *file = copy(0, 9, MD5_B);
@@ -325,7 +327,7 @@ END_TEST
 START_TEST(the_naming_of_most_copies_is_taken)
 {
     end_key();
-    setup_key("/k?k?k?"); /* its two namings differ */
+    setup_key("/k?k?k?"); /* The two namings differ for this key. */
     copy(0, 0, MD5_A)->naming = NAMING_LARDER;
     copy(1, 0, MD5_A)->naming = NAMING_MKV;
     copy(2, 0, MD5_A)->naming = NAMING_MKV;
@@ -357,7 +359,7 @@ START_TEST(disks_of_one_volume_count_as_one_copy)
     copy(1, 0, MD5_A);
     choose();
     ck_assert_uint_eq(got.record.location_count, 3);
-    ck_assert_str_eq(got.record.locations[0], volumes[order[0]]); /* where placement wants it */
+    ck_assert_str_eq(got.record.locations[0], volumes[order[0]]); /* Placement wants it here. */
     ck_assert_str_eq(got.record.locations[1], name);
     ck_assert(got.record.under_replicated);
 }

@@ -1,8 +1,8 @@
-/* What a restored index should say of a key: what it says, against files and tombstones. */
+/* Tests how a restored index's record of a key is reconciled with the files and the tombstones. */
 #include "tests/unit/tool/resolve_fixture.h"
 
 static struct record known;
-static uint64_t made; /* when the index was; 0: not known */
+static uint64_t made; /* The time of the backup, or 0 if it is unknown. */
 
 static void setup(void)
 {
@@ -17,7 +17,7 @@ static void teardown(void)
     end_key();
 }
 
-/* The record as the index has it; lines of `work` end with ';'. */
+/* Sets the index's record. The lines of `work` end with ';'. */
 static void index_says(const char *value, const char *work)
 {
     char text[512];
@@ -34,8 +34,8 @@ static void reconcile(void)
     resolve_key(3, 2, &known, made);
 }
 
-/* Reconciles, and looks at what came of it: the state of the record and its version, how many
- * places it has, and how much garbage. */
+/* Reconciles the key, and checks the record's state, its generation, and its numbers of locations
+ * and of garbage files. */
 static void reconciles_to(enum resolve_change expected, enum key_state state, uint64_t generation,
                           size_t copies, size_t garbage)
 {
@@ -56,7 +56,7 @@ START_TEST(nothing_has_happened)
 }
 END_TEST
 
-/* minikeyvalue's form of a record says its own naming, which gives the same paths here. */
+/* A record in minikeyvalue's format implies its naming, which gives the same paths here. */
 START_TEST(nothing_has_happened_to_a_first_version)
 {
     index_says("HASH" MD5_A "a:1,b:1", "");
@@ -78,7 +78,7 @@ END_TEST
 START_TEST(it_was_overwritten)
 {
     index_says("L1 live 5 larder " MD5_A " a:1,b:1", "");
-    add_copy(0, 5, MD5_A); /* not removed yet */
+    add_copy(0, 5, MD5_A); /* This file has not been removed yet. */
     add_copy(1, 7, MD5_B);
     add_copy(2, 7, MD5_B);
     reconciles_to(RESOLVE_OVERWRITTEN, KEY_LIVE, 7, 2, 1);
@@ -94,8 +94,8 @@ START_TEST(it_was_deleted)
 }
 END_TEST
 
-/* Its last copies were damaged, and laid aside: nobody has deleted it. Loop: the version that the
- * index has, a newer one, and one of a key that it does not have. */
+/* The key's last replicas were quarantined, which is not a deletion. They are of the index's
+ * version, of a newer version, or of a key that the index lacks. */
 START_TEST(its_last_copies_are_in_quarantine)
 {
     if (_i < 2)
@@ -108,8 +108,8 @@ START_TEST(its_last_copies_are_in_quarantine)
 }
 END_TEST
 
-/* Loop: it was deleted, for certain; an older version was laid aside; there is another copy; there
- * is a newer version. */
+/* The cases: a tombstone proves a deletion, the quarantined version is older, another replica
+ * exists, or a newer version exists. */
 START_TEST(a_quarantine_that_does_not_count)
 {
     index_says("L1 live 5 larder " MD5_A " a:1,b:1", "");
@@ -126,7 +126,7 @@ START_TEST(a_quarantine_that_does_not_count)
 }
 END_TEST
 
-/* A volume that was away has its copy still, another one the tombstone. */
+/* A volume that was offline still has its replica, and another volume has the tombstone. */
 START_TEST(it_was_deleted_but_for_a_copy)
 {
     index_says("L1 live 5 larder " MD5_A " a:1,b:1", "");
@@ -138,7 +138,7 @@ START_TEST(it_was_deleted_but_for_a_copy)
 }
 END_TEST
 
-/* Of a version that the index has seen replaced. */
+/* The index knows that this version was replaced. */
 START_TEST(an_older_version_does_not_come_back)
 {
     index_says("L1 live 5 larder " MD5_A " a:1,b:1", "W1;garbage 3 larder a:1;");
@@ -154,12 +154,12 @@ START_TEST(a_deleted_version_does_not_come_back)
     add_copy(0, 5, MD5_A);
     reconciles_to(RESOLVE_WORK, KEY_DELETED, 0, 0, 1);
     record_free(&got.record);
-    add_copy(1, 6, MD5_B); /* but a newer one does */
+    add_copy(1, 6, MD5_B); /* A newer version does count. */
     reconciles_to(RESOLVE_NEW, KEY_LIVE, 6, 1, 1);
 }
 END_TEST
 
-/* A write, or a move, was under way when the backup was taken. */
+/* A write or a move was in progress when the backup was taken. */
 START_TEST(garbage_of_then_may_be_a_copy_now)
 {
     index_says("", "W1;garbage 5 larder a:1;garbage 5 larder b:1;");
@@ -188,7 +188,7 @@ START_TEST(it_was_unlinked)
 }
 END_TEST
 
-/* Plain servers keep neither; the index does. */
+/* Plain servers store neither the MD5 nor the unlinked state, but the index does. */
 START_TEST(the_index_knows_what_files_do_not_tell)
 {
     index_says("L1 unlinked 5 larder " MD5_A " a:1,b:1", "");
@@ -218,7 +218,7 @@ START_TEST(work_that_speaks_of_nothing_goes)
 }
 END_TEST
 
-/* --- generation 0 is given again --- */
+/* --- Generation 0 is used again --- */
 
 enum { MADE = 1000000, BEFORE = MADE - 60000, AFTER = MADE + 60000 };
 
@@ -236,7 +236,7 @@ START_TEST(deleted_and_put_again)
     reconciles_to(RESOLVE_OVERWRITTEN, KEY_LIVE, 0, 2, 0);
     ck_assert_str_eq(got.record.md5, MD5_B);
     record_free(&got.record);
-    made = 0; /* not known: as the index says */
+    made = 0; /* If the backup's time is unknown, the index is believed. */
     reconciles_to(RESOLVE_DELETED, KEY_DELETED, 0, 0, 2);
 }
 END_TEST
@@ -269,7 +269,7 @@ START_TEST(put_again_without_md5)
 }
 END_TEST
 
-/* A copy that was made since, of a value that has been there all the time. */
+/* One replica is newer than the backup, but an older replica shows that the object is the same. */
 START_TEST(a_copy_of_then_says_that_it_is_the_same)
 {
     index_says("L1 unlinked 0 larder " MD5_A " a:1,b:1", "");
@@ -298,7 +298,7 @@ START_TEST(a_tombstone_on_a_volume_counts_always)
 }
 END_TEST
 
-/* It was on a volume that came back. */
+/* The older version is on a volume that has returned. */
 START_TEST(an_older_version_beside_the_one_put_again)
 {
     index_says("", "W1;tombstone 5;garbage 5 larder c:1;");
@@ -331,7 +331,7 @@ START_TEST(a_lower_generation_that_may_be_an_orphan_is_reported)
 }
 END_TEST
 
-/* Loop: the version is in quarantine; its volume was excluded. */
+/* The cases: the version is in quarantine, or its volume was excluded. */
 START_TEST(only_a_newer_file_displaces_a_version_in_doubt)
 {
     index_says("L1 live 900 larder " MD5_A " c:1", "");
@@ -360,13 +360,13 @@ START_TEST(a_generation_that_the_index_lists_as_garbage_stays_obsolete)
 }
 END_TEST
 
-/* --- a volume was left out --- */
+/* --- A volume was left out --- */
 
 START_TEST(in_doubt_it_stays)
 {
     unseen = "c:1";
     index_says("L1 live 5 larder " MD5_A " a:1,b:1", "");
-    reconcile(); /* it may have been moved there */
+    reconcile(); /* The object may have been moved to that volume. */
     ck_assert_int_eq(got.change, RESOLVE_KEPT);
 }
 END_TEST
@@ -379,7 +379,7 @@ START_TEST(a_tombstone_leaves_no_doubt)
     reconcile();
     ck_assert_int_eq(got.change, RESOLVE_DELETED);
     ck_assert_int_eq(got.record.state, KEY_DELETED);
-    ck_assert_uint_ge(got.record.garbage.count, 1); /* what c:1 may have */
+    ck_assert_uint_ge(got.record.garbage.count, 1); /* c:1 may still have a file. */
 }
 END_TEST
 
@@ -390,15 +390,16 @@ START_TEST(unseen_copies_count)
     add_copy(0, 5, MD5_A);
     reconciles_to(RESOLVE_WORK, KEY_LIVE, 5, 2, 1);
     record_free(&got.record);
-    /* But not of an older version. */
+    /* An unseen replica of an older version does not count. */
     add_copy(0, 7, MD5_B);
-    reconciles_to(RESOLVE_OVERWRITTEN, KEY_LIVE, 7, 1, 3); /* which is to go from there as well */
+    reconciles_to(RESOLVE_OVERWRITTEN, KEY_LIVE, 7, 1, 3); /* It becomes garbage too. */
     ck_assert_uint_eq(got.record.garbage.list[1].generation, 5);
     ck_assert_str_eq(got.record.garbage.list[1].location, "c:1");
 }
 END_TEST
 
-/* Loop: nothing speaks against the write; a tombstone covers it; a later write has replaced it. */
+/* The cases: nothing contradicts the write, a tombstone covers it, or a later write has replaced
+ * it. */
 START_TEST(an_intent_on_an_excluded_volume_may_be_the_object)
 {
     index_says("L1 live 5 larder " MD5_A " a:1", "W1;garbage 7 larder c:1;");

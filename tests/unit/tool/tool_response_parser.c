@@ -1,4 +1,4 @@
-/* Answers to our own requests, read in whatever pieces they come. */
+/* Tests the response parser of `larder bench`, with input in pieces of any size. */
 #include "tools/larder/bench/response_parser.h"
 
 #include <string.h>
@@ -14,8 +14,8 @@ static void keep(void *arg UNUSED, uint64_t offset, const char *data, size_t len
     buf_add(&body, data, len);
 }
 
-/* Feeds the text in pieces of `step` bytes, and then the end of the connection where `ends`.
- * Returns how much of it belongs to the answer. */
+/* Feeds the text in pieces of `step` bytes, and then ends the connection if `ends` is set. Returns
+ * how many bytes belong to the response. */
 static size_t feed(struct response_parser *answer, const char *text, size_t step, bool to_head,
                    bool ends)
 {
@@ -69,7 +69,7 @@ START_TEST(whole_answers)
         {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n2\r\nde\r\n0\r\n\r\n",
          "abcde", 0, 200, false, false},
         {"HTTP/1.0 200 OK\r\n\r\nto the end", "to the end", 0, 200, false, true},
-        /* what comes behind its end is not its own */
+        /* Bytes after the response's end are not consumed. */
         {"HTTP/1.1 204 No Content\r\n\r\nmore", "", 4, 204, false, false},
         {"HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nabcd", "abc", 1, 200, false, false},
     };
@@ -98,7 +98,7 @@ START_TEST(broken_answers)
 }
 END_TEST
 
-/* What the owner is told of a connection that ended: too early, or after it had said nonsense. */
+/* The parser distinguishes a connection that has ended too early from a malformed response. */
 START_TEST(answers_that_are_cut_off)
 {
     struct response_parser answer = {.on_body = keep};
@@ -114,7 +114,7 @@ START_TEST(answers_that_are_cut_off)
     ck_assert(answer.state == RESPONSE_DONE && !answer.truncated && !answer.reusable);
     feed(&answer, "HTTP/1.1 204 No Content\r\n\r\n", 7, false, false);
     ck_assert(answer.state == RESPONSE_DONE && answer.reusable);
-    response_parser_fail(&answer); /* as its owner does where more came */
+    response_parser_fail(&answer); /* The caller does this if further bytes arrive. */
     ck_assert(answer.state == RESPONSE_BAD && !answer.truncated && !answer.reusable);
     response_parser_free(&answer);
     buf_free(&body);
@@ -155,7 +155,7 @@ START_TEST(the_fields_of_an_answer)
     feed(&answer, "HTTP/1.1 200 OK\r\nContent-Length: 12\r\n\r\n", 100, true, false);
     ck_assert(answer.reusable);
     ck_field(&answer, "Location", "-");
-    ck_assert_uint_eq(answer.length, 12); /* a HEAD is told it */
+    ck_assert_uint_eq(answer.length, 12); /* The response to a HEAD has a length too. */
     ck_assert_uint_eq(answer.received, 0);
     response_parser_free(&answer);
     buf_free(&body);
@@ -173,7 +173,7 @@ START_TEST(a_body_may_be_thrown_away)
     ck_assert_int_eq(answer.state, RESPONSE_DONE);
     ck_assert_uint_eq(response_parser_left(&answer), 0);
     ck_assert_uint_eq(answer.received, 10);
-    /* Between chunks stand bytes that have to be read. */
+    /* The bytes between chunks must be read. */
     feed(&answer, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\na\r\nab", 100, false,
          false);
     ck_assert_int_eq(answer.state, RESPONSE_BODY);

@@ -1,4 +1,4 @@
-/* The scratch database: what goes in comes out key by key, in order. */
+/* Tests the scratch database of a scan, which returns its entries key by key, in order. */
 #include "tools/larder/recovery/scan.h"
 
 #include <stdio.h>
@@ -127,7 +127,7 @@ START_TEST(everything_of_a_file_comes_back)
 }
 END_TEST
 
-/* They are no files; the newest comes last. */
+/* Quarantined entries do not count as files, and the newest comes last. */
 START_TEST(what_is_in_quarantine)
 {
     struct scan_group group = {0};
@@ -168,7 +168,7 @@ START_TEST(a_lookup_finds_just_its_key)
 }
 END_TEST
 
-/* Keys of every length and byte, more than a batch of them. */
+/* The keys have every length and every byte, and fill more than one batch. */
 START_TEST(many_keys)
 {
     enum { COUNT = 3000 };
@@ -227,7 +227,7 @@ START_TEST(a_second_run_at_the_same_time_is_refused)
     struct scan *second;
     ck_assert_int_eq(scan_open(&second, path, locations, LOCATIONS), ST_LOCKED);
     ck_assert_ptr_null(second);
-    /* and has not harmed the first */
+    /* The refusal has not harmed the first run. */
     put("/a", 0, 0);
     ck_assert_int_eq(scan_flush(scan), ST_OK);
 }
@@ -245,7 +245,7 @@ START_TEST(an_interrupted_run_is_begun_anew)
         struct scan *left;
         _exit(scan_open(&left, other, locations, LOCATIONS) == ST_OK
                   ? 0
-                  : 1); /* dies without closing */
+                  : 1); /* It exits without closing. */
     }
     int status;
     ck_assert_int_eq(waitpid(child, &status, 0), child);

@@ -1,4 +1,4 @@
-/* Memory that is kept for the next who needs some. */
+/* Tests the pool that keeps buffers for reuse. */
 #include "volume/disk/buffer_pool.h"
 
 #include <pthread.h>
@@ -13,7 +13,7 @@
 enum { BYTES = 8192, ALIGNMENT = 4096, MOST = 3, TURNS = 10000, ROOM = 10 * BYTES };
 
 static struct buffer_pool *buffer_pool;
-static atomic_uint allocated; /* pieces that were made, not kept ones */
+static atomic_uint allocated; /* The number of buffers that were allocated rather than reused. */
 
 void *__real_aligned_alloc(size_t alignment, size_t bytes);
 void *__wrap_aligned_alloc(size_t alignment, size_t bytes);
@@ -40,7 +40,7 @@ static char *take(void)
     char *piece = buffer_pool_take(buffer_pool, BYTES);
     ck_assert_ptr_nonnull(piece);
     ck_assert_uint_eq((uintptr_t)piece % ALIGNMENT, 0);
-    memset(piece, 'x', BYTES); /* all of it is ours */
+    memset(piece, 'x', BYTES); /* The entire buffer is writable. */
     return piece;
 }
 
@@ -59,7 +59,7 @@ START_TEST(the_last_that_came_back_leaves_first)
 }
 END_TEST
 
-/* What is more than that is freed: the sanitizer's leak check says so. */
+/* Further buffers are freed, which the sanitizer's leak check confirms. */
 START_TEST(no_more_are_kept_than_asked)
 {
     char *pieces[MOST + 2];
@@ -78,19 +78,20 @@ START_TEST(no_more_are_kept_than_asked)
 }
 END_TEST
 
-/* How many pieces of those that are kept leave before a new one is made. All come back. */
+/* Counts the kept buffers by taking buffers until one is allocated, and then gives them all
+ * back. */
 static unsigned count_kept(void)
 {
     void *taken[MOST + 1];
     unsigned kept = 0;
     for (unsigned before = allocated; allocated == before; kept++)
         taken[kept] = take();
-    for (unsigned i = kept; i-- > 0;) /* the new one last, and so not kept where there are MOST */
+    for (unsigned i = kept; i-- > 0;) /* The new buffer returns last, so a full pool frees it. */
         buffer_pool_return(buffer_pool, taken[i], BYTES);
     return kept - 1;
 }
 
-/* Slow clients: what comes back is not given to the next of them. */
+/* While slow clients hold many buffers, a returned buffer is freed and not reused. */
 START_TEST(none_are_kept_while_many_are_used)
 {
     char *slow[MOST];
@@ -113,9 +114,9 @@ START_TEST(what_nobody_needs_is_freed)
         pieces[i] = take();
     for (int i = 0; i < MOST; i++)
         buffer_pool_return(buffer_pool, pieces[i], BYTES);
-    buffer_pool_shrink(buffer_pool); /* all were needed since the beginning */
+    buffer_pool_shrink(buffer_pool); /* All buffers were needed since the start. */
     buffer_pool_return(buffer_pool, take(), BYTES);
-    buffer_pool_shrink(buffer_pool); /* one was needed, the others go */
+    buffer_pool_shrink(buffer_pool); /* Only one was needed, so the others are freed. */
     ck_assert_ptr_eq(take(), pieces[MOST - 1]);
     unsigned before = allocated;
     char *new = take();
@@ -136,7 +137,7 @@ START_TEST(all_are_freed_in_the_end)
 }
 END_TEST
 
-/* Whatever is asked for, it is so much together; what does not fit is refused at once. */
+/* Buffers of all sizes share one limit, and a request that exceeds it is refused at once. */
 START_TEST(there_is_an_end_to_it)
 {
     char *all = take();

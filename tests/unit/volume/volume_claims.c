@@ -1,4 +1,4 @@
-/* Whose disks are: claims and changes of two masters, over a real directory. */
+/* Tests the ownership of disks, with the claims and changes of two masters on a real directory. */
 #include "volume/disk/owner.h"
 
 #include <fcntl.h>
@@ -29,7 +29,7 @@ static void volume_stops(void)
     dir_close();
 }
 
-/* sv00 is there, and empty. */
+/* Starts with an empty sv00. */
 static void begin(void)
 {
     dir_make();
@@ -65,7 +65,7 @@ static enum status claim(const struct epoch *turn, const struct epoch *saw)
     return owners_claim(all, 1, &one, why);
 }
 
-/* Once the owner before is not heard any more. */
+/* Claims the disk as soon as its previous owner is no longer active. */
 static void claim_soon(const struct epoch *turn, const struct epoch *saw)
 {
     uint64_t until = loop_now_ms() + SOON_MS;
@@ -102,7 +102,7 @@ static struct owner owner_of(unsigned subvolume)
     return owner;
 }
 
-/* What the disk itself says. */
+/* Returns the owner that is stored on the disk. */
 static struct owner owner_on_disk(const char *subvolume)
 {
     char path[96], text[512] = "";
@@ -121,7 +121,7 @@ static struct owner owner_on_disk(const char *subvolume)
 
 START_TEST(only_its_owner_changes_a_disk)
 {
-    ck_assert_int_eq(put_by("early", &first), ST_NOT_LEADER); /* it has to claim it first */
+    ck_assert_int_eq(put_by("early", &first), ST_NOT_LEADER); /* It must claim the disk first. */
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
     ck_assert_str_eq(owner_on_disk("sv00").epoch.id, first.id);
     ck_assert_int_eq(put_by("a", &first), ST_OK);
@@ -135,7 +135,7 @@ START_TEST(only_its_owner_changes_a_disk)
 }
 END_TEST
 
-/* As plain curl and minikeyvalue write. */
+/* Plain curl and minikeyvalue write without an epoch. */
 START_TEST(without_a_turn)
 {
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
@@ -151,7 +151,7 @@ START_TEST(without_a_turn)
     ck_assert_int_eq(owners_release(all, &gone, why), ST_OK);
     const struct owner left = owner_on_disk("sv00");
     ck_assert(owner_has_released(&left));
-    ck_assert_int_eq(put_by("late", &first), ST_NOT_LEADER); /* that turn is over */
+    ck_assert_int_eq(put_by("late", &first), ST_NOT_LEADER); /* That epoch is over. */
     ck_assert_int_eq(delete_by("owned", &nobody), ST_OK);
 }
 END_TEST
@@ -174,7 +174,7 @@ START_TEST(one_that_is_heard_keeps_it)
 }
 END_TEST
 
-/* Who saw an owner before its last change does not know of that. */
+/* A claim is refused if its sender saw the owner before that owner's last change. */
 START_TEST(a_claim_names_what_was_written_last)
 {
     struct epoch later = first;
@@ -182,7 +182,8 @@ START_TEST(a_claim_names_what_was_written_last)
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
     ck_assert_int_eq(put_by("a", &later), ST_OK);
     struct owner_claim gone = claim_for(&first, &nobody);
-    ck_assert_int_eq(owners_release(all, &gone, why), ST_OK); /* nobody is waited for */
+    /* After this, no claim has to wait. */
+    ck_assert_int_eq(owners_release(all, &gone, why), ST_OK);
     ck_assert_int_eq(claim(&second, &first), ST_CONFLICT);
     ck_assert_int_eq(claim(&second, &later), ST_OK);
 }
@@ -248,7 +249,7 @@ START_TEST(a_subvolume_may_be_a_link)
 }
 END_TEST
 
-/* --- changes that are under way --- */
+/* --- Changes in progress --- */
 
 static atomic_bool claimed;
 
@@ -269,7 +270,7 @@ START_TEST(a_claim_waits_for_changes)
     (void)snprintf(path, sizeof path, "%s/sv00", dir);
     int root = open(path, O_RDONLY | O_DIRECTORY);
     ck_assert_int_eq(store_begin_change(&where, root), ST_OK);
-    (void)usleep(1100000); /* the owner is silent: nothing but the change is in the way */
+    (void)usleep(1100000); /* The owner is now inactive, so only the change blocks the claim. */
     atomic_store(&claimed, false);
     ck_assert_int_eq(pthread_create(&thread, NULL, claims, NULL), 0);
     (void)usleep(200000);
@@ -283,7 +284,7 @@ START_TEST(a_claim_waits_for_changes)
 }
 END_TEST
 
-/* --- disks that come and go, and restarts --- */
+/* --- Disks that come and go, and restarts --- */
 
 START_TEST(a_restart_keeps_owner_and_number)
 {
@@ -292,7 +293,7 @@ START_TEST(a_restart_keeps_owner_and_number)
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
     ck_assert_int_eq(put_by("a", &later), ST_OK);
     uint64_t began;
-    do { /* an owner counts as heard for a second: a slow start leaves nothing of it */
+    do { /* An owner counts as active for a second, so repeat a start that takes most of that. */
         volume_stops();
         began = loop_now_ms();
         volume_starts();
@@ -300,13 +301,13 @@ START_TEST(a_restart_keeps_owner_and_number)
     ck_assert_str_eq(owner_of(1).epoch.id, first.id);
     ck_assert_uint_eq(owner_of(1).epoch.number, 77);
     ck_assert_str_eq(owner_of(1).location, "v1:1/sv00");
-    ck_assert_int_eq(claim(&second, &later), ST_CONFLICT); /* the owner may be there still */
+    ck_assert_int_eq(claim(&second, &later), ST_CONFLICT); /* The owner may still be running. */
     ck_assert_int_eq(put_by("b", &later), ST_OK);
     claim_soon(&second, &later);
 }
 END_TEST
 
-/* The volume's owner has those that the first value makes, and no others. */
+/* The volume's owner also owns the subvolumes that a first object creates, but no others. */
 START_TEST(a_new_subvolume)
 {
     struct owner_claim root = claim_for(&first, &nobody);
@@ -330,8 +331,8 @@ static void move(const char *from, const char *to)
     ck_assert_int_eq(rename(a, b), 0);
 }
 
-/* Another disk is mounted in its place, which bears the same identity, as a copy does: what was
- * known of the first one does not hold for it. */
+/* A copy of the disk, which has the same ID, is mounted in its place. The server must not apply the
+ * first disk's owner to it. */
 START_TEST(another_disk_has_its_own_owner)
 {
     char id[IDENTITY_SIZE + 2] = "", path[96];

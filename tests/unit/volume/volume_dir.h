@@ -1,4 +1,4 @@
-/* A directory of a volume for a test, opened by its subvolumes, without a server. */
+/* A volume's directory for tests. It opens the subvolumes without a server. */
 #ifndef LARDER_TESTS_UNIT_VOLUME_DIR_H
 #define LARDER_TESTS_UNIT_VOLUME_DIR_H
 
@@ -44,7 +44,7 @@ static inline void dir_remove(void)
     (void)nftw(dir, dir_remove_one, 16, FTW_DEPTH | FTW_PHYS);
 }
 
-/* `error` as subvolumes_open(). */
+/* Opens the subvolumes. `error` is as for subvolumes_open(). */
 static inline enum status dir_try(char **error)
 {
     struct subvolumes_options options = {.dir = dir, .disk = &disk_unsynced, .queues = queues};
@@ -79,7 +79,7 @@ static inline void teardown(void)
     dir_remove();
 }
 
-/* Something in sv00. */
+/* Returns an operation on a file in sv00. */
 static inline struct store_op at(const char *file)
 {
     return (struct store_op){.disks = all, .subvolume = 1, .file = file, .request = "test"};
@@ -106,7 +106,7 @@ static inline enum status put(const char *file, const char *text)
     return put_at(&where, text, NULL);
 }
 
-/* A file behind the volume's back; directories are made. */
+/* Writes a file and its directories without the volume's knowledge. */
 static inline void write_file(const char *path, const char *text)
 {
     char full[512];

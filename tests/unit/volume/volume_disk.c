@@ -1,5 +1,5 @@
-/* What real file systems say yes to. Needs root, loop devices and xfsprogs; else it is passed over.
- */
+/* Tests which calls succeed on real file systems. A test is skipped without root, loop devices and
+ * xfsprogs. */
 #include "volume/disk/disk.h"
 
 #include <errno.h>
@@ -16,15 +16,15 @@
 
 static char dir[] = "/tmp/larder-unit-XXXXXX";
 
-/* A shell command in `dir`; whether it succeeded. */
+/* Runs a shell command in `dir`, and returns whether it has succeeded. */
 static bool run(const char *command)
 {
     char line[512];
     (void)snprintf(line, sizeof line, "cd %s && { %s; } >/dev/null 2>&1", dir, command);
-    return system(line) == 0; /* NOLINT(cert-env33-c): words of our own */
+    return system(line) == 0; /* NOLINT(cert-env33-c): the test's own commands */
 }
 
-/* XFS gives up between a rename and the fsync of its directory: the rename is lost. */
+/* XFS shuts down between a rename and the fsync of its directory, so the rename is lost. */
 START_TEST(sync_of_a_directory_after_a_shutdown)
 {
     ck_assert_ptr_nonnull(mkdtemp(dir));

@@ -1,4 +1,4 @@
-/* The fence between a master that wrote before, and who writes now. */
+/* Tests the fence that keeps an old leader from writing once there is a new leader. */
 #include "volume/fence.h"
 
 #include "tests/unit/suite.h"
@@ -21,15 +21,15 @@ START_TEST(test_older_terms_are_over)
     ck_assert(fence_note_term(&fence, 5, 1001));
     ck_assert(fence_allows(&fence, 5, 1002));
     ck_assert(fence_note_term(&fence, 9, 1003));
-    ck_assert(!fence_allows(&fence, 5, 1004)); /* one that had begun before */
+    ck_assert(!fence_allows(&fence, 5, 1004)); /* A request that began earlier is refused. */
     ck_assert(!fence_note_term(&fence, 8, 1005));
-    ck_assert(fence_allows(&fence, 9, 1006));    /* 8 has left no trace */
-    ck_assert(fence_note_term(&fence, 0, 1007)); /* of an only master */
+    ck_assert(fence_allows(&fence, 9, 1006));    /* Term 8 has changed nothing. */
+    ck_assert(fence_note_term(&fence, 0, 1007)); /* A single master has the term 0. */
     ck_assert(fence_allows(&fence, 0, 1008));
 }
 END_TEST
 
-/* Another etcd counts from the beginning. */
+/* A new etcd begins its terms at a low number again. */
 START_TEST(test_a_term_that_is_silent_is_forgotten)
 {
     struct fence fence = {0};

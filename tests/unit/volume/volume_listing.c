@@ -1,4 +1,4 @@
-/* Directories as nginx shows them. */
+/* Tests directory listings, which have nginx's format. */
 #include "volume/requests/listing.h"
 
 #include <fcntl.h>
@@ -11,7 +11,7 @@
 
 enum { PIECE_MAX = 80 * 1024 };
 
-/* The text of a listing; *pieces: how many it came in. */
+/* Appends a listing to `text`, and stores its number of pieces in *pieces. */
 static enum status list(const char *file, enum listing_form form, struct buf *text,
                         unsigned *pieces)
 {
@@ -50,7 +50,7 @@ static void set_time(const char *file)
     ck_assert_int_eq(utimensat(AT_FDCWD, full, times, 0), 0);
 }
 
-/* Byte for byte what nginx 1.22 answered for the same directory. */
+/* These are the exact bytes that nginx 1.22 sent for the same directory. */
 START_TEST(test_as_nginx)
 {
     write_file("sv00/d/f", "hello");
@@ -132,7 +132,7 @@ START_TEST(test_meta)
 }
 END_TEST
 
-/* A number that readers of JSON refuse would take the whole listing with it. */
+/* A number that JSON readers refuse would make the entire listing unreadable. */
 START_TEST(test_numbers_too_large)
 {
     static const char much[] = "10000000000000000000";
@@ -156,7 +156,7 @@ END_TEST
 
 START_TEST(test_many)
 {
-    enum { MANY = 10000 }; /* more than a run */
+    enum { MANY = 10000 }; /* This is more than one run of names. */
     char name[32];
     static bool seen[MANY];
     unsigned pieces;
@@ -182,7 +182,7 @@ START_TEST(test_many)
 }
 END_TEST
 
-/* The entry of that name; NULL without one. */
+/* Returns the entry with this name, or NULL. */
 static const struct json *entry_of(const struct json *list, const char *name)
 {
     for (size_t i = 0; i < json_count(list); i++)
@@ -203,7 +203,7 @@ static struct json *list_json(const char *file, enum listing_form form)
     return json;
 }
 
-/* One level deep, and no further. */
+/* A listing includes one level of subdirectories, and no more. */
 START_TEST(test_below)
 {
     char full[128];
@@ -230,7 +230,8 @@ START_TEST(test_below)
 }
 END_TEST
 
-/* In a place's root there may be other disks. Nobody else has asked for it. */
+/* Subdirectories are not included at a location's root, which may contain other disks, or without a
+ * request for them. */
 START_TEST(test_nothing_below)
 {
     ck_assert_int_eq(put("54/a9/one", "hello"), ST_OK);
@@ -245,7 +246,7 @@ START_TEST(test_nothing_below)
 }
 END_TEST
 
-/* Directories come along until the answer has 4,096 entries: then they are named only. */
+/* Subdirectories are included until the response has 4,096 entries. Later ones are only named. */
 START_TEST(test_below_has_a_bound)
 {
     enum { DIRECTORIES = 5, FILES = 1500 };
@@ -268,7 +269,7 @@ START_TEST(test_below_has_a_bound)
 }
 END_TEST
 
-/* The text of a piece; the names of its run were read before. */
+/* Appends the next piece of a listing. The names of its run have been read already. */
 static void next_piece(struct listing *listing, struct buf *text, bool *more)
 {
     struct buf piece = BUF_INIT;
@@ -307,7 +308,7 @@ START_TEST(test_inode_order)
 }
 END_TEST
 
-/* What happens between the reading of the names and the writing of their texts. */
+/* The directory changes after its names were read, but before their entries are written. */
 START_TEST(test_changes_meanwhile)
 {
     char name[64], full[128];

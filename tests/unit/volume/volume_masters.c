@@ -1,5 +1,6 @@
-/* Who may have a volume fetch copies: the hosts of its list, by whatever addresses they have, or
- * the first that told it its name. The resolver is the test's own. */
+/* Tests who may ask a volume server to fetch copies: the hosts on its list, at any of their
+ * addresses, or otherwise the first master that has sent its name. The test has its own
+ * resolver. */
 #include "volume/masters/access_list.h"
 
 #include <arpa/inet.h>
@@ -24,7 +25,7 @@ static const struct option_list none;
 static char dir[64];
 static int dir_fd;
 
-/* --- a resolver: "many" has these addresses; others are what they say --- */
+/* --- A resolver in which "many" has these addresses, and other names are numeric --- */
 
 static const char *many[4];
 static unsigned asked;
@@ -75,12 +76,12 @@ void freeaddrinfo(struct addrinfo *ai)
 {
     while (ai) {
         struct addrinfo *next = ai->ai_next;
-        free(ai); /* the first member of its answer */
+        free(ai); /* This is the first member of its allocation. */
         ai = next;
     }
 }
 
-/* --- */
+/* --- The tests --- */
 
 static void setup(void)
 {
@@ -107,15 +108,15 @@ static void restart(const struct option_list *list)
     ck_assert_ptr_nonnull(masters);
 }
 
-/* And whoever comes later is not, however he speaks. */
+/* Only the first sender is trusted, whatever a later sender does. */
 START_TEST(test_the_first_that_tells_the_name)
 {
     ck_assert(!access_list_contains(masters, "10.0.0.1:4000"));
     access_list_trust_first(masters, "10.0.0.1:4000");
-    ck_assert(access_list_contains(masters, "10.0.0.1:4001")); /* another connection */
+    ck_assert(access_list_contains(masters, "10.0.0.1:4001")); /* This is another connection. */
     access_list_trust_first(masters, "10.0.0.2:4000");
     ck_assert(!access_list_contains(masters, "10.0.0.2:4000"));
-    restart(&none); /* it need not tell the name again */
+    restart(&none); /* The master need not send the name again. */
     ck_assert(access_list_contains(masters, "10.0.0.1:9"));
     access_list_trust_first(masters, "10.0.0.2:4000");
     ck_assert(!access_list_contains(masters, "10.0.0.2:4000"));
@@ -129,7 +130,7 @@ START_TEST(test_only_those_of_the_list)
     char third[] = "127.0.0.8:3000/path";
     char *items[] = {first, second, third};
     const struct option_list list = {.items = items, .count = 3};
-    access_list_trust_first(masters, "10.0.0.1:4000"); /* which is not asked for any more */
+    access_list_trust_first(masters, "10.0.0.1:4000"); /* With a list, this no longer counts. */
     restart(&list);
     ck_assert(access_list_contains(masters, "127.0.0.7:1"));
     ck_assert(access_list_contains(masters, "[::1]:1"));
@@ -151,7 +152,7 @@ static void wait_until_it_may_look(void)
     }
 }
 
-/* A name with several addresses, one of which was not told at first; one that changes. */
+/* A name has several addresses, and one of them changes. */
 START_TEST(test_names_are_resolved_again)
 {
     char name[] = "many:3000";
@@ -172,7 +173,7 @@ START_TEST(test_names_are_resolved_again)
     ck_assert(access_list_resolve_peer(masters, "10.0.0.3:1"));
     ck_assert_uint_eq(asked, 2);
     many[2] = "10.0.0.4";
-    for (int i = 0; i < 100; i++) /* however many strangers come, it is not asked for each */
+    for (int i = 0; i < 100; i++) /* Unknown peers do not each cause a lookup. */
         ck_assert(!access_list_resolve_peer(masters, "10.0.0.4:1"));
     ck_assert(!access_list_may_resolve(masters));
     ck_assert_uint_eq(asked, 2);
@@ -180,11 +181,11 @@ START_TEST(test_names_are_resolved_again)
     ck_assert(access_list_resolve_peer(masters, "10.0.0.4:1"));
     ck_assert_uint_eq(asked, 3);
     ck_assert(
-        access_list_contains(masters, "[fd00::1]:1")); /* it may be told again the next time */
+        access_list_contains(masters, "[fd00::1]:1")); /* A later lookup may return it again. */
 }
 END_TEST
 
-/* Nobody could tell at the start. */
+/* The name cannot be resolved when the server starts. */
 START_TEST(test_a_name_that_is_not_known_at_the_start)
 {
     char name[] = "many:3000";
@@ -200,7 +201,7 @@ START_TEST(test_a_name_that_is_not_known_at_the_start)
 }
 END_TEST
 
-/* --- where readers are sent --- */
+/* --- Where readers are redirected --- */
 
 static const char *living(void)
 {
@@ -208,11 +209,11 @@ static const char *living(void)
     return access_list_live_master(masters, address) ? address : NULL;
 }
 
-/* By the address that its requests come from, and the port that it says; by its own word where it
- * knows its host. */
+/* A master's address is the source of its requests with the port that it states, unless it states a
+ * host too. */
 START_TEST(test_a_master_says_where_it_is)
 {
-    access_list_note_check(masters, "10.0.0.1:4000", ":3000"); /* who is that? */
+    access_list_note_check(masters, "10.0.0.1:4000", ":3000"); /* This sender is not trusted yet. */
     ck_assert_ptr_null(living());
     access_list_trust_first(masters, "10.0.0.1:4000");
     ck_assert_ptr_null(living());
@@ -226,8 +227,7 @@ START_TEST(test_a_master_says_where_it_is)
 }
 END_TEST
 
-/* The first that is heard of; in the words of the list, which its operator has chosen for readers.
- */
+/* Readers go to the first listed master that is active, spelled as the operator has listed it. */
 START_TEST(test_one_that_lives)
 {
     char first[] = "127.0.0.7:3000";
@@ -236,14 +236,14 @@ START_TEST(test_one_that_lives)
     char *items[] = {first, second, third};
     const struct option_list list = {.items = items, .count = 3};
     restart(&list);
-    ck_assert_str_eq(living(), first); /* nobody was heard of */
+    ck_assert_str_eq(living(), first); /* No master has been heard from. */
     access_list_note_check(masters, "[::1]:4000", ":3000");
     ck_assert_str_eq(living(), third);
     access_list_note_check(masters, "127.0.0.7:4000", ":3001");
     ck_assert_str_eq(living(), second);
     uint64_t until = loop_now_ms() + PATIENCE_MS;
     while (strcmp(living(), second) == 0 || strcmp(living(), first) == 0) {
-        ck_assert_uint_lt(loop_now_ms(), until); /* the third one goes on, the second does not */
+        ck_assert_uint_lt(loop_now_ms(), until); /* Only the third master stays active. */
         access_list_note_check(masters, "[::1]:4000", ":3000");
         (void)usleep(20000);
     }
@@ -251,7 +251,7 @@ START_TEST(test_one_that_lives)
 }
 END_TEST
 
-/* --- what strangers and operators are told --- */
+/* --- Messages for unknown peers and for operators --- */
 
 static unsigned lines_with(FILE *captured, const char *text)
 {

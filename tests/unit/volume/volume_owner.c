@@ -1,4 +1,5 @@
-/* How far the owner of a disk has come: that number never falls, and outlives the volume. */
+/* The sequence number of a disk's owner never falls, and survives a restart of the volume
+ * server. */
 #include "volume/disk/owner.h"
 
 #include <fcntl.h>
@@ -56,7 +57,7 @@ static void put_one(uint64_t number)
     (void)close(root);
 }
 
-/* A claim whose answer was lost is sent again, and the first may come last. */
+/* A claim whose response was lost is sent again, and the first attempt may arrive last. */
 START_TEST(test_late_claim)
 {
     ck_assert_int_eq(claim(TURN, 5, turn("", 0)), ST_OK);
@@ -68,21 +69,23 @@ START_TEST(test_late_claim)
 }
 END_TEST
 
-/* Who lets go says how far it has come: the last health check was before its last change. */
+/* A release has the final sequence number, because a change may have followed the last health
+ * check. */
 START_TEST(test_let_go)
 {
     ck_assert_int_eq(claim(TURN, 5, turn("", 0)), ST_OK);
     let_go(9);
     ck_assert_uint_eq(owner().epoch.number, 9);
-    ck_assert_int_eq(claim(TURN, 9, turn("", 0)), ST_CONFLICT); /* late: that turn is over */
+    ck_assert_int_eq(claim(TURN, 9, turn("", 0)), ST_CONFLICT); /* That epoch is over. */
     restart();
     ck_assert_str_eq(owner().master, OWNER_RELEASED);
-    ck_assert_int_eq(claim(NEXT, 10, turn(TURN, 5)), ST_CONFLICT); /* an older copy of the index */
+    /* This is an older copy of the index. */
+    ck_assert_int_eq(claim(NEXT, 10, turn(TURN, 5)), ST_CONFLICT);
     ck_assert_int_eq(claim(NEXT, 10, turn(TURN, 9)), ST_OK);
 }
 END_TEST
 
-/* The record of a value has a later number than the request that brought the value. */
+/* An object's record has a later sequence number than the request that stored the object. */
 START_TEST(test_number_after_a_change)
 {
     struct epoch later = turn(TURN, 8);

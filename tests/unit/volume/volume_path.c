@@ -1,4 +1,4 @@
-/* From the path of a request to a subvolume and a file. */
+/* Tests how a request's path is split into a subvolume and a file. */
 #include "volume/disk/path.h"
 
 #include <stdio.h>

@@ -1,4 +1,5 @@
-/* Jobs of a disk that are run together: which thread runs what, and who is told. */
+/* Tests how a disk's jobs are batched into runs: which thread runs each job, and which loop
+ * completes it. */
 #include "volume/disk/disk_queue.h"
 
 #include <pthread.h>
@@ -13,39 +14,40 @@ enum {
     LOOPS = 2,
     DEVICES = 4,
     JOBS = 2000,
-    FREELY = 1000000, /* more than there are runs */
+    FREELY = 1000000, /* This is more than the number of runs. */
     PATIENCE_MS = 20000
 };
 
 struct job {
     struct pool_job job;
     unsigned device;
-    bool taken;     /* by the queue */
-    unsigned ended; /* calls of `done` */
+    bool taken;     /* The queue has accepted the job. */
+    unsigned ended; /* The number of calls of `done`. */
 };
 
-/* A disk of the test. A run passes two places, where it waits until as many may pass. */
+/* A run passes two gates of a fake disk. At each, it waits until the test lets that many runs
+ * pass. */
 struct place {
     unsigned may_pass;
-    unsigned come; /* in all */
+    unsigned come; /* The number of runs that have arrived. */
 };
 struct disk_twin {
-    struct place files; /* it works on files */
-    struct place disk;  /* it waits for the disk */
+    struct place files; /* The run is working on files. */
+    struct place disk;  /* The run is waiting for the disk. */
     unsigned inside, most_inside;
 };
 
 struct run {
     unsigned device, count;
     pthread_t thread;
-    unsigned numbers[DISK_QUEUE_BATCH]; /* of the jobs */
+    unsigned numbers[DISK_QUEUE_BATCH]; /* The numbers of the run's jobs. */
 };
 
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards what follows */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* This guards the next variables. */
 static pthread_cond_t changed;
 static struct disk_twin disks[DEVICES];
 static struct run runs[JOBS];
-static unsigned begun, ended, misled; /* runs; jobs; jobs that ended on another's thread */
+static unsigned begun, ended, misled; /* Runs; jobs; jobs that ended on the wrong loop's thread. */
 static unsigned order[LOOPS][JOBS], ended_of[LOOPS];
 
 static struct job jobs[JOBS];
@@ -55,7 +57,7 @@ static struct disk_queues *queues;
 
 /* --- What the queue calls --- */
 
-/* With the lock held. */
+/* The caller holds the lock. */
 static void pass(struct place *place)
 {
     place->come++;
@@ -65,7 +67,7 @@ static void pass(struct place *place)
     place->may_pass--;
 }
 
-/* With the lock held. Jobs of several devices in one run are noted as of none. */
+/* The caller holds the lock. A run with jobs of several devices is recorded as having no device. */
 static void note_run(void *const *args, unsigned count)
 {
     const struct job *first = args[0];
@@ -124,7 +126,7 @@ static bool submit(unsigned number, unsigned device)
     return job->taken;
 }
 
-/* Those from `first` on, in this order. */
+/* Submits `count` jobs in order, beginning with `first`. */
 static void submit_all(unsigned first, unsigned count, unsigned device)
 {
     for (unsigned i = first; i < first + count; i++)
@@ -151,7 +153,7 @@ static void await(const unsigned *number, unsigned value)
     ck_assert_uint_ge(is, value);
 }
 
-/* The n-th run to begin was of these jobs, in this order. */
+/* Checks that the n-th run had these jobs, in this order. */
 static void check_run(unsigned n, unsigned first, unsigned count)
 {
     await(&begun, n + 1);
@@ -183,14 +185,14 @@ static void setup(void)
     }
 }
 
-/* At most so many threads run jobs of a disk together. */
+/* Sets the most threads that may run a disk's jobs, and the most jobs that may wait. */
 static void use(unsigned threads, size_t waiting)
 {
     queues = disk_queues_new(4 * threads, waiting, run_jobs);
     ck_assert_ptr_nonnull(queues);
 }
 
-/* Whatever the test was, each job that was taken has come back once by now, where it belongs. */
+/* Checks that each accepted job has completed exactly once, on its own loop. */
 static void teardown(void)
 {
     disk_queues_free(queues);
@@ -205,7 +207,8 @@ static void teardown(void)
     (void)pthread_cond_destroy(&changed);
 }
 
-/* What comes while a thread works on files is the next thread's, once the first waits. */
+/* Jobs that arrive while one thread works on files go to the next thread, once the first thread
+ * waits for the disk. */
 START_TEST(those_that_wait_are_run_together)
 {
     use(2, JOBS);
@@ -223,7 +226,7 @@ START_TEST(those_that_wait_are_run_together)
     await(&ended, 10);
     ck_assert_uint_eq(begun, 2);
     ck_assert_uint_eq(ended_of[1], 5);
-    for (unsigned i = 0; i < 5; i++) /* a loop hears of those of a run in their order, too */
+    for (unsigned i = 0; i < 5; i++) /* A loop also completes a run's jobs in order. */
         ck_assert_uint_eq(order[1][i], 1 + i * LOOPS);
 }
 END_TEST
@@ -256,7 +259,7 @@ START_TEST(kinds_of_jobs_are_not_mixed)
 }
 END_TEST
 
-/* Much that waits is worth a second thread, although the first has not come to wait. */
+/* A long queue gets a second thread, even if the first thread is not waiting for the disk yet. */
 START_TEST(much_is_shared_by_threads)
 {
     use(2, JOBS);
@@ -271,7 +274,8 @@ START_TEST(much_is_shared_by_threads)
 }
 END_TEST
 
-/* Threads that are all busy are no more than there may be; the first that is done goes on. */
+/* If all threads are busy, no further thread starts. The first thread to finish takes the next
+ * run. */
 START_TEST(threads_are_bounded)
 {
     use(2, JOBS);
@@ -289,7 +293,7 @@ START_TEST(threads_are_bounded)
 }
 END_TEST
 
-/* However its disk hangs, and whatever waits for it. */
+/* A disk that hangs holds up no other disk, however many jobs wait for it. */
 START_TEST(others_go_on_while_a_disk_hangs)
 {
     use(2, JOBS);
@@ -315,15 +319,15 @@ START_TEST(waiting_has_a_bound)
     use(2, WAITING);
     let_pass(&disks[0].files, 0);
     submit_all(0, 1, 0);
-    check_run(0, 0, 1); /* it does not wait any more */
+    check_run(0, 0, 1); /* This job has left the queue. */
     submit_all(1, WAITING, 0);
     ck_assert(!submit(1 + WAITING, 0));
-    submit_all(2 + WAITING, 1, 1); /* it is the disk's own bound */
+    submit_all(2 + WAITING, 1, 1); /* Each disk has its own bound. */
     await(&ended, 1);
     let_pass(&disks[0].files, FREELY);
     await(&ended, 2 + WAITING);
     ck_assert_uint_eq(jobs[1 + WAITING].ended, 0);
-    submit_all(1 + WAITING, 1, 0); /* there is room again, as much as before */
+    submit_all(1 + WAITING, 1, 0); /* The queue has its full capacity again. */
     await(&ended, 3 + WAITING);
     let_pass(&disks[0].files, 0);
     submit_all(10 + WAITING, 1, 0);
@@ -361,8 +365,8 @@ static void *submit_half(void *arg)
     return NULL;
 }
 
-/* From two threads, to three disks, back to two loops: teardown() sees that each comes back once.
- */
+/* Two threads submit jobs to three disks, for two loops. teardown() checks that each job completes
+ * once. */
 START_TEST(every_job_once)
 {
     use(3, JOBS);

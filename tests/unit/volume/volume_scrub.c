@@ -1,4 +1,4 @@
-/* The scrub's pace, its position, and the quarantine: without threads. */
+/* Tests the scrub's pace, its position and the quarantine, without threads. */
 #include <inttypes.h>
 
 #include "common/base/buf.h"
@@ -20,7 +20,7 @@ START_TEST(test_rate_follows_from_what_is_stored)
     ck_assert_uint_ge(days, 26);
     ck_assert_uint_le(days, 27);
     ck_assert_uint_eq(scrub_pace_rate(1 << 20, 10, 30 * day_ms), SCRUB_PACE_FLOOR);
-    /* Many small files are work, too. */
+    /* Many small files also count as work. */
     ck_assert_uint_gt(scrub_pace_rate(tera, 1000000000, 30 * day_ms),
                       scrub_pace_rate(tera, 0, 30 * day_ms));
     ck_assert(scrub_pace_rate(tera, 0, 0) == UINT64_MAX);
@@ -70,7 +70,7 @@ START_TEST(test_pace_keeps_the_rate)
     /* 10 MB at 1 MB/s, of which a second was saved up. */
     ck_assert_uint_ge(waited, 8900000);
     ck_assert_uint_le(waited, 9100000);
-    /* A day of idleness is not made up for. */
+    /* A day of idleness earns no extra allowance. */
     now += 86400ULL * 1000 * 1000;
     waited = 0;
     for (int i = 0; i < 100; i++) {
@@ -80,7 +80,7 @@ START_TEST(test_pace_keeps_the_rate)
     }
     ck_assert_uint_ge(waited, 8900000);
     ck_assert(scrub_pace_spend(&pace, now, UINT64_MAX / 4, UINT64_MAX) == 0);
-    ck_assert(scrub_pace_spend(&pace, now, 1ULL << 40, 1) > 1ULL << 40); /* nothing overflows */
+    ck_assert(scrub_pace_spend(&pace, now, 1ULL << 40, 1) > 1ULL << 40); /* Nothing overflows. */
 }
 END_TEST
 
@@ -111,7 +111,7 @@ START_TEST(test_position_survives)
 }
 END_TEST
 
-/* As it has been written since there are scrubs. */
+/* Every release has written this format. */
 START_TEST(test_position_text)
 {
     struct buf text = BUF_INIT;
@@ -132,7 +132,8 @@ START_TEST(test_damaged_position_is_none)
     for (size_t len = 0; len < text.len; len++) {
         struct buf part = BUF_INIT;
         buf_add(&part, text.data, len);
-        if (scrub_position_parse(&back, buf_text(&part))) /* cut off behind the path's newline */
+        /* The cut is after a newline in the path. */
+        if (scrub_position_parse(&back, buf_text(&part)))
             ck_assert_str_eq(back.after, "aa/bb/odd");
         else
             ck_assert(!back.running && !back.after[0]);
@@ -212,7 +213,7 @@ START_TEST(test_quarantine)
 }
 END_TEST
 
-/* A value that was replaced after it was examined is another one. */
+/* An object that was replaced after its check is not quarantined. */
 START_TEST(test_quarantine_leaves_a_new_value_alone)
 {
     struct store_op where = at("aa/bb/name");
@@ -230,7 +231,7 @@ START_TEST(test_quarantine_leaves_a_new_value_alone)
 }
 END_TEST
 
-/* The process was killed after the note, before the move: that is said once. */
+/* The process was killed after the note, but before the move. That is reported once. */
 START_TEST(test_quarantine_after_a_crash)
 {
     ck_assert_int_eq(put("aa/bb/name", "value"), ST_OK);

@@ -1,4 +1,4 @@
-/* Values on the disk. */
+/* Tests how objects are stored on a disk. */
 #include "volume/objects/store.h"
 
 #include <fcntl.h>
@@ -21,7 +21,7 @@ static enum status open_value(const char *file, struct store_object *value)
     return store_open(&where, value);
 }
 
-/* The status of opening it, closed again. */
+/* Opens and closes an object, and returns the status. */
 static enum status look(const char *file)
 {
     struct store_object value;
@@ -65,7 +65,8 @@ START_TEST(test_digest_and_replacing)
     ck_assert_int_eq(writing_finish(writing, &end), ST_DIGEST);
     struct store_object value;
     ck_assert_int_eq(open_value("x", &value), ST_OK);
-    ck_assert_str_eq(value.attributes.md5, "149603e6c03516362a8da23f624db945"); /* of "old" */
+    /* The MD5 of "old". */
+    ck_assert_str_eq(value.attributes.md5, "149603e6c03516362a8da23f624db945");
     (void)close(value.fd);
 
     end = (struct writing_end){.expected = "22af645d1859cb5ca6da0c484f1f37ea"};
@@ -86,8 +87,8 @@ START_TEST(test_abort_leaves_nothing)
     writing_abort(writing);
     writing_abort(NULL);
     ck_assert(!exists("sv00/aa"));
-    ck_assert_int_eq(rmdir(disk_path(".larder/tmp")), 0); /* is empty */
-    /* And comes again where somebody removed it. */
+    ck_assert_int_eq(rmdir(disk_path(".larder/tmp")), 0); /* The directory is empty. */
+    /* It is created again if someone has removed it. */
     ck_assert_int_eq(put("aa/bb/x", "x"), ST_OK);
 }
 END_TEST
@@ -127,7 +128,7 @@ START_TEST(test_delete)
     ck_assert_int_eq(store_delete(&where), ST_NOT_FOUND);
     ck_assert_int_eq(store_delete(&nowhere), ST_NOT_FOUND);
     ck_assert_int_eq(store_delete(&no_subvolume), ST_NOT_FOUND);
-    ck_assert(!exists("sv08")); /* looking makes nothing */
+    ck_assert(!exists("sv08")); /* A read creates nothing. */
 }
 END_TEST
 
@@ -144,8 +145,8 @@ START_TEST(test_unlink)
 }
 END_TEST
 
-/* The writer of term 5 has asked, and by the time that a thread comes to it, that of 6 was heard.
- */
+/* The leader of term 5 has sent a request, but the server hears of term 6 before a thread runs
+ * it. */
 START_TEST(test_a_term_that_is_over)
 {
     struct fence fence = {0};
@@ -160,7 +161,8 @@ START_TEST(test_a_term_that_is_over)
     ck_assert_int_eq(store_delete(&late), ST_NOT_LEADER);
     ck_assert_int_eq(open_value("x", &value), ST_OK);
     ck_assert_uint_eq(value.size, 3);
-    ck_assert_str_eq(value.attributes.md5, "149603e6c03516362a8da23f624db945"); /* of "old" */
+    /* The MD5 of "old". */
+    ck_assert_str_eq(value.attributes.md5, "149603e6c03516362a8da23f624db945");
     ck_assert(!value.attributes.unlinked);
     (void)close(value.fd);
     late.term = 6;
@@ -181,7 +183,7 @@ START_TEST(test_damaged_value)
 }
 END_TEST
 
-/* Values that nginx stored, or somebody copied. */
+/* Files that nginx has stored, or that someone has copied, have no valid attributes. */
 START_TEST(test_attributes_that_are_none)
 {
     struct store_object value;
@@ -312,8 +314,8 @@ START_TEST(test_only_files_are_served)
     ck_assert_int_eq(symlink("../secret", disk_path("link")), 0);
     ck_assert_int_eq(mkfifo(disk_path("pipe"), 0644), 0);
     ck_assert_int_eq(look("link"), ST_NOT_FOUND);
-    ck_assert_int_eq(look("pipe"), ST_NOT_FOUND); /* and does not wait for a writer */
-    /* A PUT replaces the link, not what it shows to. */
+    ck_assert_int_eq(look("pipe"), ST_NOT_FOUND); /* It does not wait for a writer either. */
+    /* A PUT replaces the link, and not its target. */
     ck_assert_int_eq(put("link", "new"), ST_OK);
     ck_assert_int_eq(look("link"), ST_OK);
     struct stat st;

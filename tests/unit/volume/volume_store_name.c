@@ -1,4 +1,4 @@
-/* The name that a volume has in the store: kept over restarts, and never half of one. */
+/* A volume's name in the store survives restarts, and is never stored in part. */
 #include "volume/masters/store_name.h"
 
 #include <fcntl.h>
@@ -68,7 +68,7 @@ START_TEST(what_is_no_name_is_none)
 }
 END_TEST
 
-/* A directory stands where the file would. */
+/* A directory is in the place of the file. */
 START_TEST(it_cannot_be_written)
 {
     ck_assert_int_eq(store_name_set(called, "a:1"), ST_OK);

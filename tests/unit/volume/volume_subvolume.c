@@ -1,4 +1,4 @@
-/* Who a disk is, and in which state; the lock and the identity of the whole directory. */
+/* Tests a disk's ID and states, and the lock and the ID of the volume's directory. */
 #include "volume/disk/subvolume.h"
 
 #include <errno.h>
@@ -57,7 +57,7 @@ START_TEST(test_new_directory)
     ck_assert_str_eq(id, subvolumes_id(all));
     ck_assert_int_eq(state(0), SUBVOLUME_UP);
     ck_assert_ptr_null(subvolumes_find(all, 1));
-    /* The first PUT gives the disk an identity, on both sides. */
+    /* The first PUT gives the disk an ID, which both the disk and the volume record. */
     char recorded[IDENTITY_SIZE + 1];
     ck_assert_int_eq(put("aa/bb/x", "x"), ST_OK);
     ck_assert_int_eq(identity_read(fd, "sv00/.larder/id", id), ST_OK);
@@ -102,20 +102,20 @@ END_TEST
 START_TEST(test_missing_mount)
 {
     ck_assert_int_eq(put("x", "x"), ST_OK);
-    move("sv00", "away"); /* unmounted, an empty mount point is left */
+    move("sv00", "away"); /* The disk is unmounted, and leaves an empty mount point. */
     ck_assert_int_eq(mkdir(full("sv00"), 0755), 0);
-    ck_assert_int_eq(look("x"), ST_UNAVAILABLE); /* noticed at once, before any check */
+    ck_assert_int_eq(look("x"), ST_UNAVAILABLE); /* This is noticed at once, before any check. */
     ck_assert_int_eq(put("y", "y"), ST_UNAVAILABLE);
     ck_assert_int_eq(state(1), SUBVOLUME_MISSING);
     ck_assert(!exists("sv00/y") && !exists("sv00/.larder"));
     struct store_op where = at("x");
     ck_assert_int_eq(store_delete(&where), ST_UNAVAILABLE);
 
-    ck_assert_int_eq(rmdir(full("sv00")), 0); /* no mount point either */
+    ck_assert_int_eq(rmdir(full("sv00")), 0); /* Now the mount point is gone too. */
     ck_assert_int_eq(state(1), SUBVOLUME_MISSING);
     ck_assert_int_eq(put("y", "y"), ST_UNAVAILABLE);
     dir_close();
-    dir_open(); /* nor after a restart */
+    dir_open(); /* A restart does not change that. */
     ck_assert_int_eq(state(1), SUBVOLUME_MISSING);
 
     move("away", "sv00");
@@ -124,7 +124,7 @@ START_TEST(test_missing_mount)
 }
 END_TEST
 
-/* A look that cannot be made is no disk that is away. */
+/* A check that fails for lack of descriptors does not mean that the disk is missing. */
 START_TEST(test_no_descriptors)
 {
     struct rlimit all_of_them, few;
@@ -146,8 +146,8 @@ START_TEST(test_no_descriptors)
 }
 END_TEST
 
-/* Rights that are wrong are an operator's slip, and no broken disk: back as soon as they are right.
- */
+/* Wrong permissions are an operator's mistake, so the disk is up again as soon as they are
+ * corrected. */
 START_TEST(test_identity_that_may_not_be_read)
 {
     uid_t own = geteuid();
@@ -155,7 +155,7 @@ START_TEST(test_identity_that_may_not_be_read)
     ck_assert_int_eq(state(1), SUBVOLUME_UP);
     ck_assert_int_eq(chmod(dir, 0755), 0);
     ck_assert_int_eq(chmod(full("sv00/.larder/id"), own ? 0 : 0600), 0);
-    if (own == 0) /* root may read anything */
+    if (own == 0) /* Root may read anything. */
         ck_assert_int_eq(seteuid(65534), 0);
     ck_assert_int_eq(state(1), SUBVOLUME_MISSING);
     ck_assert_int_eq(seteuid(own), 0);
@@ -181,7 +181,7 @@ START_TEST(test_swapped_disks)
 }
 END_TEST
 
-/* A disk that comes from another machine is taken as it is; one that is there twice is not. */
+/* A disk from another machine is accepted as it is, but a disk that appears twice is not. */
 START_TEST(test_adopted_and_copied)
 {
     ck_assert_int_eq(put("x", "x"), ST_OK);
@@ -195,8 +195,8 @@ START_TEST(test_adopted_and_copied)
     ck_assert_int_eq(state(8), SUBVOLUME_MISSING);
     ck_assert_int_eq(state(1), SUBVOLUME_UP);
 
-    /* Masters are told, or they would take it for one that is only to be made, and go on writing
-     * there; and it can be made once nothing is there any more. */
+    /* The disk is reported as missing. Otherwise, masters would assume that it has yet to be
+     * created, and keep writing there. It can be created once the link is gone. */
     struct subvolume_report report;
     struct subvolume *twice = subvolumes_find(all, 8);
     subvolume_report(twice, &report);
@@ -210,7 +210,7 @@ START_TEST(test_adopted_and_copied)
 }
 END_TEST
 
-/* How many lines of the log so far say `text`; the log is in `captured`. */
+/* Counts the lines of the log in `captured` that contain `text`. */
 static unsigned lines_with(FILE *captured, const char *text)
 {
     char line[2048];
@@ -221,8 +221,8 @@ static unsigned lines_with(FILE *captured, const char *text)
     return count;
 }
 
-/* Something stands at sv07 that cannot be entered: it is missing, masters are told, nothing is
- * written there, and the log says once what to do. */
+/* Checks a volume whose sv07 cannot be entered. The disk is reported as missing, nothing is written
+ * there, and the log gives the advice once. */
 static void check_cannot_enter(FILE *captured, const char *advice)
 {
     struct subvolume_report report;
@@ -265,7 +265,7 @@ START_TEST(test_directories_that_cannot_be_entered)
     check_can_be_made(sv07);
     ck_assert_int_eq(chmod(dir, 0755), 0);
     ck_assert_int_eq(mkdir(sv07, 0), 0);
-    if (own == 0) /* root may enter anything */
+    if (own == 0) /* Root may enter anything. */
         ck_assert_int_eq(seteuid(65534), 0);
     check_cannot_enter(captured, "check its owner and mode");
     ck_assert_int_eq(seteuid(own), 0);
@@ -278,8 +278,8 @@ START_TEST(test_directories_that_cannot_be_entered)
 }
 END_TEST
 
-/* One that has an identity, and not even a mount point at the start: nothing changes then that
- * could be logged, so the look has to say it. */
+/* A known disk lacks even its mount point at the start. Its state then never changes, so the check
+ * itself must log the problem. */
 START_TEST(test_a_disk_that_is_gone_at_the_start_is_logged)
 {
     FILE *captured = tmpfile();
@@ -298,7 +298,7 @@ START_TEST(test_a_disk_that_is_gone_at_the_start_is_logged)
 }
 END_TEST
 
-/* The disk has its identity, the record of it has not got its name yet. */
+/* The disk has its ID, but the volume's record of that ID has not been renamed into place yet. */
 START_TEST(test_killed_while_it_recorded_an_identity)
 {
     ck_assert_int_eq(put("x", "x"), ST_OK);
@@ -323,7 +323,7 @@ START_TEST(test_symlinked_disk)
 }
 END_TEST
 
-/* Values of minikeyvalue, without anything of ours. */
+/* The directory has minikeyvalue's objects, and none of larder's own files. */
 START_TEST(test_plain_directory)
 {
     write_file("sv00/aa/bb/x", "old");
@@ -359,7 +359,7 @@ START_TEST(test_errors)
     ck_assert_int_eq(put("y", "y"), ST_NO_SPACE);
     ck_assert_int_eq(look("x"), ST_OK);
     ck_assert_int_eq(subvolume_admit(sub, SUBVOLUME_DELETE, 0), ST_OK);
-    ck_assert_int_eq(state(1), SUBVOLUME_UP); /* there is room, says the disk */
+    ck_assert_int_eq(state(1), SUBVOLUME_UP); /* The disk reports free space. */
 
     ck_assert_int_eq(subvolume_error(sub, "-", "write", "x", EROFS), ST_READ_ONLY);
     ck_assert_int_eq(put("y", "y"), ST_READ_ONLY);
@@ -367,19 +367,19 @@ START_TEST(test_errors)
     ck_assert_int_eq(state(1), SUBVOLUME_UP);
 
     ck_assert_int_eq(subvolume_error(sub, "-", "write", "x", EACCES), ST_IO);
-    ck_assert_int_eq(state(1), SUBVOLUME_UP); /* no fault of the disk */
+    ck_assert_int_eq(state(1), SUBVOLUME_UP); /* This error is not the disk's fault. */
     ck_assert_int_eq(subvolume_error(sub, "-", "write", "x", EFBIG), ST_TOO_LARGE);
 
     ck_assert_int_eq(subvolume_sync_error(sub, "-", "fsync", "x", ENOSPC), ST_NO_SPACE);
     ck_assert(subvolume_failed(sub));
-    ck_assert_int_eq(state(1), SUBVOLUME_READ_ONLY); /* and stays so */
+    ck_assert_int_eq(state(1), SUBVOLUME_READ_ONLY); /* The state lasts. */
     ck_assert_int_eq(put("y", "y"), ST_READ_ONLY);
     ck_assert_int_eq(look("x"), ST_OK);
     subvolume_report(sub, &report);
     ck_assert_uint_eq(report.errors, 4);
     ck_assert_str_eq(report.name, "sv00");
     ck_assert_uint_gt(report.total, 0);
-    ck_assert_int_eq(state(0), SUBVOLUME_UP); /* the others go on */
+    ck_assert_int_eq(state(0), SUBVOLUME_UP); /* The other disks are not affected. */
 }
 END_TEST
 

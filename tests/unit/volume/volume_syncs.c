@@ -1,4 +1,5 @@
-/* Syncs that are shared: when many are one syncfs, who is told what, and when. */
+/* Tests shared syncs: when one syncfs serves many files, and which result each file gets, and
+ * when. */
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -14,17 +15,18 @@
 
 enum { WRITERS = 24 };
 
-/* A disk that knows which files are durable: what was written before a sync that began later. */
+/* A fake disk that knows which writes are durable. A sync covers the writes from before its
+ * start. */
 static struct {
     pthread_mutex_t lock;
-    unsigned written[WRITERS], durable[WRITERS]; /* the last value of each writer */
+    unsigned written[WRITERS], durable[WRITERS]; /* The last number of each writer. */
     int fds[WRITERS];
-    dev_t devices[WRITERS]; /* of the files */
+    dev_t devices[WRITERS]; /* The device of each file. */
     unsigned alls, syncs;
-    int all_error, own_error; /* errno of the next syncfs; of the bytes of writer 0 */
-    int refused_fd;           /* its fsync says EIO */
-    bool lead_fails;          /* the fsync behind a syncfs says EIO */
-    bool held;                /* all syncs wait */
+    int all_error, own_error; /* The errno of the next syncfs, and of writer 0's writeback. */
+    int refused_fd;           /* An fsync of this descriptor fails with EIO. */
+    bool lead_fails;          /* The fsync after a syncfs fails with EIO. */
+    bool held;                /* All syncs wait. */
     enum disk_syncfs_use sharing;
 } disk_state = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
@@ -42,7 +44,7 @@ static void unlock(void)
     (void)pthread_mutex_unlock(&disk_state.lock);
 }
 
-/* With the lock held. */
+/* The caller holds the lock. */
 static void wait_while_held(void)
 {
     while (disk_state.held) {
@@ -76,8 +78,7 @@ static dev_t device_of(int fd)
     return fstat(fd, &is) ? 0 : is.st_dev;
 }
 
-/* What was written before it began becomes durable, what is written meanwhile does not, nor what is
- * on another file system. */
+/* Makes earlier writes durable, but not concurrent writes or those on another file system. */
 static int fake_sync_all(int fd)
 {
     unsigned seen[WRITERS];
@@ -113,7 +114,7 @@ static enum disk_syncfs_use fake_sharing(int fd)
     return disk_state.sharing;
 }
 
-/* A file of its own in the directory. -1: it is not to be had there. */
+/* Creates a temporary file in the directory. Returns -1 if that is impossible. */
 static int make_file(const char *directory)
 {
     char name[64];
@@ -124,7 +125,7 @@ static int make_file(const char *directory)
     return fd;
 }
 
-/* The writer's file is this one from now on. */
+/* Makes the writer use this file from now on. */
 static void use_file(unsigned writer, int fd)
 {
     ck_assert_int_ge(fd, 0);
@@ -160,11 +161,11 @@ static void teardown(void)
         (void)close(disk_state.fds[i]);
 }
 
-/* --- By several threads --- */
+/* --- Several threads --- */
 
 enum { EACH = 40, ALL = WRITERS * EACH, PATIENCE_MS = 20000 };
 
-/* Errno, or 0. */
+/* Syncs one file, and returns an errno or 0. */
 static int sync_one(int fd, bool *everything)
 {
     struct disk_sync file = {.fd = fd};
@@ -174,11 +175,11 @@ static int sync_one(int fd, bool *everything)
 }
 
 struct writer {
-    pthread_barrier_t *begin; /* all of them together */
+    pthread_barrier_t *begin; /* All writers start together. */
     unsigned number;
     unsigned failures;
-    unsigned lost;       /* values that were not durable when it was told that they are */
-    unsigned everything; /* times that it was told that all is */
+    unsigned lost;       /* The writes that were reported as durable, but were not. */
+    unsigned everything; /* How often a sync covered the entire file system. */
 };
 
 static void *write_values(void *arg)
@@ -200,7 +201,7 @@ static void *write_values(void *arg)
     return NULL;
 }
 
-/* All of them at once; their sum. */
+/* Runs the writers concurrently, and returns the sum of their counts. */
 static struct writer run_writers(unsigned count)
 {
     pthread_t threads[WRITERS];
@@ -242,7 +243,7 @@ START_TEST(few_do_not)
 }
 END_TEST
 
-/* Where threads share already, many of them are no reason. */
+/* If the file system already merges the fsyncs of different threads, they need no syncfs. */
 START_TEST(threads_are_left_to_what_shares_by_itself)
 {
     disk_state.sharing = DISK_SYNCFS_PER_THREAD;
@@ -252,7 +253,7 @@ START_TEST(threads_are_left_to_what_shares_by_itself)
 }
 END_TEST
 
-/* Everybody whose round it was hears of it. */
+/* Every writer that shared the failed syncfs gets its error. */
 START_TEST(failed_syncfs_fails_all)
 {
     disk_state.all_error = EIO;
@@ -262,7 +263,7 @@ START_TEST(failed_syncfs_fails_all)
 }
 END_TEST
 
-/* A syncfs that says yes on a file system whose journal was aborted. */
+/* syncfs can succeed on a file system whose journal was aborted. */
 START_TEST(failed_fsync_behind_it_fails_all)
 {
     disk_state.lead_fails = true;
@@ -271,7 +272,7 @@ START_TEST(failed_fsync_behind_it_fails_all)
 }
 END_TEST
 
-/* Bytes that could not be written back are their own file's error alone. */
+/* A failed writeback is an error only for its own file. */
 START_TEST(lost_bytes_fail_their_file)
 {
     disk_state.own_error = EIO;
@@ -283,7 +284,7 @@ START_TEST(lost_bytes_fail_their_file)
 }
 END_TEST
 
-/* Where the kernel cannot tell that, an fsync does. */
+/* If the kernel cannot report a file's writeback errors, an fsync does. */
 START_TEST(who_cannot_tell_is_synced)
 {
     disk_state.own_error = EOPNOTSUPP;
@@ -291,7 +292,7 @@ START_TEST(who_cannot_tell_is_synced)
 }
 END_TEST
 
-/* Writes and syncs the file of writer 0; NULL where that worked. */
+/* Writes and syncs the file of writer 0. Returns NULL on success. */
 static void *sync_first(void *arg)
 {
     bool everything;
@@ -319,14 +320,14 @@ static void await_syncfs(void)
     ck_assert_uint_eq(alls, 1);
 }
 
-/* Who comes while one is under way is not content with it. */
+/* A write that arrives during a syncfs must wait for the next syncfs. */
 START_TEST(late_ones_wait_for_the_next)
 {
     pthread_t threads[WRITERS];
     disk_state.held = true;
     for (unsigned i = 1; i < WRITERS; i++)
         ck_assert_int_eq(pthread_create(&threads[i], NULL, sync_other, queue), 0);
-    await_syncfs(); /* it has looked at what was written by now */
+    await_syncfs(); /* The syncfs has taken note of the writes so far. */
     ck_assert_int_eq(pthread_create(&threads[0], NULL, sync_first, queue), 0);
     lock();
     disk_state.held = false;
@@ -340,12 +341,12 @@ START_TEST(late_ones_wait_for_the_next)
 }
 END_TEST
 
-/* --- By one thread --- */
+/* --- One thread --- */
 
 static struct disk_sync files[WRITERS];
 
-/* Writes the first `count` files and syncs them in one go. What is said of each is to be said
- * whatever stood there before. */
+/* Writes the first `count` files, and syncs them in one call. Their results start out as garbage,
+ * which the call must overwrite. */
 static void sync_many(unsigned count)
 {
     for (unsigned i = 0; i < count; i++) {
@@ -356,7 +357,7 @@ static void sync_many(unsigned count)
     disk_queue_sync(queue, &disk, files, count);
 }
 
-/* What was said of those from `first` on, and whether it is true. */
+/* Checks the results of `count` files from `first` on, and that each success is durable. */
 static void check_files(unsigned first, unsigned count, int err, bool everything)
 {
     for (unsigned i = first; i < first + count; i++) {
@@ -366,14 +367,15 @@ static void check_files(unsigned first, unsigned count, int err, bool everything
     }
 }
 
-/* On a disk whose fsyncs share by themselves, too, since those of one thread do not. */
+/* This also applies if the file system merges fsyncs, because it cannot merge those of one
+ * thread. */
 START_TEST(files_of_one_thread_are_one_syncfs)
 {
     disk_state.sharing = _i == 0 ? DISK_SYNCFS_ALWAYS : DISK_SYNCFS_PER_THREAD;
     sync_many(WRITERS);
     check_files(0, WRITERS, 0, true);
     ck_assert_uint_eq(disk_state.alls, 1);
-    ck_assert_uint_eq(disk_state.syncs, 1); /* behind it */
+    ck_assert_uint_eq(disk_state.syncs, 1); /* This is the fsync after the syncfs. */
 }
 END_TEST
 
@@ -387,7 +389,7 @@ START_TEST(few_files_are_fsyncs)
 }
 END_TEST
 
-/* Whoever writes it may pause for minutes. */
+/* A large upload may pause for minutes, and must not rule out syncfs for that long. */
 START_TEST(large_values_that_pause_are_forgotten)
 {
     disk_queue_note_large_write(queue);
@@ -401,7 +403,7 @@ START_TEST(large_values_that_pause_are_forgotten)
 }
 END_TEST
 
-/* One in the middle: whose own bytes were lost. */
+/* The writeback of one file in the middle has failed. */
 START_TEST(lost_bytes_fail_one_of_many)
 {
     disk_state.own_error = EIO;
@@ -411,12 +413,12 @@ START_TEST(lost_bytes_fail_one_of_many)
     for (unsigned i = 0; i < WRITERS; i++)
         ck_assert_int_eq(files[i].err, files[i].fd == disk_state.fds[0] ? EIO : 0);
     disk_state.own_error = 0;
-    sync_many(WRITERS); /* and nothing stays */
+    sync_many(WRITERS); /* The error does not last. */
     check_files(0, WRITERS, 0, true);
 }
 END_TEST
 
-/* An fsync of that one alone, whether it is worth its name or fails. */
+/* Only the file whose writeback status is unknown gets an fsync of its own. */
 START_TEST(who_cannot_tell_of_many_is_synced)
 {
     disk_state.own_error = EOPNOTSUPP;
@@ -426,7 +428,7 @@ START_TEST(who_cannot_tell_of_many_is_synced)
 }
 END_TEST
 
-/* A directory has no bytes of its own that could be asked for. */
+/* A directory has no data whose writeback could be checked. */
 START_TEST(directories_are_not_asked)
 {
     (void)close(disk_state.fds[0]);
@@ -437,7 +439,7 @@ START_TEST(directories_are_not_asked)
 }
 END_TEST
 
-/* One of which nothing can be told, not even where it is. */
+/* One descriptor is invalid, so not even its file system is known. */
 START_TEST(unknown_file_fails_alone)
 {
     disk_state.refused_fd = -2;
@@ -470,14 +472,14 @@ START_TEST(failed_syncfs_fails_all_files)
     sync_many(WRITERS);
     check_files(0, WRITERS, EIO, false);
     disk_state.all_error = 0;
-    sync_many(WRITERS); /* what was lost may be of files that were changed before and synced now */
+    sync_many(WRITERS); /* The failure may have lost earlier changes to these files. */
     check_files(0, WRITERS, EIO, false);
-    sync_many(1); /* alone, too */
+    sync_many(1); /* A single file fails too. */
     check_files(0, 1, EIO, false);
 }
 END_TEST
 
-/* Of the files from the `half`-th on. False: there is only one on this machine. */
+/* Moves the files from `half` on to another file system. Returns false if there is none. */
 static bool use_two_file_systems(unsigned half)
 {
     for (unsigned i = half; i < WRITERS; i++) {
@@ -497,7 +499,7 @@ static void swap_files(unsigned a, unsigned b)
     use_file(b, fd);
 }
 
-/* In whatever order they come. */
+/* The files of the two file systems are interleaved. */
 START_TEST(mixed_file_systems_are_all_durable)
 {
     enum { HALF = WRITERS / 2 };
@@ -510,7 +512,7 @@ START_TEST(mixed_file_systems_are_all_durable)
 }
 END_TEST
 
-/* Where there is no syncfs (an old kernel), each has an fsync and what it says. */
+/* If an old kernel has no syncfs, each file gets an fsync, and that call's result. */
 START_TEST(without_syncfs_each_is_synced)
 {
     disk.sync_all = NULL;
@@ -523,7 +525,7 @@ START_TEST(without_syncfs_each_is_synced)
 }
 END_TEST
 
-/* The kernel's syncfs may say yes to what the file system's own server has never seen. */
+/* On an unknown file system, syncfs may succeed without reaching that file system's server. */
 START_TEST(unknown_file_systems_have_fsyncs)
 {
     disk_state.sharing = DISK_SYNCFS_NEVER;
@@ -534,7 +536,8 @@ START_TEST(unknown_file_systems_have_fsyncs)
 }
 END_TEST
 
-/* Beyond 64 file systems queues are shared: a round there may be another one's syncfs. */
+/* With more than 64 file systems, some share a queue, whose syncfs may be for another file
+ * system. */
 START_TEST(guests_of_a_queue_have_fsyncs)
 {
     for (unsigned i = 0; i < WRITERS; i++)
@@ -569,7 +572,7 @@ int main(void)
     Suite *suite = suite_create("volume syncs");
     TCase *tcase = suite_case(suite, "syncs", tests);
     tcase_add_checked_fixture(tcase, setup, teardown);
-    /* On a disk that shares, and on one that does so by itself. */
+    /* This runs on a disk that always uses syncfs, and on a disk that merges fsyncs itself. */
     tcase_add_loop_test(tcase, files_of_one_thread_are_one_syncfs, 0, 2);
     tcase_add_loop_test(tcase, few_files_are_fsyncs, 0, 2);
     tcase_add_loop_test(tcase, failed_syncfs_fails_all_files, 0, 2);

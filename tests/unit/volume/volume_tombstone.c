@@ -1,4 +1,4 @@
-/* Tombstones, and going through all of them. */
+/* Tests tombstones, and listing all of them. */
 #include "volume/objects/tombstone.h"
 
 #include <errno.h>
@@ -26,7 +26,8 @@ static struct key make_key(const char *text)
     return key;
 }
 
-/* The JSON of all tombstones of sv00 (the caller frees it); *pieces: how many it came in. */
+/* Returns the JSON of all tombstones on sv00, which the caller frees. *pieces receives the number
+ * of pieces. */
 static struct json *walk(unsigned *pieces)
 {
     struct store_op where = at("");
@@ -49,7 +50,7 @@ static struct json *walk(unsigned *pieces)
     return json;
 }
 
-/* The generation that is listed for the key; -1: none. */
+/* Returns the generation that is listed for the key, or -1. */
 static int64_t listed(const struct key *key)
 {
     unsigned pieces;
@@ -72,7 +73,7 @@ START_TEST(test_put_and_drop)
 {
     struct key key = make_key("/some key"), other = make_key("/other");
     struct store_op where = at("x");
-    ck_assert_int_eq(listed(&key), -1); /* where nothing was ever written */
+    ck_assert_int_eq(listed(&key), -1); /* Nothing has been written yet. */
     ck_assert_int_eq(tombstone_drop(&where, &key), ST_NOT_FOUND);
     ck_assert_int_eq(tombstone_put(&where, &key, 7), ST_OK);
     ck_assert_int_eq(tombstone_put(&where, &other, 0), ST_OK);
@@ -138,7 +139,7 @@ START_TEST(test_damaged)
     buf_adds(&file, "sv00/.larder/tombstones");
     ck_assert_int_eq(name_path(&file, &key, 0, NAMING_LARDER, REPLICA_LABEL), ST_OK);
     write_file(buf_text(&file), "rubbish");
-    ck_assert_int_eq(listed(&key), 0); /* something was deleted, at least */
+    ck_assert_int_eq(listed(&key), 0); /* It still shows that something was deleted. */
     ck_assert_int_eq(tombstone_put(&where, &key, 3), ST_OK);
     ck_assert_int_eq(listed(&key), 3);
     buf_free(&file);
@@ -163,7 +164,7 @@ START_TEST(test_many)
 }
 END_TEST
 
-/* A thread for which directories can be opened, and not read. */
+/* Runs on a thread that can open directories, but cannot read them. */
 static void *walk_on_bad_disk(void *arg)
 {
     struct sock_filter rules[] = {

@@ -1,4 +1,4 @@
-/* The table of values that were verified lately, and the account of memory for answers. */
+/* Tests the cache of recently verified objects, and the memory budget for responses. */
 #include <pthread.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -47,7 +47,7 @@ START_TEST(test_known_and_unknown)
 }
 END_TEST
 
-/* Whatever tells one file, or one state of it, from another. */
+/* Every field that distinguishes one file, or one state of a file, from another must match. */
 START_TEST(test_every_field_counts)
 {
     const struct timespec changed = {1700000000, 123456789};
@@ -66,7 +66,7 @@ START_TEST(test_every_field_counts)
 }
 END_TEST
 
-/* A file has one entry: its newest state. */
+/* A file has only one entry, for its newest state. */
 START_TEST(test_new_state_replaces_the_old)
 {
     struct verified_file before = file_of(5);
@@ -116,7 +116,7 @@ START_TEST(test_attributes)
 }
 END_TEST
 
-/* What does not fit, or cannot be right, is not kept in part. */
+/* Attributes that are too long or invalid are not cached at all. */
 START_TEST(test_attributes_that_are_not_kept)
 {
     struct verified_file file = file_of(5);
@@ -146,8 +146,8 @@ enum {
     NEVER = VERIFIED_CACHE_ENTRIES * 5
 };
 
-/* It keeps most of a working set that fits, the newest of one that does not, and never says of a
- * file that was not added that it was. */
+/* The cache keeps most of a working set that fits, and the newest entries of a larger set. It never
+ * reports a file that was not added. */
 START_TEST(test_full)
 {
     unsigned kept = 0;
@@ -160,7 +160,7 @@ START_TEST(test_full)
         kept += verified_cache_has(table, &file, inode);
     }
     ck_assert_uint_gt(kept, FITS - FITS / 10);
-    ino_t good = 0; /* one assertion, for each of them takes its time */
+    ino_t good = 0; /* One assertion per file would be slow. */
     for (ino_t inode = 1; inode <= MORE; inode++) {
         struct verified_file file = file_of(inode);
         verified_cache_add(table, &file, NULL, inode);
@@ -175,7 +175,7 @@ START_TEST(test_full)
 }
 END_TEST
 
-/* Each thread has files of its own, in sets that all of them use. */
+/* Each thread has its own files, in cache sets that all threads share. */
 static void *add_and_look(void *arg)
 {
     ino_t first = *(const ino_t *)arg;

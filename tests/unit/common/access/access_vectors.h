@@ -1,5 +1,5 @@
-/* Heads as botocore, curl 7.88 and curl 8.14 signed them, with the key "K" and the secret "secret".
- */
+/* Request heads that botocore, curl 7.88 and curl 8.14 have signed with the access key "K" and the
+ * secret key "secret". */
 #ifndef LARDER_TESTS_UNIT_ACCESS_VECTORS_H
 #define LARDER_TESTS_UNIT_ACCESS_VECTORS_H
 

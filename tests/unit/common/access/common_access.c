@@ -272,7 +272,7 @@ static const struct http_body_sink *reader;
 static void *reader_arg;
 static enum status outcome;
 static bool full;
-static char kept[100]; /* the checksum at the end */
+static char kept[100]; /* The checksum that the body had at its end. */
 
 void http_request_read_body(struct http_request *req, const struct http_body_sink *sink, void *arg)
 {
@@ -297,7 +297,7 @@ static void end(void *arg, enum status st)
     payload = NULL;
 }
 
-/* Takes some, and gives up at a '!'. */
+/* A sink that accepts a random number of bytes, and fails at a '!'. */
 static size_t take(void *arg, const char *data, size_t len)
 {
     ck_assert(!full);
@@ -309,7 +309,7 @@ static size_t take(void *arg, const char *data, size_t len)
     return took;
 }
 
-/* In pieces of any size. */
+/* Sends a request's body in pieces of random sizes. */
 static enum status upload(const char *text, const char *body)
 {
     static const struct http_body_sink sink = {take, end};

@@ -1,4 +1,4 @@
-/* The details of an account survive its line, and damaged references grant nothing. */
+/* The details of an account survive its line, and corrupt references grant nothing. */
 #include <stdlib.h>
 #include <string.h>
 

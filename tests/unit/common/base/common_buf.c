@@ -1,4 +1,4 @@
-/* A growing byte buffer: what is added stays as it was, and a failure is remembered. */
+/* Tests the growing byte buffer: it keeps what is added, and remembers a failure. */
 #include "common/base/buf.h"
 
 #include <stdint.h>
@@ -14,7 +14,7 @@ START_TEST(empty_buffer_is_an_empty_text)
     ck_assert_str_eq(buf_text(&b), "");
     ck_assert_uint_eq(b.len, 0);
     buf_free(&b);
-    buf_free(&b); /* twice does no harm */
+    buf_free(&b); /* Freeing it twice is harmless. */
 }
 END_TEST
 
@@ -76,7 +76,7 @@ END_TEST
 START_TEST(truncate_shortens_only)
 {
     struct buf b = BUF_INIT;
-    buf_truncate(&b, 0); /* of one that never grew */
+    buf_truncate(&b, 0); /* This buffer has no memory yet. */
     buf_adds(&b, "abcdef");
     buf_truncate(&b, 10);
     ck_assert_str_eq(buf_text(&b), "abcdef");
@@ -101,7 +101,8 @@ START_TEST(clear_keeps_the_memory)
 }
 END_TEST
 
-/* More than any memory has: the addition fails, is remembered, and nothing is added afterwards. */
+/* An addition that exceeds any memory fails. The buffer remembers that, and ignores later
+ * additions. */
 START_TEST(failure_is_remembered)
 {
     struct buf b = BUF_INIT;

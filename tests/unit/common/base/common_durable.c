@@ -1,4 +1,4 @@
-/* Small files that are whole after a crash, locks, identities. */
+/* Tests small files that stay intact after a crash, lock files, and IDs. */
 #include "common/base/durable.h"
 
 #include <fcntl.h>
@@ -28,7 +28,7 @@ static void remove_dir(void)
     char command[100];
     close(dir_fd);
     (void)snprintf(command, sizeof command, "rm -rf %s", dir);
-    ck_assert_int_eq(system(command), 0); /* NOLINT(cert-env33-c): a path of our own making */
+    ck_assert_int_eq(system(command), 0); /* NOLINT(cert-env33-c): the test made this path */
 }
 
 static void check_file(const char *name, const char *expected)
@@ -50,7 +50,8 @@ START_TEST(files_are_replaced_whole)
 }
 END_TEST
 
-/* A reader that has the old file open goes on to see the old one: it is replaced, not changed. */
+/* The file is replaced and not changed in place, so a reader that has it open still sees the old
+ * content. */
 START_TEST(old_file_is_not_touched)
 {
     ck_assert_int_eq(durable_write(dir_fd, "f", "old", 3), ST_OK);
@@ -68,12 +69,12 @@ START_TEST(nothing_is_left_beside_it)
     ck_assert_int_eq(durable_write(dir_fd, "f", "1", 1), ST_OK);
     ck_assert_int_eq(durable_write(dir_fd, "f", "2", 1), ST_OK);
     ck_assert_int_eq(unlinkat(dir_fd, "f", 0), 0);
-    ck_assert_int_eq(rmdir(dir), 0); /* it is empty */
+    ck_assert_int_eq(rmdir(dir), 0); /* The directory is empty. */
     ck_assert_int_eq(mkdir(dir, 0700), 0);
 }
 END_TEST
 
-/* The temp file has four bytes more, and a name never more than 255. */
+/* The temporary file's name is four bytes longer, and no name may exceed 255 bytes. */
 START_TEST(names_have_a_largest_length)
 {
     char name[256];
@@ -139,7 +140,7 @@ START_TEST(directories_may_be_there)
 }
 END_TEST
 
-/* What another process gets that asks for the lock. */
+/* Returns the result of an attempt to take the lock from another process. */
 static enum status lock_elsewhere(void)
 {
     pid_t pid = fork();
@@ -168,7 +169,7 @@ START_TEST(one_process_has_the_lock)
 }
 END_TEST
 
-/* Another process that dies, however it dies, lets go. */
+/* A process releases its lock when it ends, however it ends. */
 START_TEST(lock_ends_with_its_process)
 {
     int ready[2];

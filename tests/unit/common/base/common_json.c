@@ -1,4 +1,4 @@
-/* JSON: strings that lose no byte, and reading that never minds what it is given. */
+/* Tests JSON: strings are written without losing a byte, and the reader copes with any input. */
 #include "common/base/json.h"
 
 #include <string.h>
@@ -51,7 +51,7 @@ START_TEST(bytes_that_are_no_utf8_survive)
 {
     check_string("\xff", 1, "\"\\udcff\"");
     check_string("a\x80z", 3, "\"a\\udc80z\"");
-    check_string("\xc3", 1, "\"\\udcc3\"");                       /* cut off */
+    check_string("\xc3", 1, "\"\\udcc3\"");                       /* truncated */
     check_string("\xc0\xaf", 2, "\"\\udcc0\\udcaf\"");            /* overlong '/' */
     check_string("\xed\xa0\x80", 3, "\"\\udced\\udca0\\udc80\""); /* a surrogate */
     check_string("\xf5\x80\x80\x80", 4, "\"\\udcf5\\udc80\\udc80\\udc80\"");
@@ -60,7 +60,7 @@ START_TEST(bytes_that_are_no_utf8_survive)
 }
 END_TEST
 
-/* Whatever is written as a string is read as one, if it is UTF-8 (see names_need_not_be_utf8). */
+/* Any UTF-8 string can be written and read back. names_need_not_be_utf8 covers other bytes. */
 START_TEST(what_is_written_can_be_read)
 {
     struct buf out = BUF_INIT;
@@ -82,7 +82,7 @@ START_TEST(what_is_written_can_be_read)
 }
 END_TEST
 
-/* A listing with a stray name is a listing all the same. */
+/* A name that is not UTF-8 does not make a listing invalid. */
 START_TEST(names_need_not_be_utf8)
 {
     static const char *const names[][2] = {

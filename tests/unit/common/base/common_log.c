@@ -1,4 +1,4 @@
-/* One line an event, whatever comes through the values. */
+/* Tests the log, which writes one line per event whatever the values contain. */
 #include "common/base/log.h"
 
 #include <errno.h>
@@ -25,7 +25,7 @@ static void capture(void)
     ck_assert_int_ge(dup2(fileno(captured), STDERR_FILENO), 0);
 }
 
-/* What was written to standard error since capture(). */
+/* Returns what was written to standard error since capture(). */
 static const char *release(void)
 {
     ck_assert_int_ge(dup2(kept_stderr, STDERR_FILENO), 0);
@@ -65,7 +65,7 @@ END_TEST
 START_TEST(lower_levels_are_dropped)
 {
     capture();
-    log_event(LOG_DEBUG, "x", "a=1"); /* the default is info */
+    log_event(LOG_DEBUG, "x", "a=1"); /* The default level is info. */
     log_event(LOG_INFO, "x", "b=2");
     log_set_level(LOG_ERROR);
     log_event(LOG_WARN, "x", "c=3");
@@ -151,7 +151,8 @@ START_TEST(threads_do_not_mix_their_lines)
 }
 END_TEST
 
-/* All that was logged before a crash is there, though the thread of the log may only have begun. */
+/* Every line that was logged before a crash is written, even if the log's thread has only just
+ * started. */
 START_TEST(crash_shows_the_last_lines)
 {
     capture();

@@ -11,7 +11,7 @@
 #include "tests/unit/suite.h"
 
 static struct loop *loop;
-static char trace[256]; /* what was called, in order */
+static char trace[256]; /* The callbacks that have run, in order. */
 
 static void start(void)
 {
@@ -42,7 +42,7 @@ static void stop_message(void *arg UNUSED)
     loop_stop(loop);
 }
 
-/* So that a loop that would never end is a failure, not a hang. */
+/* Turns a loop that would never end into a failure. */
 static void watchdog(void *arg UNUSED)
 {
     ck_abort_msg("the loop did not stop");
@@ -143,7 +143,7 @@ struct numbered {
 static void numbered_came(void *arg)
 {
     struct numbered *of = arg;
-    ck_assert_int_eq(of->number, received[of->thread]); /* in the order of posting */
+    ck_assert_int_eq(of->number, received[of->thread]); /* They arrive in the order of posting. */
     received[of->thread]++;
     free(of);
     if (++total == ALL)
@@ -211,7 +211,7 @@ START_TEST(timers_fire_in_order)
     loop_post(loop, &message);
     run_to_stop();
     ck_assert_str_eq(trace, "now early stop");
-    ck_assert_uint_ge(loop_now_ms() - began, 50); /* the loop's clock is a coarse one */
+    ck_assert_uint_ge(loop_now_ms() - began, 50); /* The loop's clock is coarse. */
     loop_timer_free(late);
     loop_timer_free(early);
     loop_timer_free(now);
@@ -280,7 +280,7 @@ static void pipe_writable(void *arg, bool readable UNUSED, bool writable)
     ck_assert(writable);
     struct loop_watch **watch = arg;
     note("w");
-    loop_watch_free(*watch); /* from its own function */
+    loop_watch_free(*watch); /* A watch may be freed in its own callback. */
     *watch = NULL;
     ck_assert_int_eq(write(pipe_ends[1], "xyz", 3), 3);
 }
@@ -293,7 +293,7 @@ static void note_later(void *arg)
     note(arg);
 }
 
-/* Sets itself again, until it has had its rounds. */
+/* Schedules itself again until `rounds` has run out. */
 static void again(void *arg)
 {
     note(arg);
@@ -303,8 +303,8 @@ static void again(void *arg)
         loop_later(loop, &later[1]);
 }
 
-/* In the order of setting, once each; what is set from within comes with the next turn, for which
- * nothing need happen. */
+/* The callbacks run once each, in the order in which they were scheduled. A callback that another
+ * schedules runs in the next iteration, which needs no event to begin. */
 START_TEST(what_is_for_later_comes_at_the_end_of_a_turn)
 {
     struct loop_message first = {.fn = note_message, .arg = "message "};
@@ -314,7 +314,7 @@ START_TEST(what_is_for_later_comes_at_the_end_of_a_turn)
     later[2] = (struct loop_later){.fn = note_later, .arg = "c "};
     for (int i = 0; i < 3; i++)
         loop_later(loop, &later[i]);
-    loop_later(loop, &later[0]); /* is set already */
+    loop_later(loop, &later[0]); /* This one is already scheduled. */
     loop_post(loop, &first);
     run_to_stop();
     ck_assert_str_eq(trace, "message a b c b b ");
@@ -334,7 +334,7 @@ START_TEST(what_is_for_later_can_be_cleared)
     later[0] = (struct loop_later){.fn = clear_others, .arg = "a "};
     later[1] = (struct loop_later){.fn = note_later, .arg = "b "};
     later[2] = (struct loop_later){.fn = note_later, .arg = "c "};
-    loop_later_clear(loop, &later[0]); /* is not set */
+    loop_later_clear(loop, &later[0]); /* This one is not scheduled. */
     for (int i = 0; i < 3; i++)
         loop_later(loop, &later[i]);
     run_to_stop();

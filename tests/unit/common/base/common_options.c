@@ -1,4 +1,4 @@
-/* Options: the same table for command line, config file and help. */
+/* Tests the option table, which serves the command line, the config file and the help. */
 #include "common/base/options.h"
 
 #include <fcntl.h>
@@ -40,7 +40,7 @@ static const struct option_program program = {
 static FILE *messages;
 static int kept[2];
 
-/* Defaults, and what is printed goes into a file. */
+/* Resets the options to their defaults, and redirects all output to a file. */
 static void start(void)
 {
     dir = NULL;
@@ -188,7 +188,7 @@ static bool config(const char *text)
     return options_config(&program, text, strlen(text), "test.conf");
 }
 
-/* One value as a config file has it, so that it may have spaces. */
+/* Sets one option through a config file, so that its value may contain spaces. */
 static bool set(const char *name, const char *value)
 {
     char text[200];
@@ -334,7 +334,7 @@ START_TEST(config_lists_may_have_spaces)
 }
 END_TEST
 
-/* As editors and people write them. */
+/* Config files are accepted in the forms that editors and people write. */
 START_TEST(config_files_of_all_kinds)
 {
     static const char *const lines[] = {
@@ -351,7 +351,8 @@ START_TEST(config_files_of_all_kinds)
         ck_assert_msg(config(lines[i]), "%zu: %s", i, printed());
         ck_assert_msg(port == 3005 && sync_mode == 1, "%zu", i);
     }
-    for (int kind = 0; kind < 4; kind++) { /* UTF-16: with its mark and without, either end first */
+    /* UTF-16, with and without a BOM, in both byte orders. */
+    for (int kind = 0; kind < 4; kind++) {
         char text[200];
         size_t len = 0;
         bool big = kind & 1;
@@ -370,14 +371,15 @@ START_TEST(config_files_of_all_kinds)
 }
 END_TEST
 
-/* U+1F600, a half of a pair, "e" with an accent, and a directory that is there has any bytes. */
+/* The text has U+1F600, half of a surrogate pair, and an accented "e". A directory that exists may
+ * have any bytes in its name. */
 START_TEST(characters_beyond_ascii)
 {
     static const char utf16[] = "\xff\xfe"
                                 "d\0i\0r\0=\0/\0\x3d\xd8\0\xde\x3d\xd8\xe9\0";
     ck_assert_msg(options_config(&program, utf16, sizeof utf16 - 1, "test.conf"), "%s", printed());
     ck_assert_str_eq(dir, "/\U0001f600\ufffd\u00e9");
-    char path[] = "/tmp/larder-B\xfc" /* as Latin-1 has it */
+    char path[] = "/tmp/larder-B\xfc" /* in Latin-1 */
                   "cher-XXXXXX";
     ck_assert(!set("dir", path));
     ck_assert_ptr_nonnull(strstr(printed(), "save the file as UTF-8"));
@@ -457,7 +459,7 @@ START_TEST(command_line_wins)
     ck_assert_int_eq(write(fd, text, strlen(text)), (ssize_t)strlen(text));
     close(fd);
     char line[100];
-    /* "-voltimeout" begins as "-v" does, and is another option all the same. */
+    /* "-voltimeout" begins with "-v", but is a different option. */
     (void)snprintf(line, sizeof line, "-voltimeout 1s --port 3006 %s --config %s",
                    _i == 0 ? "-v c:3" : "", path);
     enum options_result result = parse(line);

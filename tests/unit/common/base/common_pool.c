@@ -1,4 +1,5 @@
-/* Threads for what blocks: bounded, and each job comes back to its loop. */
+/* Tests the thread pool for blocking work: its queue is bounded, and each job returns to its
+ * loop. */
 #include "common/base/pool.h"
 
 #include <pthread.h>
@@ -69,7 +70,7 @@ static void counted_run(void *arg)
 {
     struct counted *of = arg;
     if (pthread_equal(pthread_self(), loop_thread))
-        abort(); /* it would block the loop */
+        abort(); /* It would block the loop. */
     atomic_fetch_add(&of->ran, 1);
 }
 
@@ -92,7 +93,7 @@ static void prepare(struct counted *of, int *left)
     of->left = left;
 }
 
-/* As many jobs as *left says, all of them at once. The caller frees them. */
+/* Submits *left jobs at once. The caller frees them. */
 static struct counted *submit_all(struct pool *pool, int *left)
 {
     int count = *left;
@@ -139,13 +140,13 @@ START_TEST(queue_has_a_bound)
         jobs[i] =
             (struct pool_job){.run = wait_at_gate, .done = gate_done, .arg = &left, .loop = loop};
     ck_assert(pool_submit(pool, &jobs[0]));
-    wait_until_at_gate(1); /* the only thread is busy now */
+    wait_until_at_gate(1); /* The only thread is busy now. */
     ck_assert_uint_eq(pool_queued(pool), 0);
     ck_assert(pool_submit(pool, &jobs[1]));
     ck_assert(pool_submit(pool, &jobs[2]));
     ck_assert(!pool_submit(pool, &jobs[3]));
     ck_assert_uint_eq(pool_queued(pool), 2);
-    pool_continue(pool, &jobs[4]); /* what was admitted may end */
+    pool_continue(pool, &jobs[4]); /* Work that was already admitted may exceed the bound. */
     ck_assert_uint_eq(pool_queued(pool), 3);
     open_gate();
     loop_run(loop);
@@ -172,7 +173,7 @@ START_TEST(threads_work_at_the_same_time)
 }
 END_TEST
 
-/* A job may be submitted again from its own end. */
+/* A job may be submitted again from its own `done` callback. */
 static int rounds;
 static struct pool *round_pool;
 static struct pool_job round_job;
@@ -201,7 +202,7 @@ START_TEST(job_can_be_used_again)
 }
 END_TEST
 
-/* Without `done` a job is its owner's again as soon as it runs: */
+/* The pool never touches a job without `done` again once that job has begun to run. */
 struct unowned {
     struct pool_job job;
     atomic_int *left;
@@ -213,20 +214,20 @@ static void unowned_ended(atomic_int *left)
         loop_stop(loop);
 }
 
-/* it may be freed, */
+/* Such a job may free itself. */
 static void free_itself(void *arg)
 {
     struct unowned *of = arg;
     atomic_int *left = of->left;
-    memset(of, 0xff, sizeof *of); /* whoever still looks at it sees that he must not */
+    memset(of, 0xff, sizeof *of); /* Any later use of the job now sees garbage. */
     free(of);
     unowned_ended(left);
 }
 
-/* or be on its way to the next thread, which may have begun before this one returns. */
+/* Such a job may also submit itself, and another thread may then begin before this call returns. */
 static void submit_itself(void *arg UNUSED)
 {
-    rounds++; /* never two of them at once */
+    rounds++; /* No two runs are here at the same time. */
     if (rounds == 100)
         unowned_ended(round_job.arg);
     else
@@ -254,7 +255,7 @@ START_TEST(jobs_without_an_end_are_over_at_once)
 }
 END_TEST
 
-/* Freeing the pool waits for all of its jobs; their ends are posted by then. */
+/* Freeing the pool waits for all its jobs, and their completions have been posted by then. */
 START_TEST(free_waits_for_all_jobs)
 {
     enum { JOBS = 50 };

@@ -1,4 +1,4 @@
-/* The one list of errors: texts, HTTP statuses, errno. */
+/* Tests the list of errors: their texts, their HTTP statuses, and the mapping from errno. */
 #include "common/base/status.h"
 
 #include <errno.h>

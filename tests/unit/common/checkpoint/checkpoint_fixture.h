@@ -1,4 +1,4 @@
-/* A checkpoint as a stream, and the index that is made of it: for the tests of loading and
+/* A checkpoint's stream and the index that is built from it, for the tests of loading and
  * fetching. */
 #ifndef LARDER_TESTS_UNIT_CHECKPOINT_FIXTURE_H
 #define LARDER_TESTS_UNIT_CHECKPOINT_FIXTURE_H
@@ -31,7 +31,7 @@ static char base[64];
 static char dir[80];
 static struct buf why;
 
-/* --- a stream, and where its blocks end --- */
+/* --- A stream, and the ends of its blocks --- */
 
 static struct buf stream;
 static size_t ends[BLOCKS + 4];
@@ -97,7 +97,7 @@ static inline void make_stream(char mark)
     checkpoint_reader_free(reader);
 }
 
-/* --- the fixture --- */
+/* --- The fixture --- */
 
 static inline void setup(void)
 {
@@ -132,7 +132,7 @@ static inline bool is_there(const char *path)
     return access(path, F_OK) == 0;
 }
 
-/* A LevelDB with one key, for an index that was there before. */
+/* Creates a LevelDB with one key, which stands for an existing index. */
 static inline void make_index(const char *path, const char *key)
 {
     const struct ldb_options options = {.create = true};
@@ -145,7 +145,7 @@ static inline void make_index(const char *path, const char *key)
     ldb_close(db);
 }
 
-/* The value of a key in the index at `path`, "" without it. */
+/* Returns the value of a key in the index at `path`, or "" if the key is missing. */
 static inline const char *value_in(const char *path, const char *key)
 {
     static struct buf value;
@@ -181,6 +181,6 @@ static inline void load_and_swap(enum checkpoint_load_kind kind)
     ck_assert_str_eq(buf_text(&why), "");
 }
 
-/* --- loading --- */
+/* --- Loading --- */
 
 #endif

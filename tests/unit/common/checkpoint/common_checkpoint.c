@@ -1,5 +1,5 @@
-/* Checkpoints: what is written is read, in whatever pieces; damage anywhere is met; and a stream
- * that broke off goes on behind its last whole block. */
+/* Tests the checkpoint format. A stream can be read in pieces of any size, corruption anywhere is
+ * detected, and an interrupted stream resumes after its last complete block. */
 #include "common/checkpoint/checkpoint.h"
 
 #include <stdio.h>
@@ -11,13 +11,13 @@
 
 enum { BLOCKS = 4, PER_BLOCK = 3, ENTRIES = 12 };
 
-/* What a reader was told, as text; and where the stream could be resumed. */
+/* Records what a reader has delivered, and where the stream could be resumed. */
 struct told {
     struct buf text;
-    struct buf bytes; /* of whole blocks */
-    size_t ends[16];  /* where blocks end, in the stream */
+    struct buf bytes; /* The bytes of the complete blocks. */
+    size_t ends[16];  /* The offsets at which the blocks end. */
     size_t end_count;
-    enum status refusal; /* what the sink returns for an entry */
+    enum status refusal; /* The sink returns this for each entry. */
 };
 
 static enum status told_head(void *arg, const struct checkpoint_header *head)
@@ -53,7 +53,7 @@ static void told_free(struct told *told)
     memset(told, 0, sizeof *told);
 }
 
-/* --- streams --- */
+/* --- Streams --- */
 
 static void add_entries(struct buf *entries, int block)
 {
@@ -87,7 +87,7 @@ static struct buf make_stream(void)
     return out;
 }
 
-/* Feeds it in pieces of `piece` bytes. */
+/* Feeds the data to the reader in pieces of `piece` bytes. */
 static enum status feed(struct checkpoint_reader *reader, const char *data, size_t len,
                         size_t piece)
 {
@@ -97,7 +97,7 @@ static enum status feed(struct checkpoint_reader *reader, const char *data, size
     return st;
 }
 
-/* True where it is read without a fault, and is whole. */
+/* Returns whether the stream is valid and complete. */
 static bool reads_whole(const char *data, size_t len)
 {
     struct told told = {0};
@@ -118,10 +118,10 @@ static void find_blocks(const struct buf *stream, struct told *told)
     ck_assert_int_eq(checkpoint_reader_feed(reader, stream->data, stream->len), ST_OK);
     ck_assert(checkpoint_reader_complete(reader));
     checkpoint_reader_free(reader);
-    ck_assert_uint_eq(told->end_count, BLOCKS + 2); /* head and end */
+    ck_assert_uint_eq(told->end_count, BLOCKS + 2); /* The header and the end count too. */
 }
 
-/* --- tests --- */
+/* --- Tests --- */
 
 START_TEST(what_is_written_is_read)
 {
@@ -170,7 +170,7 @@ START_TEST(half_a_stream_is_never_whole)
         ck_assert_msg(!reads_whole(stream.data, len), "cut at %zu", len);
     ck_assert(reads_whole(stream.data, stream.len));
     buf_addc(&stream, 'E');
-    ck_assert(!reads_whole(stream.data, stream.len)); /* something behind the end */
+    ck_assert(!reads_whole(stream.data, stream.len)); /* Bytes follow the end. */
     buf_free(&stream);
 }
 END_TEST
@@ -190,7 +190,7 @@ START_TEST(damage_at_any_byte_is_met)
 }
 END_TEST
 
-/* Every block is sound by itself. */
+/* Each block is still valid on its own. */
 START_TEST(blocks_that_are_lost_doubled_or_moved_are_met)
 {
     struct buf stream = make_stream();
@@ -200,17 +200,17 @@ START_TEST(blocks_that_are_lost_doubled_or_moved_are_met)
         size_t from = told.ends[i];
         size_t to = told.ends[i + 1];
         struct buf other = BUF_INIT;
-        buf_add(&other, stream.data, from); /* without it */
+        buf_add(&other, stream.data, from); /* The block is missing. */
         buf_add(&other, stream.data + to, stream.len - to);
         ck_assert(!reads_whole(other.data, other.len));
         buf_clear(&other);
-        buf_add(&other, stream.data, to); /* twice */
+        buf_add(&other, stream.data, to); /* The block comes twice. */
         buf_add(&other, stream.data + from, stream.len - from);
         ck_assert(!reads_whole(other.data, other.len));
         if (i + 2 < told.end_count) {
             size_t end = told.ends[i + 2];
             buf_clear(&other);
-            buf_add(&other, stream.data, from); /* behind the next */
+            buf_add(&other, stream.data, from); /* The block follows its successor. */
             buf_add(&other, stream.data + to, end - to);
             buf_add(&other, stream.data + from, to - from);
             buf_add(&other, stream.data + end, stream.len - end);
@@ -248,7 +248,7 @@ START_TEST(it_goes_on_behind_any_block)
 }
 END_TEST
 
-/* A writer that begins in the middle, from a point, writes what the first would have. */
+/* A writer that resumes from a position writes the same bytes as the first writer would have. */
 START_TEST(a_second_writer_continues_the_first)
 {
     struct buf stream = make_stream();
@@ -276,7 +276,8 @@ START_TEST(a_second_writer_continues_the_first)
 }
 END_TEST
 
-/* One block of these entries, its chain in order. */
+/* Returns whether a block with these keys and a valid chain is accepted, if it claims to have
+ * `claimed` entries. */
 static bool block_reads(const char *const *keys, size_t count, uint64_t claimed)
 {
     struct buf out = BUF_INIT;
@@ -300,11 +301,11 @@ START_TEST(what_a_bad_writer_makes_is_refused)
     static const char *const back[] = {"/b", "/a"};
     static const char *const none[] = {"", "/a"};
     ck_assert(block_reads(good, 4, 4));
-    ck_assert(!block_reads(good, 4, 3)); /* the counts of the end are wrong */
+    ck_assert(!block_reads(good, 4, 3)); /* The counts at the end are wrong. */
     ck_assert(!block_reads(same, 2, 2));
     ck_assert(!block_reads(back, 2, 2));
     ck_assert(!block_reads(none, 2, 2));
-    ck_assert(!block_reads(good, 0, 0)); /* an empty block */
+    ck_assert(!block_reads(good, 0, 0)); /* The block is empty. */
 }
 END_TEST
 
@@ -315,12 +316,12 @@ START_TEST(what_is_none_is_refused_at_once)
     char huge[] = "LARDERCP\0\0\0\1H\xff\xff\xff\xff";
     ck_assert_int_eq(checkpoint_reader_feed(reader, "#!/bin/sh\necho hello\n", 21), ST_CORRUPT);
     ck_assert_ptr_nonnull(strstr(checkpoint_reader_error(reader), "not a larder checkpoint"));
-    ck_assert_int_eq(checkpoint_reader_feed(reader, "x", 1), ST_CORRUPT); /* it stays so */
+    ck_assert_int_eq(checkpoint_reader_feed(reader, "x", 1), ST_CORRUPT); /* The error is final. */
     checkpoint_reader_reset(reader);
     ck_assert_int_eq(checkpoint_reader_feed(reader, "LARDERCP\0\0\0\11", 12), ST_NOT_IMPLEMENTED);
     ck_assert_ptr_nonnull(strstr(checkpoint_reader_error(reader), "version 9"));
     checkpoint_reader_reset(reader);
-    /* Before memory is taken for it. */
+    /* An oversized block is refused before any memory is allocated for it. */
     ck_assert_int_eq(checkpoint_reader_feed(reader, huge, sizeof huge), ST_CORRUPT);
     ck_assert_ptr_nonnull(strstr(checkpoint_reader_error(reader), "too large"));
     checkpoint_reader_free(reader);

@@ -1,4 +1,4 @@
-/* A checkpoint that comes over a connection, which breaks off. */
+/* Tests fetching a checkpoint over a connection that breaks off. */
 #include "tests/unit/common/checkpoint/checkpoint_fixture.h"
 
 static struct {
@@ -6,9 +6,10 @@ static struct {
     struct http_server *server;
     pthread_t thread;
     char url[64];
-    const char *script; /* '.': all; 'c': cut after some bytes; 'g': gone; 'b': busy; 'n': not
-                           found; 'd': damaged; 's': silence */
-    size_t step;        /* bytes until a cut */
+    /* One letter per response: '.' is complete, 'c' is cut after `step` bytes, 'g' is gone, 'b' is
+     * busy, 'n' is not found, 'd' is corrupt, and 's' never comes. */
+    const char *script;
+    size_t step; /* The number of bytes before a cut. */
     unsigned asked, resumed;
 } master;
 
@@ -23,7 +24,7 @@ static void last_sent(void *arg, bool alive)
     http_reply_end(arg, alive);
 }
 
-/* Behind the block whose chain the client has. */
+/* Returns the offset after the block whose chain the client has sent. */
 static size_t resume_at(const char *query, size_t len)
 {
     char chain[40];
@@ -134,7 +135,7 @@ START_TEST(what_is_gone_is_begun_anew)
 {
     start_master("cg.", (size_t)7000);
     ck_assert_int_eq(fetch_index(NULL), ST_OK);
-    ck_assert_uint_eq(master.resumed, 0); /* the refused one did not come so far */
+    ck_assert_uint_eq(master.resumed, 0); /* The refused request does not count as a resumption. */
     ck_assert_uint_eq(master.asked, 3);
     stop_master();
 }

@@ -1,5 +1,5 @@
-/* From a checkpoint to an index: loaded, verified, put in its place; and what a crash leaves at
- * each step of that. */
+/* Tests how a checkpoint becomes an index: it is loaded, verified and moved into place. It also
+ * tests what a crash leaves at each step. */
 #include <fcntl.h>
 #include <sys/wait.h>
 
@@ -32,7 +32,7 @@ END_TEST
 START_TEST(it_replaces_what_is_there)
 {
     if (_i)
-        ck_assert_int_eq(mkdir(dir, 0755), 0); /* empty */
+        ck_assert_int_eq(mkdir(dir, 0755), 0); /* The directory is empty. */
     else
         make_index(dir, "/before");
     load_and_swap(CHECKPOINT_LOAD_COPY);
@@ -85,7 +85,7 @@ START_TEST(two_do_not_write_one)
     ck_assert_int_eq(checkpoint_load_begin(&second, dir, CHECKPOINT_LOAD_COPY, &why), ST_LOCKED);
     ck_assert_ptr_null(second);
     ck_assert_ptr_nonnull(strstr(buf_text(&why), "in use"));
-    ck_assert_int_eq(checkpoint_load_clean(dir, NULL), ST_LOCKED); /* a master does not start */
+    ck_assert_int_eq(checkpoint_load_clean(dir, NULL), ST_LOCKED); /* A master cannot start now. */
     checkpoint_load_free(first);
 }
 END_TEST
@@ -102,7 +102,7 @@ START_TEST(a_disk_that_takes_no_more)
     ck_assert_int_eq(setrlimit(RLIMIT_FSIZE, &limit), 0);
     struct checkpoint_reader *reader = checkpoint_reader_new(&checkpoint_load_sink, load);
     enum status st = checkpoint_reader_feed(reader, stream.data, stream.len);
-    if (!st) /* all of it was in one batch */
+    if (!st) /* Everything was in one batch. */
         st = checkpoint_load_finish(load, &why);
     ck_assert_int_ne(st, ST_OK);
     (void)checkpoint_load_explain(load, st, &why);
@@ -122,11 +122,11 @@ START_TEST(a_place_that_cannot_be_made)
     ck_assert_int_ne(checkpoint_load_begin(&load, dir, CHECKPOINT_LOAD_COPY, &why), ST_OK);
     ck_assert_ptr_nonnull(strstr(buf_text(&why), "could not create"));
     ck_assert_int_ne(checkpoint_load_swap(dir, &why), ST_OK);
-    ck_assert_int_eq(checkpoint_load_clean(dir, NULL), ST_OK); /* there is nothing to clean */
+    ck_assert_int_eq(checkpoint_load_clean(dir, NULL), ST_OK); /* There is nothing to clean. */
 }
 END_TEST
 
-/* --- crashes --- */
+/* --- Crashes --- */
 
 START_TEST(nothing_to_clean)
 {
@@ -137,7 +137,7 @@ START_TEST(nothing_to_clean)
 }
 END_TEST
 
-/* While it loaded; after the exchange, before the old one was removed. */
+/* The crash came during the load, or after the exchange but before the old index was removed. */
 START_TEST(a_leftover_beside_a_whole_index)
 {
     make_index(dir, "/mine");
@@ -148,7 +148,7 @@ START_TEST(a_leftover_beside_a_whole_index)
 }
 END_TEST
 
-/* Between the two renames of a file system that cannot exchange names. */
+/* The crash came between the two renames on a file system that cannot exchange names. */
 START_TEST(a_crash_between_two_renames)
 {
     make_index(beside(".checkpoint-old"), "/mine");
@@ -167,7 +167,7 @@ START_TEST(a_crash_of_the_first_load)
 }
 END_TEST
 
-/* A process that holds the lock of DIR as LevelDB does, until its pipe is closed. */
+/* Starts a process that holds DIR's lock as LevelDB does, until its pipe is closed. */
 static pid_t hold_dir(int *until)
 {
     int end[2];
@@ -192,8 +192,8 @@ static pid_t hold_dir(int *until)
     return pid;
 }
 
-/* What is finished is closed before it takes its place: a master that starts just then must not
- * take it for a leftover, nor a killed restore for one that is at work. */
+/* A restore closes the new index before it moves it into place. A master that starts just then must
+ * not take it for a leftover, but must remove it if the restore was killed. */
 START_TEST(what_a_restore_has_finished_is_no_leftover)
 {
     int until;
@@ -212,8 +212,6 @@ START_TEST(what_a_restore_has_finished_is_no_leftover)
     ck_assert(!is_there(beside(".checkpoint-new")));
 }
 END_TEST
-
-/* --- fetching: a server that does what its script says, an answer a letter --- */
 
 int main(void)
 {

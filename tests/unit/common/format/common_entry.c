@@ -1,4 +1,4 @@
-/* Entries of the log of several masters, base64, and what etcd answers. */
+/* Tests the entries of the cluster's log, base64, and etcd's responses. */
 #include "common/format/entry.h"
 
 #include <stdlib.h>
@@ -66,7 +66,7 @@ START_TEST(every_flipped_bit_is_noticed)
 }
 END_TEST
 
-/* With a good digest over it, too. */
+/* A truncated operation is refused even if the entry's digest is right. */
 START_TEST(operations_must_be_whole)
 {
     struct buf ops = BUF_INIT;

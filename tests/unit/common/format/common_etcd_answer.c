@@ -1,4 +1,4 @@
-/* How each line of etcd words its errors. */
+/* Tests the forms in which each release series of etcd reports an error. */
 #include "common/format/etcd_response.h"
 
 #include <string.h>

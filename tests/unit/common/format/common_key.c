@@ -55,7 +55,7 @@ START_TEST(broken_paths_are_refused)
 }
 END_TEST
 
-/* An escape that begins within the path and ends behind it is broken. */
+/* An escape that extends beyond the end of the path is invalid. */
 START_TEST(escapes_end_with_the_path)
 {
     struct key key;
@@ -183,7 +183,7 @@ START_TEST(queries_that_are_broken_or_too_long)
     ck_assert_int_eq(query("start=abcd", "start", to, sizeof to), -2);
     ck_assert_int_eq(query("start=%61%62%63", "start", to, sizeof to), 3);
     ck_assert_str_eq(to, "abc");
-    /* The escape of the parameter before does not matter. */
+    /* A bad escape in an earlier parameter does not matter. */
     ck_assert_int_eq(query("x=%zz&start=a", "start", to, sizeof to), 1);
 }
 END_TEST

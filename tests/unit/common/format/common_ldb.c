@@ -1,4 +1,4 @@
-/* LevelDB in our words: what is written with sync is there, damage is an error. */
+/* Tests the wrapper for LevelDB: synced writes are kept, and corruption is an error. */
 #include "common/format/leveldb/ldb.h"
 
 #include <dirent.h>
@@ -223,7 +223,7 @@ START_TEST(exclusive_refuses_one_that_is_there)
 }
 END_TEST
 
-/* Changes each file of the database whose name ends so. */
+/* Applies `change` to each file of the database whose name has this ending. */
 static void damage(const char *ending, void (*change)(int fd, off_t size))
 {
     DIR *list = opendir(path);
@@ -271,7 +271,7 @@ static void make_many_keys(void)
     ldb_close(db);
 }
 
-/* One flipped bit in the log once hid synced keys in silence; it must be an error. */
+/* A flipped bit in the log must be an error. Otherwise, it would silently hide synced keys. */
 START_TEST(damaged_log_is_an_error)
 {
     make_many_keys();
@@ -280,14 +280,14 @@ START_TEST(damaged_log_is_an_error)
 }
 END_TEST
 
-/* Mapped files gave zeros for a filter that had been there, so the keys were silently not found,
- * and a SIGBUS behind the last page. */
+/* A table is truncated while it is open. If it were mapped, its filter would read as zeros and
+ * silently hide keys, and a read past the last page would raise SIGBUS. */
 START_TEST(what_an_open_table_loses_is_an_error)
 {
     make_many_keys();
-    struct ldb *db = open_db(); /* makes a table of the log */
+    struct ldb *db = open_db(); /* This turns the log into a table. */
     check_value(db, "/key-0", "a value of some length");
-    damage(".ldb", cut_half); /* under a database that has them open */
+    damage(".ldb", cut_half); /* The database has these files open. */
     int errors = 0;
     for (int i = 0; i < 1000; i++) {
         char key[32];
@@ -304,7 +304,7 @@ START_TEST(what_an_open_table_loses_is_an_error)
 }
 END_TEST
 
-/* Of the files in a directory, or of what its links lead to, those that are tables. */
+/* Counts the tables among the files in a directory or, with `links`, among its links' targets. */
 static int count_tables(const char *folder, bool links)
 {
     DIR *list = opendir(folder);
@@ -321,7 +321,7 @@ static int count_tables(const char *folder, bool links)
     return count;
 }
 
-/* A table that does not stay open costs each of its readers an open(), and reading its index. */
+/* If a table did not stay open, each read would have to open it and read its index. */
 START_TEST(all_tables_stay_open)
 {
     enum { TABLES = 40, DESCRIPTORS = 120 };
@@ -341,7 +341,7 @@ START_TEST(all_tables_stay_open)
         check_value(db, key, "value");
     }
     int open_ones = count_tables("/proc/self/fd", true);
-    ck_assert_int_gt(open_ones, TABLES / 2); /* some were compacted into one */
+    ck_assert_int_gt(open_ones, TABLES / 2); /* Some tables were merged by a compaction. */
     ck_assert_int_eq(open_ones, count_tables(path, false));
     ldb_close(db);
 }

@@ -1,5 +1,5 @@
-/* What LevelDB would take for the end of a log, and drop synced records after it, is damage; what a
- * crash leaves is not. The logs are written here, record by record. */
+/* LevelDB takes some kinds of corruption for the end of its log, and drops the synced records that
+ * follow. These must be errors, unlike what a crash leaves. The tests write the logs themselves. */
 #include "common/format/leveldb/ldb.h"
 
 #include <fcntl.h>
@@ -18,7 +18,7 @@ enum { BLOCK = 32768, KEYS = 1000, NAME_MAX_LEN = 128 };
 static char dir[64];
 static char log_path[NAME_MAX_LEN];
 
-/* A database whose log has several blocks; the log's path is noted. */
+/* Creates a database whose log has several blocks, and notes the log's path. */
 static void make_db(void)
 {
     strcpy(dir, "/tmp/larder-ldb-log.XXXXXX");
@@ -84,7 +84,7 @@ START_TEST(whole_log_is_sound)
 }
 END_TEST
 
-/* LevelDB reports nothing where a header became zeros, and skips the rest of the block. */
+/* If a header has become zeros, LevelDB silently skips the rest of the block. */
 START_TEST(zeros_before_records_are_damage)
 {
     overwrite(0, 0, 512);

@@ -1,4 +1,5 @@
-/* Names of files: minikeyvalue's byte for byte, with two mends; and back to the key. */
+/* Tests file names, and their parsing back to keys. Apart from two fixes, they are exactly
+ * minikeyvalue's names. */
 #include "common/format/objects/name.h"
 
 #include <stdlib.h>
@@ -8,7 +9,7 @@
 #include "common/base/hashes/md5.h"
 #include "tests/unit/suite.h"
 
-/* A key of any bytes, also such as the wire does not let through (minikeyvalue's own vectors). */
+/* Makes a key of any bytes, because minikeyvalue's test vectors have keys that the API refuses. */
 static struct key make_key(const void *bytes, size_t len)
 {
     struct key key = {.len = len};
@@ -21,7 +22,7 @@ static struct key text_key(const char *text)
     return make_key(text, strlen(text));
 }
 
-/* "/" and `len - 1` bytes. */
+/* Returns "/" followed by `len - 1` bytes. */
 static struct key long_key(char fill, size_t len)
 {
     char bytes[KEY_MAX];
@@ -80,7 +81,7 @@ START_TEST(path_is_appended)
 }
 END_TEST
 
-/* The NAME part of a path, behind "/aa/bb/". */
+/* Returns the part of a path that follows "/aa/bb/". */
 static char *name_of(struct key key, uint64_t generation)
 {
     struct buf out = BUF_INIT;
@@ -91,7 +92,8 @@ static char *name_of(struct key key, uint64_t generation)
     return name;
 }
 
-/* No component of more than 255 bytes; all but the last have 250 and a '-'. */
+/* Checks that no component exceeds 255 bytes, and that all but the last have 250 bytes and a
+ * '-'. */
 static size_t check_components(const char *name)
 {
     size_t n = 1;
@@ -185,7 +187,7 @@ START_TEST(nested_names_come_back)
 }
 END_TEST
 
-/* Web servers merge '//': what is left of it on the disk still tells the key. */
+/* Web servers merge '//' into '/'. The path on the disk must still yield the key. */
 static void check_merged(struct key key)
 {
     struct buf path = BUF_INIT;
@@ -237,11 +239,11 @@ START_TEST(stray_files_are_no_names)
         "/3e/d1/L2hlbGxv.7.8",
         "/3e/d1/L2hlbGxv.tmp",
         "/3e/d1/L2hlbG-v",
-        "/3e/d1/L2hl-/bGxv", /* cut where nothing is too long */
+        "/3e/d1/L2hl-/bGxv", /* split although it is not too long */
         "/3e/d1/L2hl bGxv",
         "/3e/d1/lost+found",
-        "/06/39/L2F=",     /* bits behind the end */
-        "/5d/41/aGVsbG8=", /* "hello": no key, it does not begin with '/' */
+        "/06/39/L2F=",     /* stray bits after the end */
+        "/5d/41/aGVsbG8=", /* "hello", which lacks the leading '/' */
         "d/41/aGVsbG8=",
         "/sv00/3e/d1/L2hlbGxv",
         "/3e/d1//L2hlbGxv",
@@ -258,7 +260,8 @@ START_TEST(stray_files_are_no_names)
 }
 END_TEST
 
-/* Names that nobody wrote must neither crash nor take long; whatever is taken has this path. */
+/* A random name causes no crash or delay. If it is accepted, it is the path of the resulting
+ * key. */
 START_TEST(random_names_do_no_harm)
 {
     static const char letters[] = "abcABC019+/=_-.%";
@@ -277,7 +280,7 @@ START_TEST(random_names_do_no_harm)
 }
 END_TEST
 
-/* Where both would agree it says larder's. */
+/* If both namings give the same name, the result is NAMING_LARDER. */
 START_TEST(new_files_have_minikeyvalues_name_where_it_is_safe)
 {
     const struct {
@@ -288,7 +291,7 @@ START_TEST(new_files_have_minikeyvalues_name_where_it_is_safe)
         {"/a", 0, NAMING_LARDER},
         {"/page?id=7", 0, NAMING_MKV}, /* L3BhZ2U/aWQ9Nw== */
         {"/page?id=7", 1, NAMING_LARDER},
-        {"/a?", 0, NAMING_LARDER},           /* L2E/: no file's name */
+        {"/a?", 0, NAMING_LARDER},           /* L2E/, which no file can be named */
         {"/\xff\xff\xff", 0, NAMING_LARDER}, /* a '//' */
         {"/ab\xff", 0, NAMING_LARDER},       /* L2Fi/w==, and L2Fi is the file of "/ab" */
     };
@@ -296,7 +299,7 @@ START_TEST(new_files_have_minikeyvalues_name_where_it_is_safe)
         struct key key = text_key(all[i].key);
         ck_assert_int_eq(name_choose_naming(&key, all[i].generation), all[i].naming);
     }
-    struct key late = long_key('a', 400); /* its only '/' comes too late for the first component */
+    struct key late = long_key('a', 400); /* Its only '/' comes too late for the first component. */
     late.bytes[398] = '?';
     ck_assert_int_eq(name_choose_naming(&late, 0), NAMING_LARDER);
 }

@@ -1,4 +1,4 @@
-/* Owners of disks as text: what was written is read again, and nothing else is taken for one. */
+/* The owner line of a disk is read as it was written, and no other text is accepted. */
 #include "common/format/owner.h"
 
 #include <stdio.h>
@@ -66,7 +66,7 @@ START_TEST(what_was_written_is_read)
 }
 END_TEST
 
-/* A file that was cut off, or written over in places, names nobody, or whom its text says. */
+/* A truncated or partly overwritten line is either refused, or means exactly what its text says. */
 START_TEST(damaged_ones_do_no_harm)
 {
     struct buf text = BUF_INIT;
@@ -132,7 +132,7 @@ START_TEST(lists_are_read_as_written)
     struct owner_list list;
     seed = 3;
     for (int i = 0; i < 2000; i++) {
-        unsigned listed = 1 + (unsigned)rand_r(&seed) % 255; /* a bit a name */
+        unsigned listed = 1 + (unsigned)rand_r(&seed) % 255; /* Each name has one bit. */
         buf_clear(&text);
         buf_addf(&text, STORE " %d 8", rand_r(&seed));
         for (unsigned name = 1; name <= 8; name++) {

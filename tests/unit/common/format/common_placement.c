@@ -44,7 +44,7 @@ static void check_order(const char *text, unsigned subvolumes, const char *const
         ck_assert_str_eq(locations[i].name, expected[i]);
 }
 
-/* Computed apart from larder, with Python's hashlib. */
+/* These values were computed without larder, with Python's hashlib. */
 START_TEST(order_and_subvolumes)
 {
     check_order("hello", 3, (const char *const[]){"larry/sv00", "curly/sv01", "moe/sv02"});
@@ -206,7 +206,7 @@ START_TEST(names_have_a_longest_length)
 }
 END_TEST
 
-/* The beginning of the order, whatever the volumes are offered in. */
+/* The best few volumes are the first of the full ranking, in whatever order they are offered. */
 START_TEST(the_best_few_begin_the_order)
 {
     enum { VOLUMES = 9 };

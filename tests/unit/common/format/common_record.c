@@ -1,4 +1,4 @@
-/* What the index knows of a key: minikeyvalue's text, larder's, and what is still to do. */
+/* Tests a key's record in minikeyvalue's format and in larder's, and its work entry. */
 #include "common/format/objects/record.h"
 
 #include <stdlib.h>
@@ -22,7 +22,7 @@ static enum status decode(struct record *rec, const char *value, const char *wor
     return record_decode(rec, value, value ? strlen(value) : 0, work, work ? strlen(work) : 0);
 }
 
-/* Reads both texts and writes them again: they must come out as they went in. */
+/* Checks that both texts are unchanged after they are decoded and encoded again. */
 static void check_same(const char *value, const char *work)
 {
     struct key key = text_key("/hello");
@@ -93,7 +93,7 @@ START_TEST(texts_come_out_as_they_went_in)
 }
 END_TEST
 
-/* One time for all garbage, before everything else, as it was once written. */
+/* An earlier format had one due time for all garbage, in the first line. */
 START_TEST(the_older_due_is_read)
 {
     struct record rec;
@@ -105,13 +105,15 @@ START_TEST(the_older_due_is_read)
     for (size_t i = 0; i < 2; i++)
         ck_assert_uint_eq(rec.garbage.list[i].due, 17);
     record_free(&rec);
-    ck_assert_int_eq(decode(&rec, "a", "W1\ndue 17\nsuspect\n"), ST_OK); /* a delayed retry */
+    /* This was a delayed retry. */
+    ck_assert_int_eq(decode(&rec, "a", "W1\ndue 17\nsuspect\n"), ST_OK);
     ck_assert_uint_eq(rec.garbage.count, 0);
     record_free(&rec);
 }
 END_TEST
 
-/* Every version's readers have their time, however often the key is written meanwhile. */
+/* Each replica has its own due time, so later overwrites do not change its readers' grace
+ * period. */
 START_TEST(garbage_is_due_copy_by_copy)
 {
     struct record rec;
@@ -124,14 +126,14 @@ START_TEST(garbage_is_due_copy_by_copy)
     ck_assert(!record_has_due(&rec, 99));
     ck_assert(record_has_due(&rec, 100));
     ck_assert_int_eq(record_add_late_garbage(&rec, 1, NAMING_LARDER, replica_at("h:1"), 50), ST_OK);
-    ck_assert(!record_has_due(&rec, 99)); /* the later time counts */
+    ck_assert(!record_has_due(&rec, 99)); /* The later time counts. */
     ck_assert_int_eq(record_add_garbage(&rec, 3, NAMING_LARDER, replica_at("h:1")), ST_OK);
     ck_assert(record_has_due(&rec, 1));
     record_drop_garbage(&rec, 3, replica_at("h:1"));
     record_drop_garbage(&rec, 1, replica_at("h:1"));
     record_drop_garbage(&rec, 2, replica_at("h:1"));
     rec.suspect = true;
-    ck_assert(!record_has_due(&rec, 1000)); /* to be repaired, not removed */
+    ck_assert(!record_has_due(&rec, 1000)); /* A repair is no removal that could be due. */
     rec.has_tombstone = true;
     ck_assert(record_has_due(&rec, 1000));
     record_free(&rec);
@@ -162,7 +164,7 @@ START_TEST(state_follows_from_what_is_there)
 }
 END_TEST
 
-/* minikeyvalue's form wherever it says the same; larder's own where it would not. */
+/* A record has minikeyvalue's format if that can express it, and otherwise larder's. */
 START_TEST(the_older_form_where_it_is_true)
 {
     static const struct {
@@ -354,7 +356,7 @@ START_TEST(lists_of_locations)
     ck_assert_int_eq(record_set_replicas(&rec, locations, 1), ST_OK);
     ck_assert_uint_eq(rec.location_count, 1);
     record_free(&rec);
-    record_free(&rec); /* twice does no harm */
+    record_free(&rec); /* Freeing it twice is harmless. */
 }
 END_TEST
 
@@ -381,7 +383,8 @@ START_TEST(lists_of_garbage_and_holders)
 }
 END_TEST
 
-/* A place is on one of the two lists at most: it keeps the tombstone, or nobody knows. */
+/* A location is on at most one of the two lists: it is known to keep the tombstone, or it may keep
+ * it. */
 START_TEST(holders_and_maybes)
 {
     struct record rec;

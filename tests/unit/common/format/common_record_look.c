@@ -1,10 +1,11 @@
-/* A record that is only looked at: it has what a decoded one has. */
+/* A read-only view of a record has the same content as the decoded record. */
 #include <string.h>
 
 #include "common/format/objects/record.h"
 #include "tests/unit/suite.h"
 
-/* record_view_decode() and record_decode() read the same, and refuse the same. */
+/* Checks that record_view_decode() and record_decode() accept the same texts, with the same
+ * results. */
 static void check_look(const char *value)
 {
     char text[8192];
@@ -13,7 +14,7 @@ static void check_look(const char *value)
     size_t len = strlen(value);
     ck_assert_uint_lt(len, sizeof text);
     memcpy(text, value, len + 1);
-    text[len] = '#'; /* stands where the NUL goes */
+    text[len] = '#'; /* The decoder will put its NUL here. */
     record_init(&rec);
     enum status st = record_decode(&rec, value, len, NULL, 0);
     ck_assert_msg(record_view_decode(&view, text, len) == st, "'%s'", value);
@@ -60,7 +61,7 @@ START_TEST(a_look_sees_what_a_record_has)
         memcpy(many + 4 * i, ",h:1", 5);
     check_look(many + 1);
     memcpy(many + (size_t)4 * RECORD_REPLICAS_MAX, ",h:1", 5);
-    check_look(many + 1); /* one too many */
+    check_look(many + 1); /* This has one location too many. */
 }
 END_TEST
 

@@ -1,4 +1,5 @@
-/* Maps of shards: even shares, one owner at any moment, and their text. */
+/* Tests shard maps: the shares are even, each key has one owner at any moment, and the text
+ * format. */
 #include "common/format/placement/shard_map.h"
 
 #include <stdio.h>
@@ -17,7 +18,7 @@ static unsigned below(size_t n)
     return (unsigned)((size_t)rand_r(&seed) % n);
 }
 
-/* Of shards 1 to 4. */
+/* Returns a map of the shards 1 to 4. */
 static struct shard_map *map_of(unsigned self, unsigned joins, unsigned leaves)
 {
     struct shard_map *map = shard_map_new(4);

@@ -1,4 +1,5 @@
-/* Fields that stay with a value: their lines, the limit on them, and back. */
+/* Tests the headers that are stored with an object: their lines, their size limit, and reading them
+ * back. */
 #include "common/format/objects/stored_headers.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* Ids of watches: what was written is read, and nothing else is. */
+/* The ID of a watch is read as it was written, and no other text is accepted. */
 #include <stdlib.h>
 
 #include "common/base/buf.h"

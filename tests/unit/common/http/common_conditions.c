@@ -40,7 +40,7 @@ START_TEST(test_dates)
     }
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
         ck_assert_msg(!date_parse(bad[i], &when), "%s", bad[i]);
-    date_format((time_t)INT64_MAX, text); /* a year that no calendar has */
+    date_format((time_t)INT64_MAX, text); /* This year is out of range. */
     ck_assert(date_parse(text, &when));
 }
 END_TEST
@@ -87,7 +87,7 @@ START_TEST(test_times)
 }
 END_TEST
 
-/* Tags come before times (RFC 9110, 13.2.2). */
+/* Conditions on ETags take precedence over conditions on times (RFC 9110, 13.2.2). */
 START_TEST(test_precedence)
 {
     ck_assert_int_eq(check((struct conditions){.if_match = tag, .if_unmodified_since = before}),

@@ -1,4 +1,5 @@
-/* The HTTP server's answers out of a caller's memory, and in pieces of a known length. */
+/* Tests the HTTP server's responses from a caller's memory, and those in pieces of a known
+ * length. */
 #include "common/base/loop.h"
 #include "tests/unit/common/http/http_fixture.h"
 
@@ -35,14 +36,15 @@ static void expect_digits(size_t len)
     ck_assert_int_eq(answer.status, 200);
     ck_assert(answer_has(&answer, "\r\nContent-Length: "));
     ck_assert_uint_eq(answer.body.len, len);
-    size_t good = 0; /* one assertion, for each of them takes its time */
+    size_t good = 0; /* One assertion per byte would be slow. */
     while (good < len && answer.body.data[good] == (char)('0' + good % 10))
         good++;
     ck_assert_uint_eq(good, len);
     answer_free(&answer);
 }
 
-/* Larger than what a socket takes, and than what leaves in one turn; and what follows is whole. */
+/* The block exceeds both the socket's buffer and one iteration's limit. Later responses stay
+ * intact. */
 START_TEST(blocks_leave_whole)
 {
     client_send(client, GET("/block?9000000") GET("/block?1") GET("/block?0") GET("/hello"));
@@ -66,7 +68,7 @@ START_TEST(head_of_a_block)
 }
 END_TEST
 
-/* The client takes a part of it and goes: the memory is given back all the same. */
+/* The memory is released even if the client disconnects after a part of the block. */
 START_TEST(block_to_a_client_that_goes)
 {
     client_send(client, GET("/block?9000000"));

@@ -1,4 +1,5 @@
-/* The chunked coding: what comes out, what is refused, and that pieces make no difference. */
+/* Tests the chunked coding: its output, its refusals, and that splitting the input changes
+ * nothing. */
 #include "common/http/http_chunk.h"
 
 #include <stdio.h>
@@ -9,8 +10,8 @@
 static char body[1024];
 static size_t body_len;
 
-/* Decodes `len` bytes that arrive in pieces of `piece`; the sink takes at most `take` at a time.
- * *rest is what was left over after the end. */
+/* Decodes `len` bytes that arrive in pieces of `piece` bytes, into a sink that accepts at most
+ * `take` at a time. *rest receives what was left after the end. */
 static enum http_chunk_result decode(const char *bytes, size_t len, size_t piece, size_t take,
                                      size_t *rest)
 {
@@ -140,7 +141,7 @@ START_TEST(largest_size)
 }
 END_TEST
 
-/* The text without its NUL, into the middle of other bytes. */
+/* Copies the text without its NUL. */
 static void put(char *to, const char *text)
 {
     while (*text)

@@ -1,4 +1,4 @@
-/* The HTTP client on a loop, against a small server with scripted answers. */
+/* Tests the HTTP client on an event loop, against a small server with scripted responses. */
 #include "common/http/client/http_client.h"
 
 #include <errno.h>
@@ -14,7 +14,7 @@
 
 static const int64_t huge = (int64_t)100 * BIG;
 
-/* --- the fixture --- */
+/* --- The fixture --- */
 
 static struct loop *loop;
 static struct http_client *client;
@@ -44,7 +44,7 @@ static void end(void)
     end_peer();
 }
 
-/* What became of a call. */
+/* The outcome of a call. */
 struct outcome {
     int done;
     enum status st;
@@ -66,7 +66,7 @@ static void call_over(void *arg, struct http_call *call, enum status st)
     of->done++;
     of->st = st;
     if (of->resume)
-        loop_timer_clear(of->resume); /* the call is gone after this */
+        loop_timer_clear(of->resume); /* The call is freed after this. */
     of->status = http_call_status(call);
     const char *body = http_call_body(call, &len);
     of->body_len = len;
@@ -82,7 +82,7 @@ static void run(struct outcome *of, struct http_call_spec spec)
     spec.arg = of;
     of->call = http_call_start(client, &spec);
     ck_assert_ptr_nonnull(of->call);
-    ck_assert_int_eq(of->done, 0); /* never before it returned */
+    ck_assert_int_eq(of->done, 0); /* The callback never runs before the start has returned. */
     loop_run(loop);
     ck_assert_int_eq(of->done, 1);
 }
@@ -98,7 +98,7 @@ START_TEST(answer_comes_back)
 }
 END_TEST
 
-/* In pieces, with a 100 before it; up to the end of the connection. */
+/* One response comes in pieces after a 100, and another ends with its connection. */
 START_TEST(answers_of_all_kinds)
 {
     struct outcome pieces = {0};
@@ -109,7 +109,7 @@ START_TEST(answers_of_all_kinds)
     run(&end, (struct http_call_spec){.method = "GET", .url = url("/until-end")});
     ck_assert_int_eq(end.st, ST_OK);
     ck_assert_str_eq(end.body, "hello");
-    /* Its answer counts; what comes behind it belongs to nobody, and to no other call. */
+    /* Stray bytes after a response are discarded, and do not reach another call. */
     struct outcome more = {0};
     run(&more, (struct http_call_spec){.method = "GET", .url = url("/more")});
     ck_assert_str_eq(more.body, "more");
@@ -186,7 +186,7 @@ START_TEST(urls_that_are_none)
 }
 END_TEST
 
-/* More than the socket takes at once: the rest follows when there is room. */
+/* The body exceeds the socket's buffer, so the rest follows when there is space. */
 START_TEST(large_body_in_memory)
 {
     enum { LARGE = 3 * BIG };
@@ -202,13 +202,13 @@ START_TEST(large_body_in_memory)
     spec.url = url("/early");
     struct outcome early = {0};
     run(&early, spec);
-    /* The peer closes with bytes unread, so the answer may be lost to a reset. */
+    /* The peer closes with unread bytes, so a reset may destroy the response. */
     ck_assert(early.st == ST_PEER || (early.st == ST_OK && early.status == 507));
     free(body);
 }
 END_TEST
 
-/* Gives `to_send` bytes in pieces, with a pause before each second one. */
+/* These supply `to_send` bytes in pieces, and pause before every second piece. */
 static void resume_later(void *arg)
 {
     struct outcome *of = arg;
@@ -376,8 +376,8 @@ START_TEST(answer_that_is_refused)
 }
 END_TEST
 
-/* Nobody takes it: it is there whole up to the health of a volume with 4,096 subvolumes, and cut
- * off somewhere behind that. */
+/* Without a sink, the client keeps a body as large as the health report of a volume with 4,096
+ * subvolumes, and truncates a much larger body. */
 START_TEST(answer_that_nobody_takes)
 {
     struct outcome of = {0};
@@ -405,7 +405,7 @@ START_TEST(broken_answers_and_timeouts)
 }
 END_TEST
 
-/* It is not to be taken for a server that nobody reached: the request may have been carried out. */
+/* This must not count as an unreachable server, because the request may have been carried out. */
 START_TEST(timeout_on_a_kept_connection)
 {
     struct outcome first = {0};
@@ -437,7 +437,7 @@ static void stop_loop(void *arg UNUSED)
     loop_stop(loop);
 }
 
-/* Many at once take as many connections; not more than two of them are kept. */
+/* Concurrent calls each take a connection, but at most two connections are kept. */
 static int left;
 
 static void one_of_many(void *arg UNUSED, struct http_call *call, enum status st)
@@ -468,8 +468,8 @@ START_TEST(connections_are_kept)
 }
 END_TEST
 
-/* More calls than the loop hears of at once, when it had no processor for longer than a connection
- * may take: the other side is not to blame. */
+/* The loop was stalled for longer than the connect timeout, and has more calls than it can handle
+ * in one iteration. That must not count against the server. */
 START_TEST(a_loop_that_stood_still)
 {
     const struct http_call_spec spec = {
@@ -482,7 +482,7 @@ START_TEST(a_loop_that_stood_still)
 }
 END_TEST
 
-/* Makes room in a full backlog once libcurl's own timers for a new connection have run out. */
+/* Frees a slot in a full backlog once libcurl's own timers for a new connection have run out. */
 static void *serve_after_a_while(void *arg)
 {
     int full = *(int *)arg;
@@ -518,8 +518,8 @@ START_TEST(a_slow_connection_after_one_that_timed_out)
 }
 END_TEST
 
-/* The other side has closed, or is about to: we find out by writing, or while it is idle. What
- * cannot be repeated looks first, and can only lose the race. */
+/* The server has closed the connection, or is about to. The client notices that when it writes, or
+ * while it is idle. A call that cannot be repeated checks first, so it fails only in a race. */
 START_TEST(a_stale_connection_is_no_failure)
 {
     static const char *const methods[] = {"GET", "PUT", "DELETE", "POST", "PUT"};
@@ -549,7 +549,7 @@ START_TEST(a_stale_connection_is_no_failure)
 }
 END_TEST
 
-/* Another peer's turn, and all descriptors are in connections that are kept. */
+/* A call to another server needs a descriptor, but idle connections have used them all. */
 START_TEST(kept_connections_give_way)
 {
     struct rlimit usual;
@@ -558,7 +558,7 @@ START_TEST(kept_connections_give_way)
     run(&first, (struct http_call_spec){.method = "GET", .url = url("/hello")});
     int used = port;
     int other = listen_somewhere(&port);
-    int next = dup(other); /* the number that a new descriptor gets */
+    int next = dup(other); /* The next descriptor will get this number. */
     ck_assert_int_ge(next, 0);
     close(next);
     struct rlimit few = {.rlim_cur = (rlim_t)next, .rlim_max = usual.rlim_max};
@@ -639,7 +639,7 @@ START_TEST(cancelled_calls_are_silent)
 }
 END_TEST
 
-/* A listener that takes nothing for a while stands for a network that is away. */
+/* A listener that accepts nothing for a while stands for a network outage. */
 START_TEST(what_is_given_up_is_not_sent_later)
 {
     static char body[1024 * 1024];
@@ -672,7 +672,7 @@ START_TEST(what_is_given_up_is_not_sent_later)
 }
 END_TEST
 
-/* From its end a call may start the next. */
+/* A call's `done` callback may start the next call. */
 static int links;
 
 static void chain_over(void *arg, struct http_call *call, enum status st)

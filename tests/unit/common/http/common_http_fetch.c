@@ -1,4 +1,4 @@
-/* Blocking calls, against a small server with scripted answers. */
+/* Tests blocking calls, against a small server with scripted responses. */
 #include "common/http/client/http_client.h"
 #include "common/http/client/http_fetch.h"
 
@@ -26,7 +26,7 @@ START_TEST(blocking_fetches)
     ck_assert_ptr_nonnull(fetcher);
     struct http_call_spec spec = {.method = "GET", .url = url("/hello")};
     size_t len;
-    ck_assert_ptr_null(http_fetch_header(fetcher, "X-Word")); /* no answer yet */
+    ck_assert_ptr_null(http_fetch_header(fetcher, "X-Word")); /* There is no response yet. */
     for (int i = 0; i < 3; i++) {
         ck_assert_int_eq(http_fetch(fetcher, &spec), ST_OK);
         ck_assert_int_eq(http_fetch_status(fetcher), 200);
@@ -35,7 +35,7 @@ START_TEST(blocking_fetches)
         ck_assert_str_eq(http_fetch_header(fetcher, "X-Word"), "one");
     }
     ck_assert_int_eq(atomic_load(&connections), 1);
-    spec.url = url("/big"); /* kept whole */
+    spec.url = url("/big"); /* The entire body is kept. */
     ck_assert_int_eq(http_fetch(fetcher, &spec), ST_OK);
     (void)http_fetch_body(fetcher, &len);
     ck_assert_uint_eq(len, BIG);
@@ -54,7 +54,7 @@ static void *interrupt_soon(void *arg)
     return NULL;
 }
 
-/* Who stops must not wait for a server that does not answer. */
+/* A program that is stopping must not wait for an unresponsive server. */
 START_TEST(blocking_fetches_are_interrupted)
 {
     struct http_fetcher *fetcher = http_fetcher_new();
@@ -66,7 +66,7 @@ START_TEST(blocking_fetches_are_interrupted)
         ck_assert_int_eq(pthread_create(&thread, NULL, interrupt_soon, fetcher), 0);
         ck_assert_int_eq(http_fetch(fetcher, &slow), ST_CLOSED);
         ck_assert_int_eq(pthread_join(thread, NULL), 0);
-        ck_assert_int_eq(http_fetch(fetcher, &slow), ST_CLOSED); /* nor is another begun */
+        ck_assert_int_eq(http_fetch(fetcher, &slow), ST_CLOSED); /* No further call begins. */
         ck_assert_uint_lt(loop_now_ms() - began, 10000);
         http_fetcher_resume(fetcher);
         ck_assert_int_eq(http_fetch(fetcher, &hello), ST_OK);

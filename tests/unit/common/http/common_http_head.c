@@ -1,5 +1,5 @@
-/* Heads of requests: what is accepted, what is refused and with which status, in one piece and in
- * many. */
+/* Tests the parser of request heads: what it accepts, and with which status it refuses the rest.
+ * Heads arrive at once or in pieces. */
 #include "common/http/http_head.h"
 
 #include <stdio.h>
@@ -13,7 +13,7 @@ enum { BYTES_MAX = 64 * 1024 };
 static char bytes[BYTES_MAX];
 static struct http_head head;
 
-/* Finds and parses the head at the front of `len` bytes; ST_TIMEOUT where it is not complete. */
+/* Finds and parses the head at the start of `len` bytes. Returns ST_TIMEOUT if it is incomplete. */
 static enum status parse_bytes(const char *from, size_t len)
 {
     enum status refusal;
@@ -50,7 +50,7 @@ static void check_refused(const struct refused *table, size_t count)
 
 #define CHECK_REFUSED(table) check_refused(table, sizeof(table) / sizeof *(table))
 
-/* --- what is accepted --- */
+/* --- Accepted heads --- */
 
 START_TEST(plain_get)
 {
@@ -188,7 +188,7 @@ START_TEST(empty_lines_before)
 }
 END_TEST
 
-/* A pipelined request is none of this head's business, whatever is in it. */
+/* A pipelined request does not affect this head, whatever it contains. */
 START_TEST(what_follows_is_not_looked_at)
 {
     static const char text[] = "GET /a" REST "\r\n\0\n\n garbage";
@@ -199,7 +199,7 @@ START_TEST(what_follows_is_not_looked_at)
 }
 END_TEST
 
-/* --- what is refused --- */
+/* --- Refused heads --- */
 
 START_TEST(bad_request_lines)
 {
@@ -304,16 +304,16 @@ START_TEST(bad_framing)
 }
 END_TEST
 
-/* --- limits --- */
+/* --- Limits --- */
 
-/* The text without its NUL, into the middle of other bytes. */
+/* Copies the text without its NUL. */
 static void put(char *to, const char *text)
 {
     while (*text)
         *to++ = *text++;
 }
 
-/* "GET /aaa… HTTP/1.1…" with a target of `len` bytes. */
+/* Writes "GET /aaa… HTTP/1.1…" with a target of `len` bytes. */
 static size_t long_target(char *to, size_t len)
 {
     put(to, "GET /");
@@ -330,7 +330,7 @@ START_TEST(long_targets)
     ck_assert_uint_eq(head.path_len, HTTP_URI_MAX);
     len = long_target(text, HTTP_URI_MAX + 1);
     ck_assert_int_eq(parse_bytes(text, len), ST_URI_TOO_LONG);
-    /* Also where its end is not in sight. */
+    /* The limit also applies before the target's end has arrived. */
     ck_assert_int_eq(parse_bytes(text, 4 + HTTP_URI_MAX), ST_TIMEOUT);
     ck_assert_int_eq(parse_bytes(text, 4 + HTTP_URI_MAX + 1), ST_URI_TOO_LONG);
     len = long_target(text, 40000);
@@ -368,9 +368,9 @@ START_TEST(many_fields)
 }
 END_TEST
 
-/* --- pieces --- */
+/* --- Pieces --- */
 
-/* Byte by byte gives what the whole gives: the length, or a refusal. */
+/* A head that arrives byte by byte gets the same length or refusal as one that arrives at once. */
 START_TEST(byte_by_byte)
 {
     static const char *const texts[] = {

@@ -1,4 +1,4 @@
-/* The server when it is pressed: slow clients, too many of them, sinks that are full, a drain. */
+/* Tests the HTTP server under pressure: slow clients, too many clients, full sinks, and a drain. */
 #include <poll.h>
 #include <sys/resource.h>
 #include <time.h>
@@ -29,7 +29,7 @@ static void start_with_short_heads(void)
     client = client_new();
 }
 
-/* The usual limits, so that nothing ends by itself. */
+/* Starts a server with the default timeouts, so that none of them expires during the test. */
 static void start_patient(void)
 {
     start_server((struct http_server_options){.max_connections = 100});
@@ -90,13 +90,13 @@ static bool is_idle(void)
     return server_was_idle;
 }
 
-/* --- slow clients --- */
+/* --- Slow clients --- */
 
 START_TEST(slow_heads)
 {
     client_send(client, "GET /hello HTTP/1.1\r\nHost:");
     expect_refusal(408);
-    ck_assert_uint_eq(stat_of("requests "), 1); /* this one */
+    ck_assert_uint_eq(stat_of("requests "), 1); /* Only the request for /stats counts. */
 }
 END_TEST
 
@@ -135,7 +135,7 @@ START_TEST(a_stalled_server_does_not_blame_the_client)
 }
 END_TEST
 
-/* Byte after byte does not buy time. */
+/* Sending one byte after another does not extend the timeout. */
 START_TEST(trickled_heads)
 {
     uint64_t began = loop_coarse_ms(); /* The server uses this clock, which may lag. */
@@ -152,7 +152,8 @@ START_TEST(trickled_heads)
 }
 END_TEST
 
-/* Opened early, for later: an answer that nobody asked for would be taken for the first one's. */
+/* A client may connect long before its first request. It would take an unsolicited error for the
+ * response to that request. */
 START_TEST(clients_that_send_nothing_yet)
 {
     struct pollfd answered = {.fd = client->fd, .events = POLLIN};
@@ -181,7 +182,7 @@ START_TEST(bodies_that_stand_still)
 }
 END_TEST
 
-/* The client is not to blame where the sink is slow. */
+/* A client is not timed out while the sink is slow. */
 START_TEST(full_sinks_have_time)
 {
     client_send(client, "PUT /narrow?0" HOST "Content-Length: 5\r\n\r\nabcde");
@@ -207,9 +208,9 @@ START_TEST(clients_that_do_not_read)
 }
 END_TEST
 
-/* --- memory --- */
+/* --- Memory --- */
 
-/* How many bytes the server has read when it reads no more. */
+/* Sends until the server stops reading, and returns how many bytes the server has read. */
 static unsigned long long bytes_in_at_rest(void)
 {
     unsigned long long before;
@@ -224,7 +225,7 @@ static unsigned long long bytes_in_at_rest(void)
                send(client->fd, bytes, sizeof bytes, MSG_NOSIGNAL | MSG_DONTWAIT) > 0)
             continue;
         now = stat_of(" in ");
-    } while (now - before > 1000); /* each question is some bytes, too */
+    } while (now - before > 1000); /* Each request for /stats adds a few bytes too. */
     return now;
 }
 
@@ -256,7 +257,7 @@ START_TEST(pipelines_wait)
 }
 END_TEST
 
-/* --- sizes --- */
+/* --- Sizes --- */
 
 START_TEST(long_uris_and_heads)
 {
@@ -273,9 +274,10 @@ START_TEST(long_uris_and_heads)
 }
 END_TEST
 
-/* --- too many --- */
+/* --- Too many connections --- */
 
-/* A request of its own is answered, so the server knows of the connection; it stays open. */
+/* Returns an open connection that has had one response, so that the server has surely accepted
+ * it. */
 static struct client *settled(const char *request, int status)
 {
     struct client *other = client_new();
@@ -300,7 +302,7 @@ START_TEST(too_many_connections)
 }
 END_TEST
 
-/* Connections that nobody uses do not keep others out: one of them goes. */
+/* Idle connections do not keep new clients out, because the server closes one of them. */
 START_TEST(idle_connections_make_room)
 {
     struct client *others[2];
@@ -331,7 +333,8 @@ START_TEST(idle_connections_make_room)
 }
 END_TEST
 
-/* Who may pause for minutes has no right to keep others out: the one that does for longest goes. */
+/* Paused transfers do not keep new clients out either. The server closes the longest pause
+ * first. */
 START_TEST(pauses_make_room)
 {
     struct client *reader = client_new();
@@ -349,7 +352,7 @@ START_TEST(pauses_make_room)
         else
             client_free(more);
         answer_free(&answer);
-        for (int i = 0; i < count; i++) { /* these are not idle */
+        for (int i = 0; i < count; i++) { /* Keep these from counting as idle. */
             client_send(served[i], GET("/hello"));
             client_expect(served[i], 200, NULL);
         }
@@ -361,7 +364,7 @@ START_TEST(pauses_make_room)
 }
 END_TEST
 
-/* Beyond the reserve there is an end to it, and room again once the others are gone. */
+/* Connections beyond the reserve are refused, until the other clients have gone. */
 START_TEST(far_too_many_connections)
 {
     struct client *others[20];
@@ -412,7 +415,7 @@ START_TEST(no_descriptors)
     struct pollfd answered = {.fd = spare, .events = POLLIN};
     ck_assert_int_eq(poll(&answered, 1, 350), 0);
     ck_assert_int_lt(clock() - cpu, CLOCKS_PER_SEC / 10);
-    client_send(client, "\r\n"); /* the others are served as ever */
+    client_send(client, "\r\n"); /* Existing connections are still served. */
     client_expect(client, 200, NULL);
 
     ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &usual), 0);
@@ -422,7 +425,7 @@ START_TEST(no_descriptors)
 }
 END_TEST
 
-/* --- the end --- */
+/* --- Shutting down --- */
 
 /* Runs on the server's thread, so that the drain finds one request unread and one in progress. */
 static void drain_now(void *fresh)
@@ -444,7 +447,7 @@ START_TEST(drain)
     struct loop_message message = {.fn = drain_now, .arg = fresh};
     loop_post(server_loop, &message);
     client_expect_end(quiet);
-    /* What was sent before is answered, and says that it is the end. */
+    /* A request that was sent earlier still gets a response, which announces the close. */
     struct answer answer = client_answer(fresh);
     ck_assert_int_eq(answer.status, 200);
     ck_assert(answer_has(&answer, "\r\nConnection: close\r\n"));
@@ -462,7 +465,7 @@ START_TEST(drain)
 }
 END_TEST
 
-/* It may go away under its clients. */
+/* The server may be freed while it has connections. */
 START_TEST(free_with_connections)
 {
     client_send(client, GET("/hold") GET("/hello"));
@@ -499,7 +502,7 @@ START_TEST(two_servers_on_a_port)
     ck_assert_int_eq(http_server_start(&second, &options), ST_OK);
     ck_assert_int_eq(http_server_port(second), server_port);
     http_server_free(second);
-    /* The first of a program is not to share it with another program's. */
+    /* A program's first server must not share its port with another program. */
     options.exclusive = true;
     log_set_level((enum log_level)(LOG_ERROR + 1));
     ck_assert_int_eq(http_server_start(&second, &options), ST_IO);

@@ -1,4 +1,5 @@
-/* Calls to hosts that are named. The resolver is the test's own: it answers when it is let. */
+/* Tests calls to host names. The test has its own resolver, which responds when the test lets
+ * it. */
 #include "common/http/client/http_names.h"
 
 #include <netdb.h>
@@ -14,15 +15,15 @@
 #include "tests/unit/suite.h"
 
 static atomic_bool silent;
-static atomic_int answer_with; /* EAI_…; 0: this machine */
+static atomic_int answer_with; /* An EAI_… error, or 0 for this machine's address. */
 static atomic_int asked;
-static atomic_bool moved; /* to an address where nobody listens */
-static atomic_bool two;   /* addresses; the first is deaf */
+static atomic_bool moved; /* The name has an address at which nothing listens. */
+static atomic_bool two;   /* The name has two addresses, and the first is dead. */
 
 int getaddrinfo(const char *name UNUSED, const char *service UNUSED,
                 const struct addrinfo *req UNUSED, struct addrinfo **pai)
 {
-    static struct sockaddr_in address, deaf; /* nobody listens at the second */
+    static struct sockaddr_in address, deaf; /* Nothing listens at `deaf`. */
     static struct addrinfo info, first;
     atomic_fetch_add(&asked, 1);
     while (atomic_load(&silent))
@@ -79,7 +80,7 @@ static void *answer_soon(void *arg UNUSED)
     return NULL;
 }
 
-/* Nobody waits any more when it comes; the next call has it at once. */
+/* A lookup that ends after its call has timed out is cached for later calls. */
 START_TEST(a_late_answer_is_kept)
 {
     pthread_t thread;
@@ -89,7 +90,7 @@ START_TEST(a_late_answer_is_kept)
     ck_assert_int_eq(pthread_create(&thread, NULL, answer_soon, NULL), 0);
     ck_assert_int_eq(fetch("late.test", 30000), ST_OK);
     ck_assert_int_eq(pthread_join(thread, NULL), 0);
-    atomic_store(&silent, true); /* nobody is asked again */
+    atomic_store(&silent, true); /* The resolver is not asked again. */
     ck_assert_int_eq(fetch("late.test", 50), ST_OK);
     ck_assert_int_eq(atomic_load(&asked), 1);
     atomic_store(&silent, false);
@@ -103,7 +104,7 @@ static void *interrupt_soon(void *arg UNUSED)
     return NULL;
 }
 
-/* Who waits for an address can be cancelled, and the others go on. */
+/* A call that is waiting for an address can be cancelled without affecting the other calls. */
 START_TEST(a_call_that_waits_is_cancelled)
 {
     pthread_t thread;
@@ -117,7 +118,7 @@ START_TEST(a_call_that_waits_is_cancelled)
 }
 END_TEST
 
-/* There is no such name, until there is. */
+/* A name that does not exist is looked up again, and works once it exists. */
 START_TEST(a_name_without_address)
 {
     atomic_store(&answer_with, EAI_NONAME);
@@ -130,7 +131,7 @@ START_TEST(a_name_without_address)
 }
 END_TEST
 
-/* Also where a call has to begin anew, on another connection. */
+/* The second address is also used when a later call needs a new connection. */
 START_TEST(the_second_address_answers)
 {
     atomic_store(&two, true);

@@ -1,5 +1,5 @@
-/* The server: requests, bodies and answers, over real sockets. Its limits have their own program.
- */
+/* Tests the HTTP server's requests, bodies and responses over real sockets. common_http_limits.c
+ * tests its limits. */
 #include <errno.h>
 #include <poll.h>
 #include <sys/wait.h>
@@ -23,7 +23,7 @@ static void end(void)
     stop_server();
 }
 
-/* --- requests and answers --- */
+/* --- Requests and responses --- */
 
 START_TEST(simple_get)
 {
@@ -106,7 +106,7 @@ START_TEST(answers_without_a_body)
 }
 END_TEST
 
-/* GETs a status; whether the answer has the line. */
+/* Requests a response with this status, and returns whether it has the line. */
 static bool status_has(enum status st, const char *line)
 {
     char text[100];
@@ -157,7 +157,7 @@ START_TEST(connection_close)
 }
 END_TEST
 
-/* --- pipelining --- */
+/* --- Pipelining --- */
 
 START_TEST(pipelined_answers_are_in_order)
 {
@@ -172,7 +172,7 @@ START_TEST(pipelined_answers_are_in_order)
 }
 END_TEST
 
-/* More of them than fit the stack, if each were handled inside the one before. */
+/* These requests would overflow the stack if each were handled within the previous one. */
 START_TEST(long_pipelines)
 {
     enum { MANY = 20000 };
@@ -204,7 +204,7 @@ START_TEST(nothing_after_an_error)
 }
 END_TEST
 
-/* Each way of cutting two requests in two gives the same answers. */
+/* Two requests get the same responses wherever their bytes are split. */
 START_TEST(splits)
 {
     static const char text[] =
@@ -215,7 +215,7 @@ START_TEST(splits)
     for (size_t at = 1; at < sizeof text - 1; at++) {
         client_send_bytes(client, text, at);
         struct pollfd wait = {.fd = client->fd, .events = POLLIN};
-        (void)poll(&wait, 1, 1); /* so that the server sees two pieces */
+        (void)poll(&wait, 1, 1); /* Let the server see two separate pieces. */
         client_send_bytes(client, text + at, sizeof text - 1 - at);
         client_expect(client, 200, "hello");
         client_expect(client, 200, "abc");
@@ -224,7 +224,7 @@ START_TEST(splits)
 }
 END_TEST
 
-/* --- bodies --- */
+/* --- Bodies --- */
 
 START_TEST(empty_bodies_end_too)
 {
@@ -295,7 +295,7 @@ START_TEST(expect_100_continue)
     client_expect(client, 100, NULL);
     client_send(client, "abc");
     client_expect(client, 200, "abc");
-    /* One that does not wait is not told to go on. */
+    /* A client that sends its body without waiting gets no 100 Continue. */
     client_send(client, "PUT /echo" HOST "Expect: 100-continue\r\nContent-Length: 3\r\n\r\nabc");
     client_expect(client, 200, "abc");
     client_send(client, "PUT /echo HTTP/1.0\r\nExpect: 100-continue\r\nContent-Length: 3\r\n\r\n");
@@ -334,7 +334,7 @@ START_TEST(early_answer_small_rest)
 }
 END_TEST
 
-/* The answer must reach a client that only looks for it when it has sent all. */
+/* The response must reach a client that reads only after it has sent its entire body. */
 START_TEST(early_answer_large_rest)
 {
     enum { LEN = 20 * 1000 * 1000 };
@@ -390,7 +390,7 @@ START_TEST(half_closed_clients_get_their_answers)
 }
 END_TEST
 
-/* --- files and pieces --- */
+/* --- Files and pieces --- */
 
 static void expect_file(uint64_t offset, size_t len)
 {
@@ -415,7 +415,7 @@ START_TEST(files)
 }
 END_TEST
 
-/* What is missing at the end must not be made up, and must be noticed. */
+/* If a file is too short, the server sends no filler, and the client can tell. */
 START_TEST(files_that_are_too_short)
 {
     client_send(client, GET("/file?3145720-100"));
@@ -446,13 +446,13 @@ START_TEST(pieces)
 }
 END_TEST
 
-/* A client of HTTP/1.0 learns only from a reset that this was not all. */
+/* Only a reset tells an HTTP/1.0 client that the response is incomplete. */
 START_TEST(pieces_that_break_off)
 {
     static const char *const requests[] = {"GET /cut?3 HTTP/1.0\r\n\r\n",
                                            "GET /starved HTTP/1.0\r\n\r\n",
                                            "GET /starved?end HTTP/1.0\r\n\r\n"};
-    log_set_level((enum log_level)(LOG_ERROR + 1)); /* it complains, with reason */
+    log_set_level((enum log_level)(LOG_ERROR + 1)); /* The server rightly logs an error. */
     for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) {
         client_free(client);
         client = client_new();

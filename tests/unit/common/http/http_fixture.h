@@ -22,28 +22,28 @@
 
 enum { FILE_BYTES = 3 * 1024 * 1024 };
 
-/* --- The server's side; all on its thread, but what is atomic --- */
+/* --- The server. Only its thread uses these, except for the atomic variables. --- */
 
 struct flow;
 
 static struct loop *server_loop;
 static struct http_server *server;
 static pthread_t server_thread;
-static struct http_request *held; /* of /hold */
-static struct flow *stuck;        /* of /narrow?0, which never ends by itself */
-static atomic_int last_end;       /* status that a sink's `end` got; -1: none yet */
-static atomic_int drains;         /* `drained` calls, and their `alive` */
+static struct http_request *held; /* The request for /hold. */
+static struct flow *stuck;  /* The flow of /narrow?0, which never ends unless the test ends it. */
+static atomic_int last_end; /* The last status that a sink's `end` got, or -1. */
+static atomic_int drains;   /* The calls of `drained`, and the last call's `alive`. */
 static atomic_int last_alive;
-static atomic_int blocks;       /* of /block that have not left */
-static atomic_ulong body_bytes; /* that the sinks of this server have taken */
+static atomic_int blocks;       /* The blocks of /block that have not been sent yet. */
+static atomic_ulong body_bytes; /* The bytes that the server's sinks have accepted. */
 
-/* What a flow of a test keeps; freed with its answer. */
+/* The state of one request. It is freed with the response. */
 struct flow {
     struct http_request *req;
     struct loop_timer *timer;
     struct buf body;
-    size_t portion;  /* what the sink takes at a time */
-    unsigned pieces; /* still to be sent */
+    size_t portion;  /* The number of bytes that the sink accepts at a time. */
+    unsigned pieces; /* The number of pieces that remain to be sent. */
     uint64_t sum;
 };
 
@@ -70,7 +70,7 @@ static inline void flow_later(struct flow *flow, void (*fn)(void *arg), uint64_t
     loop_timer_set(flow->timer, ms);
 }
 
-/* /echo: the body comes back; /sum: its length and a checksum. */
+/* /echo returns the body, and /sum returns its length and a checksum. */
 static inline size_t keep_data(void *arg, const char *data, size_t len)
 {
     struct flow *flow = arg;
@@ -86,7 +86,7 @@ static inline size_t sum_data(void *arg, const char *data, size_t len)
     for (size_t i = 0; i < len; i++)
         flow->sum = flow->sum * 31 + (unsigned char)data[i];
     atomic_fetch_add(&body_bytes, len);
-    flow->body.len += len; /* only counted */
+    flow->body.len += len; /* The bytes are only counted. */
     if (flow->timer)
         loop_timer_set(flow->timer, 1);
     return len;
@@ -128,7 +128,7 @@ static inline uint64_t sum_of(const char *data, size_t len)
     return sum;
 }
 
-/* /eager: answers from inside the sink's first `data`. */
+/* /eager responds from within the sink's first call of `data`. */
 static inline size_t eager_data(void *arg, const char *data UNUSED, size_t len)
 {
     struct flow *flow = arg;
@@ -139,7 +139,7 @@ static inline size_t eager_data(void *arg, const char *data UNUSED, size_t len)
 
 static inline void never_end(void *arg UNUSED, enum status st UNUSED)
 {
-    abort(); /* the request was answered */
+    abort(); /* The request already has its response. */
 }
 
 static inline void resume_sum(void *arg)
@@ -174,7 +174,7 @@ static inline void piece_drained(void *arg, bool alive)
     flow_free(flow);
 }
 
-/* /pieces?NUMBER: so many of 1000 bytes. /cut: the same, and then it breaks off. */
+/* /pieces?NUMBER sends that many pieces of 1,000 bytes. /cut does the same, and then breaks off. */
 static inline void start_pieces(struct http_request *req)
 {
     size_t len;
@@ -194,7 +194,7 @@ static inline void starved_drained(void *arg, bool alive)
     flow_free(flow);
 }
 
-/* A piece that no memory can hold; /starved?end does not wait for what becomes of it. */
+/* Sends a piece that is too large for any memory. /starved?end does not wait for the result. */
 static inline void starve(void *arg, bool alive UNUSED)
 {
     size_t len;
@@ -212,7 +212,7 @@ static inline void start_starved(struct http_request *req)
     http_reply_piece(req, "begun", 5, starve, flow_new(req));
 }
 
-/* /length?NUMBER: the same as /pieces, with the length announced. */
+/* /length?NUMBER works like /pieces, but announces the length. */
 static inline void start_length(struct http_request *req)
 {
     size_t len;
@@ -224,7 +224,8 @@ static inline void start_length(struct http_request *req)
     http_reply_piece(req, "", 0, piece_drained, flow);
 }
 
-/* /block?SIZE: so many bytes of memory of ours, counted while they are in use. */
+/* /block?SIZE sends that many bytes from the test's memory, and counts the block while it is in
+ * use. */
 static inline void block_over(void *arg, int err)
 {
     ck_assert_int_eq(err, 0);
@@ -244,7 +245,8 @@ static inline void send_block(struct http_request *req)
     http_reply_block_eager(req, 200, block, size, block_over, block);
 }
 
-/* /file?OFFSET-LENGTH of a file in which each byte is the lowest of its offset / 3. */
+/* /file?OFFSET-LENGTH sends a range of a file in which each byte is the low byte of its offset /
+ * 3. */
 static inline char file_byte(uint64_t offset)
 {
     return (char)(offset / 3);
@@ -299,7 +301,7 @@ static inline void read_with(struct http_request *req, const struct http_body_si
     http_request_read_body(req, sink, flow_new(req));
 }
 
-/* /narrow?SIZE: the sink takes so much, and again a millisecond later. */
+/* /narrow?SIZE has a sink that accepts that many bytes per millisecond. */
 static inline void read_narrow(struct http_request *req)
 {
     size_t len;
@@ -371,7 +373,8 @@ static inline void *server_main(void *arg UNUSED)
     return NULL;
 }
 
-/* Starts a server with these limits; its loop, listen address, port and handler are filled in. */
+/* Starts a server with these limits. The fixture sets the loop, the address, the port and the
+ * handler. */
 static inline void start_server(struct http_server_options options)
 {
     (void)signal(SIGPIPE, SIG_IGN);
@@ -401,9 +404,9 @@ static inline void stop_server(void)
     loop_free(server_loop);
 }
 
-/* --- What the tests ask it --- */
+/* --- Queries for the tests --- */
 
-/* One number out of /stats. */
+/* Returns one number from /stats. */
 static inline unsigned long long stat_of(const char *name)
 {
     struct buf body = BUF_INIT;
@@ -416,7 +419,7 @@ static inline unsigned long long stat_of(const char *name)
     return value;
 }
 
-/* Asks again and again until the number is what it should be. */
+/* Polls /stats until the number has this value. */
 static inline void wait_for_stat(const char *name, unsigned long long value)
 {
     uint64_t give_up = loop_now_ms() + PATIENCE_MS;

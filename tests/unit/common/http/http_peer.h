@@ -1,6 +1,6 @@
 /*
- * A small server for tests of clients: one thread a connection; the path of a request says what is
- * answered. It ends with the process of the test.
+ * A small server for the tests of HTTP clients, with one thread per connection. A request's path
+ * chooses the response. The server ends with the test's process.
  */
 #ifndef LARDER_TESTS_UNIT_HTTP_PEER_H
 #define LARDER_TESTS_UNIT_HTTP_PEER_H
@@ -30,8 +30,9 @@ static int port;
 static atomic_int connections, closed_connections;
 static pthread_barrier_t five;
 static sem_t next_of_five;             /* The client posts it after each response to /five. */
-static char last_request[REQUEST_MAX]; /* written before its answer, read after it */
-static pthread_mutex_t last_lock = PTHREAD_MUTEX_INITIALIZER; /* of several connections' threads */
+static char last_request[REQUEST_MAX]; /* Written before the response, and read after it. */
+/* The threads of all connections share this lock. */
+static pthread_mutex_t last_lock = PTHREAD_MUTEX_INITIALIZER;
 
 static inline void send_all(int fd, const char *data, size_t len)
 {
@@ -54,9 +55,9 @@ static inline bool request_is_whole(const char *text, size_t len)
     const char *end = strstr(text, "\r\n\r\n");
     if (!end)
         return false;
-    if (strstr(text, " /early ")) /* answered before the body */
+    if (strstr(text, " /early ")) /* It gets its response before the body. */
         return true;
-    if (strstr(text, " /early?")) /* It is answered after the first byte of the body. */
+    if (strstr(text, " /early?")) /* It gets its response after the body's first byte. */
         return end[4] != 0;
     const char *length = strcasestr(text, "\r\nContent-Length:");
     if (length && length < end)
@@ -67,7 +68,7 @@ static inline bool request_is_whole(const char *text, size_t len)
     return true;
 }
 
-/* False at the end of the connection. */
+/* Reads a request. Returns false at the end of the connection. */
 static inline bool read_request(int fd, char *text)
 {
     size_t len = 0;
@@ -89,7 +90,7 @@ static inline void send_big(int fd)
     send_all(fd, big, sizeof big);
 }
 
-/* 1 KiB. */
+/* Returns a line of 1 KiB. */
 static inline const char *long_line(void)
 {
     static char line[1025];
@@ -97,7 +98,7 @@ static inline const char *long_line(void)
     return line;
 }
 
-/* Byte by byte, each in a packet of its own where the kernel goes along. */
+/* Sends one byte at a time, each in its own packet if the kernel allows that. */
 static inline void send_slowly(int fd, const char *text)
 {
     const int one = 1;
@@ -106,7 +107,7 @@ static inline void send_slowly(int fd, const char *text)
         send_all(fd, text, 1);
 }
 
-/* Sends the answer to the request; false where the connection ends with it. */
+/* Sends the response to a request. Returns false if the connection ends with it. */
 static inline bool answer(int fd, const char *text)
 {
     const char *path = strchr(text, ' ');
@@ -125,7 +126,7 @@ static inline bool answer(int fd, const char *text)
         send_text(fd, "HTTP/1.1 302 Found\r\nLocation: /hello\r\nContent-Length: 0\r\n\r\n");
     else if (strncmp(path, "/big ", 5) == 0)
         send_big(fd);
-    else if (strncmp(path, "/long ", 6) == 0) { /* more than a client keeps */
+    else if (strncmp(path, "/long ", 6) == 0) { /* This is more than a client keeps. */
         send_text(fd, "HTTP/1.1 200 OK\r\nContent-Length: 2097152\r\n\r\n");
         for (int i = 0; i < 2 * BIG / 1024; i++)
             send_text(fd, long_line());
@@ -137,7 +138,7 @@ static inline bool answer(int fd, const char *text)
                         "3;x=y\r\nhel\r\n2\r\nlo\r\n0\r\n\r\n");
     else if (strncmp(path, "/until-end ", 11) == 0)
         send_text(fd, "HTTP/1.1 200 OK\r\n\r\nhello");
-    else if (strncmp(path, "/last ", 6) == 0) /* it does not say that it closes */
+    else if (strncmp(path, "/last ", 6) == 0) /* The close is not announced. */
         send_text(fd, "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nlast");
     else if (strncmp(path, "/once ", 6) == 0) { /* It hangs up after reading the next request. */
         send_text(fd, "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nonce");
@@ -154,7 +155,7 @@ static inline bool answer(int fd, const char *text)
     else if (strncmp(path, "/early?201 ", 11) == 0)
         send_text(fd, "HTTP/1.1 201 Created\r\nContent-Length: 0\r\n\r\n");
     else if (strncmp(path, "/slow ", 6) == 0)
-        return recv(fd, (char[1]){0}, 1, 0) > 0; /* never answered */
+        return recv(fd, (char[1]){0}, 1, 0) > 0; /* It never gets a response. */
     else if (strncmp(path, "/early?close ", 13) != 0)
         send_text(fd, "HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n");
     static const char *const ends[] = {"/cut ", "/until-end ", "/last ", "/early ",
@@ -195,7 +196,7 @@ static inline void *accept_all(void *arg UNUSED)
     int fd;
     while ((fd = accept_next()) >= 0 || errno == EMFILE) {
         pthread_t thread;
-        if (fd < 0) /* a test has taken all descriptors for a moment */
+        if (fd < 0) /* A test has used up all descriptors for a moment. */
             continue;
         atomic_fetch_add(&connections, 1);
         if (pthread_create(&thread, NULL, serve, (void *)(intptr_t)fd) == 0)
@@ -231,7 +232,7 @@ static inline void end_peer(void)
     (void)shutdown(listener, SHUT_RDWR);
 }
 
-/* Good until the eighth call after it. */
+/* The result stays valid until the eighth call after this one. */
 static inline const char *url(const char *path)
 {
     static char text[8][100];

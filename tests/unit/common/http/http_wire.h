@@ -1,6 +1,6 @@
 /*
- * A client on plain sockets that sends exactly the bytes it is told to, and reads answers. A server
- * that does something else fails the test.
+ * A client on plain sockets, which sends exactly the given bytes and reads the responses. The test
+ * fails if the server sends anything else than a response.
  */
 #ifndef LARDER_TESTS_UNIT_HTTP_WIRE_H
 #define LARDER_TESTS_UNIT_HTTP_WIRE_H
@@ -19,17 +19,17 @@
 
 enum { PATIENCE_MS = 20000 };
 
-static int server_port; /* whom it speaks to, on the loopback */
+static int server_port; /* The server's port on loopback. */
 
 struct client {
     int fd;
-    size_t len; /* bytes that arrived behind the last answer */
+    size_t len; /* The bytes that have arrived after the last response. */
     char bytes[64 * 1024];
 };
 
 struct answer {
     int status;
-    char head[4096]; /* with NUL */
+    char head[4096]; /* This ends with a NUL. */
     struct buf body;
 };
 
@@ -71,7 +71,7 @@ static inline void client_send(struct client *client, const char *text)
     client_send_bytes(client, text, strlen(text));
 }
 
-/* One more read; false at the end of the connection. */
+/* Reads once more. Returns false at the end of the connection. */
 static inline bool client_more(struct client *client)
 {
     ck_assert_uint_lt(client->len, sizeof client->bytes - 1);
@@ -83,7 +83,7 @@ static inline bool client_more(struct client *client)
     return n > 0;
 }
 
-/* Moves `len` bytes to the body; they may have to arrive first. */
+/* Moves `len` bytes to `to`, and waits for them if necessary. */
 static inline void client_take(struct client *client, struct buf *to, size_t len)
 {
     while (len) {
@@ -97,7 +97,7 @@ static inline void client_take(struct client *client, struct buf *to, size_t len
     }
 }
 
-/* Moves up to and with `end`. */
+/* Moves all bytes up to and including `end`. */
 static inline void client_take_to(struct client *client, struct buf *to, const char *end)
 {
     char *at;
@@ -132,7 +132,7 @@ static inline void answer_free(struct answer *answer)
     buf_free(&answer->body);
 }
 
-/* Reads one answer. `to_head`: to a HEAD request, without a body. */
+/* Reads one response. With `to_head`, it is the response to a HEAD, and has no body. */
 static inline struct answer client_answer_to(struct client *client, bool to_head)
 {
     struct answer answer = {.body = BUF_INIT};
@@ -161,7 +161,7 @@ static inline struct answer client_answer(struct client *client)
     return client_answer_to(client, false);
 }
 
-/* The next answer has this status and this body (NULL: any). */
+/* Checks the next response's status, and its body unless `body` is NULL. */
 static inline void client_expect(struct client *client, int status, const char *body)
 {
     struct answer answer = client_answer(client);
@@ -171,14 +171,15 @@ static inline void client_expect(struct client *client, int status, const char *
     answer_free(&answer);
 }
 
-/* The server closes, properly, and sends nothing more. */
+/* Checks that the server closes the connection cleanly, and sends nothing more. */
 static inline void client_expect_end(struct client *client)
 {
     ck_assert_msg(client->len == 0, "more than was asked for: %s", client->bytes);
     ck_assert_msg(!client_more(client), "more than was asked for: %s", client->bytes);
 }
 
-/* Sends one request on a connection of its own; the answer's status, and its body in `body`. */
+/* Sends one request on a new connection. Returns the status, and stores the response's body in
+ * `body`. */
 static inline int ask(const char *text, struct buf *body)
 {
     struct client *client = client_new();

@@ -1,7 +1,6 @@
 /*
- * An index over a real LevelDB with its committer, in a directory of its own, and a loop on which
- * the test waits for commits: for the tests of the index. Each of them opens it with its own
- * options.
+ * What the tests of the index share: a real LevelDB and committer in a temporary directory, and an
+ * event loop on which a test waits for commits. Each test opens the index with its own options.
  */
 #ifndef LARDER_TESTS_UNIT_INDEX_FIXTURE_H
 #define LARDER_TESTS_UNIT_INDEX_FIXTURE_H
@@ -19,12 +18,12 @@
 #include "master/index/index.h"
 #include "tests/unit/suite.h"
 
-enum { WAIT_MS = 30000 }; /* for what is certain to come */
+enum { WAIT_MS = 30000 }; /* The timeout for events that must happen. */
 
 static char dir[64];
-static char path[80]; /* of the index, in `dir` */
+static char path[80]; /* The index's path, within `dir`. */
 static struct loop *loop;
-static struct index *tested; /* NULL while it is closed */
+static struct index *tested; /* NULL while the index is closed. */
 
 static inline void index_is_opened(const struct index_options *options)
 {
@@ -38,11 +37,10 @@ static inline void close_index(void)
     tested = NULL;
 }
 
-/* The directory and the loop; nothing is opened yet. */
+/* Creates the directory and the loop, without opening the index. */
 static inline void place_is_made(void)
 {
-    log_set_level(
-        (enum log_level)(LOG_ERROR + 1)); /* failures are what some of the tests are about */
+    log_set_level((enum log_level)(LOG_ERROR + 1)); /* Some tests cause failures on purpose. */
     strcpy(dir, "/tmp/larder-index.XXXXXX");
     ck_assert_ptr_nonnull(mkdtemp(dir));
     (void)snprintf(path, sizeof path, "%s/db", dir);
@@ -50,7 +48,7 @@ static inline void place_is_made(void)
     ck_assert_ptr_nonnull(loop);
 }
 
-/* Closes the index, too. */
+/* Closes the index, and removes its directory. */
 static inline void place_is_removed(void)
 {
     close_index();
@@ -67,7 +65,7 @@ static inline struct key key_of(const char *bytes)
     return key;
 }
 
-/* --- committing, and waiting for it on the loop --- */
+/* --- Committing, and waiting on the loop --- */
 
 struct commit {
     struct index_change change;
@@ -75,7 +73,7 @@ struct commit {
     unsigned answers;
 };
 
-static size_t outstanding; /* commits that were handed over and not answered */
+static size_t outstanding; /* The commits that were submitted and have not completed. */
 
 static inline void has_committed(void *arg, enum status st)
 {
@@ -92,7 +90,7 @@ static inline void commit_is_late(void *arg)
     ck_abort_msg("a commit was not answered");
 }
 
-/* Until all that was handed over has been answered. */
+/* Waits until all submitted commits have completed. */
 static inline void wait_for_commits(void)
 {
     struct loop_timer *dog = loop_timer_new(loop, commit_is_late, NULL);
@@ -102,14 +100,14 @@ static inline void wait_for_commits(void)
     loop_timer_free(dog);
 }
 
-/* An empty change; its owner frees it, or has it freed by commit_alone(). */
+/* Begins an empty change. The caller frees it, or passes it to commit_alone(). */
 static inline void begin_change(struct commit *commit)
 {
     memset(commit, 0, sizeof *commit);
     index_change_begin(&commit->change, loop, has_committed, commit);
 }
 
-/* Adds KEY as `value` says, with work as `work` says ("": without). */
+/* Adds the key `name` with the record `value` and the work entry `work`, which may be "". */
 static inline void add_record(struct commit *commit, const char *name, const char *value,
                               const char *work)
 {
@@ -123,7 +121,7 @@ static inline void add_record(struct commit *commit, const char *name, const cha
     record_free(&rec);
 }
 
-/* Hands it over, waits for its one answer, and frees the change. */
+/* Submits the change, waits for its result, and frees it. */
 static inline enum status commit_alone(struct commit *commit)
 {
     outstanding = 1;
@@ -142,10 +140,10 @@ static inline enum status save(const char *name, const char *value, const char *
     return commit_alone(&commit);
 }
 
-/* --- writes that fail --- */
+/* --- Writes that fail --- */
 
-/* The longest that a file of this process may become; 0: as long as it likes. A write beyond fails
- * with EFBIG, without the signal. */
+/* Limits the size of this process's files, or lifts the limit if `bytes` is 0. A write beyond the
+ * limit fails with EFBIG, and raises no signal. */
 static inline void limit_files(rlim_t bytes)
 {
     struct rlimit limit;

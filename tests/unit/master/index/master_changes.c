@@ -1,4 +1,5 @@
-/* The ring of recent changes: order, numbers, prefixes, what is dropped, who is woken. */
+/* Tests the ring of recent changes: their order and numbers, prefixes, which changes are dropped,
+ * and which watchers are woken. */
 #include "master/index/changes.h"
 
 #include <stdio.h>
@@ -12,7 +13,7 @@
 
 static struct changes *changes;
 static struct loop *loop;
-static struct buf seen; /* what readers were told, as text */
+static struct buf seen; /* The events that watchers have received, as text. */
 
 static void setup(void)
 {
@@ -83,12 +84,13 @@ START_TEST(events_come_in_order)
     stage(CHANGES_OVERWRITE, "/b/1");
     stage(CHANGES_DELETE, "/a");
     stage(CHANGES_UNLINK, "/b/2");
-    changes_publish(changes, 110); /* of ten changes three are told: the last numbers are theirs */
+    /* Three of nine changes have events, which get the last numbers. */
+    changes_publish(changes, 110);
     ck_seen(&all, "101:put:/a:5:md5 108:overwrite:/b/1:5:md5 109:delete:/a 110:unlink:/b/2 ");
     ck_assert_uint_eq(all.seen, 110);
     ck_seen(&some, "108:overwrite:/b/1:5:md5 110:unlink:/b/2 ");
     ck_seen(&all, "");
-    changes_publish(changes, 115); /* changes without events move everyone on */
+    changes_publish(changes, 115); /* Changes without events still advance every watcher. */
     ck_seen(&all, "");
     ck_assert_uint_eq(all.seen, 115);
     struct changes_watcher late = watcher_of("/", 108);
@@ -121,7 +123,7 @@ START_TEST(a_reader_may_stop_anywhere)
 }
 END_TEST
 
-/* A reader who wants few of them does not hold the ring for all. */
+/* A watcher that wants few events does not hold the ring's lock while it skips all the others. */
 START_TEST(one_look_is_bounded)
 {
     struct changes_watcher none = watcher_of("/other", 100);
@@ -152,14 +154,15 @@ START_TEST(the_oldest_are_dropped)
         put(key, 100 + i);
     changes_range(changes, &oldest, &newest);
     ck_assert_uint_eq(newest, 1100);
-    ck_assert_uint_gt(oldest, 700); /* 256 KiB at most, in segments, of a kilobyte each */
+    /* The ring keeps at most 256 KiB, and each event takes a kilobyte. */
+    ck_assert_uint_gt(oldest, 700);
     ck_assert_uint_lt(oldest, 950);
     ck_assert_int_eq(look(&first, SIZE_MAX, &more), ST_GONE);
     struct changes_watcher gone = watcher_of("/", oldest - 1);
     ck_assert_int_eq(look(&gone, SIZE_MAX, &more), ST_GONE);
     struct changes_watcher good = watcher_of("/", oldest);
     ck_assert_int_eq(look(&good, 1, &more), ST_OK);
-    ck_assert_uint_eq(good.seen, oldest + 1); /* nothing is missing in between */
+    ck_assert_uint_eq(good.seen, oldest + 1); /* No event is missing in between. */
     struct changes_watcher future = watcher_of("/", newest + 1);
     ck_assert_int_eq(look(&future, 1, &more), ST_GONE);
 }
@@ -171,7 +174,7 @@ START_TEST(what_is_not_known_is_not_told)
     struct changes_watcher one = watcher_of("/", 100);
     put("/a", 101);
     stage(CHANGES_PUT, "/b");
-    changes_reset(changes, 102); /* it may be there, or not */
+    changes_reset(changes, 102); /* The change may or may not have happened. */
     ck_assert_int_eq(look(&one, SIZE_MAX, &more), ST_GONE);
     struct changes_watcher again = watcher_of("/", 102);
     put("/c", 103);
@@ -185,7 +188,8 @@ START_TEST(what_is_not_known_is_not_told)
 }
 END_TEST
 
-/* Of a later version, or damaged: watchers begin anew instead of missing it. */
+/* If an event is corrupt or from a later release, watchers must start again instead of missing
+ * it. */
 START_TEST(what_cannot_be_read_is_not_passed_over)
 {
     static const char *const bad[] = {"", "putt 5", "put 5 short", "reset",
@@ -198,7 +202,7 @@ START_TEST(what_cannot_be_read_is_not_passed_over)
 }
 END_TEST
 
-/* --- waking --- */
+/* --- Waking --- */
 
 static unsigned woken;
 
@@ -226,13 +230,13 @@ START_TEST(who_waits_is_woken_once)
     ck_assert(changes_wait(changes, &two));
     put("/a", 101);
     ck_assert(one.waiting && two.waiting);
-    ck_assert_uint_eq(one.seen, 101); /* or it would fall behind while nothing comes for it */
+    ck_assert_uint_eq(one.seen, 101); /* Otherwise, a watcher without events would fall behind. */
     put("/b", 102);
     put("/b", 103);
     ck_assert(!one.waiting && two.waiting);
     loop_run(loop);
     ck_assert_uint_eq(woken, 1);
-    ck_assert(!changes_wait(changes, &one)); /* something is there */
+    ck_assert(!changes_wait(changes, &one)); /* It has events to read. */
     ck_seen(&one, "102:put:/b:5:md5 103:put:/b:5:md5 ");
     ck_assert(changes_cancel(changes, &two));
     ck_assert(!changes_cancel(changes, &two));
@@ -262,7 +266,7 @@ START_TEST(sizes_are_summed_up)
 {
     uint64_t values;
     uint64_t bytes;
-    for (unsigned i = 0; i < 10000; i++) /* more than are kept */
+    for (unsigned i = 0; i < 10000; i++) /* This is more than the ring keeps. */
         put("/k", 101 + i);
     stage(CHANGES_DELETE, "/k");
     changes_publish(changes, 20000);

@@ -21,14 +21,14 @@ static void setup(void)
     open_index();
 }
 
-/* Fills a change that is committed later, with others. */
+/* Prepares a change that is committed later, together with others. */
 static void fill(struct commit *commit, const char *name, const char *value)
 {
     begin_change(commit);
     add_record(commit, name, value, "");
 }
 
-/* True where the key is there with just these places. */
+/* Returns whether the key exists with exactly these locations. */
 static bool is_at(const char *name, const char *location)
 {
     struct key key = key_of(name);
@@ -47,7 +47,7 @@ START_TEST(what_was_committed_is_read)
     ck_assert_int_eq(index_get_all(tested, &key, &rec), ST_OK);
     ck_assert_int_eq(rec.state, KEY_ABSENT);
     ck_assert_int_eq(save("/a", "", "W1\ngarbage 5 larder v:1\n"), ST_OK);
-    ck_assert_int_eq(index_get(tested, &key, &rec), ST_NOT_FOUND); /* not visible */
+    ck_assert_int_eq(index_get(tested, &key, &rec), ST_NOT_FOUND); /* The key is not visible. */
     ck_assert_int_eq(index_get_all(tested, &key, &rec), ST_OK);
     ck_assert_int_eq(rec.state, KEY_PENDING);
     ck_assert_uint_eq(rec.garbage.count, 1);
@@ -55,7 +55,7 @@ START_TEST(what_was_committed_is_read)
     ck_assert_int_eq(save("/a", "L1 live 5 larder - v:1", ""), ST_OK);
     ck_assert_int_eq(index_get_all(tested, &key, &rec), ST_OK);
     ck_assert_int_eq(rec.state, KEY_LIVE);
-    ck_assert_uint_eq(rec.garbage.count, 0); /* both parts were replaced */
+    ck_assert_uint_eq(rec.garbage.count, 0); /* Both entries were replaced. */
     record_free(&rec);
     ck_assert_int_eq(save("/a", "", ""), ST_OK);
     ck_assert_int_eq(index_get(tested, &key, &rec), ST_NOT_FOUND);
@@ -143,7 +143,7 @@ START_TEST(a_change_that_may_wait_is_committed)
 }
 END_TEST
 
-/* Closing writes what is queued; who asked for it hears of it when the loop delivers. */
+/* Closing the index commits what is queued. The callbacks run in the loop's next iteration. */
 START_TEST(closing_commits_what_is_queued)
 {
     struct commit commit;
@@ -188,9 +188,9 @@ START_TEST(below_the_reserve_nothing_is_written)
     index_is_opened(&as);
     ck_assert_int_eq(save("/a", "v:2", ""), ST_NO_SPACE);
     ck_assert_int_eq(index_health(tested), ST_NO_SPACE);
-    ck_assert(is_at("/a", "v:1")); /* reads go on */
+    ck_assert(is_at("/a", "v:1")); /* Reads still work. */
     close_index();
-    open_index(); /* there is room again */
+    open_index(); /* There is free space again. */
     ck_assert(is_at("/a", "v:1"));
     ck_assert_int_eq(save("/a", "v:2", ""), ST_OK);
     ck_assert_int_eq(index_health(tested), ST_OK);
@@ -203,7 +203,7 @@ START_TEST(a_second_one_is_refused)
     struct index *second = NULL;
     struct index_options as = options();
     ck_assert_int_eq(index_open(&second, &as), ST_LOCKED);
-    ck_assert_int_eq(save("/a", "v:1", ""), ST_OK); /* the first does not mind */
+    ck_assert_int_eq(save("/a", "v:1", ""), ST_OK); /* The first index is not affected. */
     as.path = "/proc/no-such-place/db";
     ck_assert_int_ne(index_open(&second, &as), ST_OK);
 }
@@ -233,7 +233,7 @@ START_TEST(damage_is_no_absence)
 }
 END_TEST
 
-/* --- scans --- */
+/* --- Scans --- */
 
 static char seen[256];
 static int stop_after;
@@ -269,7 +269,7 @@ static bool see_state(void *arg UNUSED, const char *key, size_t len, enum key_st
     return see(key, len);
 }
 
-/* What a scan sees, of at most `most` keys (0: all). */
+/* Returns the keys that a scan sees. It stops after `most` keys, unless that is 0. */
 static const char *scan(const char *prefix, const char *start, int most)
 {
     struct buf as = BUF_INIT;
@@ -316,7 +316,8 @@ START_TEST(scans_begin_and_end_where_they_should)
     ck_assert_str_eq(scan("/b/", "/b/3x", 0), "");
     ck_assert_str_eq(scan("/b/", "/c", 0), "");
     ck_assert_str_eq(scan("/b/", "/a", 0), "/b/1 /b/2 /b/21 /b/3 ");
-    ck_assert_str_eq(scan("/b/", "/azzz", 0), "/b/1 /b/2 /b/21 /b/3 "); /* longer, but before */
+    /* It is longer, but sorts earlier. */
+    ck_assert_str_eq(scan("/b/", "/azzz", 0), "/b/1 /b/2 /b/21 /b/3 ");
     ck_assert_str_eq(scan("/b/", "/b", 0), "/b/1 /b/2 /b/21 /b/3 ");
     ck_assert_str_eq(scan("", "/b/2", 2), "/b/2 /b/21 ");
     ck_assert_str_eq(scan("/none", "", 0), "");
@@ -358,11 +359,11 @@ START_TEST(volumes_are_kept)
     seen[0] = 0;
     ck_assert_int_eq(index_scan_volumes(tested, see_volume, NULL), ST_OK);
     ck_assert_str_eq(seen, "a:1={\"id\":\"2\"} b:1/x={} ");
-    ck_assert_str_eq(scan("", "", 0), "/a "); /* they are no keys */
+    ck_assert_str_eq(scan("", "", 0), "/a "); /* Those entries are not keys. */
 }
 END_TEST
 
-/* --- a write that fails half-way --- */
+/* --- A write that fails halfway --- */
 
 START_TEST(after_a_failed_write_the_database_is_opened_anew)
 {
@@ -372,13 +373,13 @@ START_TEST(after_a_failed_write_the_database_is_opened_anew)
     limit_files(128UL * 1024);
     ck_assert_int_ne(save_volume("big:1", big), ST_OK);
     ck_assert_int_ne(index_health(tested), ST_OK);
-    ck_assert(is_at("/a", "v:1")); /* reads go on */
+    ck_assert(is_at("/a", "v:1")); /* Reads still work. */
     ck_assert_int_eq(save("/a", "v:2", ""), ST_OK);
     ck_assert_int_eq(index_health(tested), ST_OK);
     limit_files(0);
     ck_assert_int_eq(save("/b", "v:1", ""), ST_OK);
     close_index();
-    open_index(); /* what stands behind the torn entry would be lost by now */
+    open_index(); /* Writes after a torn entry in the same log would be lost now. */
     ck_assert(is_at("/a", "v:2") && is_at("/b", "v:1"));
     seen[0] = 0;
     ck_assert_int_eq(index_scan_volumes(tested, see_volume, NULL), ST_OK);
@@ -415,7 +416,7 @@ START_TEST(a_write_whose_sync_fails_does_not_appear_later)
 }
 END_TEST
 
-/* A write fails, and the next one opens the database anew: both while somebody looks at a key. */
+/* In the middle of a scan, one write fails, and the next write reopens the database. */
 static bool write_meanwhile(void *arg, const char *key UNUSED, size_t len UNUSED,
                             const struct record *rec UNUSED)
 {
@@ -434,7 +435,7 @@ static bool write_meanwhile(void *arg, const char *key UNUSED, size_t len UNUSED
 
 START_TEST(a_scan_holds_up_nobody)
 {
-    enum { KEYS = 300 }; /* several pages */
+    enum { KEYS = 300 }; /* These take several pages. */
     const struct buf all = BUF_INIT;
     char name[32];
     unsigned keys = 0;
@@ -443,7 +444,7 @@ START_TEST(a_scan_holds_up_nobody)
         ck_assert_int_eq(save(name, "v:1", ""), ST_OK);
     }
     ck_assert_int_eq(index_scan(tested, &all, &all, write_meanwhile, &keys), ST_OK);
-    ck_assert_uint_eq(keys, KEYS + 1); /* the new one is behind the first page */
+    ck_assert_uint_eq(keys, KEYS + 1); /* The new key sorts after the first page. */
 }
 END_TEST
 

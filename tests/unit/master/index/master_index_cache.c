@@ -1,4 +1,4 @@
-/* An index that keeps what was read lately: what readers see across commits, failures, a start. */
+/* Tests what readers see through the record cache after commits, failures and a restart. */
 #include "tests/unit/master/index/index_fixture.h"
 
 #include <time.h>
@@ -20,13 +20,13 @@ static void setup(void)
     open_index(4 << 20);
 }
 
-/* --- looking --- */
+/* --- Reading --- */
 
 static struct buf text;
 static struct record_view view;
 static struct record_cache_ticket ticket;
 
-/* What a GET does: where the key is, or "". */
+/* Reads a key as a GET does. Returns its location, or "". */
 static const char *look(const char *name)
 {
     struct key key = key_of(name);
@@ -89,7 +89,7 @@ START_TEST(an_index_may_keep_nothing)
 }
 END_TEST
 
-/* --- metadata --- */
+/* --- Metadata --- */
 
 /* Changes only the metadata of "/a". NULL removes it. */
 static void save_headers(const char *headers)
@@ -161,9 +161,10 @@ START_TEST(long_metadata_is_read_from_the_index)
 }
 END_TEST
 
-/* --- a write that fails --- */
+/* --- A write that fails --- */
 
-/* Nobody knows what the database will say of the keys of a failed write when it is opened anew. */
+/* After the database is reopened, the keys of a failed write may have their old or their new
+ * records. */
 START_TEST(nothing_is_known_after_the_database_was_opened_anew)
 {
     static char big[256 * 1024];
@@ -177,18 +178,18 @@ START_TEST(nothing_is_known_after_the_database_was_opened_anew)
     add_record(&commit, "/a", "v:2", "");
     index_change_volume(&commit.change, "big:1", big);
     ck_assert_int_ne(commit_alone(&commit), ST_OK);
-    ck_read("/a", "v:1"); /* which was not to be kept for long */
+    ck_read("/a", "v:1"); /* This record may be cached only until then. */
     ck_known("/a", "v:1");
     ck_known("/b", "v:1");
     limit_files(0);
-    ck_assert_int_eq(save("/c", "v:1", ""), ST_OK); /* opens it anew */
+    ck_assert_int_eq(save("/c", "v:1", ""), ST_OK); /* This write reopens the database. */
     ck_read("/b", "v:1");
     (void)look("/a");
     ck_assert(!ticket.found);
 }
 END_TEST
 
-/* --- at the start --- */
+/* --- At the start --- */
 
 static uint64_t stamp(void *arg, const struct key *key, const struct record_view *of)
 {
@@ -209,7 +210,7 @@ static void save_many(void)
     ck_assert_int_eq(commit_alone(&commit), ST_OK);
 }
 
-/* Until the index knows so many keys. */
+/* Waits until the index knows this many keys. */
 static void wait_for_keys(uint64_t count)
 {
     uint64_t hits;
@@ -241,7 +242,8 @@ START_TEST(one_that_fits_is_read_at_the_start)
 }
 END_TEST
 
-/* Changes while it is being read: none is lost, and none comes back. */
+/* Keys change while the index is being read into the cache. None is lost, and no deleted key
+ * returns. */
 START_TEST(it_is_read_beside_changes)
 {
     char name[32];

@@ -1,4 +1,4 @@
-/* Records of an index that cannot be understood. */
+/* Tests corrupt records in the index. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -39,7 +39,8 @@ static bool see_work(void *arg UNUSED, const char *key, size_t len, const struct
     return true;
 }
 
-/* It hides nothing behind it, is an error for who wants all, and is told to the log once. */
+/* A corrupt work entry hides no later entry, fails a read of that key's work, and is logged
+ * once. */
 START_TEST(damaged_work_is_passed_over)
 {
     struct buf all = BUF_INIT;

@@ -1,4 +1,5 @@
-/* Turns of an index over restarts, in copies of its directory, and after it was killed. */
+/* Tests an index's epochs, here called turns, across restarts, copies of its directory, and
+ * kills. */
 #include "tests/unit/master/index/index_fixture.h"
 
 #include "master/index/index_state.h"
@@ -26,7 +27,7 @@ static void teardown(void)
     (void)rmdir(dir);
 }
 
-/* As `cp -r` does, also of an index that is in use: what a killed one, or a copy of it, finds. */
+/* Copies an index with `cp -r`, even while it is open. The copy is what a kill would leave. */
 static void copy_index(const char *from, const char *to)
 {
     char command[300];
@@ -51,7 +52,8 @@ static bool knows(const struct epoch *turn)
     return st == ST_OK && last >= turn->number;
 }
 
-/* Sorted out by volumes: whoever knows neither a turn nor all of its changes is older. */
+/* Checks the last sequence number that the index knows of an epoch. An index that lacks an epoch,
+ * or some of its changes, counts as older. */
 static void ck_last(const struct epoch *turn, uint64_t expected)
 {
     uint64_t last;
@@ -82,7 +84,7 @@ START_TEST(each_run_is_a_turn_and_all_are_known)
 }
 END_TEST
 
-/* Both go on from one turn; from then on neither knows what the other writes. */
+/* Both continue from the same epoch, and from then on neither knows the other's changes. */
 START_TEST(a_copy_and_its_original)
 {
     ck_assert_int_eq(save("/k", "v1:1", ""), ST_OK);
@@ -104,8 +106,8 @@ START_TEST(a_copy_and_its_original)
 }
 END_TEST
 
-/* A copy of an index in use knows the turn up to then only; its numbers jump, what it knows does
- * not, also when it is killed and started again. */
+/* A copy of an open index knows the epoch only up to that moment. Its sequence number jumps, but
+ * that adds nothing to what it knows, even after a kill and a restart. */
 START_TEST(a_copy_of_one_in_use)
 {
     ck_assert_int_eq(save("/k", "v1:1", ""), ST_OK);
@@ -133,8 +135,8 @@ START_TEST(a_copy_of_one_in_use)
 }
 END_TEST
 
-/* Volumes remember the highest number that they have heard: one that a power loss takes back would
- * lock its own master out. */
+/* Volume servers remember the highest number that they have seen. If a power loss took that number
+ * back, they would lock their own master out. */
 START_TEST(what_is_not_synced_is_not_told)
 {
     struct commit commit;
@@ -160,7 +162,7 @@ static void learn(const struct epoch *turn)
     ck_assert_int_eq(commit_alone(&commit), ST_OK);
 }
 
-/* What `verify --repair` has read of another copy's writing. */
+/* `verify --repair` teaches the index the epochs in which another copy has written. */
 START_TEST(turns_of_another_copy_are_learnt)
 {
     struct epoch other = {"0123456789abcdef0123456789abcdef", 70};
@@ -180,7 +182,7 @@ START_TEST(turns_of_another_copy_are_learnt)
 }
 END_TEST
 
-/* --- one of several masters --- */
+/* --- A master in a cluster --- */
 
 static enum status log_takes(void *arg UNUSED, uint64_t term UNUSED, uint64_t first UNUSED,
                              uint32_t count UNUSED, const struct buf *ops UNUSED)
@@ -225,11 +227,11 @@ START_TEST(each_term_of_a_writer_is_a_turn)
     index_end_term(tested, 5);
     ck_assert(!index_epoch(tested, &turn));
     index_begin_term(tested, 6);
-    ck_assert(!index_epoch(tested, &turn)); /* it has not begun one yet */
+    ck_assert(!index_epoch(tested, &turn)); /* The new term has no epoch yet. */
     begin_turn(ids[1], 6);
     ck_assert_str_eq(turn_now().id, ids[1]);
     ck_assert(knows(&first));
-    index_hold_epoch(tested, ids[0], 6); /* an answer that comes late */
+    index_hold_epoch(tested, ids[0], 6); /* This is a late response for the old epoch. */
     ck_assert_str_eq(turn_now().id, ids[1]);
 }
 END_TEST

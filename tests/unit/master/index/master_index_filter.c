@@ -1,5 +1,4 @@
-/* An index with a key filter of its keys: what readers see of keys that are there, and of others.
- */
+/* Tests what readers see of present and missing keys in an index with a key filter. */
 #include "tests/unit/master/index/index_fixture.h"
 
 #include <dirent.h>
@@ -52,7 +51,7 @@ static void save_many(void)
     ck_assert_int_eq(commit_alone(&commit), ST_OK);
 }
 
-/* --- looking --- */
+/* --- Reading --- */
 
 static enum status look(const char *name)
 {
@@ -65,7 +64,8 @@ static enum status look(const char *name)
     return st;
 }
 
-/* Of 3,000 keys in 16 KiB hardly one in a million is wrong: of these names none is at a time. */
+/* Returns whether the filter rules the key out. With 3,000 keys in 16 KiB, it has about one false
+ * positive in a million, so none of these names is one. */
 static bool is_told_by_the_filter(const char *name)
 {
     return key_filter_lacks(tested->key_filter, name, strlen(name));
@@ -144,7 +144,7 @@ START_TEST(it_grows_with_the_index)
 }
 END_TEST
 
-/* Keys are put before, behind and where it is being read. */
+/* Keys are added before, after and at the position at which the index is being read. */
 START_TEST(none_is_lost_that_is_put_meanwhile)
 {
     char name[32];
@@ -164,11 +164,11 @@ START_TEST(none_is_lost_that_is_put_meanwhile)
 }
 END_TEST
 
-/* --- what cannot be read --- */
+/* --- Unreadable blocks --- */
 
-/* Flips a bit in a block of keys: not at the beginning, where the index says what it is, and
- * not at the end, where the table does. False for a small table: it has no keys, but what the index
- * noted when it was closed. */
+/* Flips a bit in a block of keys, and avoids the index's own entries at the start and the table's
+ * footer. Returns false for a small table, which has only what the index wrote when it was
+ * closed. */
 static bool damage(const char *file)
 {
     enum { SMALL = 4096 };
@@ -203,13 +203,13 @@ static unsigned damage_tables(void)
     return count;
 }
 
-/* LevelDB's iterator passes over a block that it cannot read. Its keys are not gone: to read one
- * is an error. */
+/* LevelDB's iterator skips a block that it cannot read. Reading one of that block's keys must be an
+ * error, and must not report the key as missing. */
 START_TEST(a_block_that_cannot_be_read_hides_no_keys)
 {
     unsigned failed = 0;
     save_many();
-    reopen(); /* its log becomes a table */
+    reopen(); /* This turns the log into a table. */
     close_index();
     ck_assert_uint_gt(damage_tables(), 0);
     open_index();

@@ -1,5 +1,4 @@
-/* The index of one of several masters: a real LevelDB and committer over a log that the test plays.
- */
+/* Tests the index of a master in a cluster, with a real LevelDB and committer, and a fake log. */
 #include "tests/unit/master/index/index_fixture.h"
 
 #include <glob.h>
@@ -8,15 +7,15 @@
 #include "master/index/index_state.h"
 #include "master/index/record_cache.h"
 
-/* --- the log --- */
+/* --- The log --- */
 
 static struct {
     enum status answer;
     unsigned appends;
-    uint64_t first;    /* of the last append */
-    uint64_t next;     /* a term that begins while it is under way, or 0 */
-    uint64_t applied;  /* as it was told */
-    char volumes[256]; /* names and values that it was told, each with a blank behind it */
+    uint64_t first;    /* The first sequence number of the last append. */
+    uint64_t next;     /* A term that begins during the append, or 0. */
+    uint64_t applied;  /* The last sequence number that was reported as applied. */
+    char volumes[256]; /* The reported names and values, each followed by a space. */
 } fake;
 
 static enum status fake_append(void *arg UNUSED, uint64_t term, uint64_t first,
@@ -44,7 +43,7 @@ static void fake_volume(void *arg UNUSED, const char *name, const char *value)
 
 static const struct index_log fake_log = {fake_append, fake_applied, fake_volume, NULL};
 
-/* --- the index --- */
+/* --- The index --- */
 
 static void open_index(const struct index_log *log)
 {
@@ -69,7 +68,7 @@ static void setup(void)
     open_index(&fake_log);
 }
 
-/* What a flow does: the record is read, and later committed with another place. */
+/* Reads a record as a flow does, to commit it later with another location. */
 static void read_record(const char *name, struct record *rec)
 {
     struct key key = key_of(name);
@@ -99,7 +98,7 @@ static enum status put(const char *name, const char *location)
     return st;
 }
 
-/* The place of a key; "" where there is none. */
+/* Returns the location of a key, or "" if it has none. */
 static const char *location_of(const char *name)
 {
     static char location[64];
@@ -112,7 +111,7 @@ static const char *location_of(const char *name)
     return location;
 }
 
-/* An entry of another master, with one operation. */
+/* Applies another master's log entry, which has one operation. */
 static enum status apply(uint64_t first, uint32_t count, const char *key, const char *value)
 {
     struct buf ops = BUF_INIT;
@@ -143,7 +142,7 @@ START_TEST(nothing_is_taken_outside_of_a_term)
 }
 END_TEST
 
-/* Between its reading and its commit another master may have changed the key. */
+/* Another master may have changed the key between the read and the commit. */
 START_TEST(a_record_of_another_term_is_refused)
 {
     struct record rec;
@@ -176,7 +175,7 @@ START_TEST(what_is_unknown_ends_the_term)
 }
 END_TEST
 
-/* The answer to an append of the term before comes late. */
+/* The response to an append of the previous term arrives late. */
 START_TEST(the_next_term_is_not_ended_with_the_last)
 {
     static const enum status ends[] = {ST_OUTCOME_UNKNOWN, ST_NOT_LEADER};
@@ -204,7 +203,7 @@ START_TEST(no_space_does_not_end_it)
     ck_assert_int_eq(index_health(tested), ST_NO_SPACE);
     fake.answer = ST_OK;
     ck_assert_int_eq(put("/a", "v1:1"), ST_OK);
-    ck_assert_uint_eq(fake.first, 1); /* the sequence was not used up */
+    ck_assert_uint_eq(fake.first, 1); /* The sequence number was not used up. */
     ck_assert_int_eq(index_health(tested), ST_OK);
 }
 END_TEST
@@ -214,7 +213,7 @@ START_TEST(entries_are_applied_in_order_and_once)
     ck_assert_int_eq(apply(2, 1, "/a", "v2:1"), ST_CONFLICT);
     ck_assert_int_eq(apply(1, 3, "/a", "v1:1"), ST_OK);
     ck_assert_uint_eq(index_sequence(tested), 3);
-    ck_assert_int_eq(apply(1, 3, "/a", "v9:1"), ST_OK); /* was there already */
+    ck_assert_int_eq(apply(1, 3, "/a", "v9:1"), ST_OK); /* This was applied already. */
     ck_assert_str_eq(location_of("/a"), "v1:1");
     ck_assert_int_eq(apply(4, 1, "!vv1:1", "{}"), ST_OK);
     ck_assert_str_eq(fake.volumes, "v1:1 {} ");
@@ -224,7 +223,7 @@ START_TEST(entries_are_applied_in_order_and_once)
 }
 END_TEST
 
-/* After its start it goes on with what is certainly on the disk. */
+/* After a restart, the index continues from the last change that is known to be on the disk. */
 START_TEST(it_goes_back_to_what_was_synced)
 {
     uint64_t synced;
@@ -265,7 +264,7 @@ START_TEST(one_that_is_used_alone_has_left_the_log)
     ck_assert_int_eq(apply(1, 1, "/a", "v1:1"), ST_OK);
     reopen(NULL);
     uint64_t alone = index_sequence(tested);
-    ck_assert_uint_gt(alone, 1); /* it does not give numbers that the log may have given */
+    ck_assert_uint_gt(alone, 1); /* It skips the numbers that the log may have used. */
     ck_assert_int_eq(put("/a", "v2:1"), ST_OK);
     reopen(&fake_log);
     ck_assert(!index_follows_log(tested));
@@ -273,8 +272,8 @@ START_TEST(one_that_is_used_alone_has_left_the_log)
 }
 END_TEST
 
-/* As it was on the disk before anything was applied: what a power loss leaves of what was not
- * synced. Nothing is written meanwhile, so the files are whole. */
+/* Copies the index before anything is applied, which is what a power loss leaves without a sync.
+ * Nothing is written meanwhile, so the files are intact. */
 static void copy_index(const char *to)
 {
     char command[256];
@@ -289,7 +288,7 @@ START_TEST(numbers_of_the_log_are_not_given_again_by_one_alone)
     reopen(NULL);
     ck_assert_int_eq(put("/a", "v1:1"), ST_OK);
     uint64_t closed = index_sequence(tested);
-    reopen(&fake_log); /* it was closed in good order */
+    reopen(&fake_log); /* The index was closed cleanly. */
     ck_assert_int_eq(index_note_log(tested), ST_OK);
     copy_index(copy);
     for (uint64_t i = 1; i <= 9; i++)
@@ -322,7 +321,7 @@ START_TEST(a_blank_one_becomes_that_of_a_store)
 }
 END_TEST
 
-/* As a reader does: what the index says is kept for the next. */
+/* Reads a key as a GET does, which caches the record. */
 static enum status look(const char *name)
 {
     struct key key = key_of(name);
@@ -350,7 +349,7 @@ static enum status put_an_empty_one(void *arg UNUSED, const char *directory)
     return ldb_destroy(directory);
 }
 
-/* What is said of a key that is not there. */
+/* Returns whether the filter rules out a missing key. */
 static bool is_told_by_the_filter(void)
 {
     return key_filter_lacks(tested->key_filter, "/no", 3);
@@ -359,7 +358,7 @@ static bool is_told_by_the_filter(void)
 START_TEST(another_one_in_its_place_is_read)
 {
     ck_assert_int_eq(apply(1, 1, "/a", "v1:1"), ST_OK);
-    key_filter_complete(tested->key_filter); /* as index_warm() does */
+    key_filter_complete(tested->key_filter); /* index_warm() does this too. */
     ck_assert(is_told_by_the_filter());
     for (unsigned i = 0; i < 3; i++)
         ck_assert_int_eq(look("/a"), ST_OK);
@@ -371,7 +370,7 @@ START_TEST(another_one_in_its_place_is_read)
     ck_assert_uint_eq(index_sequence(tested), 0);
     ck_assert_int_eq(apply(1, 1, "/a", "v1:1"), ST_OK);
     ck_assert_int_eq(look("/a"), ST_OK);
-    ck_assert_int_eq(apply(2, 1, "/a", NULL), ST_OK); /* an entry of the log is forgotten, too */
+    ck_assert_int_eq(apply(2, 1, "/a", NULL), ST_OK); /* A log entry also invalidates the cache. */
     ck_assert_int_eq(look("/a"), ST_NOT_FOUND);
 }
 END_TEST
@@ -403,7 +402,7 @@ START_TEST(digests_are_of_what_is_in_it)
     ck_assert_uint_eq(sequence, 2);
     ck_assert_uint_eq(keys, 2);
     ck_assert_int_eq(apply(3, 1, "/b", "v1:1"),
-                     ST_OK); /* the same again: only the sequence moves */
+                     ST_OK); /* A repeat changes only the sequence number. */
     ck_assert_int_eq(index_digest(tested, &sequence, &keys, two), ST_OK);
     ck_assert_uint_eq(sequence, 3);
     ck_assert_str_eq(one, two);

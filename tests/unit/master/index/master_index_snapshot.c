@@ -1,5 +1,5 @@
-/* The index over a real LevelDB: snapshots, numbers of changes, what watchers are told, the mark of
- * a restored one. */
+/* Tests the index's snapshots, sequence numbers and events, and the mark of a restored index. It
+ * uses a real LevelDB. */
 #include "master/index/index_cursor.h"
 
 #include "tests/unit/master/index/index_fixture.h"
@@ -22,12 +22,12 @@ static void setup(void)
 
 static void teardown(void)
 {
-    close_index(); /* it tells of changes as long as it is open */
+    close_index(); /* The index publishes changes for as long as it is open. */
     changes_free(changes);
     place_is_removed();
 }
 
-/* As save(), with an event of the key. */
+/* Works like save(), but adds an event for the key. */
 static enum status save_and_tell(const char *name, const char *value, enum changes_event event)
 {
     struct commit commit;
@@ -38,7 +38,7 @@ static enum status save_and_tell(const char *name, const char *value, enum chang
     return commit_alone(&commit);
 }
 
-/* --- snapshots --- */
+/* --- Snapshots --- */
 
 static struct buf seen;
 
@@ -107,25 +107,24 @@ START_TEST(it_ends_when_the_database_is_opened_anew)
 }
 END_TEST
 
-/* --- numbers --- */
+/* --- Sequence numbers --- */
 
-/* After a power loss the last numbers may be those of changes that are gone: who has heard of them
- * would take others that have the same for known. A process that ends without closing leaves the
- * same. */
+/* A power loss may discard the last changes. If their numbers were used again, a watcher that had
+ * seen them would skip the new changes. To the index, a killed process looks the same. */
 START_TEST(numbers_are_not_given_twice)
 {
     char command[320];
     ck_assert_int_eq(save("/a", "v:1", ""), ST_OK);
     uint64_t sequence = index_sequence(tested);
-    /* What a process that is killed now leaves. */
+    /* This copy is what a kill would leave. */
     (void)snprintf(command, sizeof command, "cp -r %s %s.killed", path, path);
-    ck_assert_int_eq(system(command), 0); /* NOLINT(cert-env33-c): a path of our own making */
+    ck_assert_int_eq(system(command), 0); /* NOLINT(cert-env33-c): the test made this path */
     close_index();
     (void)snprintf(command, sizeof command, "rm -r %s && mv %s.killed %s", path, path, path);
     ck_assert_int_eq(system(command), 0); /* NOLINT(cert-env33-c) */
     open_index();
     ck_assert_uint_eq(index_sequence(tested), sequence + (1 << 20));
-    close_index(); /* and that is on the disk; once is enough */
+    close_index(); /* The jump was saved, and is not repeated after a clean close. */
     open_index();
     ck_assert_uint_eq(index_sequence(tested), sequence + (1 << 20));
     ck_assert_int_eq(save("/a", "v:2", ""), ST_OK);
@@ -133,7 +132,7 @@ START_TEST(numbers_are_not_given_twice)
 }
 END_TEST
 
-/* --- watchers --- */
+/* --- Watchers --- */
 
 static bool note(void *arg, const struct changes_item *item)
 {
@@ -148,7 +147,7 @@ START_TEST(watchers_are_told_what_was_written)
     struct changes_watcher watcher = {.prefix = "/", .prefix_len = 1};
     bool more;
     ck_assert_int_eq(save_and_tell("/a", "v:1", CHANGES_PUT), ST_OK);
-    ck_assert_int_eq(save("/a", "v:2", ""), ST_OK); /* copies that moved */
+    ck_assert_int_eq(save("/a", "v:2", ""), ST_OK); /* Only the replicas have moved. */
     ck_assert_int_eq(save_and_tell("/a", "", CHANGES_DELETE), ST_OK);
     buf_clear(&seen);
     ck_assert_int_eq(changes_read(changes, &watcher, note, NULL, &more), ST_OK);
@@ -178,10 +177,10 @@ START_TEST(a_write_that_failed_is_not_told)
     limit_files(1);
     ck_assert_int_ne(save_and_tell("/b", "v:1", CHANGES_PUT), ST_OK);
     limit_files(0);
-    /* It may be there after all: who watches has to look. */
+    /* The write may have taken effect anyway, so watchers must start again. */
     ck_assert_int_eq(changes_read(changes, &watcher, note, NULL, &more), ST_GONE);
-    /* With the next write the database is opened anew, and may show it: again, who has looked
-     * before. */
+    /* The next write reopens the database, which may reveal the failed write. Watchers must then
+     * start once more. */
     changes_range(changes, &oldest, &watcher.seen);
     ck_assert_int_eq(changes_read(changes, &watcher, note, NULL, &more), ST_OK);
     ck_assert_int_eq(save_and_tell("/c", "v:1", CHANGES_PUT), ST_OK);
@@ -208,7 +207,7 @@ START_TEST(the_ring_begins_where_the_index_is)
 }
 END_TEST
 
-/* --- restored --- */
+/* --- The mark of a restored index --- */
 
 static enum status mark(bool restored)
 {
@@ -228,7 +227,7 @@ START_TEST(the_mark_is_kept)
     ck_assert(index_restored(tested));
     limit_files(1);
     ck_assert_int_ne(mark(false), ST_OK);
-    ck_assert(index_restored(tested)); /* not before it is written */
+    ck_assert(index_restored(tested)); /* The mark stays until the commit. */
     limit_files(0);
     ck_assert_int_eq(mark(false), ST_OK);
     ck_assert(!index_restored(tested));
@@ -270,7 +269,7 @@ START_TEST(a_takeover_lasts_until_the_mark_is_removed)
 }
 END_TEST
 
-/* What it says of its backup outlives another beginning, but not the end. */
+/* The backup's time survives when the index is marked again, but not when the mark is removed. */
 START_TEST(the_time_of_the_backup_is_kept)
 {
     close_index();

@@ -1,4 +1,5 @@
-/* Which keys may be in the index: never wrong of one that is, seldom of one that is not. */
+/* Tests the key filter. It never rules out a key that exists, and rules out most keys that do
+ * not. */
 #include "master/index/key_filter.h"
 
 #include <pthread.h>
@@ -7,7 +8,7 @@
 
 #include "tests/unit/suite.h"
 
-enum { KEYS = 100000, BYTES = 128 * 1024 }; /* ten bits a key */
+enum { KEYS = 100000, BYTES = 128 * 1024 }; /* This is ten bits per key. */
 
 static struct key_filter *key_filter;
 
@@ -53,12 +54,12 @@ START_TEST(it_says_nothing_of_another_index)
     ck_assert(lacks("/a"));
     key_filter_disable(key_filter);
     ck_assert(!lacks("/a"));
-    key_filter_complete(key_filter); /* who was still reading the old one */
+    key_filter_complete(key_filter); /* A thread was still reading the old index. */
     ck_assert(!lacks("/a"));
 }
 END_TEST
 
-/* Each adds every second key. */
+/* Each thread adds every second key. */
 static void *add_many(void *arg)
 {
     char key[32];
@@ -69,7 +70,7 @@ static void *add_many(void *arg)
     return NULL;
 }
 
-/* 0.8 % is what the arithmetic says of eight bits a key in blocks of 512, filled to a tenth. */
+/* With ten bits per key, about 1% of the missing keys should pass the filter. */
 START_TEST(it_is_seldom_wrong)
 {
     static const int begins[] = {0, 1};
@@ -86,7 +87,7 @@ START_TEST(it_is_seldom_wrong)
         (void)snprintf(key, sizeof key, "/other/%06d", i);
         wrong += !lacks(key);
     }
-    ck_assert_uint_gt(wrong, 0); /* or it would not be what it says */
+    ck_assert_uint_gt(wrong, 0); /* A real filter has some false positives. */
     ck_assert_uint_lt(wrong, KEYS / 50);
 }
 END_TEST
@@ -113,7 +114,7 @@ START_TEST(it_works_beyond_its_nominal_size)
 }
 END_TEST
 
-/* Of one block only, the least there is. */
+/* This filter has the smallest size, which is one block. */
 START_TEST(a_full_one_says_that_all_are_there)
 {
     key_filter_free(key_filter);

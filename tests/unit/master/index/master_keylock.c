@@ -1,4 +1,4 @@
-/* Locks of keys: one holder each, many keys, many threads. */
+/* Tests the locks of keys. Each has one holder, even with many keys and many threads. */
 #include "master/index/keylock.h"
 
 #include <pthread.h>
@@ -70,13 +70,13 @@ START_TEST(many_keys_at_once)
 }
 END_TEST
 
-/* --- threads --- */
+/* --- Threads --- */
 
 enum { THREADS = 4, ROUNDS = 5000, KEYS = 3 };
 
 static struct {
     atomic_int holders;
-    unsigned entered; /* not atomic: the lock guards it */
+    unsigned entered; /* This is not atomic, because the key's lock guards it. */
 } guarded[KEYS];
 
 static void *contend(void *arg)
@@ -89,7 +89,7 @@ static void *contend(void *arg)
         if (key_from_bytes(&key, names[which], 2) || !keylock_try(locks, &key))
             continue;
         if (atomic_fetch_add(&guarded[which].holders, 1) != 0)
-            return NULL; /* two at once: the sums will not match */
+            return NULL; /* Two threads have the lock, so the sums will not match. */
         guarded[which].entered++;
         (*won)++;
         atomic_fetch_sub(&guarded[which].holders, 1);
@@ -114,7 +114,7 @@ START_TEST(threads_exclude_each_other)
         ck_assert_int_eq(atomic_load(&guarded[i].holders), 0);
         entered += guarded[i].entered;
     }
-    ck_assert_uint_ge(sum, ROUNDS); /* one of them can always have it */
+    ck_assert_uint_ge(sum, ROUNDS); /* At any time, one of the threads can get the lock. */
     ck_assert_uint_eq(entered, sum);
     ck_assert_uint_eq(keylock_count(locks), 0);
 }

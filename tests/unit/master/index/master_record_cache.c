@@ -1,4 +1,5 @@
-/* Records that were read lately: what is known, what is forgotten and when, and how much. */
+/* Tests the cache of recently read records: what it keeps, when it forgets, and how much it
+ * holds. */
 #include "master/index/record_cache.h"
 
 #include <pthread.h>
@@ -34,7 +35,7 @@ static struct key key_of(const char *text)
     return key;
 }
 
-/* A record of one copy; `location` stays the caller's. */
+/* Returns a record with one replica. The caller keeps owning `location`. */
 static struct record_view view_of(const char *location)
 {
     struct record_view view = {.state = KEY_LIVE, .location_count = 1};
@@ -42,7 +43,7 @@ static struct record_view view_of(const char *location)
     return view;
 }
 
-/* Where the key is known to be; "" where it is not known. */
+/* Returns the key's cached location, or "" if the key is not cached. */
 static const char *known(const char *name)
 {
     struct key key = key_of(name);
@@ -135,7 +136,7 @@ START_TEST(the_largest_record_is_kept)
         (void)snprintf(locations[i], sizeof locations[i], "v:%d", i);
         view.locations[i] = locations[i];
     }
-    for (unsigned i = 0; i < 3000; i++) { /* more than there is room for */
+    for (unsigned i = 0; i < 3000; i++) { /* This is more than the cache holds. */
         (void)snprintf(key.bytes + 1, 16, "%07u", i);
         key.bytes[8] = 'k';
         ck_assert(!record_cache_find(record_cache, &key, &view, &ticket));
@@ -159,7 +160,7 @@ START_TEST(a_stamp_is_kept_later)
     record_cache_put(record_cache, &key, &view, &ticket);
     ck_assert(record_cache_find(record_cache, &key, &view, &ticket));
     ck_assert_uint_eq(ticket.stamp, 7);
-    /* One that is of an older version is no stamp of the new one. */
+    /* The stamp of an older version is not applied to the new version. */
     record_cache_changing(record_cache, "/a", 2);
     record_cache_changed(record_cache);
     keep("/a", "v:2");
@@ -178,7 +179,7 @@ START_TEST(what_changes_is_not_known)
     record_cache_changing(record_cache, "/a", 2);
     ck_assert_str_eq(known("/a"), "");
     ck_assert_str_eq(known("/b"), "v:1");
-    keep("/a", "v:1"); /* the index may say so still */
+    keep("/a", "v:1"); /* The index may still return the old record. */
     ck_assert_str_eq(known("/a"), "");
     record_cache_changed(record_cache);
     ck_assert_str_eq(known("/a"), "");
@@ -200,7 +201,7 @@ START_TEST(what_was_read_before_a_change_is_not_learnt_after_it)
     keep_with("/a", "v:1", &amidst);
     ck_assert_str_eq(known("/a"), "");
     keep("/a", "v:2");
-    keep_with("/a", "v:1", &before); /* nor does it replace anything */
+    keep_with("/a", "v:1", &before); /* It does not replace a newer record either. */
     ck_assert_str_eq(known("/a"), "v:2");
 }
 END_TEST
@@ -232,8 +233,8 @@ START_TEST(all_of_it_can_be_forgotten)
 }
 END_TEST
 
-/* 100,000 keys are three times what there is room for; a hundred of them are asked for again and
- * again, later another hundred. */
+/* The cache holds a third of these 100,000 keys. A hundred of them are read again and again, and
+ * later another hundred. */
 START_TEST(it_keeps_what_is_asked_for_in_bounded_memory)
 {
     enum { ALL = 100000, HOT = 100 };
@@ -259,7 +260,7 @@ START_TEST(it_keeps_what_is_asked_for_in_bounded_memory)
 }
 END_TEST
 
-/* As at the start: a time for many keys. */
+/* One ticket serves for many keys, as it does when a master fills the cache at its start. */
 START_TEST(many_are_kept_with_one_time)
 {
     struct record_cache_ticket ticket;
@@ -283,7 +284,8 @@ START_TEST(many_are_kept_with_one_time)
 }
 END_TEST
 
-/* Keys of any length come, are asked for, change and go: what is known is right. */
+/* Keys of any length are added, read, changed and removed. Whatever the cache returns must be
+ * right. */
 START_TEST(entries_of_any_length_share_the_memory)
 {
     enum { NAMES = 20000, STEPS = 400000 };
@@ -316,11 +318,11 @@ START_TEST(entries_of_any_length_share_the_memory)
 }
 END_TEST
 
-/* --- readers beside a writer --- */
+/* --- Concurrent readers and a writer --- */
 
 enum { KEYS = 64, ROUNDS = 20000 };
 
-/* An index of numbers; `told` is what its writer has told others. */
+/* A fake index of numbers. `told` is the last number that the writer has acknowledged. */
 static struct {
     _Atomic uint64_t now, told, seen;
 } numbers[KEYS];
@@ -333,7 +335,7 @@ static struct key number_key(size_t i)
     return key_of(name);
 }
 
-/* What a GET does. */
+/* Reads a key as a GET does. */
 static uint64_t look(size_t i)
 {
     struct key key = number_key(i);
@@ -344,12 +346,12 @@ static uint64_t look(size_t i)
     view = view_of("v:1");
     view.generation = atomic_load(&numbers[i].now);
     if (i % 4 == 0)
-        (void)sched_yield(); /* it takes long, now and then */
+        (void)sched_yield(); /* Some reads of the index are slow. */
     record_cache_put(record_cache, &key, &view, &ticket);
     return view.generation;
 }
 
-/* Raises what some reader has seen. */
+/* Records the highest number that any reader has seen. */
 static void note_seen(size_t i, uint64_t found)
 {
     uint64_t seen = atomic_load(&numbers[i].seen);
@@ -357,7 +359,7 @@ static void note_seen(size_t i, uint64_t found)
         continue;
 }
 
-/* Counts where a reader has been told less than was known before he asked. */
+/* Counts the reads that return an older number than was known before they began. */
 static void *read_numbers(void *arg)
 {
     uint64_t *stale = arg;
@@ -381,7 +383,7 @@ START_TEST(no_reader_is_told_what_was_before)
     for (size_t i = 0; i < 3; i++)
         ck_assert_int_eq(pthread_create(&readers[i], NULL, read_numbers, &stale[i]), 0);
     for (size_t round = 0; round < ROUNDS; round++) {
-        size_t first = round * 7 % KEYS; /* a group of changes */
+        size_t first = round * 7 % KEYS; /* Several keys change together. */
         for (size_t i = first; i < first + 3; i++) {
             struct key key = number_key(i % KEYS);
             record_cache_changing(record_cache, key.bytes, key.len);

@@ -1,4 +1,4 @@
-/* What the answers to health checks are understood as. */
+/* Tests how the master interprets the responses to its health checks. */
 #include "master/volumes/checks/probe.h"
 
 #include <stdlib.h>

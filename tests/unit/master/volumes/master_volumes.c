@@ -1,4 +1,4 @@
-/* The table of volumes: order, states, identities. Time is the test's own. */
+/* Tests the volume table's order, states and IDs, with a fake clock. */
 #include "master/volumes/volumes.h"
 
 #include <pthread.h>
@@ -21,9 +21,9 @@ START_TEST(locations_belong_to_volumes)
     (void)checked(1, NULL);
     ck_state("a:1", VOLUME_UP);
     ck_state("a:1/sv00", VOLUME_UP);
-    ck_state("a:11/sv00", VOLUME_UNKNOWN); /* no volume of ours */
+    ck_state("a:11/sv00", VOLUME_UNKNOWN); /* The store has no such volume. */
     ck_state("b:1/sv00", VOLUME_DOWN);
-    ck_state("b:1/sub/sv00", VOLUME_UNKNOWN); /* another volume below the same address */
+    ck_state("b:1/sub/sv00", VOLUME_UNKNOWN); /* This is another volume at that address. */
     ck_assert_int_eq(volumes_kind(volumes, "a:1/sv00"), VOLUME_LARDER);
     ck_assert_int_eq(volumes_kind(volumes, "c:1/sv00"), VOLUME_PLAIN);
 }
@@ -69,7 +69,7 @@ START_TEST(ranking_follows_placement)
 }
 END_TEST
 
-/* --- up and down --- */
+/* --- Up and down --- */
 
 START_TEST(one_silence_makes_it_slow)
 {
@@ -83,7 +83,7 @@ START_TEST(one_silence_makes_it_slow)
     (void)checked(0, ID_A);
     ck_state("a:1", VOLUME_UP);
     ck_assert(!volumes_unresponsive(volumes, "a:1/sv00"));
-    (void)checked(0, NULL); /* counted anew */
+    (void)checked(0, NULL); /* The count of failures has restarted. */
     ck_state("a:1", VOLUME_SLOW);
 }
 END_TEST
@@ -131,7 +131,7 @@ START_TEST(it_is_settled_after_a_while)
     volumes_failed(volumes, "a:1");
     ck_assert(!volumes_settled(volumes, "a:1/sv00"));
     (void)checked(0, ID_A);
-    ck_assert(!volumes_settled(volumes, "a:1/sv00")); /* from the beginning */
+    ck_assert(!volumes_settled(volumes, "a:1/sv00")); /* The wait begins again. */
     ck_assert(!volumes_settled(volumes, "nobody:1"));
 }
 END_TEST
@@ -139,7 +139,7 @@ END_TEST
 START_TEST(a_subvolume_may_be_worse_than_its_volume)
 {
     checked_subvolume(0, "sv01", VOLUME_READ_ONLY);
-    ck_state("a:1/sv00", VOLUME_UP); /* not reported: not made yet */
+    ck_state("a:1/sv00", VOLUME_UP); /* An unreported disk has not been created yet. */
     ck_state("a:1/sv01", VOLUME_READ_ONLY);
     checked_subvolume(0, "sv01", VOLUME_DOWN);
     ck_state("a:1/sv01", VOLUME_DOWN);
@@ -148,11 +148,11 @@ START_TEST(a_subvolume_may_be_worse_than_its_volume)
     ck_state("a:1/sv01", VOLUME_UP);
     (void)checked(0, NULL);
     (void)checked(0, NULL);
-    ck_state("a:1/sv01", VOLUME_DOWN); /* and the volume worse than its subvolume */
+    ck_state("a:1/sv01", VOLUME_DOWN); /* The volume may be worse than its disk too. */
 }
 END_TEST
 
-/* The first value would make it there. */
+/* The first object would create the subvolume in the volume's own directory. */
 START_TEST(a_subvolume_that_is_not_made_yet_is_as_its_volume)
 {
     checked_subvolume(0, "", VOLUME_FULL);
@@ -169,37 +169,37 @@ START_TEST(a_disk_may_be_lost_while_its_volume_is_up)
     checked_subvolume(0, "sv01", VOLUME_DOWN);
     uint64_t loss_count = volumes_loss_count(volumes);
     time_passes(590000);
-    checked_subvolume(0, "sv01", VOLUME_DOWN); /* it has been so all the time */
+    checked_subvolume(0, "sv01", VOLUME_DOWN); /* It has been down all the time. */
     ck_assert_uint_eq(volumes_loss_count(volumes), loss_count);
     ck_assert(volumes_keeps(volumes, "a:1/sv01"));
     time_passes(11000);
     ck_assert_uint_eq(volumes_loss_count(volumes), loss_count + 1);
-    ck_assert_uint_eq(volumes_loss_count(volumes), loss_count + 1); /* once */
+    ck_assert_uint_eq(volumes_loss_count(volumes), loss_count + 1); /* The loss counts only once. */
     checked_subvolume(0, "sv01", VOLUME_DOWN);
     ck_assert(!volumes_keeps(volumes, "a:1/sv01"));
-    ck_assert(volumes_keeps(volumes, "a:1/sv00")); /* the others go on */
+    ck_assert(volumes_keeps(volumes, "a:1/sv00")); /* The other disks are not affected. */
     ck_assert(volumes_keeps(volumes, "a:1"));
     ck_assert_int_eq(volumes_rank(volumes, &key, &list, &count), ST_OK);
     for (size_t i = 0; i < count; i++)
         ck_assert_int_eq(list[i].keeps, strcmp(list[i].location, "a:1/sv01") != 0);
     free(list);
     checked_subvolume(0, "sv01", VOLUME_UP);
-    ck_assert(volumes_keeps(volumes, "a:1/sv01")); /* at once */
+    ck_assert(volumes_keeps(volumes, "a:1/sv01")); /* It counts again at once. */
     checked_subvolume(0, "sv01", VOLUME_DOWN);
-    ck_assert_uint_eq(volumes_loss_count(volumes), loss_count + 1); /* from the beginning */
+    ck_assert_uint_eq(volumes_loss_count(volumes), loss_count + 1); /* The wait begins again. */
 }
 END_TEST
 
-/* --- identities --- */
+/* --- IDs --- */
 
 START_TEST(the_first_identity_is_to_be_kept)
 {
     ck_assert(checked(0, ID_A));
     ck_assert(!checked(0, ID_A));
-    add("c:1", ID_B); /* known from the index */
+    add("c:1", ID_B); /* The index already has this ID. */
     ck_assert(!checked(3, ID_B));
     ck_state("c:1", VOLUME_UP);
-    ck_assert(!checked(1, "")); /* a plain server has none */
+    ck_assert(!checked(1, "")); /* A plain server has no ID. */
     ck_state("b:1", VOLUME_UP);
 }
 END_TEST
@@ -209,24 +209,24 @@ START_TEST(another_directory_is_foreign)
     (void)checked(0, ID_A);
     ck_assert(!checked(0, ID_B));
     ck_state("a:1/sv00", VOLUME_FOREIGN);
-    volumes_failed(volumes, "a:1"); /* stays foreign */
+    volumes_failed(volumes, "a:1"); /* The volume stays foreign. */
     ck_state("a:1/sv00", VOLUME_FOREIGN);
-    (void)checked(0, ID_A); /* the right one is back */
+    (void)checked(0, ID_A); /* The right volume is back. */
     ck_state("a:1/sv00", VOLUME_UP);
     (void)checked(0, ID_B);
     struct volume_facts facts;
     (void)volumes_facts(volumes, "a:1", &facts);
     facts.id[0] = 0;
     ck_assert_int_eq(volumes_set(volumes, "a:1", &facts), ST_OK);
-    ck_assert(!checked(0, ID_B)); /* that was a change that knew of no identity yet */
+    ck_assert(!checked(0, ID_B)); /* A change that lacks the ID does not erase it. */
     facts.forgets_id = true;
     ck_assert_int_eq(volumes_set(volumes, "a:1", &facts), ST_OK);
-    ck_assert(checked(0, ID_B)); /* the new one is to be kept */
+    ck_assert(checked(0, ID_B)); /* The new ID must be stored. */
     ck_state("a:1/sv00", VOLUME_UP);
 }
 END_TEST
 
-/* What answers without one, where a volume of ours was, must get no readers. */
+/* A server without an ID gets no readers if it has the address of a volume that had an ID. */
 START_TEST(no_identity_is_another_one)
 {
     (void)checked(0, ID_A);
@@ -241,12 +241,12 @@ START_TEST(a_second_name_of_a_volume_is_foreign)
 {
     (void)checked(0, ID_A);
     ck_assert(!checked(1, ID_A));
-    ck_state("b:1/sv00", VOLUME_FOREIGN); /* two copies there would be one */
+    ck_state("b:1/sv00", VOLUME_FOREIGN); /* Two replicas there would be the same file. */
     ck_state("a:1/sv00", VOLUME_UP);
 }
 END_TEST
 
-/* --- memory, threads --- */
+/* --- Memory and threads --- */
 
 static void play_without_memory(unsigned k)
 {

@@ -1,4 +1,4 @@
-/* What is lasting of volumes: its text in the index; names, addresses and identities. */
+/* Tests what the index stores about a volume: its text, name, address and ID. */
 #include "common/base/buf.h"
 #include "master/volumes/volumes.h"
 #include "tests/flow/fakes/fake_base.h"
@@ -64,7 +64,7 @@ START_TEST(texts_come_out_as_they_went_in)
 }
 END_TEST
 
-/* The address of a volume is followed: what is none is left alone. */
+/* The master connects to a stored address, so it ignores any invalid address or ID. */
 START_TEST(texts_that_are_none)
 {
     static const char *const texts[] = {"",
@@ -87,14 +87,14 @@ START_TEST(locations_are_reached_at_addresses)
 {
     ck_address("a:1", "x:1/deep");
     ck_address("a:1/sv01", "x:1/deep/sv01");
-    ck_address("a:1/sub/sv01", "a:1/sub/sv01"); /* another volume */
+    ck_address("a:1/sub/sv01", "a:1/sub/sv01"); /* This is another volume. */
     ck_address("b:1/sv02", "a:1/sv02");
     ck_address("a:11/sv00", "a:11/sv00");
     ck_address("nobody:1", "nobody:1");
 }
 END_TEST
 
-/* With the identity of who is meant, where that is known. */
+/* A request carries the ID of the volume that it is meant for, if that is known. */
 START_TEST(requests_name_who_is_meant)
 {
     char field[VOLUMES_HEADER];
@@ -116,7 +116,7 @@ END_TEST
 START_TEST(names_before_addresses)
 {
     ck_assert(volumes_find(volumes, "a:1", name));
-    ck_assert_str_eq(name, "a:1"); /* not b:1, which is reached there */
+    ck_assert_str_eq(name, "a:1"); /* It is not b:1, which has this address. */
     ck_assert(volumes_at(volumes, "a:1", name));
     ck_assert_str_eq(name, "b:1");
     ck_assert(volumes_find(volumes, "x:1/deep", name));
@@ -135,13 +135,13 @@ START_TEST(identities_find_their_volume)
     ck_assert(volumes_with_id(volumes, ID_B, name));
     ck_assert_str_eq(name, "a:1/sub");
     removed("a:1");
-    add("c:1", ID_A, ""); /* the removed one has come back under another name */
+    add("c:1", ID_A, ""); /* The removed volume has returned under another name. */
     ck_assert(volumes_with_id(volumes, ID_A, name));
     ck_assert_str_eq(name, "c:1");
 }
 END_TEST
 
-/* What was known of it was known of another address. */
+/* The volume's earlier state applied to its old address. */
 START_TEST(one_that_moves_is_unknown_until_it_is_asked)
 {
     struct volume_facts facts;
@@ -154,7 +154,7 @@ START_TEST(one_that_moves_is_unknown_until_it_is_asked)
     ck_assert_int_eq(volumes_state(volumes, "a:1/sub"), VOLUME_UNKNOWN);
     report.responded = true;
     memcpy(report.id, ID_A, sizeof report.id);
-    (void)volumes_checked(volumes, 1, &report); /* who is at the old address now */
+    (void)volumes_checked(volumes, 1, &report); /* Another server has the old address now. */
     ck_assert_int_eq(volumes_state(volumes, "a:1/sub"), VOLUME_UNKNOWN);
     report = (struct volume_report){.address = "y:1", .responded = true};
     memcpy(report.id, ID_B, sizeof report.id);
@@ -169,7 +169,7 @@ START_TEST(copies_cease_to_count)
     uint64_t loss_count = volumes_loss_count(volumes);
     (void)volumes_facts(volumes, "b:1", &facts);
     ck_assert_int_eq(volumes_set(volumes, "b:1", &facts), ST_OK);
-    ck_assert_uint_eq(volumes_loss_count(volumes), loss_count); /* nothing has changed */
+    ck_assert_uint_eq(volumes_loss_count(volumes), loss_count); /* Nothing has changed. */
     facts.draining = true;
     ck_assert_int_eq(volumes_set(volumes, "b:1", &facts), ST_OK);
     ck_assert_uint_gt(volumes_loss_count(volumes), loss_count);
@@ -183,7 +183,7 @@ START_TEST(copies_cease_to_count)
 }
 END_TEST
 
-/* Where copies should be: not where they would not count. */
+/* Replicas are not wanted on a volume where they would not count. */
 START_TEST(wanted_is_where_copies_count)
 {
     struct key key;

@@ -1,9 +1,9 @@
-/* The table of volumes, as readers are told of it. */
+/* Tests the lookups in the volume table that reads use. */
 #include "master/volumes/volumes.h"
 
 #include "tests/unit/master/volumes/volumes_fixture.h"
 
-/* The stamp spares the digests only as long as they would come to the same. */
+/* A stamp saves computing the placement, but only while the result would be the same. */
 START_TEST(stamps_are_of_the_volumes_that_keep_copies)
 {
     struct location ranked[3];
@@ -19,7 +19,7 @@ START_TEST(stamps_are_of_the_volumes_that_keep_copies)
     ck_assert_uint_eq(volumes_stamp(volumes, &key, 2, locations, 2), first);
     ck_assert(volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &stamp));
     ck_assert_uint_eq(stamp, first);
-    stamp ^= 1; /* it is believed */
+    stamp ^= 1; /* The lookup trusts the stamp, even a wrong one. */
     ck_assert(!volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &stamp));
 
     struct volume_facts facts;
@@ -79,7 +79,7 @@ END_TEST
 START_TEST(it_hesitates_while_an_answer_is_late)
 {
     (void)checked(0, ID_A);
-    fake_now += 5000; /* nobody has asked */
+    fake_now += 5000; /* No health check was pending meanwhile. */
     ck_assert(!hesitates("a:1/sv00"));
     volumes_check_started(volumes, 0);
     fake_now += 249;
@@ -88,7 +88,7 @@ START_TEST(it_hesitates_while_an_answer_is_late)
     ck_assert(hesitates("a:1/sv00"));
     ck_assert(!hesitates("b:1"));
     ck_assert(!hesitates("nobody:1"));
-    ck_state("a:1", VOLUME_UP); /* no more than that */
+    ck_state("a:1", VOLUME_UP); /* The volume still counts as up. */
     (void)checked(0, ID_A);
     ck_assert(!hesitates("a:1/sv00"));
 }

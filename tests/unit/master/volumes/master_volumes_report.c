@@ -1,4 +1,4 @@
-/* The table of volumes, as its pages and metrics show it. */
+/* Tests how the admin pages and the metrics show the volume table. */
 #include "master/volumes/volumes.h"
 
 #include "common/base/json.h"
@@ -10,7 +10,7 @@ START_TEST(tallies)
     size_t seen;
     size_t full;
     volumes_count_states(volumes, &writable, &seen, &full);
-    ck_assert_uint_eq(writable, 3); /* not known: as if they were up */
+    ck_assert_uint_eq(writable, 3); /* Unchecked volumes count as writable. */
     ck_assert_uint_eq(seen, 0);
     (void)checked(0, NULL);
     checked_subvolume(1, "sv00", VOLUME_FULL);

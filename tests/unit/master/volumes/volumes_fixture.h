@@ -1,4 +1,5 @@
-/* A table of volumes: what a test adds to it, what health checks tell it, what it tells readers. */
+/* What the tests of the volume table share: adding volumes, recording health checks, and
+ * lookups. */
 #ifndef LARDER_TESTS_UNIT_VOLUMES_FIXTURE_H
 #define LARDER_TESTS_UNIT_VOLUMES_FIXTURE_H
 
@@ -11,9 +12,9 @@
 #define ID_B "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
 
 static struct volumes *volumes;
-static struct key key; /* any; three_volumes() sets it */
+static struct key key; /* An arbitrary key, which three_volumes() sets. */
 
-/* `id` may be NULL: not known yet. */
+/* Adds a volume. `id` is NULL if it is not known yet. */
 static inline void add(const char *name, const char *id)
 {
     struct volume_facts facts;
@@ -22,7 +23,8 @@ static inline void add(const char *name, const char *id)
     ck_assert_int_eq(volumes_set(volumes, name, &facts), ST_OK);
 }
 
-/* A fixture: three subvolumes each, down for good after ten minutes. */
+/* Sets up three volumes with three subvolumes each. A volume counts as lost after ten minutes
+ * down. */
 static inline void three_volumes(void)
 {
     be_quiet();
@@ -43,9 +45,9 @@ static inline void no_volumes(void)
 
 #define ck_state(location, state) ck_assert_int_eq(volumes_state(volumes, location), state)
 
-/* --- health checks --- */
+/* --- Health checks --- */
 
-/* A health check of volume i found this identity ("" none, NULL: no answer). */
+/* Records a health check in which volume `i` has this ID. "" means no ID, and NULL no response. */
 static inline bool checked(size_t i, const char *id)
 {
     struct volume_report report = {.responded = id != NULL, .kind = VOLUME_LARDER};
@@ -82,9 +84,9 @@ static inline void checked_subvolume(size_t i, const char *name, enum volume_sta
     checked_disk(i, &disk);
 }
 
-/* --- readers --- */
+/* --- Readers --- */
 
-/* Whether readers are told that the copy at `location` may be late. */
+/* Returns whether a lookup warns that the replica at `location` may be slow. */
 static inline bool hesitates(const char *location)
 {
     struct key any = {.len = 2, .bytes = "/k"};
