@@ -1,6 +1,6 @@
 /*
- * What all fakes share: a trace of what they were asked to do, and memory that runs out where a
- * test wants it to (the Makefile wraps the allocators of these programs).
+ * What all fakes share: a trace of their calls, and allocations that fail when a test wants them
+ * to. The Makefile wraps the allocators of these programs.
  */
 #ifndef LARDER_TESTS_FLOW_FAKE_BASE_H
 #define LARDER_TESTS_FLOW_FAKE_BASE_H
@@ -15,7 +15,7 @@
 #include "common/base/log.h"
 #include "tests/unit/suite.h"
 
-/* --- the trace: words, each with a space behind it --- */
+/* --- The trace: words, each followed by a space --- */
 
 static char trace[8192];
 
@@ -32,14 +32,14 @@ static inline void note(const char *format, ...)
     memcpy(trace + len + n, " ", 2);
 }
 
-/* Compares what has happened since the last look, and forgets it. */
+/* Compares the trace since the last comparison, and then clears it. */
 #define ck_trace(expected)                                                                         \
     do {                                                                                           \
         ck_assert_str_eq(trace, expected);                                                         \
         trace[0] = 0;                                                                              \
     } while (0)
 
-/* How often a word is in a text. */
+/* Returns how often a word occurs in a text. */
 static inline unsigned count_words(const char *text, const char *word)
 {
     unsigned count = 0;
@@ -49,10 +49,10 @@ static inline unsigned count_words(const char *text, const char *word)
     return count;
 }
 
-/* --- memory --- */
+/* --- Memory --- */
 
 static struct {
-    _Atomic unsigned left; /* allocations until the one that fails; 0: none does */
+    _Atomic unsigned left; /* The allocations until the failing one, or 0 if none fails. */
     bool failed;
 } memory;
 
@@ -100,7 +100,7 @@ char *__wrap_strndup(const char *text, size_t len)
     return memory_is_short() ? NULL : __real_strndup(text, len);
 }
 
-/* check's own way of noting where a test has come to needs memory, which is not at stake here. */
+/* check allocates memory to record a test's position. Those allocations must not fail. */
 void __real__mark_point(const char *file, int line);
 void __wrap__mark_point(const char *file, int line);
 
@@ -112,15 +112,15 @@ void __wrap__mark_point(const char *file, int line)
     memory.left = left;
 }
 
-/* The k-th allocation from now on fails (0: none). */
+/* Makes the k-th allocation from now fail, or none if k is 0. */
 static inline void memory_arm(unsigned k)
 {
     memory.left = k;
     memory.failed = false;
 }
 
-/* Runs `play` with the first allocation failing, then with the second, … until none fails any
- * more. `play` sets up anew each time, arms the memory with k, and looks at what came of it. */
+/* Calls `play` with k = 1, 2 and so on, until a call ends without a failed allocation. Each time,
+ * `play` sets the test up again, calls memory_arm(k), and checks the outcome. */
 static inline void memory_sweep(void (*play)(unsigned k))
 {
     unsigned k = 1;
@@ -130,19 +130,19 @@ static inline void memory_sweep(void (*play)(unsigned k))
         if (!memory.failed)
             break;
     }
-    ck_assert_uint_gt(k, 1); /* there was something to fail */
+    ck_assert_uint_gt(k, 1); /* At least one allocation has failed. */
     ck_assert_uint_lt(k, 1000);
 }
 
-/* --- running --- */
+/* --- Running the tests --- */
 
-/* A test, and with how many values of _i it runs. */
+/* A test, and the number of values of _i with which it runs. */
 struct played {
     const TTest *test;
     int times;
 };
 
-/* Runs a list that ends with NULL; the exit status. */
+/* Runs a list of tests that ends with NULL, and returns the exit status. */
 static inline int play_all(const char *name, const struct played *list, void (*setup)(void),
                            void (*teardown)(void))
 {
@@ -156,7 +156,7 @@ static inline int play_all(const char *name, const struct played *list, void (*s
     return suite_run(suite);
 }
 
-/* Failures are what these tests are about: no need to print them. */
+/* Turns the log off, because these tests cause failures on purpose. */
 static inline void be_quiet(void)
 {
     log_set_level((enum log_level)(LOG_ERROR + 1));

@@ -1,4 +1,5 @@
-/* Requests to volumes: the test moves their bytes, and says how they end. */
+/* A fake HTTP client for requests to volumes. The test moves their bytes, and decides how they
+ * end. */
 #ifndef LARDER_TESTS_FLOW_FAKE_CLIENT_H
 #define LARDER_TESTS_FLOW_FAKE_CLIENT_H
 
@@ -11,20 +12,20 @@ struct http_call {
     char method[16], url[2048], fields[512];
     unsigned resumed;
     bool congested;
-    bool ending; /* inside of `done`: must not be cancelled */
-    /* what was read of the request's body */
+    bool ending; /* `done` is running, so the call must not be cancelled. */
+    /* The part of the request's body that has been read. */
     char *got;
     size_t got_len, got_cap;
-    /* the answer */
+    /* The response. */
     int status;
     const char *md5, *length, *type, *body, *range, *tag;
     struct http_call *next;
 };
 
 static struct {
-    struct http_call *first; /* under way, oldest first */
-    unsigned count;          /* started so far */
-    unsigned fail_at;        /* the one that cannot be started, from 1; 0: none */
+    struct http_call *first; /* The calls in progress, oldest first. */
+    unsigned count;          /* The number of calls so far. */
+    unsigned fail_at;        /* The call that cannot be started, counted from 1, or 0 for none. */
     bool fail_all;
 } calls;
 
@@ -37,7 +38,7 @@ struct http_call *http_call_start(struct http_client *client UNUSED,
     struct http_call *call = __real_calloc(1, sizeof *call);
     ck_assert_ptr_nonnull(call);
     call->spec = *spec;
-    call->spec.url = call->spec.method = NULL; /* must not be looked at later */
+    call->spec.url = call->spec.method = NULL; /* These must not be used after the start. */
     call->spec.headers = NULL;
     (void)snprintf(call->method, sizeof call->method, "%s", spec->method);
     (void)snprintf(call->url, sizeof call->url, "%s", spec->url);
@@ -122,7 +123,7 @@ const char *http_call_body(const struct http_call *call, size_t *len)
     return call->body ? call->body : "";
 }
 
-/* The call under way to a volume, "v3:1"; NULL: none. */
+/* Returns the call in progress to a volume such as "v3:1", or NULL. */
 static inline struct http_call *call_to(const char *volume)
 {
     for (struct http_call *call = calls.first; call; call = call->next)
@@ -131,7 +132,7 @@ static inline struct http_call *call_to(const char *volume)
     return NULL;
 }
 
-/* The client asks for up to `max` bytes of the body. What it got, or HTTP_READ_…. */
+/* Reads up to `max` bytes of the request's body. Returns their number, or HTTP_READ_…. */
 static inline size_t call_reads(struct http_call *call, size_t max)
 {
     if (call->got_len + max > call->got_cap) {
@@ -147,14 +148,15 @@ static inline size_t call_reads(struct http_call *call, size_t max)
     return n;
 }
 
-/* Bytes of the answer arrive; false: the flow breaks off, and the call ends with ST_CLOSED. */
+/* Delivers bytes of the response. Returns false if the flow refuses them, in which case the test
+ * must end the call with ST_CLOSED. */
 static inline bool call_brings(struct http_call *call, const char *data)
 {
     call->resumed = 0;
     return call->spec.write(call->spec.arg, data, strlen(data));
 }
 
-/* The call is over; its answer has been set before, or there is none. */
+/* Ends the call. The test sets the response's headers and body first, if there are any. */
 static inline void call_ends(struct http_call *call, enum status st, int status)
 {
     ck_assert_ptr_nonnull(call);

@@ -1,4 +1,4 @@
-/* An index of many keys, "/k000000" …, as those see it who go through it. */
+/* A fake index for code that uses cursors. Its keys are "/k000000" and so on. */
 #ifndef LARDER_TESTS_FLOW_FAKE_CURSOR_H
 #define LARDER_TESTS_FLOW_FAKE_CURSOR_H
 
@@ -9,14 +9,14 @@
 
 static struct {
     size_t count;
-    const char *value; /* of each key */
-    size_t every;      /* each so manieth, from the first on, has another; 0: none has */
+    const char *value; /* The record of each key. */
+    size_t every;      /* If not 0, each key whose number this divides has the record `other`. */
     const char *other;
-    enum status fails; /* … at the key fails_at, which is the last then */
+    enum status fails; /* The cursor ends with this error at the key `fails_at`. */
     size_t fails_at;
     const char *work;     /* If not NULL, it is the only work entry, or "" if there is none. */
-    unsigned begun, open; /* cursors */
-    size_t read;          /* keys, by all of them */
+    unsigned begun, open; /* The numbers of cursors. */
+    size_t read;          /* The number of keys that all cursors have read. */
 } fake_cursor;
 
 static inline void keys_are(size_t count, const char *value)

@@ -1,6 +1,6 @@
 /*
- * An etcd of one process: keys with revisions and leases, transactions, and at each request the
- * fault that the test wants. Requests whose answer was lost can take effect later.
+ * A fake etcd within the test's process. It has keys with revisions and leases, and transactions.
+ * The test chooses a fault for each request. A request without a response can take effect later.
  */
 #ifndef LARDER_TESTS_FLOW_FAKE_ETCD_H
 #define LARDER_TESTS_FLOW_FAKE_ETCD_H
@@ -12,13 +12,13 @@
 
 enum fake_fault {
     FAULT_NONE,
-    FAULT_AWAY,    /* nobody takes it */
-    FAULT_LOST,    /* lost on the way there, and who asked cannot know */
-    FAULT_DONE,    /* done, and the answer lost */
-    FAULT_LATE,    /* the same, but it is done before the next request only */
-    FAULT_FULL,    /* refused: no space */
-    FAULT_FILLED,  /* done, and then said to be refused: no space */
-    FAULT_USURPED, /* just before it another master has become the writer, and appended */
+    FAULT_AWAY,    /* No member accepts the request. */
+    FAULT_LOST,    /* The request is lost, and the sender cannot know that. */
+    FAULT_DONE,    /* The request takes effect, but its response is lost. */
+    FAULT_LATE,    /* There is no response, and it takes effect before the next request. */
+    FAULT_FULL,    /* The request is refused for lack of space. */
+    FAULT_FILLED,  /* It takes effect, but is then reported as refused for lack of space. */
+    FAULT_USURPED, /* Just before it, another master becomes the leader, and appends. */
     FAULTS
 };
 
@@ -34,15 +34,15 @@ struct fake_key {
     char *value;
     size_t len;
     int64_t created, modified, lease;
-    char *before; /* the value that it had before, for reads of an older revision; NULL: none */
+    char *before; /* The previous value, for reads of an older revision, or NULL. */
     size_t before_len;
 };
 
-/* A transaction that is under way yet, when who sent it has given it up. */
+/* A transaction that is still on its way after its sender has given it up. */
 struct fake_late {
     bool there;
     struct etcd_txn txn;
-    char texts[8][OPLOG_KEY_MAX]; /* keys and values to compare */
+    char texts[8][OPLOG_KEY_MAX]; /* The keys and the values to compare. */
     char values[ETCD_PUTS][2048];
 };
 
@@ -50,8 +50,9 @@ static struct {
     struct fake_key keys[FAKE_KEYS];
     size_t count;
     int64_t revision;
-    enum fake_fault script[FAKE_STEPS]; /* of the requests in turn; then none */
-    enum fake_fault reads, writes;      /* the faults of all such requests, instead of the script */
+    /* The fault of each request in turn. Later ones have none. */
+    enum fake_fault script[FAKE_STEPS];
+    enum fake_fault reads, writes; /* These apply to all such requests, and override the script. */
     void (*responding)(const struct etcd *etcd); /* runs after each successful request */
     unsigned requests;
     struct fake_late late;
@@ -97,7 +98,7 @@ static inline void fake_etcd_clear(void)
     memset(&fake_etcd, 0, sizeof fake_etcd);
 }
 
-/* As it is, or was at an older revision, one change ago at most. */
+/* Adds a key to a response, as it is now or at an older revision. Only one older value is kept. */
 static inline void fake_answer_key(struct etcd_response *answer, const char *key, int64_t revision)
 {
     const struct fake_key *at = fake_key_find(key);
@@ -155,7 +156,7 @@ static inline const char *fake_keep(struct fake_late *late, size_t *count, const
     return late->texts[(*count)++];
 }
 
-/* Copies what has an effect: the caller's is gone when it arrives. */
+/* Delays a transaction. It is copied, because the caller's memory is gone when it arrives. */
 static inline void fake_delay(const struct etcd_txn *txn)
 {
     struct fake_late *late = &fake_etcd.late;
@@ -176,7 +177,7 @@ static inline void fake_delay(const struct etcd_txn *txn)
     late->txn.otherwise = NULL;
 }
 
-/* What was lost on its way for a while arrives. */
+/* Applies the delayed transaction, if there is one. */
 static inline void fake_arrive(void)
 {
     struct etcd_response answer = {0};

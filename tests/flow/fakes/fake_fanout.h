@@ -1,4 +1,5 @@
-/* Questions to several volumes at once: the test looks at them in the trace, and answers. */
+/* Fakes the requests that go to several volumes at once. The test sees them in the trace, and
+ * supplies the responses. */
 #ifndef LARDER_TESTS_FLOW_FAKE_FANOUT_H
 #define LARDER_TESTS_FLOW_FAKE_FANOUT_H
 
@@ -8,8 +9,8 @@
 enum { ASKED_MAX = 80 };
 
 static struct {
-    unsigned fail_at; /* the question that cannot be begun, from 1; 0: none */
-    unsigned count;   /* questions so far */
+    unsigned fail_at; /* The fanout that cannot be started, counted from 1, or 0 for none. */
+    unsigned count;   /* The number of fanouts so far. */
     bool pending;
     size_t items;
     struct label label; /* That of the first item. */
@@ -17,7 +18,7 @@ static struct {
     void *arg;
 } questions;
 
-/* In the trace: "ask:METHOD(place@generation,…)", a field of the request in brackets. */
+/* Traces "ask:METHOD(location@generation,…)". An item's header follows it in brackets. */
 enum status fanout_start(struct worker *worker UNUSED, const char *request UNUSED,
                          const char *method, const struct key *key UNUSED,
                          const struct fanout_item *items, size_t count, unsigned timeout_ms,
@@ -48,8 +49,8 @@ enum status fanout_start(struct worker *worker UNUSED, const char *request UNUSE
     return ST_OK;
 }
 
-/* Answers all items: "204 404 - 200=MD5": a status each, with a digest or without, '-' for
- * silence. "200/5" has a length, and "404q" reports a file in quarantine. */
+/* Responds to all items, as in "204 404 - 200=MD5". Each word is a status with an optional MD5, or
+ * '-' for no response. "200/5" has a length, and "404q" reports a file in quarantine. */
 static inline void volumes_answer(const char *said)
 {
     struct fanout_response answers[ASKED_MAX];
@@ -82,7 +83,7 @@ static inline void volumes_answer(const char *said)
     questions.answered(questions.arg, answers, questions.items);
 }
 
-/* The same answer from all. */
+/* Gives all items the same response. */
 static inline void volumes_all_answer(const char *word)
 {
     char text[ASKED_MAX * 8] = "";

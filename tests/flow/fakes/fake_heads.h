@@ -1,11 +1,12 @@
-/* Questions about the copies of several keys at once: the test answers them one by one. */
+/* Fakes the HEAD requests for the replicas of several keys. The test responds for one key at a
+ * time. */
 #ifndef LARDER_TESTS_FLOW_FAKE_HEADS_H
 #define LARDER_TESTS_FLOW_FAKE_HEADS_H
 
 #include "master/copies/fanout.h"
 #include "tests/flow/fakes/fake_base.h"
 
-#define MD5 "0123456789abcdef0123456789abcdef" /* of all values */
+#define MD5 "0123456789abcdef0123456789abcdef" /* The MD5 of every object. */
 
 enum { QUESTIONS_MAX = 16 };
 
@@ -31,14 +32,14 @@ enum status fanout_start(struct worker *worker UNUSED, const char *request UNUSE
     ck_assert_uint_lt(asks.count, QUESTIONS_MAX);
     if (memory_is_short())
         return ST_NO_MEMORY;
-    if (asks.asked++ == 0) /* the first says where */
+    if (asks.asked++ == 0) /* Only the first key's locations are traced. */
         for (size_t i = 0; i < count; i++)
             note("%s", items[i].location);
     asks.list[asks.count++] = (struct question){count, done, arg};
     return ST_OK;
 }
 
-/* The first copy is like this, the others are well. */
+/* Responds with `first` for the first replica, and with 200 for the others. */
 static inline void copies_are(struct fanout_response first)
 {
     struct fanout_response answers[3] = {

@@ -1,4 +1,4 @@
-/* The store as a whole is no reason for any refusal. */
+/* A fake of the health summary, in which the store's state never causes a refusal. */
 #ifndef LARDER_TESTS_FLOW_FAKE_HEALTH_H
 #define LARDER_TESTS_FLOW_FAKE_HEALTH_H
 

@@ -1,6 +1,6 @@
 /*
- * A client: one request at a time, whose body and end the test plays, and whose answer it looks at.
- * A flow that touches the request after the answer touches freed memory.
+ * A fake client with one request at a time. The test sends the body, and examines the response. The
+ * response frees the request, so a flow that uses the request afterwards touches freed memory.
  */
 #ifndef LARDER_TESTS_FLOW_FAKE_HTTP_H
 #define LARDER_TESTS_FLOW_FAKE_HTTP_H
@@ -16,22 +16,22 @@ struct http_request {
 };
 
 static struct {
-    /* what it asks */
+    /* The content of the request. */
     const char *path, *query;
-    int64_t length; /* of the body; 0: none, -1: chunked */
+    int64_t length; /* The body's length, or -1 if it is chunked. */
     const char *md5, *type;
-    const char *identity; /* that a volume tells */
-    const char *repair;   /* the name of a larder verify --repair */
+    const char *identity; /* The ID that a volume server sends. */
+    const char *repair;   /* The name of a run of `larder verify --repair`. */
     const char *last_event_id;
-    const char *match, *none_match, *unmodified; /* its conditions */
-    /* the request, until it is answered */
+    const char *match, *none_match, *unmodified; /* The conditions. */
+    /* The request in progress, until it has a response. */
     struct http_request *req;
     const struct http_body_sink *sink;
     void *sink_arg;
     bool full;
     void (*drained)(void *arg, bool alive);
     void *drained_arg;
-    /* the answer */
+    /* The response. */
     unsigned answers;
     int status;
     bool started, whole;
@@ -40,7 +40,7 @@ static struct {
     size_t body_len, body_cap;
 } client;
 
-/* The request that a flow gets; what it asks has been set before. */
+/* Creates the request for a flow. The test sets its content in `client` first. */
 static inline struct http_request *client_asks(void)
 {
     ck_assert_ptr_null(client.req);
@@ -59,12 +59,12 @@ static inline struct http_request *client_asks(void)
 
 static inline void client_free(void)
 {
-    ck_assert_ptr_null(client.req); /* it was answered */
+    ck_assert_ptr_null(client.req); /* The flow has responded. */
     free(client.body);
     memset(&client, 0, sizeof client);
 }
 
-/* Sends bytes of the body; how many the flow took. */
+/* Sends bytes of the body, and returns how many the flow has accepted. */
 static inline size_t client_sends(const char *data, size_t len)
 {
     ck_assert_ptr_nonnull(client.sink);
@@ -75,7 +75,7 @@ static inline size_t client_sends(const char *data, size_t len)
     return taken;
 }
 
-/* The body is over, or the client is gone. */
+/* Reports that the body has ended, or that the client has disconnected. */
 static inline void client_ends(enum status st)
 {
     const struct http_body_sink *sink = client.sink;
@@ -84,7 +84,7 @@ static inline void client_ends(enum status st)
     sink->end(client.sink_arg, st);
 }
 
-/* The piece of the answer has left, or the client is gone. */
+/* Reports that a piece of the response was sent, or that the client has disconnected. */
 static inline void client_takes(bool alive)
 {
     void (*drained)(void *arg, bool alive) = client.drained;
@@ -111,7 +111,7 @@ static inline void add_body(const void *data, size_t len)
     client.body[client.body_len] = 0;
 }
 
-/* The request is gone from here on. */
+/* Records the response, and frees the request. */
 static inline void answered(struct http_request *req, int status)
 {
     check_request(req);
@@ -270,7 +270,7 @@ void http_reply_end(struct http_request *req, bool complete)
     answered(req, client.status);
 }
 
-/* True where the answer has this line among its fields. */
+/* Returns whether the response has this header line. */
 static inline bool answer_has(const char *line)
 {
     const char *at = strstr(client.fields, line);

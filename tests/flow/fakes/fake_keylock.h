@@ -1,4 +1,4 @@
-/* The lock of one key: held once, released once, by whoever has it. */
+/* A fake lock for one key. It checks that each lock is released exactly once, by its holder. */
 #ifndef LARDER_TESTS_FLOW_FAKE_KEYLOCK_H
 #define LARDER_TESTS_FLOW_FAKE_KEYLOCK_H
 
@@ -7,10 +7,10 @@
 #include "tests/flow/fakes/fake_base.h"
 
 static struct {
-    bool taken;      /* by another */
-    bool held;       /* by the flow */
-    bool quiet;      /* by the janitor */
-    bool is_deleted; /* by the last commit of a DELETE */
+    bool taken;      /* Another request holds the lock. */
+    bool held;       /* The flow under test holds the lock. */
+    bool quiet;      /* The janitor holds the lock. */
+    bool is_deleted; /* The last commit of a DELETE holds the lock. */
     /* Background work may lock one version key in addition. */
     bool version_taken, version_held;
 } fake_lock;

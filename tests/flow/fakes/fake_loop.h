@@ -1,4 +1,4 @@
-/* A loop whose time passes only when the test says so. */
+/* A fake event loop, whose clock advances only when the test says so. */
 #ifndef LARDER_TESTS_FLOW_FAKE_LOOP_H
 #define LARDER_TESTS_FLOW_FAKE_LOOP_H
 
@@ -75,7 +75,7 @@ void loop_timer_free(struct loop_timer *timer)
     free(timer);
 }
 
-/* Messages are delivered at once; or, with `wait`, on the loop's next turn. */
+/* Messages are delivered at once or, with `wait`, in the loop's next iteration. */
 static struct {
     bool wait;
     struct loop_message *first;
@@ -103,7 +103,7 @@ static inline void deliver_posts(void)
     }
 }
 
-/* The timer that is due first, not later than `until`; NULL: none. */
+/* Returns the first timer that is due by `until`, or NULL. */
 static inline struct loop_timer *first_due(uint64_t until)
 {
     struct loop_timer *first = NULL;
@@ -113,7 +113,7 @@ static inline struct loop_timer *first_due(uint64_t until)
     return first;
 }
 
-/* Lets `ms` milliseconds go by, with everything that is due meanwhile. */
+/* Advances the clock by `ms`, and runs everything that falls due meanwhile. */
 static inline void time_passes(uint64_t ms)
 {
     uint64_t until = fake_now + ms;
@@ -130,7 +130,7 @@ static inline void time_passes(uint64_t ms)
     fake_now = until;
 }
 
-/* The loop's next turn: what was to be done at once. */
+/* Runs one iteration of the loop, without advancing the clock. */
 static inline void loop_turns(void)
 {
     time_passes(0);

@@ -1,4 +1,4 @@
-/* A master without threads, sockets and disks: what flows need of struct worker. */
+/* A master without threads, sockets or disks. It has the parts of struct worker that flows need. */
 #ifndef LARDER_TESTS_FLOW_FAKE_MASTER_H
 #define LARDER_TESTS_FLOW_FAKE_MASTER_H
 
@@ -15,7 +15,7 @@ static struct master fake_master;
 static struct worker fake_worker;
 static struct key fake_key;
 
-/* What is played changes nothing on a disk that has an owner. */
+/* The index has no epoch, because these tests change no disk that has an owner. */
 bool index_epoch(struct index *index UNUSED, struct epoch *turn UNUSED)
 {
     return false;
@@ -52,7 +52,7 @@ void late_md5_wait_eager(struct worker *worker UNUSED, const struct key *key UNU
     done(arg, ST_OK);
 }
 
-/* Three copies, two of which suffice; three seconds of grace. */
+/* Resets the master. It keeps three replicas, needs two for a write, and has 3 seconds of grace. */
 static inline void master_is_new(void)
 {
     be_quiet();

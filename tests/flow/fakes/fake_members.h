@@ -1,6 +1,6 @@
 /*
- * The table of volumes and its registry, both real, over the fake index: what a test of volume
- * changes begins with. The index notes "NAME=JSON".
+ * The real volume table and registry on the fake index, for tests of changes to volumes. The index
+ * records each change as "NAME=JSON".
  */
 #ifndef LARDER_TESTS_FLOW_FAKE_MEMBERS_H
 #define LARDER_TESTS_FLOW_FAKE_MEMBERS_H
@@ -31,7 +31,7 @@ static inline struct volume_facts facts_of(const char *name)
     return facts;
 }
 
-/* A volume of the store, added at the time 7. */
+/* Adds a volume that joined the store at the time 7. */
 static inline void member_is(const char *name, const char *id, const char *address)
 {
     struct volume_facts facts = {.added_ms = 7};
@@ -40,7 +40,7 @@ static inline void member_is(const char *name, const char *id, const char *addre
     ck_assert_int_eq(volumes_set(members, name, &facts), ST_OK);
 }
 
-/* A health check of volume i found this identity (NULL: no answer). */
+/* Records a health check in which volume `i` has this ID, or has not responded if `id` is NULL. */
 static inline void member_answers(size_t i, const char *id)
 {
     struct volume_facts facts = facts_of(volumes_name(members, i));
@@ -50,7 +50,7 @@ static inline void member_answers(size_t i, const char *id)
     (void)volumes_checked(members, i, &report);
 }
 
-/* No volumes; one loop. */
+/* Sets up a master with one event loop and no volumes. */
 static inline void members_begin(void)
 {
     master_is_new();

@@ -1,4 +1,4 @@
-/* A pool whose jobs run when the test says so. */
+/* A fake thread pool, whose jobs run when the test says so. */
 #ifndef LARDER_TESTS_FLOW_FAKE_POOL_H
 #define LARDER_TESTS_FLOW_FAKE_POOL_H
 
@@ -6,7 +6,7 @@
 #include "tests/flow/fakes/fake_base.h"
 
 static struct {
-    struct pool_job *job; /* waits */
+    struct pool_job *job; /* The job that is waiting. */
     bool full;
 } fake_pool;
 
@@ -25,7 +25,7 @@ void pool_continue(struct pool *pool UNUSED, struct pool_job *job)
     fake_pool.job = job;
 }
 
-/* The job that waits is done. */
+/* Runs the waiting job, and completes it. */
 static inline void pool_runs(void)
 {
     struct pool_job *job = fake_pool.job;

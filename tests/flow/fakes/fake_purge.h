@@ -1,5 +1,4 @@
-/* Burying, as far as the flows that start it see it: it is under way until the test says that it
- * has ended. */
+/* A fake purge, which the tests call a burial. It stays in progress until the test ends it. */
 #ifndef LARDER_TESTS_FAKE_PURGE_H
 #define LARDER_TESTS_FAKE_PURGE_H
 
@@ -8,8 +7,8 @@
 
 static struct {
     bool cannot_start;
-    bool careful;       /* as it was started */
-    struct record *rec; /* under way; NULL: nothing is */
+    bool careful;       /* The argument of purge_start(). */
+    struct record *rec; /* NULL unless a purge is in progress. */
     void (*buried)(void *arg);
     void *arg;
 } burial;
@@ -29,7 +28,7 @@ enum status purge_start(struct worker *worker UNUSED, const char *request UNUSED
     return ST_OK;
 }
 
-/* The record stands as the test has left it. */
+/* Ends the purge, with the record as the test has left it. */
 static inline void burial_is_over(void)
 {
     burial.rec = NULL;

@@ -1,4 +1,4 @@
-/* The upload of one value to several places, as far as flows see it: the test says how it goes. */
+/* A fake of the upload of one object to several locations. The test decides how it proceeds. */
 #ifndef LARDER_TESTS_FLOW_FAKE_REPLICATE_H
 #define LARDER_TESTS_FLOW_FAKE_REPLICATE_H
 
@@ -9,18 +9,18 @@
 struct replicate {
     struct replicate_spec spec;
     char path[1024], type[64], fields[256], expected[MD5_HEX + 1];
-    char got[256]; /* the bytes of the value so far */
+    char got[256]; /* The object's bytes so far. */
     size_t len;
     bool ended;
-    const char *results; /* a letter a candidate: Stored, Failed, Unused */
+    const char *results; /* One letter per candidate: Stored, Failed or Unused. */
 };
 
 #define FAKE_MD5 "0123456789abcdef0123456789abcdef"
 
 static struct {
-    struct replicate *rep; /* under way */
+    struct replicate *rep; /* The upload in progress. */
     bool cannot_start;
-    size_t room; /* of the window */
+    size_t room; /* The free space in the window. */
 } uploads;
 
 struct replicate *replicate_start(const struct replicate_spec *spec)
@@ -94,7 +94,7 @@ const char *replicate_md5(const struct replicate *rep)
     return rep->spec.digest ? FAKE_MD5 : "";
 }
 
-/* It is over. */
+/* Ends the upload with a result for each candidate. */
 static inline void upload_ends(enum status st, const char *results)
 {
     ck_assert_ptr_nonnull(uploads.rep);
@@ -103,7 +103,7 @@ static inline void upload_ends(enum status st, const char *results)
     uploads.rep->spec.done(uploads.rep->spec.arg, st);
 }
 
-/* The window has room again. */
+/* Frees space in the window, and resumes the sender. */
 static inline void upload_has_room(size_t room)
 {
     uploads.room = room;

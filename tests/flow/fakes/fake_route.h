@@ -1,4 +1,4 @@
-/* A store with one master: nobody is sent to another shard. */
+/* Fakes the routing of a store with one master, which redirects no request to another shard. */
 #ifndef LARDER_TESTS_FLOW_FAKE_ROUTE_H
 #define LARDER_TESTS_FLOW_FAKE_ROUTE_H
 

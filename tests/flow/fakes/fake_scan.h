@@ -1,4 +1,4 @@
-/* An index of many keys that can only be read: "/k00000" …, every third of them unlinked. */
+/* A read-only fake index with the keys "/k00000" and so on. Every third key is unlinked. */
 #ifndef LARDER_TESTS_FLOW_FAKE_SCAN_H
 #define LARDER_TESTS_FLOW_FAKE_SCAN_H
 
@@ -8,15 +8,15 @@
 #include "tests/flow/fakes/fake_base.h"
 
 static struct {
-    unsigned count;          /* keys */
-    unsigned name_len;       /* they are padded with 'x' to this length */
-    enum status scan_fails;  /* at the key fail_at */
-    unsigned fail_at;        /* counted over all scans */
-    unsigned seen;           /* keys handed out so far */
-    enum status read_fails;  /* of index_get_all() */
-    bool in_scan;            /* index_get_all() must not be called now: it would lock twice */
-    unsigned gone;           /* this key is there for scans only */
-    struct buf prefix_asked; /* of the last scan */
+    unsigned count;          /* The number of keys. */
+    unsigned name_len;       /* The keys are padded with 'x' to this length. */
+    enum status scan_fails;  /* A scan fails with this at the key `fail_at`. */
+    unsigned fail_at;        /* This counts the keys of all scans. */
+    unsigned seen;           /* The number of keys that were returned so far. */
+    enum status read_fails;  /* index_get_all() fails with this. */
+    bool in_scan;            /* index_get_all() must not be called now, as it would lock twice. */
+    unsigned gone;           /* This key exists only for scans. */
+    struct buf prefix_asked; /* The prefix of the last scan. */
 } fake_scan;
 
 static inline size_t key_name(unsigned i, char name[KEY_MAX + 1])
@@ -84,7 +84,7 @@ enum status index_scan_states(struct index *index, const struct buf *prefix,
     return index_scan(index, prefix, start, scan_state, NULL);
 }
 
-/* Every fourth has work. */
+/* Every fourth key has work. */
 enum status index_scan_work(struct index *index UNUSED, const struct buf *start,
                             bool (*fn)(void *arg, const char *key, size_t len,
                                        const struct record *rec),

@@ -1,5 +1,5 @@
-/* Volumes "v1:1" … "v6:1", placed in this order for every key, in the states that the test wants.
- */
+/* The fake volumes "v1:1" to "v6:1". Every key is placed in that order. The test sets their
+ * states. */
 #ifndef LARDER_TESTS_FLOW_FAKE_VOLUMES_H
 #define LARDER_TESTS_FLOW_FAKE_VOLUMES_H
 
@@ -16,22 +16,22 @@ struct fake_volume {
     enum volume_kind kind;
     unsigned features;
     bool lost, settled;
-    bool discounted; /* its copies do not count */
+    bool discounted; /* Its replicas do not count. */
     bool removed;
     bool hesitates;
-    bool replaced;     /* its disk was, and the index has not been swept since */
-    bool moved;        /* reached at another address */
-    unsigned failures; /* that it was blamed for */
+    bool replaced;     /* Its disk was replaced, and the index has not been swept since. */
+    bool moved;        /* It has another address than its name. */
+    unsigned failures; /* The number of failures that were reported for it. */
     uint64_t space;    /* The largest object that fits, or 0 for any. */
     size_t zone;       /* Only volumes_rank() reports it. */
 };
 
 static struct fake_volume fake_volumes[FAKE_VOLUMES];
 static size_t fake_volume_count = FAKE_VOLUMES;
-static bool fake_settling; /* disks are being claimed */
+static bool fake_settling; /* The disks are still being claimed. */
 static struct wake_hours fake_wake_hours;
 
-/* The first `count` are there; all are up, settled, and larder's. */
+/* Resets the store to `count` volumes. Each is a larder-volume that is up and settled. */
 static inline void volumes_are(size_t count)
 {
     fake_volume_count = count;
@@ -42,7 +42,7 @@ static inline void volumes_are(size_t count)
             (struct fake_volume){.kind = VOLUME_LARDER, .state = VOLUME_UP, .settled = true};
 }
 
-/* The volume of a place, "v3:1". */
+/* Returns the volume of a location such as "v3:1". */
 static inline struct fake_volume *volume_at(const char *location)
 {
     ck_assert_msg(location[0] == 'v' && location[1] >= '1' && location[1] <= '0' + FAKE_VOLUMES,
@@ -94,7 +94,7 @@ enum volume_kind volumes_kind(struct volumes *volumes UNUSED, const char *locati
     return volume_at(location)->kind;
 }
 
-/* "v1:1/sv00" is reached at "a1:1/sv00" where its volume has moved. */
+/* If its volume has moved, the location "v1:1/sv00" has the address "a1:1/sv00". */
 void volumes_add_address(struct volumes *volumes UNUSED, const char *location, struct buf *out)
 {
     buf_addf(out, "%c%s", volume_at(location)->moved ? 'a' : 'v', location + 1);

@@ -1,4 +1,4 @@
-/* Copying from a volume to others, over fakes: for the tests of copy.c. */
+/* What the tests of copy.c share: they copy a replica from one volume to others, with fakes. */
 #ifndef LARDER_TESTS_FLOW_COPY_FIXTURE_H
 #define LARDER_TESTS_FLOW_COPY_FIXTURE_H
 
@@ -66,14 +66,14 @@ static inline enum status copy_from_length(size_t source_count, uint64_t length)
     return st;
 }
 
-/* From a server that is not larder's, so through the master. */
+/* Starts a copy from a plain WebDAV server, which must go through the master. */
 static inline enum status copy_from(size_t source_count)
 {
     fake_volumes[0].kind = VOLUME_PLAIN;
     return copy_from_length(source_count, 5);
 }
 
-/* Up to the first bytes of the source; the call to it. */
+/* Runs a copy until the source is about to send its first bytes, and returns the call to it. */
 static inline struct http_call *start_copy(void)
 {
     ck_assert_int_eq(copy_from(2), ST_OK);
@@ -81,7 +81,7 @@ static inline struct http_call *start_copy(void)
     ck_trace("GET:v1:1 ");
     struct http_call *call = call_to("v1:1");
     ck_assert_str_eq(call->url, "http://v1:1/54/a9/L2s=");
-    ck_assert_uint_gt(call->spec.stall_ms, 0); /* one that stands still is given up */
+    ck_assert_uint_gt(call->spec.stall_ms, 0); /* A source that stalls is given up. */
     call->status = 200;
     call->length = "5";
     call->type = "image/png";
@@ -91,7 +91,7 @@ static inline struct http_call *start_copy(void)
 static inline void second_source_is_good(void)
 {
     struct http_call *call = call_to("v2:1");
-    ck_assert_ptr_null(uploads.rep); /* nothing of the first is left */
+    ck_assert_ptr_null(uploads.rep); /* The upload from the first source has ended. */
     call->status = 200;
     ck_assert(call_brings(call, "value"));
     call_ends(call, ST_OK, 200);

@@ -1,4 +1,4 @@
-/* The index is compared with what the volumes hold, over fakes. */
+/* Tests the audit, which compares the index with the files on the volumes. */
 #include "common/base/buf.h"
 #include "common/base/pool.h"
 #include "common/format/objects/record.h"
@@ -25,7 +25,7 @@ enum status index_get_all(struct index *index UNUSED, const struct key *key UNUS
     return ST_CORRUPT;
 }
 
-/* --- a pool for the walk and the position, and the saved position --- */
+/* --- A fake pool, and the saved position --- */
 
 static struct {
     struct pool_job *jobs[2];
@@ -65,12 +65,12 @@ enum status audit_position_save(const struct audit_position *position, struct in
     return ST_OK;
 }
 
-/* --- an index whose keys have copies at v1:1, v2:1 and v3:1 --- */
+/* --- An index whose keys have replicas on v1:1, v2:1 and v3:1 --- */
 
 static struct {
     uint64_t counted; /* By the census. Half of them are old versions. */
     enum status get_fails;
-    bool vanish; /* all but the first, once they were listed */
+    bool vanish; /* All keys except the first are deleted after they were listed. */
 } keys;
 
 enum status index_get(struct index *index UNUSED, const struct key *key, struct record *rec)
@@ -90,7 +90,7 @@ void census_get_report(struct census *census UNUSED, struct census_report *repor
     *report = (struct census_report){.keys = keys.counted / 2, .internal.keys = keys.counted / 2};
 }
 
-/* --- flags and orphans, as far as the audit sees them --- */
+/* --- Fakes for flagging keys and for the search for orphans --- */
 
 static struct {
     unsigned started;
@@ -165,7 +165,7 @@ static void walk_ends(void)
     pool_runs();
 }
 
-/* --- rounds --- */
+/* --- Rounds --- */
 
 static struct audit *audit;
 
@@ -193,7 +193,7 @@ static void teardown(void)
     ck_assert_ptr_null(fake_timers);
 }
 
-/* What /admin/status tells. */
+/* Returns the audit's part of /admin/status. */
 static struct status_audit report(void)
 {
     struct status_audit is;
@@ -201,7 +201,7 @@ static struct status_audit report(void)
     return is;
 }
 
-/* A round has begun, and the first key is asked for. */
+/* Runs until a round has begun, and has sent the requests for the first key. */
 static void first_key_is_asked(void)
 {
     time_passes(FIRST_MS - 1);
@@ -214,7 +214,7 @@ static void first_key_is_asked(void)
 static void is_demanded(void)
 {
     audit_request(audit);
-    ck_assert(report().running); /* from then on, for who waits for its end */
+    ck_assert(report().running); /* A client that waits for the end must see this at once. */
     audit_tick(audit);
     time_passes(0);
 }
@@ -456,7 +456,7 @@ START_TEST(what_is_suspect)
         bool suspect;
     } cases[] = {{{.http = 404}, true},
                  {{.http = 200, .md5 = OTHER}, true},
-                 {{.http = 200}, false}, /* a plain volume */
+                 {{.http = 200}, false}, /* A plain volume reports no MD5. */
                  {{.http = 500}, false},
                  {{.http = 503, .md5 = OTHER}, false},
                  {{.st = ST_PEER_TIMEOUT}, false},
@@ -468,7 +468,7 @@ START_TEST(what_is_suspect)
     if (cases[_i].suspect)
         flag_is_set();
     time_passes(PACE_MS);
-    ck_assert_uint_eq(asks.count, 1); /* the next */
+    ck_assert_uint_eq(asks.count, 1); /* The audit has moved on to the next key. */
 }
 END_TEST
 
@@ -543,7 +543,7 @@ START_TEST(the_pool_is_full)
 }
 END_TEST
 
-/* What of the index was read is compared, but that was no whole round. */
+/* The keys that were read are still checked, but the round does not count as complete. */
 START_TEST(a_round_breaks_off)
 {
     fake_cursor.count = PAGE + 1;
@@ -561,7 +561,8 @@ START_TEST(a_round_breaks_off)
 }
 END_TEST
 
-/* While it waits, loads the position, asks, pauses, sets a flag, walks: nothing else is begun. */
+/* The audit is stopped while it waits, loads its position, sends requests, pauses, flags a key, or
+ * searches for orphans. It must then begin nothing else. */
 START_TEST(stopped)
 {
     fake_cursor.count = _i == 5 ? 0 : 2;

@@ -1,4 +1,4 @@
-/* The census: pages, rests, volumes that come and go, an index that cannot be read. */
+/* Tests the census: its pages, its pauses, volumes that come and go, and an unreadable index. */
 #include "master/repair/census/census.h"
 
 #include "common/base/buf.h"
@@ -17,7 +17,7 @@ enum { KEYS = 12000, MANY_KEYS = 120000, LONG_MS = 600000 };
 
 static uint64_t changes_made;
 
-/* Is to note the damage. */
+/* The census calls this so that the index notes a corrupt record. */
 enum status index_get_all(struct index *index UNUSED, const struct key *key,
                           struct record *rec UNUSED)
 {
@@ -36,7 +36,7 @@ bool index_warming(struct index *index UNUSED)
 }
 
 static uint64_t job_ms;   /* How long it takes to read 10,000 keys. */
-static char *meta_of_all; /* NULL: the index has no sizes */
+static char *meta_of_all; /* NULL means that the index has no sizes. */
 
 bool index_cursor_seek(struct index_cursor *cursor, const struct buf *key)
 {
@@ -88,7 +88,7 @@ static void pool_runs(void)
     job->done(job->arg);
 }
 
-/* --- the tests --- */
+/* --- The tests --- */
 
 static struct census *census;
 
@@ -126,7 +126,7 @@ static struct census_report report(void)
     return is;
 }
 
-/* Lets time go by, in which the pool does what it is given. */
+/* Advances the clock, and runs the pool's jobs meanwhile. */
 static void lives_for(uint64_t ms)
 {
     for (uint64_t until = fake_now + ms; fake_now < until;) {
@@ -164,13 +164,13 @@ START_TEST(not_read_again_without_changes)
 {
     lives_for(LONG_MS);
     ck_assert_uint_eq(fake_cursor.read, KEYS);
-    ck_assert_uint_eq(report().age_ms, 0); /* it is so now */
+    ck_assert_uint_eq(report().age_ms, 0); /* The count is still current. */
     changes_made++;
     fake_cursor.count++;
     ck_assert_uint_ge(report().age_ms, LONG_MS / 2);
     lives_for(5000);
     ck_assert_uint_eq(fake_cursor.read, KEYS + KEYS + 1);
-    ck_assert_uint_eq(report().keys, KEYS + 1 - KEYS / 1000 - 1); /* the new one is unlinked */
+    ck_assert_uint_eq(report().keys, KEYS + 1 - KEYS / 1000 - 1); /* The new key is unlinked. */
 }
 END_TEST
 
@@ -379,9 +379,9 @@ START_TEST(the_index_cannot_be_read)
     changes_made++;
     fake_cursor.fails = ST_IO;
     lives_for(LONG_MS);
-    ck_assert(report().complete); /* the last one stays, and says how old it is */
+    ck_assert(report().complete); /* The last complete count stays, and reports its age. */
     ck_assert_uint_ge(report().age_ms, LONG_MS);
-    ck_assert_uint_le(fake_cursor.begun / 3, LONG_MS / 1000); /* three cursors a count */
+    ck_assert_uint_le(fake_cursor.begun / 3, LONG_MS / 1000); /* Each count uses three cursors. */
     fake_cursor.fails = ST_OK;
     lives_for(5000);
     ck_assert_uint_eq(report().age_ms, 0);

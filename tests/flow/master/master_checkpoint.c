@@ -1,5 +1,5 @@
-/* Checkpoints, over fakes: whole streams, clients that go away and come back, snapshots that are
- * held and let go, an index that fails. The table of snapshots is the real one. */
+/* Tests the serving of checkpoints: complete streams, clients that disconnect and resume, snapshots
+ * that are held and released, and a failing index. The table of snapshots is the real one. */
 #include "common/checkpoint/checkpoint.h"
 #include "master/admin/admin.h"
 #include "master/admin/snapshots.h"
@@ -12,16 +12,16 @@
 #include "tests/flow/fakes/fake_master.h"
 #include "tests/flow/fakes/fake_pool.h"
 
-enum { KEYS = 5000, VALUE = 500 }; /* a few megabytes: ten blocks */
+enum { KEYS = 5000, VALUE = 500 }; /* These make a few megabytes, in ten blocks. */
 
-/* --- an index of so many keys --- */
+/* --- A fake index --- */
 
 struct index_snapshot {
     unsigned keys;
 };
 
 static struct {
-    unsigned keys, open; /* snapshots that are held */
+    unsigned keys, open; /* `open` counts the snapshots that are held. */
     enum status take_fails, scan_fails;
     unsigned fail_at; /* the key at which a scan fails */
 } fake;
@@ -78,7 +78,7 @@ void index_id(struct index *index UNUSED, char id[IDENTITY_SIZE + 1])
     memcpy(id, "0123456789abcdef0123456789abcdef", IDENTITY_SIZE + 1);
 }
 
-/* --- reading what comes --- */
+/* --- Reading the stream --- */
 
 static struct checkpoint_reader *reader;
 
@@ -119,7 +119,7 @@ static void ask(const char *query)
     checkpoint_start(&fake_worker, client_asks());
 }
 
-/* The next thing that waits to happen: a job of the pool, a pause, or a client that takes. */
+/* Runs the next event: a job of the pool, the client's receipt of a piece, or a pause. */
 static void step(bool alive)
 {
     if (fake_pool.job)
@@ -130,7 +130,7 @@ static void step(bool alive)
         time_passes(1);
 }
 
-/* Until the answer is over, and what comes after it. */
+/* Runs until the response and the cleanup after it have ended. */
 static void finish(void)
 {
     while (client.req)
@@ -140,7 +140,7 @@ static void finish(void)
     ck_assert_uint_eq(client.answers, 1);
 }
 
-/* Takes `pieces` of them, then goes away. */
+/* The client receives this many pieces, and then disconnects. */
 static void break_off(unsigned pieces)
 {
     while (client.req) {
@@ -150,7 +150,7 @@ static void break_off(unsigned pieces)
     ck_assert(!client.whole);
 }
 
-/* What came so far goes to the reader; as a query, what is to come. */
+/* Feeds the bytes so far to the reader, and returns the query that asks for the rest. */
 static const char *rest(void)
 {
     static char query[256];
@@ -249,7 +249,8 @@ START_TEST(more_than_may_be)
     ask("");
     finish();
     ck_trace("reply:503 ");
-    snapshots_release(fake_master.snapshots, taken[0], true); /* held: it makes room */
+    /* A new request may evict this snapshot. */
+    snapshots_release(fake_master.snapshots, taken[0], true);
     ask("");
     finish();
     check_whole();
@@ -299,7 +300,8 @@ START_TEST(the_index_fails)
     if (_i < 3)
         ck_assert_int_eq(client.status, _i == 2 ? 410 : 500);
     ck_assert(_i < 3 || !client.whole);
-    ck_assert_uint_eq(fake.open, _i == 1 ? 1 : 0); /* one of a database that is gone is no use */
+    /* A snapshot of a database that is gone is released. */
+    ck_assert_uint_eq(fake.open, _i == 1 ? 1 : 0);
 }
 END_TEST
 
@@ -313,7 +315,7 @@ START_TEST(it_ends_where_the_master_stops)
 }
 END_TEST
 
-/* With all jobs that come up meanwhile; the fake pool has room for one at a time. */
+/* Advances the clock in small steps, because the fake pool holds only one job at a time. */
 static void time_goes_by(unsigned seconds)
 {
     for (unsigned ms = 1000 * seconds; ms; ms--) {
@@ -323,11 +325,11 @@ static void time_goes_by(unsigned seconds)
     }
 }
 
-/* Else its snapshot would be held for as long as it drips. Loop: it takes its block just in time.
- */
+/* Otherwise, a slow client could hold its snapshot indefinitely. With `_i` 1, the client reads its
+ * block just in time. */
 START_TEST(a_reader_that_takes_next_to_nothing_is_cut_off)
 {
-    time_passes(3); /* not at the same moment as the look for what is due */
+    time_passes(3); /* This keeps the timeout from coinciding with the periodic check. */
     ask("");
     pool_runs();
     ck_assert(client.drained && client.req);
@@ -343,7 +345,8 @@ START_TEST(a_reader_that_takes_next_to_nothing_is_cut_off)
     time_goes_by(1);
     ck_assert_ptr_null(client.req);
     ck_assert(!client.whole);
-    ck_assert_uint_eq(fake.open, 1); /* it may come back, for a while */
+    /* The snapshot stays for a while, so that the client can resume. */
+    ck_assert_uint_eq(fake.open, 1);
     time_goes_by(SNAPSHOTS_HELD_MS / 1000 + 10);
     ck_assert_uint_eq(fake.open, 0);
 }

@@ -1,4 +1,5 @@
-/* Copying from a volume to others, over fakes: sources that fail, lie, or stand still. */
+/* Tests the copying of a replica to other volumes, with sources that fail, send wrong bytes or
+ * stall. */
 #include "tests/flow/master/copy_fixture.h"
 
 START_TEST(copies_to_all_targets)
@@ -7,7 +8,7 @@ START_TEST(copies_to_all_targets)
     ck_assert(call_brings(call, "val"));
     ck_assert_uint_gt(call->resumed, 0);
     ck_trace("upload:2 ");
-    ck_assert_str_eq(uploads.rep->expected, FAKE_MD5); /* what differs never becomes a copy */
+    ck_assert_str_eq(uploads.rep->expected, FAKE_MD5); /* Wrong bytes never become a replica. */
     ck_assert(uploads.rep->spec.volumes_verify && !uploads.rep->spec.digest);
     ck_assert_ptr_nonnull(strstr(call->fields, "Larder-Check: none\n"));
     ck_assert_str_eq(uploads.rep->path, "/54/a9/L2s=");
@@ -24,7 +25,8 @@ START_TEST(copies_to_all_targets)
 }
 END_TEST
 
-/* A volume that cannot compare digests must not get the last byte of what is wrong. */
+/* A plain volume cannot verify an MD5, so the master must verify it before it sends the last
+ * byte. */
 START_TEST(another_kind_of_volume_has_it_checked_here)
 {
     fake_volumes[4].kind = VOLUME_PLAIN;
@@ -81,7 +83,7 @@ START_TEST(targets_that_fail_end_it)
 }
 END_TEST
 
-/* --- a slow target: the source waits --- */
+/* --- A slow target makes the source wait --- */
 
 START_TEST(a_full_window_pauses_the_source)
 {
@@ -91,8 +93,8 @@ START_TEST(a_full_window_pauses_the_source)
     ck_assert(call_brings(call, "value"));
     ck_assert_uint_eq(call->resumed, 0);
     upload_has_room(1);
-    ck_assert_uint_eq(call->resumed, 0); /* some is left over still */
-    time_passes(60000);                  /* the source is not to blame */
+    ck_assert_uint_eq(call->resumed, 0); /* Some bytes are still waiting. */
+    time_passes(60000);                  /* This wait does not count against the source. */
     ck_assert_uint_eq(ends, 0);
     upload_has_room(10);
     ck_assert_uint_gt(call->resumed, 0);
@@ -110,7 +112,7 @@ START_TEST(the_source_ends_while_the_window_is_full)
     uploads.room = 2;
     ck_assert(call_brings(call, "value"));
     call_ends(call, ST_OK, 200);
-    ck_trace("upload:2 "); /* not over: some is left */
+    ck_trace("upload:2 "); /* The upload has not ended, because some bytes are waiting. */
     upload_has_room(10);
     ck_trace("upload-end ");
     upload_ends(ST_OK, "SS");
@@ -118,7 +120,7 @@ START_TEST(the_source_ends_while_the_window_is_full)
 }
 END_TEST
 
-/* --- sources that fail: the next one is tried, from the beginning --- */
+/* --- If a source fails, the copy starts again from the next source --- */
 
 START_TEST(the_source_cannot_be_reached)
 {
@@ -144,7 +146,7 @@ START_TEST(the_source_has_no_copy)
 {
     struct http_call *call = start_copy();
     call->status = 404;
-    if (_i) { /* with a text that says so: no part of the value */
+    if (_i) { /* The error's body must not become part of the object. */
         ck_assert(!call_brings(call, "not here"));
         call_ends(call, ST_CLOSED, 404);
     } else {
@@ -179,7 +181,7 @@ START_TEST(no_source_is_good)
         if (_i == 3)
             upload_ends(ST_DIGEST, "FF");
     }
-    ck_assert_int_eq(ended, results[_i]); /* never what would be a client's fault */
+    ck_assert_int_eq(ended, results[_i]); /* No result blames the client. */
     ck_assert_uint_eq(copied, 0);
 }
 END_TEST
@@ -188,7 +190,7 @@ START_TEST(calls_cannot_be_started)
 {
     calls.fail_at = 1;
     ck_assert_int_eq(copy_from(2), ST_NO_MEMORY);
-    ends = 1; /* nothing was called */
+    ends = 1; /* The callback must not have run. */
 }
 END_TEST
 

@@ -1,9 +1,9 @@
-/* Copies that the targets fetch by themselves, over fakes. */
+/* Tests the copies that the target volumes fetch directly from the source. */
 #include "tests/flow/master/copy_fixture.h"
 
 static const uint64_t LARGE = 1 << 20;
 
-/* Both targets were asked. */
+/* Starts a copy, and checks that both targets were asked to fetch it. */
 static void start_handover(void)
 {
     ck_assert_int_eq(copy_from_length(2, LARGE), ST_OK);
@@ -49,8 +49,8 @@ START_TEST(one_target_that_fetched_it_is_enough)
 }
 END_TEST
 
-/* Volumes that do not know it, or not this master; a source that they cannot reach; something else
- * than was asked for. Then it goes the other way. */
+/* The master relays the bytes itself if the targets refuse this master, lack the feature, cannot
+ * reach the source, or do not confirm the right MD5. */
 START_TEST(targets_that_cannot_fetch_it)
 {
     static const int refusals[] = {403, 411, 502, 201, 201};

@@ -1,4 +1,4 @@
-/* DELETE, over fakes: the tombstone is durable before any volume is asked for anything. */
+/* Tests DELETE. The tombstone must be durable before any volume gets a request. */
 #include "master/api/api.h"
 #include "master/objects/edit.h"
 #include "tests/flow/fakes/fake_fanout.h"
@@ -16,12 +16,13 @@
 #define VALUE     "HASH00000000000000000000000000000001v1:1,v2:1,v3:1"
 #define TOMBSTONE "W1;tombstone 0;garbage 0 mkv v1:1;garbage 0 mkv v2:1;garbage 0 mkv v3:1;"
 
-/* The copy at `left` (or none) could not be removed; `holder` (or none) keeps the tombstone. */
+/* Ends the purge. The replica at `left` could not be removed, and `holder` keeps the tombstone.
+ * Either may be NULL. */
 static void burial_ends(const char *left, const char *holder)
 {
     struct record *rec = burial.rec;
     static const char *const locations[] = {"v1:1", "v2:1", "v3:1"};
-    ck_assert(!burial.careful); /* what was acknowledged is deleted everywhere, at once */
+    ck_assert(!burial.careful); /* A DELETE removes all replicas at once. */
     for (size_t i = 0; i < 3; i++)
         if (!left || strcmp(left, locations[i]) != 0)
             record_drop_garbage(rec, 0, replica_at(locations[i]));
@@ -55,7 +56,7 @@ static void start(void)
     edit_request_start(&fake_worker, client_asks(), &fake_key, &delete_flow);
 }
 
-/* --- the happy path --- */
+/* --- The usual case --- */
 
 START_TEST(deletes_a_key)
 {
@@ -65,10 +66,10 @@ START_TEST(deletes_a_key)
     ck_index(VALUE, "");
     index_commits();
     ck_index("", TOMBSTONE);
-    ck_trace("bury "); /* not before it is durable */
+    ck_trace("bury "); /* The purge begins only after the commit. */
     burial_ends(NULL, NULL);
     ck_trace("commit-lazy ");
-    ck_assert_str_eq(fake_index.event, ""); /* once is enough */
+    ck_assert_str_eq(fake_index.event, ""); /* The event is not repeated. */
     ck_assert_uint_eq(client.answers, 0);
     index_commits();
     ck_index("", "");
@@ -97,17 +98,16 @@ START_TEST(the_tombstone_covers_what_failed_puts_left)
     ck_index("", "W1;tombstone 77;garbage 77 larder v4:1;garbage 0 mkv v1:1;garbage 0 mkv v2:1;"
                  "garbage 0 mkv v3:1;");
     burial_ends(NULL, "v1:1");
-    ck_trace("lock commit bury commit "); /* the holder's name must not get lost */
+    ck_trace("lock commit bury commit "); /* The holder's name is committed too. */
     index_commits();
     ck_index("", "W1;tombstone 77;garbage 77 larder v4:1;holder v1:1;");
     ck_assert_int_eq(client.status, 204);
 }
 END_TEST
 
-/* The old tombstone's files say an older generation: with an index made anew from the volumes they
- * would not cover the version that is deleted now. So they do not count as holders of the new one,
- * but are still to be told in the end.
- */
+/* The old tombstone's files have an older generation, so after a rebuild they would not cover the
+ * version that is deleted now. Their volumes thus do not count as holders of the new tombstone, but
+ * must still be told to drop it in the end. */
 START_TEST(an_older_tombstone_is_not_taken_for_this_one)
 {
     index_holds("L1 live 9 larder - v1:1",
@@ -121,7 +121,7 @@ START_TEST(an_older_tombstone_is_not_taken_for_this_one)
 }
 END_TEST
 
-/* --- refusals --- */
+/* --- Refusals --- */
 
 static void is_refused(int status)
 {
@@ -149,7 +149,7 @@ START_TEST(refuses_by_the_record)
 }
 END_TEST
 
-/* --- steps that fail --- */
+/* --- Steps that fail --- */
 
 START_TEST(the_tombstone_cannot_be_saved)
 {
@@ -168,7 +168,7 @@ START_TEST(burying_cannot_be_started)
     start();
     index_commits();
     ck_trace("lock commit unlock reply:500 ");
-    ck_index("", TOMBSTONE); /* hidden, and the janitor goes on */
+    ck_index("", TOMBSTONE); /* The key is hidden, and the janitor finishes the work. */
 }
 END_TEST
 
@@ -223,7 +223,7 @@ START_TEST(a_failed_put_is_removed_or_gets_a_tombstone)
 }
 END_TEST
 
-/* Such volumes cannot keep a tombstone, and minikeyvalue has none either. */
+/* Plain volumes cannot keep a tombstone, and minikeyvalue has no tombstones either. */
 START_TEST(plain_volumes_cannot_keep_tombstones)
 {
     for (int i = 0; i < FAKE_VOLUMES; i++)
@@ -236,7 +236,7 @@ START_TEST(plain_volumes_cannot_keep_tombstones)
 }
 END_TEST
 
-/* The deletion is durable by then: what is lost is only that its leftovers are gone. */
+/* The deletion is durable by then. The index only fails to record that the files are gone. */
 START_TEST(the_end_cannot_be_saved)
 {
     fake_index.fail_at = 2;
@@ -292,7 +292,7 @@ START_TEST(a_record_that_may_be_outdated_is_read_again)
 }
 END_TEST
 
-/* --- in a cluster --- */
+/* --- In a cluster --- */
 
 static bool leads(struct cluster *cluster UNUSED)
 {

@@ -1,4 +1,5 @@
-/* Who may change a key, over fakes: what passes by itself is waited for, and conditions hold. */
+/* Tests when a request may change a key. It waits for brief obstacles, and its conditions must
+ * hold. */
 #include "master/objects/edit.h"
 
 #include "master/api/api.h"
@@ -46,7 +47,8 @@ static void teardown(void)
     client_free();
 }
 
-/* The caller's key is gone when the flow begins later. */
+/* Overwrites the caller's key afterwards, because a flow that begins later must use its own
+ * copy. */
 static void write_arrives(void)
 {
     struct key key = fake_key;
@@ -66,7 +68,7 @@ START_TEST(waits_for_what_passes)
     fake_settling = true;
     write_arrives();
     time_passes(900);
-    fake_lock.quiet = true; /* and then the other */
+    fake_lock.quiet = true; /* The second obstacle follows the first. */
     fake_settling = false;
     time_passes(900);
     ck_trace("");
@@ -101,7 +103,8 @@ START_TEST(the_disks_know_more_than_the_index)
 }
 END_TEST
 
-/* What the client says, what the volumes are asked, what they answer, what comes of it. */
+/* The client's conditions, the requests to the volumes, their responses, and the resulting
+ * status. */
 static const struct {
     const char *match, *none_match, *unmodified, *asked, *answer;
     int status;
@@ -109,7 +112,7 @@ static const struct {
     {"*", NULL, NULL, NULL, NULL, 204},
     {NULL, "*", NULL, NULL, NULL, 412},
     {"\"a\"", NULL, NULL, "ask:HEAD(v1:1@0mkv[If-Match: \"a\"],v2:1@0mkv[If-Match: \"a\"]) ",
-     "412 200", 204}, /* it may have been seen there */
+     "412 200", 204}, /* The client may have seen the ETag of the second replica. */
     {"\"a\"", NULL, "then", NULL, "412 -", 412},
     {"\"a\"", NULL, NULL, NULL, "- -", 503},
     {NULL, "\"a\"", NULL, NULL, "200 304", 412},

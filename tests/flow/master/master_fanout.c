@@ -1,4 +1,4 @@
-/* Small requests to several volumes at once, over a fake client. */
+/* Tests small requests to several volumes at once, with a fake HTTP client. */
 #include "master/copies/fanout.h"
 #include "tests/flow/fakes/fake_client.h"
 #include "tests/flow/fakes/fake_loop.h"
@@ -41,7 +41,7 @@ static void ask(size_t count)
     ck_assert_int_eq(fanout_start(&fake_worker, "test", "DELETE", &fake_key, items, count, 4000,
                                   has_answers, &ends),
                      ST_OK);
-    ck_assert_uint_eq(ends, 0); /* never before it has returned */
+    ck_assert_uint_eq(ends, 0); /* The callback never runs before the start has returned. */
 }
 
 START_TEST(all_are_asked_at_once)
@@ -80,7 +80,8 @@ START_TEST(silence_is_an_answer)
     ck_assert_uint_eq(ends, 1);
     for (int i = 0; i < 3; i++) {
         ck_assert_int_eq(got[i].st, why[i]);
-        ck_assert_uint_eq(fake_volumes[i].failures, i < 2); /* one that broke off is there */
+        /* A volume that broke off is reachable. */
+        ck_assert_uint_eq(fake_volumes[i].failures, i < 2);
     }
 }
 END_TEST

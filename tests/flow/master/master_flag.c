@@ -1,4 +1,4 @@
-/* A key is noted as needing repair, over fakes. */
+/* Tests how a key is flagged as needing repair. */
 #include "master/repair/census/census.h"
 #include "master/repair/flag.h"
 #include "master/repair/janitor.h"
@@ -16,7 +16,7 @@ static enum status ended;
 static void has_flagged(void *arg, enum status st)
 {
     ck_assert_ptr_eq(arg, &ends);
-    ck_assert(!fake_lock.held); /* the janitor may take it at once */
+    ck_assert(!fake_lock.held); /* The janitor may take the lock at once. */
     ends++;
     ended = st;
 }
@@ -64,7 +64,7 @@ START_TEST(a_key_is_flagged)
     index_holds(VALUE, "");
     flag(_i ? FLAG_SUSPECT : FLAG_UNDER_REPLICATED);
     ck_trace("lock commit ");
-    ck_assert_uint_eq(ends, 0); /* not before the index has it */
+    ck_assert_uint_eq(ends, 0); /* The callback waits for the commit. */
     index_commits();
     ck_trace("unlock ");
     ck_assert_uint_eq(ends, 1);
@@ -78,8 +78,8 @@ START_TEST(a_key_is_flagged)
 }
 END_TEST
 
-/* What the key's record says otherwise is not touched, and not for how long it has needed repair.
- */
+/* The rest of the record stays as it is, including the time since which the key has needed
+ * repair. */
 START_TEST(other_work_stays)
 {
     struct record rec;
@@ -106,8 +106,7 @@ START_TEST(an_unlinked_key_is_visible_too)
 }
 END_TEST
 
-/* Neither a key that is gone, nor one that is being written or deleted, nor one that has the flag.
- */
+/* No flag is written if the key is gone, is being written or deleted, or has the flag already. */
 START_TEST(nothing_is_written)
 {
     static const struct {
@@ -135,7 +134,8 @@ START_TEST(it_cannot_be_read)
 }
 END_TEST
 
-/* A reader waits for it; what a sweep finds is repaired when the sweep is over. */
+/* A reader is waiting for a suspect key. The keys that a sweep flags are repaired after the
+ * sweep. */
 START_TEST(the_janitor_is_called_to_a_suspect_key)
 {
     index_holds(VALUE, "");
@@ -158,7 +158,7 @@ START_TEST(it_cannot_be_written)
     ck_trace("lock commit unlock ");
     ck_index(VALUE, "");
     ck_assert_uint_eq(ends, 1);
-    ck_assert_int_eq(ended, ST_NO_SPACE); /* the sweep comes again */
+    ck_assert_int_eq(ended, ST_NO_SPACE); /* The sweep will try again. */
 }
 END_TEST
 
@@ -178,7 +178,7 @@ START_TEST(somebody_works_on_the_key_for_a_while)
 }
 END_TEST
 
-/* Two seconds, and it is left alone. */
+/* The attempt is given up after two seconds. */
 START_TEST(somebody_works_on_the_key_for_long)
 {
     index_holds(VALUE, "");
@@ -192,11 +192,11 @@ START_TEST(somebody_works_on_the_key_for_long)
     ck_assert_uint_eq(ends, 1);
     ck_trace("");
     ck_index(VALUE, "");
-    ck_assert_int_eq(ended, ST_BUSY); /* who asked for it comes again */
+    ck_assert_int_eq(ended, ST_BUSY); /* The caller will try again. */
 }
 END_TEST
 
-/* A reader's: no second try. */
+/* A reader's flag has no callback, and is not retried if the key is locked. */
 START_TEST(nobody_waits_for_the_end)
 {
     index_holds(VALUE, "");

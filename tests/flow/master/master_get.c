@@ -1,4 +1,4 @@
-/* GET, over fakes: where a reader is sent, and what he is told where he cannot be sent anywhere. */
+/* Tests GET: where a reader is redirected, and which error it gets if no replica is available. */
 #include "master/api/api.h"
 #include "master/objects/confirm.h"
 #include "master/repair/flag.h"
@@ -12,7 +12,7 @@
 #define VALUE  "HASH00000000000000000000000000000001v1:1,v2:1,v3:1"
 #define HIDDEN "DELETED" VALUE
 
-static unsigned flags; /* times that the key was called suspect */
+static unsigned flags; /* How often the key was flagged as suspect. */
 
 bool flag_start(struct worker *worker UNUSED, const struct key *key UNUSED, enum flag_reason reason,
                 void (*flagged)(void *arg, enum status st), void *arg UNUSED)
@@ -63,7 +63,7 @@ static void get(void)
     ck_assert_uint_eq(client.answers, 1);
 }
 
-/* The volume that the answer sends to: '1' …; 0 where it sends nowhere. */
+/* Returns the digit of the volume that the response redirects to, or 0 if it is no redirect. */
 static char sent_to(void)
 {
     const char *at = strstr(client.fields, "Location: http://v");
@@ -92,15 +92,15 @@ START_TEST(what_was_read_is_kept)
     get();
     ck_assert_uint_eq(fake_index.kept, 1);
     get();
-    ck_assert_uint_eq(fake_index.kept, 2); /* it was read again */
+    ck_assert_uint_eq(fake_index.kept, 2); /* The record was read again. */
     fake_index.knows = true;
     get();
-    ck_assert_uint_eq(fake_index.kept, 3); /* with a stamp that it had not */
+    ck_assert_uint_eq(fake_index.kept, 3); /* The cached record gets a stamp that it lacked. */
     get();
     ck_assert_uint_eq(fake_index.kept, 3);
     index_holds("", "");
     get();
-    ck_assert_uint_eq(fake_index.kept, 0); /* what is not there is not */
+    ck_assert_uint_eq(fake_index.kept, 0); /* A missing key is not cached. */
 }
 END_TEST
 
@@ -109,7 +109,7 @@ START_TEST(says_where_a_later_version_is)
     index_holds("L1 live 17 larder - v2:1,v1:1,v3:1", "W1;garbage 0 larder v1:1;");
     get();
     ck_assert(strstr(client.fields, ":1/54/a9/L2s=.17\n") != NULL);
-    ck_assert(answer_has("Key-Balance: unbalanced")); /* the order is another */
+    ck_assert(answer_has("Key-Balance: unbalanced")); /* The replicas are in another order. */
     ck_assert_ptr_null(strstr(client.fields, "Content-Md5"));
 }
 END_TEST
@@ -122,12 +122,12 @@ START_TEST(passes_over_volumes_that_are_down)
         get();
         ck_assert_int_eq(sent_to(), '2');
     }
-    fake_volumes[1].state = VOLUME_READ_ONLY; /* is enough to read */
+    fake_volumes[1].state = VOLUME_READ_ONLY; /* That is enough for a read. */
     get();
     ck_assert_int_eq(sent_to(), '2');
     fake_volumes[1].state = VOLUME_DOWN;
     get();
-    ck_trace("reply:503 "); /* it is there: never a 404 */
+    ck_trace("reply:503 "); /* The object exists, so this is never a 404. */
 }
 END_TEST
 
@@ -141,7 +141,7 @@ START_TEST(a_volume_that_may_stand_still_comes_last)
     }
     fake_volumes[1].state = VOLUME_DOWN;
     get();
-    ck_assert_int_ne(sent_to(), '2'); /* better than nothing */
+    ck_assert_int_ne(sent_to(), '2'); /* A slow volume is better than none. */
 }
 END_TEST
 
@@ -156,15 +156,15 @@ START_TEST(avoids_what_the_reader_has_seen_fail)
     client.query = "avoid=v1:1,v2:1,v3:1";
     get();
     ck_trace("reply:503 ");
-    ck_assert_uint_ne(flags, 0); /* each time: a copy seems to be missing */
+    ck_assert_uint_ne(flags, 0); /* A replica seems to be missing, so the key is flagged. */
     flags = 0;
-    client.query = "avoid=v1:11,xv2:1"; /* no prefixes, no suffixes */
+    client.query = "avoid=v1:11,xv2:1"; /* Only exact names match. */
     get();
     ck_trace("reply:302 ");
 }
 END_TEST
 
-/* Readers are sent where a volume is reached, and come back from there. */
+/* Redirects and `avoid` use a volume's current address, and not its name. */
 START_TEST(one_that_has_moved)
 {
     fake_volumes[1].moved = true;
@@ -177,14 +177,14 @@ START_TEST(one_that_has_moved)
     get();
     ck_assert_int_eq(client.status, 503);
     flags = 0;
-    client.query = "avoid=v2:1"; /* who is there now is another */
+    client.query = "avoid=v2:1"; /* Another server has this address now. */
     get();
     ck_assert_int_eq(client.status, 302);
     ck_assert_uint_eq(flags, 0);
 }
 END_TEST
 
-/* A copy that does not count there is not wanted there. */
+/* A key is unbalanced while it has a replica on a volume whose replicas do not count. */
 START_TEST(balanced_is_where_copies_count)
 {
     fake_volumes[1].discounted = true;

@@ -1,4 +1,5 @@
-/* The janitor's rounds, over fakes: how many keys at once, in which order, pauses, stopping. */
+/* Tests the janitor's rounds: how many keys it repairs at once, their order, its pauses, and its
+ * stop. */
 #include "master/repair/audit/audit.h"
 #include "master/repair/janitor.h"
 #include "master/repair/large_uploads.h"
@@ -15,7 +16,7 @@ enum { AT_ONCE = 32, AT_ONCE_BUSY = 4, SMALL_AT_ONCE = 1024, PAGE = 256 };
 #define GARBAGE "W1\ngarbage 3 larder v4:1\n"
 #define SUSPECT "W1\nsuspect\n"
 
-/* --- keys, as far as the janitor sees them --- */
+/* --- A fake for the repair of one key --- */
 
 static struct {
     bool cannot_start;
@@ -36,7 +37,7 @@ bool repair_key_start(struct worker *worker, struct loop *home, struct attempts 
     repairs.repairs += copies;
     if (repairs.cannot_start)
         return false;
-    ck_assert_int_gt(strcmp(key->bytes, repairs.last), 0); /* each once, in order */
+    ck_assert_int_gt(strcmp(key->bytes, repairs.last), 0); /* Each key comes once, in order. */
     memcpy(repairs.last, key->bytes, key->len + 1);
     repairs.started++;
     ck_assert_uint_lt(repairs.under_way, SMALL_AT_ONCE);
@@ -52,7 +53,7 @@ static void one_is_done(enum repair_key_result end)
     repairs.calls[repairs.under_way].done(repairs.calls[repairs.under_way].arg, end);
 }
 
-/* All that a round has to do; each key ends so. */
+/* Runs a round to its end. Each key ends with the result `end`. */
 static void round_ends(enum repair_key_result end)
 {
     repairs.last[0] = 0;
@@ -63,7 +64,7 @@ static void round_ends(enum repair_key_result end)
             one_is_done(end);
 }
 
-/* --- sweeps and audits: begun by it, and waited for --- */
+/* --- Fake sweeps and audits, which the janitor starts and waits for --- */
 
 static struct {
     unsigned ticks, demands;
@@ -150,7 +151,7 @@ void audit_metrics(struct audit *audit UNUSED, struct buf *out UNUSED)
 {
 }
 
-/* --- an index that may be broken; volumes that come and go --- */
+/* --- An index that may be broken, and volumes that come and go --- */
 
 static enum status fake_health;
 static struct index_change *fake_probe;
@@ -228,7 +229,7 @@ void volumes_count_states(struct volumes *volumes UNUSED, size_t *is_writable, s
     *full = 0;
 }
 
-/* --- the tests --- */
+/* --- The tests --- */
 
 static struct janitor *janitor;
 
@@ -256,12 +257,12 @@ static void teardown(void)
 {
     janitor_free(janitor);
     janitor_free(NULL);
-    janitor_wake(fake_master.janitor); /* nobody hears it any more */
+    janitor_wake(fake_master.janitor); /* This has no effect any more. */
     ck_assert_ptr_null(fake_timers);
     ck_assert_uint_eq(fake_cursor.open, 0);
 }
 
-/* A round has begun within `ms`, and not before. */
+/* Asserts that a round begins after `ms`, and not earlier. */
 #define ck_begins_after(ms)                                                                        \
     do {                                                                                           \
         uint64_t all = (ms);                                                                       \
@@ -326,15 +327,15 @@ START_TEST(goes_through_all_keys_with_work)
         one_is_done(i < 7 ? REPAIR_KEY_DONE : i < 9 ? REPAIR_KEY_LATER : REPAIR_KEY_BUSY);
     ck_assert(janitor_idle(janitor));
     check_counters(3, 7);
-    ck_assert_uint_eq(fake_sweep.ticks, 1); /* once a round */
+    ck_assert_uint_eq(fake_sweep.ticks, 1); /* Each gets one tick per round. */
     ck_assert_uint_eq(fake_audit.ticks, 1);
-    ck_begins_after(10); /* soon again: there is more to do, and some could be done */
+    ck_begins_after(10); /* The round made progress and left work, so the next follows soon. */
     round_ends(REPAIR_KEY_DONE);
     check_counters(0, 17);
 }
 END_TEST
 
-/* One that takes long keeps no other waiting, also where it is the last of a page. */
+/* A slow key holds up no other key, even if it is the last of a page. */
 START_TEST(works_on_a_few_at_once)
 {
     keys_are(PAGE + AT_ONCE, GARBAGE);
@@ -352,18 +353,18 @@ START_TEST(works_on_a_few_at_once)
 }
 END_TEST
 
-/* Their requests wait for the same disks. */
+/* The janitor works on fewer keys, because the clients' requests need the same disks. */
 START_TEST(clients_are_busy)
 {
     keys_are(100, GARBAGE);
     time_passes(250);
-    fake_worker.requests = 20; /* within a quarter of a second */
+    fake_worker.requests = 20; /* These arrive within a quarter of a second. */
     time_passes(250);
     pool_runs();
     ck_assert_uint_eq(repairs.under_way, AT_ONCE_BUSY);
     one_is_done(REPAIR_KEY_DONE);
     ck_assert_uint_eq(repairs.under_way, AT_ONCE_BUSY);
-    time_passes(250); /* they have gone */
+    time_passes(250); /* The clients are quiet again. */
     ck_assert_uint_eq(repairs.under_way, AT_ONCE);
     round_ends(REPAIR_KEY_DONE);
 }
@@ -424,7 +425,7 @@ START_TEST(an_md5_waits_for_large_uploads)
 }
 END_TEST
 
-/* What cannot be settled now is asked for less and less often, up to every four seconds. */
+/* While no key can be settled, the pause between rounds grows to four seconds. */
 START_TEST(pauses_grow_while_nothing_can_be_settled)
 {
     static const unsigned pauses[] = {500, 1000, 2000, 4000, 4000};
@@ -439,7 +440,7 @@ START_TEST(pauses_grow_while_nothing_can_be_settled)
 }
 END_TEST
 
-/* Repairs that fail are tried less and less, and what else there is not less for it. */
+/* Failing repairs are retried less and less often, but that does not slow down the other work. */
 START_TEST(repairs_have_a_pause_of_their_own)
 {
     keys_are(10, SUSPECT);
@@ -452,7 +453,7 @@ START_TEST(repairs_have_a_pause_of_their_own)
         tries += repairs.repairs > 0;
     }
     ck_assert_uint_ge(tries, 5);
-    ck_assert_uint_le(tries, 8); /* after 1, 3, 7, 15, 30, 45, 60 seconds */
+    ck_assert_uint_le(tries, 8); /* They come after 1, 3, 7, 15, 30, 45 and 60 seconds. */
     ck_assert_uint_ge(rounds, 15);
 }
 END_TEST
@@ -545,16 +546,16 @@ START_TEST(a_wake_up_ends_the_pause)
         janitor_request_sweep(janitor);
     else
         janitor_request_audit(janitor);
-    janitor_wake(janitor); /* twice is once */
+    janitor_wake(janitor); /* A second wake-up causes no second round. */
     time_passes(10);
     ck_assert_ptr_nonnull(fake_pool.job);
     ck_assert_uint_eq(fake_sweep.demands, _i == 1);
     ck_assert_uint_eq(fake_audit.demands, _i == 2);
     pool_runs();
-    janitor_wake(janitor); /* while a round is under way: then another follows */
+    janitor_wake(janitor); /* A wake-up during a round causes another round. */
     loop_turns();
     round_ends(REPAIR_KEY_LATER);
-    ck_begins_after(20); /* ten were spent in vain */
+    ck_begins_after(20); /* The pause has grown from 10 ms, as nothing was settled. */
     janitor_stop(janitor);
     janitor_wake(janitor);
     pool_runs();
@@ -564,20 +565,21 @@ START_TEST(a_wake_up_ends_the_pause)
 }
 END_TEST
 
-/* One is lost, or comes back; then, too, when it is settled, for its garbage. */
+/* A round begins when a volume is lost or returns. Another follows once the volume has settled, to
+ * remove its garbage. */
 START_TEST(so_does_a_volume)
 {
     time_passes(500);
     round_ends(REPAIR_KEY_LATER);
     time_passes(1000);
-    round_ends(REPAIR_KEY_LATER); /* the pause is two seconds now */
+    round_ends(REPAIR_KEY_LATER); /* The pause is two seconds now. */
     if (_i)
         loss_count++;
     else
         writable++;
     time_passes(260);
     ck_assert_ptr_nonnull(fake_pool.job);
-    round_ends(REPAIR_KEY_LATER); /* four seconds */
+    round_ends(REPAIR_KEY_LATER); /* The pause is four seconds now. */
     time_passes(2800);
     ck_assert_ptr_null(fake_pool.job);
     time_passes(700);
@@ -592,7 +594,7 @@ START_TEST(garbage_that_is_not_due_stays)
     time_passes(500);
     round_ends(REPAIR_KEY_DONE);
     ck_assert_uint_eq(repairs.started, 0);
-    check_counters(10, 0); /* they wait all the same */
+    check_counters(10, 0); /* The keys still count as queued. */
     while (loop_now_ms() < 8600) {
         round_ends(REPAIR_KEY_DONE);
         ck_assert(loop_now_ms() >= 8000 || repairs.started == 0);
@@ -603,7 +605,8 @@ START_TEST(garbage_that_is_not_due_stays)
 }
 END_TEST
 
-/* Nobody may try to write for long while the master says that it is not ready. */
+/* The janitor probes the index itself, because clients may not write while the master is not
+ * ready. */
 START_TEST(a_broken_index_is_tried_again)
 {
     fake_health = ST_NO_SPACE;
@@ -611,7 +614,7 @@ START_TEST(a_broken_index_is_tried_again)
     round_ends(REPAIR_KEY_DONE);
     struct index_change *probe = fake_probe;
     ck_assert_ptr_nonnull(probe);
-    time_passes(1000); /* not a second time while the first is under way */
+    time_passes(1000); /* No second probe begins while the first is in progress. */
     round_ends(REPAIR_KEY_DONE);
     ck_assert(!janitor_idle(janitor));
     fake_probe = NULL;

@@ -1,4 +1,4 @@
-/* GET /admin/keys and ?record, over fakes. */
+/* Tests GET /admin/keys and ?record. */
 #include "common/base/json.h"
 #include "master/admin/admin.h"
 #include "master/repair/erasure/conversion_need.h"
@@ -55,7 +55,7 @@ static void fanout_keys(const char *query)
     ck_assert_uint_eq(client.answers, 1);
 }
 
-/* The keys of the page, in order, and `next`. */
+/* Checks the page's keys, their order, and `next`. */
 static void check_page(const char *keys, const char *next)
 {
     char found[256] = "";

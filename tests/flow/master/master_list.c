@@ -1,4 +1,4 @@
-/* Lists, over fakes: pages, pieces, readers that go away, an index that fails in the middle. */
+/* Tests listings: pages, pieces, clients that disconnect, and an index that fails in the middle. */
 #include "master/api/api.h"
 #include "tests/flow/fakes/fake_http.h"
 #include "tests/flow/fakes/fake_loop.h"
@@ -23,7 +23,7 @@ static void teardown(void)
     client_free();
 }
 
-/* Asks, and plays it to the end. */
+/* Sends the request, and runs it to its end. */
 static void list(const char *path, const char *query)
 {
     trace[0] = 0;
@@ -70,7 +70,7 @@ START_TEST(pages_follow_each_other)
     ck_assert_str_eq(client.body, "{\"next\":\"\",\"keys\":[\"/k00009\"]}");
     list("/k", "list&limit=1&start=/k00009");
     ck_assert_str_eq(client.body, "{\"next\":\"\",\"keys\":[\"/k00009\"]}");
-    list("/k0000", "list&limit=0"); /* no limit */
+    list("/k0000", "list&limit=0"); /* 0 means no limit. */
     ck_assert(strstr(client.body, "\"/k00009\"]}") != NULL);
 }
 END_TEST
@@ -113,9 +113,9 @@ START_TEST(the_pool_is_full)
 }
 END_TEST
 
-/* --- long answers go in pieces --- */
+/* --- Long responses are sent in pieces --- */
 
-/* Every key is there once, in order, and nothing else. */
+/* Checks that the body has every key once and in order, and nothing else. */
 static void check_long_list(unsigned count)
 {
     const char *at = strstr(client.body, "[");
@@ -125,7 +125,7 @@ static void check_long_list(unsigned count)
             continue;
         size_t len = key_name(i, name);
         ck_assert_msg(strncmp(at + 2, name, len) == 0, "%s is not where it should be", name);
-        at += len + 3; /* the separator, and two quotes */
+        at += len + 3; /* Skip the separator and two quotes. */
     }
     ck_assert_str_eq(at, "]}");
 }
@@ -151,7 +151,7 @@ START_TEST(long_pages_end_early)
     (void)snprintf(next, sizeof next, "list&limit=1000000&start=%.7s",
                    client.body + strlen("{\"next\":\""));
     unsigned first = (unsigned)strtoul(client.body + 11, NULL, 10);
-    list("/k", next); /* and go on just there */
+    list("/k", next); /* The next page continues exactly there. */
     char name[KEY_MAX + 1];
     char begin[KEY_MAX + 64];
     (void)key_name(first, name);
@@ -169,11 +169,11 @@ START_TEST(the_reader_goes_away)
     client_takes(false);
     ck_trace("reply:200 ");
     ck_assert(!client.whole);
-    ck_assert_ptr_null(fake_pool.job); /* no more is read for nobody */
+    ck_assert_ptr_null(fake_pool.job); /* The scan stops when the client has gone. */
 }
 END_TEST
 
-/* --- the index fails --- */
+/* --- The index fails --- */
 
 START_TEST(the_index_fails_at_once)
 {
@@ -189,8 +189,8 @@ START_TEST(the_index_fails_in_the_middle)
     fake_scan.scan_fails = ST_IO;
     fake_scan.fail_at = 15000;
     list("/k", "list");
-    ck_assert_int_eq(client.status, 200); /* has left already */
-    ck_assert(!client.whole);             /* but the reader notices */
+    ck_assert_int_eq(client.status, 200); /* The status has been sent already. */
+    ck_assert(!client.whole);             /* The client can tell that the body is incomplete. */
 }
 END_TEST
 

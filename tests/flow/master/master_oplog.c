@@ -1,6 +1,6 @@
 /*
- * Appending to the log of several masters, over an etcd that fails at every step in every way: what
- * the caller is told must be what came of it, also of what arrives late.
+ * Tests appends to the cluster's log, with an etcd that fails at every step in every way. The
+ * caller must get the true outcome, even if a request arrives late.
  */
 #include "master/cluster/oplog.h"
 
@@ -35,7 +35,7 @@ static void teardown(void)
     etcd_response_free(&etcd.answer);
 }
 
-/* The lease of ours expires, another master takes over and appends an entry of its own. */
+/* This master's lease expires. Another master becomes the leader, and appends an entry. */
 static void usurp(void)
 {
     const struct fake_key *head = fake_key_find(keys.head);
@@ -71,7 +71,7 @@ static enum status append(struct entry *entry)
     return oplog_append(&keys, &etcd, &claim, entry);
 }
 
-/* Whether the log holds this entry at its place. */
+/* Returns whether the log has this entry at its position. */
 static bool is_in_log(const struct entry *entry)
 {
     char key[OPLOG_KEY_MAX];
@@ -103,10 +103,11 @@ START_TEST(no_space_is_certain_only_where_nothing_is_in_doubt)
     struct entry entry;
     fake_etcd.script[0] = FAULT_FULL;
     ck_assert_int_eq(append(&entry), ST_NO_SPACE);
-    ck_assert_uint_eq(fake_etcd.requests, 2); /* and it was looked whether it is there */
+    /* A second request checks whether the entry exists. */
+    ck_assert_uint_eq(fake_etcd.requests, 2);
     ck_assert(!is_in_log(&entry));
 
-    /* The first try arrives late, after the second was refused. */
+    /* The first attempt arrives late, after the second was refused. */
     fake_etcd.requests = 0;
     fake_etcd.script[0] = FAULT_LATE;
     fake_etcd.script[1] = FAULT_FULL;
@@ -115,7 +116,7 @@ START_TEST(no_space_is_certain_only_where_nothing_is_in_doubt)
 }
 END_TEST
 
-/* etcd's quota is looked at again after a transaction was made. */
+/* etcd checks its quota again after it has applied a transaction. */
 START_TEST(no_space_may_be_said_of_what_was_done)
 {
     struct entry entry;
@@ -126,14 +127,14 @@ START_TEST(no_space_may_be_said_of_what_was_done)
 }
 END_TEST
 
-/* The look has no answer: it is in doubt from then on, but not for ever. */
+/* The check for the entry gets no response, so the outcome is in doubt until a retry succeeds. */
 START_TEST(no_space_and_no_look_is_doubt)
 {
     struct entry entry;
     patience = 1000;
     fake_etcd.script[0] = FAULT_FULL;
     fake_etcd.script[1] = FAULT_AWAY;
-    ck_assert_int_eq(append(&entry), ST_OK); /* there is room again */
+    ck_assert_int_eq(append(&entry), ST_OK); /* etcd has space again. */
     ck_assert(is_in_log(&entry));
 }
 END_TEST
@@ -150,12 +151,12 @@ START_TEST(a_claim_that_ends_leaves_what_is_in_doubt_unknown)
     fake_etcd.requests = 0;
     for (size_t i = 0; i < FAKE_STEPS; i++)
         fake_etcd.script[i] = FAULT_AWAY;
-    ck_assert_int_eq(append(&entry), ST_NOT_LEADER); /* nothing was ever sent */
+    ck_assert_int_eq(append(&entry), ST_NOT_LEADER); /* No request ever reached etcd. */
     ck_head("10");
 }
 END_TEST
 
-/* Every fault at each of four requests, in every combination, with patience and without. */
+/* Tries every combination of faults in four requests, with and without retries. */
 START_TEST(what_is_told_is_what_came_of_it)
 {
     unsigned outcomes[3] = {0};
@@ -181,7 +182,7 @@ START_TEST(what_is_told_is_what_came_of_it)
 }
 END_TEST
 
-/* What was refused for good cannot be made good by a try that arrives afterwards. */
+/* After a final refusal, an earlier attempt that arrives late must not succeed. */
 START_TEST(nothing_late_succeeds_after_a_refusal)
 {
     struct entry entry;
@@ -230,7 +231,7 @@ static enum status read_view(struct oplog_view *view)
     return oplog_update_view(&keys, &etcd, 0, view);
 }
 
-/* Between the two reads another master becomes the writer, and appends. */
+/* Between the two reads, another master becomes the leader, and appends. */
 START_TEST(the_writer_and_the_head_are_of_one_moment)
 {
     struct oplog_view view;

@@ -1,4 +1,4 @@
-/* Files that no record knows are found and removed, and no others, over fakes. */
+/* Tests that the files which no record lists are found and removed, and that all others stay. */
 #include "master/repair/audit/orphans.h"
 #include "master/shards/map/state.h"
 #include "tests/flow/fakes/fake_client.h"
@@ -18,7 +18,7 @@ enum { AFTER_MS = 10000, BORN_MS = WALL_MS - 100000, STORED_MS = WALL_MS - 50000
 #define ONE_FILE        "[{\"name\":\"" NAME "\",\"type\":\"file\",\"created\":1699950000}]"
 #define DIRECTORY(name) "[{\"name\":\"" name "\",\"type\":\"directory\"}]"
 
-static struct orphans *orphans; /* that walks */
+static struct orphans *orphans; /* The search in progress. */
 static unsigned ends;
 static struct orphans_progress counts;
 
@@ -105,7 +105,7 @@ static void walk(void)
     step();
 }
 
-/* What the walk asked for has this listing. */
+/* Checks that the pending request is for `path`, and responds with this listing. */
 static void listing_is(const char *path, const char *text)
 {
     struct http_call *call = calls.first;
@@ -117,7 +117,7 @@ static void listing_is(const char *path, const char *text)
     call_ends(call, taken ? ST_OK : ST_CLOSED, taken ? 200 : 0);
 }
 
-/* The walk comes to the directory of the key. */
+/* Runs the search until it asks for the key's directory. */
 static void walk_to_directory(void)
 {
     walk();
@@ -128,14 +128,14 @@ static void walk_to_directory(void)
     trace[0] = 0;
 }
 
-/* The same, where `text` is. */
+/* Does the same, and responds with the listing `text`. */
 static void walk_to_listing(const char *text)
 {
     walk_to_directory();
     listing_is("/54/a9/?meta", text);
 }
 
-/* The same, with one file in it. */
+/* Does the same, with a listing of one file. */
 static void walk_to_file(const char *name, uint64_t created)
 {
     char text[256];
@@ -156,11 +156,12 @@ START_TEST(a_file_in_no_record_is_removed)
 {
     static const char *const records[][2] = {
         {"", ""},
-        {VALUE, ""},                                    /* another place */
-        {"L1 live 8 larder - v1:1", ""},                /* another version */
-        {"", "W1;garbage 8 larder v1:1;"},              /* another version */
-        {"", "W1;garbage 7 larder v2:1;"},              /* another place */
-        {"", "W1;tombstone 9;garbage 8 larder v1:1;"}}; /* deleted, and not to be removed already */
+        {VALUE, ""},                       /* Another location. */
+        {"L1 live 8 larder - v1:1", ""},   /* Another version. */
+        {"", "W1;garbage 8 larder v1:1;"}, /* Another version. */
+        {"", "W1;garbage 7 larder v2:1;"}, /* Another location. */
+        /* The key is deleted, but this file is not listed as garbage. */
+        {"", "W1;tombstone 9;garbage 8 larder v1:1;"}};
     index_holds(records[_i][0], records[_i][1]);
     walk_to_file(NAME ".7", STORED_MS);
     bool is_live = *records[_i][0] != 0;
@@ -206,7 +207,8 @@ START_TEST(what_a_record_knows_stays)
         {VALUE, "W1;garbage 7 larder v1:1;"}, {"", "W1;tombstone 9;garbage 7 larder v1:1;"}};
     struct record rec;
     index_holds(records[_i][0], records[_i][1]);
-    ck_assert_int_eq(read_index(&rec, true), ST_OK); /* else it proves nothing */
+    /* The record must be valid for the test to count. */
+    ck_assert_int_eq(read_index(&rec, true), ST_OK);
     record_free(&rec);
     walk_to_file(NAME ".7", STORED_MS);
     ck_trace(*records[_i][0] ? "" : "lock unlock "); /* A version that lists it needs no lock. */
@@ -332,7 +334,7 @@ START_TEST(too_young_or_older_than_the_index)
                  {1, false},
                  {BORN_MS - 1, false},
                  {BORN_MS, true},
-                 /* three pauses after the start */
+                 /* The file is checked three pauses after the start. */
                  {WALL_MS + 3 * PAUSE_MS - AFTER_MS, true},
                  {WALL_MS + 3 * PAUSE_MS - AFTER_MS + 1, false},
                  {WALL_MS + 5000000, false},
@@ -347,8 +349,7 @@ START_TEST(too_young_or_older_than_the_index)
 }
 END_TEST
 
-/* Of nginx's files nobody can say which store they are of; nor of those that came without a turn.
- */
+/* Files on nginx, and files that were written without an epoch, may belong to any store. */
 START_TEST(files_of_nobody_stay)
 {
     char text[256] = "[{\"name\":\"" NAME "\",\"type\":\"file\","
@@ -358,7 +359,7 @@ START_TEST(files_of_nobody_stay)
                        "[{\"name\":\"" NAME "\",\"type\":\"file\",\"created\":%d,\"loose\":%s}]",
                        (int)STORED_MS, _i == 1 ? "true" : "false");
     walk_to_listing(text);
-    if (_i == 2) { /* but for its own */
+    if (_i == 2) { /* The store's own file is removed. */
         ck_trace("lock ask:DELETE(v1:1@0) ");
         volumes_answer("204");
     }
@@ -407,7 +408,7 @@ START_TEST(a_listing_that_cannot_be_parsed)
 }
 END_TEST
 
-/* Whatever has come of it. */
+/* The listing is ignored, even if a part of it has arrived. */
 START_TEST(a_listing_fails)
 {
     walk_to_directory();
@@ -461,7 +462,7 @@ START_TEST(only_volumes_that_are_up)
 }
 END_TEST
 
-/* A walk takes hours: the volume may be another, or taken out of the store, by the end of it. */
+/* A search takes hours, during which the volume may be replaced or removed from the store. */
 START_TEST(the_volume_changes_on_the_way)
 {
     static const enum volume_state states[] = {VOLUME_READ_ONLY, VOLUME_DOWN, VOLUME_FOREIGN};
@@ -511,7 +512,8 @@ START_TEST(directories_without_end)
 }
 END_TEST
 
-/* While it pauses, lists a directory, or removes a file: no further file is removed. */
+/* The search is stopped while it pauses, lists a directory or removes a file. It must then remove
+ * no further file. */
 START_TEST(stopped)
 {
     if (_i < 2)
@@ -530,7 +532,7 @@ START_TEST(stopped)
     ck_trace(_i == 2 ? "lock ask:DELETE(v1:1@0) unlock " : "");
     time_passes(0);
     ck_assert_uint_eq(ends, 1);
-    ck_assert_uint_eq(counts.slice, _i ? 0x54 : ORPHANS_SLICES); /* where it would resume */
+    ck_assert_uint_eq(counts.slice, _i ? 0x54 : ORPHANS_SLICES); /* It would resume here. */
     ck_assert_uint_eq(counts.orphans, _i == 2);
 }
 END_TEST
@@ -562,7 +564,7 @@ static void play_without_memory(unsigned k)
     ck_assert_uint_eq(count_words(trace, "lock"), count_words(trace, "unlock"));
     ck_assert_uint_eq(counts.orphans, count_words(trace, "ask:DELETE(v1:1@0)"));
     ck_assert_ptr_null(fake_timers);
-    /* Where not all directories were listed, they must not pass for free of orphans. */
+    /* The search counts as complete only if it has listed every directory. */
     ck_assert(!started || !is_complete() || count_words(trace, "GET:v1:1") == 3);
     ck_assert(!started || memory.failed || is_complete());
 }

@@ -1,4 +1,5 @@
-/* Removing garbage and settling tombstones, with volumes that are away, refuse, or are others'. */
+/* Tests the removal of garbage and tombstones, with volumes that are offline, refuse, or are
+ * foreign. */
 #include "common/format/objects/record.h"
 #include "master/copies/purge.h"
 #include "tests/flow/fakes/fake_fanout.h"
@@ -33,7 +34,7 @@ static void has_buried(void *arg)
     buried++;
 }
 
-/* Lines that end with ';', as they stand in the index. */
+/* Sets the record from its work entry, whose lines end with ';' here. */
 static void record_is(const char *work)
 {
     char text[1024];
@@ -60,13 +61,13 @@ START_TEST(garbage_that_is_gone_leaves_the_list)
     ck_trace("ask:DELETE(v1:1@1,v1:1@2mkv,v2:1@1,v3:1@1,v4:1@1) ");
     volumes_answer("204 404 500 - 200");
     ck_assert_uint_eq(buried, 1);
-    ck_assert_uint_eq(rec.garbage.count, 2); /* refused, and silent */
+    ck_assert_uint_eq(rec.garbage.count, 2); /* One volume refused, and one did not respond. */
     ck_assert_str_eq(rec.garbage.list[0].location, "v2:1");
     ck_assert_str_eq(rec.garbage.list[1].location, "v3:1");
 }
 END_TEST
 
-/* Readers were sent to the others a moment ago. */
+/* Garbage that is not due yet stays, because readers were redirected to it a moment ago. */
 START_TEST(only_what_is_due)
 {
     record_is("W1;garbage 1 larder v1:1;due 1699999999;garbage 2 larder v1:1;due 1700000000;"
@@ -79,7 +80,8 @@ START_TEST(only_what_is_due)
 }
 END_TEST
 
-/* A key that is written all the time must not keep all volumes, and its writers, for long. */
+/* A key that is overwritten all the time must not occupy the volumes, or block its writers, for
+ * long. */
 START_TEST(a_few_dozen_at_a_time)
 {
     record_is("W1;garbage 1 larder v1:1;");
@@ -103,20 +105,20 @@ START_TEST(volumes_that_cannot_delete_are_not_asked)
               "garbage 1 larder v4:1;");
     fake_volumes[0].state = VOLUME_DOWN;
     fake_volumes[1].state = VOLUME_READ_ONLY;
-    fake_volumes[2].state = VOLUME_FULL; /* deleting makes room */
+    fake_volumes[2].state = VOLUME_FULL; /* A full volume still accepts deletions. */
     fake_volumes[3].settled = false;
     bury(true);
     ck_trace("ask:DELETE(v3:1@1) ");
     volumes_answer("204");
     ck_assert_uint_eq(rec.garbage.count, 3);
-    bury(false); /* a client's DELETE does not wait for what may still be under way */
+    bury(false); /* A client's DELETE does not wait for the volume to settle. */
     ck_trace("ask:DELETE(v4:1@1) ");
     volumes_answer("204");
     ck_assert_uint_eq(rec.garbage.count, 2);
 }
 END_TEST
 
-/* An upload that was given up may still end there, just after the volume has woken up. */
+/* An abandoned upload may still complete on a volume that has just resumed. */
 START_TEST(what_was_not_there_may_come_yet)
 {
     record_is("W1;tombstone 1;garbage 1 larder v1:1;garbage 1 larder v2:1;garbage 1 larder v3:1;");
@@ -152,17 +154,17 @@ START_TEST(a_tombstone_goes_to_volumes_while_copies_remain)
     volumes_answer("204");
     ck_assert_uint_eq(buried, 0);
     ck_trace("ask:DELETE(v1:1@7) commit ");
-    index_commits(); /* before any of them has it: a crash must not make it forgotten */
+    index_commits(); /* The volumes are recorded first, so that a crash cannot forget them. */
     ck_index("", "W1;tombstone 7;garbage 7 larder v2:1;maybe v1:1;maybe v4:1;maybe v5:1;");
     ck_trace("ask:DELETE(v1:1@0[Larder-Tombstone: 7],"
              "v4:1@0[Larder-Tombstone: 7],v5:1@0[Larder-Tombstone: 7]) ");
     volumes_answer("204 - 404");
     ck_assert_uint_eq(buried, 1);
     ck_assert(rec.has_tombstone);
-    ck_assert_uint_eq(rec.holder_count, 1); /* 404 is no promise to keep it */
+    ck_assert_uint_eq(rec.holder_count, 1); /* A 404 is no promise to keep the tombstone. */
     ck_assert_str_eq(rec.holders[0], "v1:1");
     ck_assert_uint_eq(rec.maybe_count, 2);
-    bury(true); /* it is kept already: nothing is marked again */
+    bury(true); /* A volume keeps the tombstone already, so it is not sent again. */
     ck_trace("ask:DELETE() ");
     volumes_answer("");
     ck_assert_uint_eq(buried, 1);
@@ -176,10 +178,10 @@ START_TEST(a_tombstone_is_taken_off_volumes_in_the_end)
     bury(true);
     volumes_answer("204");
     ck_trace("ask:DELETE(v2:1@7) ask:DELETE(v1:1@0[Larder-Tombstone: drop]) ");
-    volumes_answer("404"); /* gone is gone */
+    volumes_answer("404"); /* A 404 counts as removed. */
     ck_assert_uint_eq(buried, 1);
     ck_assert_uint_eq(rec.holder_count, 1);
-    ck_assert(rec.has_tombstone); /* while one volume keeps it */
+    ck_assert(rec.has_tombstone); /* It stays while any volume keeps it. */
     fake_volumes[2].state = VOLUME_UP;
     bury(true);
     volumes_answer("");
@@ -189,7 +191,7 @@ START_TEST(a_tombstone_is_taken_off_volumes_in_the_end)
 }
 END_TEST
 
-/* The janitor after a crash: nobody knows whether they were asked, so all are told to forget. */
+/* After a crash, it is unknown which volumes have the tombstone, so all are told to drop it. */
 START_TEST(a_tombstone_is_taken_off_volumes_that_may_have_it)
 {
     record_is("W1;tombstone 7;garbage 7 larder v2:1;maybe v1:1;maybe v3:1;");
@@ -210,8 +212,8 @@ START_TEST(a_tombstone_is_taken_off_volumes_that_may_have_it)
 }
 END_TEST
 
-/* Those that may have an older one are in the index already; with a new one nobody need be noted.
- */
+/* The index already lists the volumes that may have the older tombstone, so sending them the newer
+ * tombstone needs no commit. */
 START_TEST(a_tombstone_that_has_grown_is_marked_again)
 {
     record_is("W1;tombstone 9;garbage 9 larder v2:1;maybe v1:1;maybe v3:1;maybe v4:1;maybe v6:1;");
@@ -222,7 +224,7 @@ START_TEST(a_tombstone_that_has_grown_is_marked_again)
              "v3:1@0[Larder-Tombstone: 9],v4:1@0[Larder-Tombstone: 9]) ");
     volumes_answer("204 204 204");
     ck_assert_uint_eq(rec.holder_count, 3);
-    ck_assert_uint_eq(rec.maybe_count, 1); /* v6 is to be told in the end, too */
+    ck_assert_uint_eq(rec.maybe_count, 1); /* v6 must also be told to drop it in the end. */
     ck_assert_uint_eq(fake_index.commits, 0);
 }
 END_TEST
@@ -243,7 +245,7 @@ START_TEST(an_index_that_fails_marks_nothing)
 }
 END_TEST
 
-/* A live key: its old versions are garbage, and there is no tombstone. */
+/* The old versions of a live key are garbage, but need no tombstone. */
 START_TEST(without_a_tombstone_none_is_made)
 {
     record_is("W1;garbage 7 larder v2:1;");
@@ -263,7 +265,7 @@ START_TEST(questions_that_cannot_be_asked)
     ck_assert_int_eq(purge_start(&fake_worker, "test", &fake_key, &rec, false, has_buried, &rec),
                      ST_NO_MEMORY);
     ck_assert_uint_eq(buried, 0);
-    questions.fail_at = 3; /* the marking */
+    questions.fail_at = 3; /* This fanout would store the tombstone. */
     bury(false);
     volumes_answer("500");
     index_commits();
@@ -273,7 +275,7 @@ START_TEST(questions_that_cannot_be_asked)
 }
 END_TEST
 
-/* Answers: the copies are gone, or one of them is not. */
+/* The responses to the deletions: either all replicas are gone, or one is not. */
 static const char *first_answer;
 
 static void play_without_memory(unsigned k)
@@ -292,7 +294,7 @@ static void play_without_memory(unsigned k)
         volumes_all_answer("204");
     memory.left = 0;
     ck_assert_uint_eq(buried, st == ST_OK);
-    /* Nothing is taken for gone that is not, and a tombstone stays as long as it has to. */
+    /* No file is wrongly taken for removed, and the tombstone stays as long as there is garbage. */
     ck_assert(st == ST_OK || rec.garbage.count == 2);
     ck_assert(rec.garbage.count == 0 || rec.has_tombstone);
     record_free(&rec);

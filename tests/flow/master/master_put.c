@@ -1,6 +1,4 @@
-/*
- * PUT, over fakes: every step fails once, and what the index holds then is what recovery needs.
- */
+/* Tests PUT. Every step fails once, and the index must then have what recovery needs. */
 #include "common/base/hashes/md5.h"
 #include "master/api/api.h"
 #include "master/objects/edit.h"
@@ -25,7 +23,7 @@
 #define INTENT                                                                                     \
     "W1;garbage 0 larder v1:1;garbage 0 larder v2:1;garbage 0 larder v3:1;"                        \
     "garbage 0 larder v4:1;garbage 0 larder v5:1;"
-/* The same for a key that has a record: the generation is the time. */
+/* The same for a key that has a record. The generation is then the time. */
 #define NEW_INTENT                                                                                 \
     "W1;garbage 1700000000 larder v1:1;garbage 1700000000 larder v2:1;"                            \
     "garbage 1700000000 larder v3:1;garbage 1700000000 larder v4:1;"                               \
@@ -108,7 +106,7 @@ static void start(void)
     put_request_start(&fake_worker, client_asks(), &fake_key);
 }
 
-/* Up to the body. */
+/* Runs a PUT until it waits for the body. */
 static void start_body(void)
 {
     start();
@@ -123,12 +121,12 @@ static void send_value(void)
     ck_trace("upload-end ");
 }
 
-/* --- the happy path, and what is in the index at each point of it --- */
+/* --- The usual case, and what the index has after each step --- */
 
 START_TEST(stores_a_new_key)
 {
     start();
-    ck_trace("lock commit "); /* no volume before the intent is durable */
+    ck_trace("lock commit "); /* No volume gets a request before the intent is durable. */
     ck_assert_str_eq(fake_index.event, "");
     index_commits();
     ck_index("", INTENT);
@@ -142,7 +140,7 @@ START_TEST(stores_a_new_key)
     upload_ends(ST_OK, "SSSUU");
     ck_trace("commit ");
     ck_assert_str_eq(fake_index.event, "put:5");
-    ck_index("", INTENT); /* not visible before it is durable */
+    ck_index("", INTENT); /* The object is not visible before it is durable. */
     ck_assert_uint_eq(client.answers, 0);
     index_commits();
     ck_index("HASH" FAKE_MD5 "v1:1,v2:1,v3:1", "");
@@ -198,7 +196,7 @@ START_TEST(a_full_window_pauses_the_client)
 }
 END_TEST
 
-/* --- refusals: before the body, and without a trace --- */
+/* --- Refusals come before the body, and change nothing --- */
 
 static void is_refused(int status)
 {
@@ -254,7 +252,7 @@ START_TEST(refuses_with_too_few_volumes)
 }
 END_TEST
 
-/* Else a client that overwrites one key all the time makes its record grow without an end. */
+/* Otherwise, a client that keeps overwriting one key could make its record grow without limit. */
 START_TEST(refuses_a_key_with_too_much_garbage)
 {
     struct buf work = BUF_INIT;
@@ -270,7 +268,7 @@ START_TEST(refuses_a_key_with_too_much_garbage)
     start();
     index_commits();
     client_ends(ST_CLOSED);
-    ck_assert_int_eq(client.status, 400); /* it was let in */
+    ck_assert_int_eq(client.status, 400); /* The PUT was admitted, and failed only in its body. */
 }
 END_TEST
 
@@ -278,7 +276,7 @@ START_TEST(passes_over_volumes_that_cannot_take_it)
 {
     fake_volumes[0].state = VOLUME_DOWN;
     fake_volumes[1].state = VOLUME_FULL;
-    fake_volumes[3].state = VOLUME_UNKNOWN; /* used as if it were up */
+    fake_volumes[3].state = VOLUME_UNKNOWN; /* It is used as if it were up. */
     start();
     index_commits();
     ck_trace("lock commit upload:4 read ");
@@ -288,7 +286,7 @@ START_TEST(passes_over_volumes_that_cannot_take_it)
 }
 END_TEST
 
-/* --- a large machine with v1 to v3, and two small ones with v4 and v5 --- */
+/* --- A large machine with v1 to v3, and two small machines with v4 and v5 --- */
 
 static struct put plan;
 
@@ -387,7 +385,7 @@ START_TEST(parts_are_joined_on_one_machine_only_if_the_others_are_full)
 }
 END_TEST
 
-/* --- steps that fail --- */
+/* --- Steps that fail --- */
 
 START_TEST(the_intent_cannot_be_saved)
 {
@@ -409,7 +407,7 @@ START_TEST(the_result_cannot_be_saved)
     upload_ends(ST_OK, "SSSUU");
     index_commits();
     ck_trace(_i ? "commit unlock reply:500 " : "commit unlock reply:507 ");
-    ck_index("", INTENT); /* the janitor removes what the volumes have */
+    ck_index("", INTENT); /* The janitor removes the files from the volumes. */
 }
 END_TEST
 
@@ -454,8 +452,8 @@ START_TEST(the_upload_fails_before_the_body_is_over)
 }
 END_TEST
 
-/* The client goes away, stands still, or sends bad chunks: before the first byte, in the middle,
- * while the window is full, behind the last byte. */
+/* The client disconnects, stalls or sends bad chunks. That happens before the first byte, in the
+ * middle, while the window is full, or after the last byte. */
 START_TEST(the_body_breaks_off)
 {
     static const enum status why[] = {ST_CLOSED, ST_TIMEOUT, ST_BAD_REQUEST};
@@ -484,7 +482,7 @@ START_TEST(a_chunked_body_is_empty_or_too_long)
     client.length = -1;
     fake_config.max_value = 4;
     start_body();
-    ck_assert_uint_eq(client_sends("valu", 4), 4); /* just what is allowed */
+    ck_assert_uint_eq(client_sends("valu", 4), 4); /* This is exactly the limit. */
     ck_assert_uint_eq(client.answers, 0);
     (void)client_sends("e", 1);
     ck_trace("unlock reply:413 ");
@@ -492,7 +490,7 @@ START_TEST(a_chunked_body_is_empty_or_too_long)
 }
 END_TEST
 
-/* --- replicas that fail --- */
+/* --- Replicas that fail --- */
 
 START_TEST(failed_replicas_stay_garbage)
 {
@@ -517,7 +515,7 @@ START_TEST(too_few_copies_are_noted)
 }
 END_TEST
 
-/* --- keys that have a record already --- */
+/* --- Keys that have a record already --- */
 
 static void overwrite_with(const char *results)
 {
@@ -569,7 +567,7 @@ END_TEST
  * copy fails (3). */
 START_TEST(an_unlinked_key_is_written_anew)
 {
-    index_holds("DELETED" OLD_VALUE, ""); /* and needs no --overwrite */
+    index_holds("DELETED" OLD_VALUE, ""); /* This needs no --overwrite. */
     start_body();
     send_value();
     ck_index("DELETED" OLD_VALUE, NEW_INTENT);
@@ -601,8 +599,8 @@ END_TEST
 
 START_TEST(a_deleted_key_keeps_its_tombstone)
 {
-    /* A volume with an old copy is away. The generation is above the tombstone's, though that is
-     * in the future. */
+    /* A volume with an old replica is offline. The new generation is above the tombstone's,
+     * although that lies in the future. */
     index_holds("", "W1;tombstone 9000000000;garbage 9000000000 larder v6:1;holder v1:1;");
     overwrite_with("SSSUU");
     ck_index("L1 live 9000000001 larder " FAKE_MD5 " v1:1,v2:1,v3:1",
@@ -619,7 +617,7 @@ START_TEST(what_an_earlier_put_left_stays_known)
 }
 END_TEST
 
-/* --- out of memory, anywhere --- */
+/* --- Each allocation fails in turn --- */
 
 static void play_without_memory(unsigned k)
 {

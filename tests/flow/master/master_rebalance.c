@@ -1,6 +1,6 @@
 /*
- * REBALANCE and the spreading of copies, over fakes: the intent is durable before anything is
- * copied, the new places before anything is deleted.
+ * Tests REBALANCE and the placing of replicas. The intent must be durable before anything is
+ * copied, and the new locations before anything is deleted.
  */
 #include "common/base/hashes/md5.h"
 #include "master/api/api.h"
@@ -61,7 +61,7 @@ bool place_fragments_would_help(struct worker *worker UNUSED, const struct key *
     ck_abort_msg("no record has fragments");
 }
 
-/* --- copying, as far as the flow sees it --- */
+/* --- A fake for copying --- */
 
 static struct {
     bool cannot_start, pending;
@@ -90,7 +90,7 @@ enum status copy_start(const struct copy_spec *spec)
     return ST_OK;
 }
 
-/* A letter a target: Stored or Failed. */
+/* Ends the copy. `results` has one letter per target: Stored or Failed. */
 static void copying_ends(enum status st, const char *results)
 {
     bool stored[ASKED_MAX];
@@ -126,9 +126,8 @@ static void start(const char *value, const char *work)
     edit_request_start(&fake_worker, client_asks(), &fake_key, &rebalance_flow);
 }
 
-/* Behind the volumes' answers: the intent becomes durable (of the trace up to there `as` is
- * expected; NULL: it is not looked at), then the copies end as copying_ends() has it, then their
- * places become durable. */
+/* Runs the steps after the volumes' responses. It commits the intent, and compares the trace with
+ * `as` unless that is NULL. Then it ends the copies with `results`, and commits their locations. */
 static void copies_are_made(const char *as, const char *results)
 {
     index_commits();
@@ -138,7 +137,7 @@ static void copies_are_made(const char *as, const char *results)
     index_commits();
 }
 
-/* --- what becomes of the copies --- */
+/* --- What happens to the replicas --- */
 
 START_TEST(copies_go_where_placement_wants_them)
 {
@@ -148,7 +147,7 @@ START_TEST(copies_go_where_placement_wants_them)
     volumes_answer("200 200=" MD5 " 200=" MD5);
     ck_trace("commit ");
     index_commits();
-    ck_index(old, "W1;garbage 0 mkv v1:1;garbage 0 mkv v3:1;"); /* before anything is written */
+    ck_index(old, "W1;garbage 0 mkv v1:1;garbage 0 mkv v3:1;"); /* The intent precedes any write. */
     ck_trace("copy:v2v4v5->v1v3 ");
     copying_ends(ST_OK, "SS");
     ck_trace("commit ");
@@ -187,7 +186,7 @@ START_TEST(some_targets_fail)
     start("HASH" MD5 "v4:1,v2:1,v5:1", "");
     volumes_all_answer("200");
     copies_are_made(NULL, "FS");
-    /* Nothing is given up while a place is not filled; what the failed one may have is garbage. */
+    /* No replica is dropped while a wanted location is empty. The failed copy's file is garbage. */
     ck_index("HASH" MD5 "v2:1,v3:1,v4:1,v5:1", "W1;garbage 0 mkv v1:1;");
     ck_assert_int_eq(client.status, 204);
 }
@@ -199,7 +198,8 @@ START_TEST(lost_and_damaged_copies_are_made_anew)
     volumes_answer("404 200=" OTHER " 200");
     ck_assert_str_eq(fake_index.work, "");
     index_commits();
-    ck_index("HASH" MD5 "v1:1,v2:1,v3:1", "W1;missing 3;"); /* until they have been copied */
+    /* They count as missing until they are copied. */
+    ck_index("HASH" MD5 "v1:1,v2:1,v3:1", "W1;missing 3;");
     ck_assert(strstr(trace, "copy:v3->v1v2 ") != NULL);
     copying_ends(ST_OK, "SS");
     index_commits();
@@ -218,7 +218,7 @@ START_TEST(a_volume_that_is_away_is_believed)
 }
 END_TEST
 
-/* Neither silence nor an error is proof that a copy is gone. */
+/* Neither a timeout nor an error proves that a replica is gone. */
 START_TEST(a_volume_that_fails_is_believed)
 {
     start("HASH" MD5 "v1:1,v2:1,v3:1", "");
@@ -239,8 +239,8 @@ START_TEST(too_few_volumes_for_all_copies)
 }
 END_TEST
 
-/* Two copies are gone; one place could be filled again. What was tried at the other may still come
- * there (its volume fetches it by itself), so it is not forgotten. */
+/* Two replicas are gone, and only one can be restored. The other volume fetches its copy itself, so
+ * that file may still appear, and the record must remember it. */
 START_TEST(a_location_without_its_copy_is_not_forgotten)
 {
     start("HASH" MD5 "v1:1,v2:1,v3:1", "");
@@ -251,8 +251,8 @@ START_TEST(a_location_without_its_copy_is_not_forgotten)
 }
 END_TEST
 
-/* All wanted places are in the record, and only a copy elsewhere has answered. That is one copy too
- * many as soon as the others have, so the key is looked at again. */
+/* The record has all wanted locations, but only a replica elsewhere has responded. That replica is
+ * surplus once the others respond, so the key is checked again. */
 START_TEST(the_only_copy_that_was_seen_stays)
 {
     start("HASH" MD5 "v1:1,v2:1,v3:1,v4:1", "");
@@ -269,13 +269,13 @@ START_TEST(unlinked_stays_unlinked)
     index_commits();
     copying_ends(ST_OK, "S");
     ck_assert(strstr(trace, "copy:v1v2v4->v3 ask:UNLINK(v3:1@0mkv) ") != NULL);
-    volumes_answer("-"); /* the index is what counts */
+    volumes_answer("-"); /* Only the index's state counts. */
     index_commits();
     ck_index("DELETEDHASH" MD5 "v1:1,v2:1,v3:1", "W1;due 1700003000;garbage 0 mkv v4:1;");
 }
 END_TEST
 
-/* --- copies that do not count, as those of a volume that is drained --- */
+/* --- Replicas that do not count, such as those on a draining volume --- */
 
 static void drain(size_t i)
 {
@@ -289,7 +289,7 @@ START_TEST(a_drained_volume_is_not_asked)
     start("HASH" MD5 "v1:1,v2:1,v3:1", "W1;few 3;since 1700000000;");
     ck_trace("lock ask:HEAD(v2:1@0mkv,v3:1@0mkv) ");
     volumes_all_answer("200");
-    /* It is the last source: where the others turn out to be damaged. */
+    /* The drained volume is the last source, in case the other replicas turn out to be corrupt. */
     copies_are_made("commit copy:v2v3v1->v4 ", "S");
     ck_index("HASH" MD5 "v2:1,v3:1,v4:1", "W1;due 1700003000;garbage 0 mkv v1:1;");
 }
@@ -320,10 +320,10 @@ START_TEST(a_drained_volume_has_the_only_copy)
     volumes_answer(answers[_i]);
     ck_trace("ask:HEAD(v2:1@0mkv,v1:1@0mkv) ");
     volumes_answer(again[_i]);
-    /* A volume that does not answer is believed, and is no source. */
+    /* A volume that does not respond keeps its replica, but is not used as a source. */
     copies_are_made(_i == 1 ? "commit copy:v1->v3v4 " : "commit copy:v1->v2v3v4 ",
                     _i == 1 ? "SF" : "FSS");
-    /* While a place is not filled nothing is given up. */
+    /* No replica is dropped while a wanted location is empty. */
     ck_index(_i == 1 ? "HASH" MD5 "v2:1,v3:1,v1:1" : "HASH" MD5 "v3:1,v4:1,v1:1",
              _i == 1 ? "W1;few 3;since 1700000000;garbage 0 mkv v4:1;"
                      : "W1;few 3;since 1700000000;due 1700003000;garbage 0 mkv v2:1;");
@@ -337,11 +337,11 @@ START_TEST(a_key_with_only_drained_copies)
     start("HASH" MD5 "v1:1,v2:1", "W1;few 1;since 1700000000;");
     ck_trace("lock ask:HEAD(v1:1@0mkv,v2:1@0mkv) ");
     volumes_answer("404 404");
-    ck_assert(strstr(trace, "unlock reply:503 ") != NULL); /* nobody is asked twice */
+    ck_assert(strstr(trace, "unlock reply:503 ") != NULL); /* No volume is asked twice. */
 }
 END_TEST
 
-/* Each copy of a suspect is looked at, and what a copy says against the index is not sent on. */
+/* Every replica of a suspect key is checked, and one that contradicts the index is not copied. */
 START_TEST(a_suspect_on_a_drained_volume)
 {
     drain(0);
@@ -353,7 +353,7 @@ START_TEST(a_suspect_on_a_drained_volume)
 }
 END_TEST
 
-/* --- refusals and failures --- */
+/* --- Refusals and failures --- */
 
 START_TEST(refuses_what_is_not_there)
 {
@@ -369,14 +369,14 @@ START_TEST(no_copy_can_be_found)
 {
     start("HASH" MD5 "v1:1,v2:1,v3:1", "");
     volumes_answer(_i ? "404 404 404" : "- - -");
-    ck_assert(strstr(trace, " unlock reply:503 ") != NULL); /* the key is known: not a 404 */
+    ck_assert(strstr(trace, " unlock reply:503 ") != NULL); /* The key exists, so this is no 404. */
     ck_index("HASH" MD5 "v1:1,v2:1,v3:1", "");
 }
 END_TEST
 
 START_TEST(a_step_fails)
 {
-    /* The mark of an unlinked key is a question of its own. */
+    /* Marking the new replica of an unlinked key takes a separate request. */
     const char *old = _i == 4 ? "DELETEDHASH" MD5 "v1:1,v2:1,v4:1" : "HASH" MD5 "v1:1,v2:1,v4:1";
     const char *intent = "W1;garbage 0 mkv v3:1;";
     questions.fail_at = _i == 0 ? 1 : _i == 4 ? 2 : 0;
@@ -398,7 +398,7 @@ START_TEST(a_step_fails)
     static const int statuses[] = {500, 507, 500, 503, 500, 507};
     ck_assert_int_eq(client.status, statuses[_i]);
     ck_assert_uint_eq(count_words(trace, "unlock"), 1);
-    ck_index(old, _i < 2 ? "" : intent); /* the value stands where it stood */
+    ck_index(old, _i < 2 ? "" : intent); /* The object's locations are unchanged. */
 }
 END_TEST
 
@@ -431,7 +431,7 @@ START_TEST(knows_when_it_would_help)
     ck_assert(would_help("v1:1,v2:1"));
     fake_volumes[2].state = VOLUME_FULL;
     ck_assert(!would_help("v1:1,v2:1"));
-    ck_assert(would_help("v1:1,v2:1,v3:1")); /* enough: they need not be called too few */
+    ck_assert(would_help("v1:1,v2:1,v3:1")); /* The key's flag can be cleared. */
     fake_volumes[2].discounted = true;
     ck_assert(!would_help("v1:1,v2:1,v3:1"));
 }
@@ -464,8 +464,8 @@ START_TEST(memory_may_run_out_anywhere)
 }
 END_TEST
 
-/* The record that a failed spread leaves to its caller, who may save it: no copy that it counts on
- * is garbage, and none that may be there is forgotten. */
+/* The caller may save the record after a failure. That record must list no replica as garbage too,
+ * and must not forget any file that may exist. */
 static unsigned spreads;
 static enum status place_copies_status;
 
@@ -500,7 +500,7 @@ static void play_spread_without_memory(unsigned k)
     ck_assert_uint_eq(rec.location_count, 3);
     ck_assert(st || place_copies_status || record_has_file(&rec, replica_at("v1:1")));
     if (copying.targets && place_copies_status)
-        ck_assert_uint_eq(rec.garbage.count, 2); /* what was copied already */
+        ck_assert_uint_eq(rec.garbage.count, 2); /* These have been copied already. */
     record_free(&rec);
 }
 

@@ -1,4 +1,4 @@
-/* Who may bring a restored index and the volumes together, over fakes: one at a time. */
+/* Only one client at a time may reconcile a restored index with the volumes. */
 #include "common/format/entry.h"
 #include "common/format/objects/stored_headers.h"
 #include "master/admin/admin.h"
@@ -106,7 +106,7 @@ void janitor_request_sweep(struct janitor *janitor UNUSED)
     note("sweep");
 }
 
-/* The status of the answer. */
+/* Sends the query `what` as the client `name`, and returns the response's status. */
 static int says(const char *name, const char *what)
 {
     client.repair = name;
@@ -118,7 +118,7 @@ static int says(const char *name, const char *what)
     return client.status;
 }
 
-/* Nobody is at it. */
+/* No client is reconciling at first. */
 static void setup(void)
 {
     master_is_new();
@@ -134,14 +134,14 @@ START_TEST(one_at_a_time)
     ck_assert_int_eq(says("a", "begin"), 204);
     ck_assert_int_eq(says("b", "begin"), 409);
     ck_assert_int_eq(says(NULL, "renew"), 409);
-    ck_assert_int_eq(says("b", "leave"), 204); /* who has not got it */
+    ck_assert_int_eq(says("b", "leave"), 204); /* This has no effect, because "a" holds it. */
     ck_assert_int_eq(says("b", "renew"), 409);
     ck_assert_int_eq(says("a", "leave"), 204);
     ck_assert_int_eq(says("b", "renew"), 204);
     trace[0] = 0;
     ck_assert_int_eq(says("b", "end"), 204);
     ck_trace("commit sweep reply:204 ");
-    ck_assert_int_eq(says("b", "renew"), 409); /* it is restored no more */
+    ck_assert_int_eq(says("b", "renew"), 409); /* The index no longer counts as restored. */
     ck_assert_int_eq(says("a", "begin"), 204);
 }
 END_TEST
@@ -159,14 +159,14 @@ START_TEST(one_that_says_nothing_is_forgotten)
 }
 END_TEST
 
-/* Whoever has no name is kept out by one who has, and keeps nobody out. */
+/* A named client keeps an unnamed client out, but an unnamed client keeps nobody out. */
 START_TEST(without_a_name)
 {
     char name[66];
     memset(name, 'x', sizeof name - 1);
     name[sizeof name - 1] = '\0';
     ck_assert_int_eq(says(NULL, "renew"), 204);
-    ck_assert_int_eq(says(name, "renew"), 409); /* too long for one */
+    ck_assert_int_eq(says(name, "renew"), 409); /* This name is too long. */
     ck_assert_int_eq(says(name + 1, "renew"), 204);
     ck_assert_int_eq(says("", "renew"), 409);
 }

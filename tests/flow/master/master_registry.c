@@ -1,8 +1,8 @@
-/* Changes of volumes: one after the other, each decided upon what the one before has left. */
+/* Changes to volumes run one at a time, and each sees the result of the previous change. */
 #include "master/volumes/registry.h"
 #include "tests/flow/fakes/fake_members.h"
 
-/* Refusals come by a message, which arrives when the test says so. */
+/* A refusal is posted as a message, which arrives when the test says so. */
 static struct loop_message *messages[8];
 static size_t message_count;
 
@@ -35,7 +35,7 @@ struct asked {
     enum what what;
     unsigned answers;
     enum status st;
-    char saw[8]; /* of the facts, when it was decided: known, draining, removed */
+    char saw[8]; /* The digits for known, draining and removed, at the time of the decision. */
 };
 
 static enum status decide(void *arg, bool known, struct volume_facts *facts)
@@ -109,7 +109,7 @@ START_TEST(the_next_sees_what_the_last_has_left)
 }
 END_TEST
 
-/* Another one's failure is nobody else's, and the table has what the index has. */
+/* A failed change does not affect the next change, and the table always agrees with the index. */
 START_TEST(one_that_fails_is_passed_over)
 {
     fake_index.fail_at = 1;
@@ -141,13 +141,13 @@ START_TEST(one_that_is_refused_is_passed_over)
     messages_arrive();
     ck_assert_int_eq(three.st, ST_CONFLICT);
     ck_trace("done:0 decide done:1 done:0 ");
-    ask(&one, "v1:1", KEEP); /* it goes on afterwards */
+    ask(&one, "v1:1", KEEP); /* Later changes still work. */
     ck_trace("decide commit ");
     index_commits();
 }
 END_TEST
 
-/* An identity that was seen while another change was on its way is not taken back by it. */
+/* A change in progress does not undo an ID that a health check has seen meanwhile. */
 START_TEST(an_identity_that_is_seen_meanwhile_stays)
 {
     member_is("v2:1", "", "");

@@ -1,4 +1,4 @@
-/* What the janitor does for one key, over fakes. */
+/* Tests what the janitor does for one key. */
 #include "master/copies/place_copies.h"
 #include "master/repair/attempts.h"
 #include "master/repair/census/census.h"
@@ -36,7 +36,7 @@ bool rewrite_start(struct worker *worker UNUSED, const char *request UNUSED,
     return false;
 }
 
-/* --- spreading, as far as the flow sees it --- */
+/* --- A fake for placing replicas, which the trace calls "spread" --- */
 
 static struct {
     bool cannot_start, would_not_help;
@@ -76,7 +76,7 @@ static void spreading_ends(enum status st, uint64_t moved)
     spreading.spread(spreading.arg, st, moved != 0, moved);
 }
 
-/* --- one key --- */
+/* --- One key --- */
 
 static struct attempts *attempts;
 static bool copies;
@@ -118,7 +118,7 @@ static void tend(void)
     ends = 0;
     ck_assert(repair_key_start(&fake_worker, fake_worker.loop, attempts, &fake_key, copies,
                                has_tended, &ends));
-    ck_assert_uint_eq(ends, 0); /* never before it has returned */
+    ck_assert_uint_eq(ends, 0); /* The callback never runs before the start has returned. */
     loop_turns();
 }
 
@@ -145,7 +145,7 @@ START_TEST(a_put_that_failed_is_cleared_away)
 }
 END_TEST
 
-/* What the index says of the key may be another thing as soon as it is opened anew. */
+/* The key's record may turn out to be different once the index has been reopened. */
 START_TEST(nothing_is_erased_while_the_index_is_broken)
 {
     index_holds("", "W1;garbage 0 larder v1:1;garbage 0 larder v2:1;");
@@ -172,7 +172,7 @@ START_TEST(a_volume_is_away)
 {
     index_holds("", "W1;garbage 0 larder v1:1;garbage 0 larder v2:1;");
     tend();
-    burial_ends(); /* nothing was removed: nothing is written */
+    burial_ends(); /* Nothing was removed, so nothing is written. */
     ck_ended(REPAIR_KEY_LATER);
     ck_trace("lock bury unlock ");
     tend();
@@ -210,7 +210,7 @@ START_TEST(what_is_not_due_is_left_alone)
     record_drop_garbage(burial.rec, 0, replica_at("v3:1"));
     burial_ends();
     index_commits();
-    ck_index(VALUE, ""); /* the value itself stays */
+    ck_index(VALUE, ""); /* The object itself stays. */
     ck_ended(REPAIR_KEY_DONE);
 }
 END_TEST
@@ -247,11 +247,11 @@ START_TEST(too_few_copies_are_filled_up)
 {
     index_holds(VALUE, "W1;few;");
     tend();
-    ck_trace("lock spread "); /* there is no garbage */
+    ck_trace("lock spread "); /* There is no garbage. */
     ck_assert_int_eq(record_add_file(spreading.rec, replica_at("v3:1")), ST_OK);
     spreading.rec->under_replicated = false;
     spreading_ends(ST_OK, 100);
-    ck_trace("commit "); /* synced: copies elsewhere may be deleted on the strength of it */
+    ck_trace("commit "); /* It is synced, because other replicas may be deleted on its strength. */
     index_commits();
     ck_index(VALUE ",v3:1", "");
     ck_ended(REPAIR_KEY_DONE);
@@ -280,12 +280,12 @@ START_TEST(they_cannot_be_filled_up)
         spreading_ends(ST_UNAVAILABLE, 0);
     ck_index(VALUE, "W1;few;");
     ck_ended(REPAIR_KEY_LATER);
-    ck_assert_uint_eq(fake_index.commits, 0); /* when it is tried again is the janitor's affair */
+    ck_assert_uint_eq(fake_index.commits, 0); /* The janitor decides when to try again. */
 }
 END_TEST
 
-/* The copies suffice after all (fewer are wanted than at the last start), and one more is garbage
- * now: as much work as before, but not the same. */
+/* --replicas was lowered, so the key has enough replicas, and one of them becomes garbage. The
+ * amount of work is the same as before, but the work is different. */
 START_TEST(other_work_than_before_is_written)
 {
     index_holds(VALUE, "W1;few;");
@@ -324,7 +324,7 @@ START_TEST(burying_cannot_be_started)
 }
 END_TEST
 
-/* The garbage has its time, the copies have theirs. */
+/* The repair does not wait for the garbage to fall due. */
 START_TEST(copies_are_filled_up_before_garbage_is_due)
 {
     index_holds(VALUE, "W1;few;due 1700005000;garbage 0 larder v4:1;");
@@ -339,7 +339,7 @@ START_TEST(copies_are_filled_up_before_garbage_is_due)
 }
 END_TEST
 
-/* And garbage is removed while copies cannot be repaired. */
+/* Conversely, garbage is removed even while the replicas cannot be repaired. */
 START_TEST(garbage_is_removed_where_nothing_is_to_be_repaired_now)
 {
     index_holds(VALUE, "W1;suspect;garbage 0 larder v4:1;");
@@ -353,11 +353,11 @@ START_TEST(garbage_is_removed_where_nothing_is_to_be_repaired_now)
     index_commits();
     ck_index(VALUE, "W1;suspect;");
     ck_ended(_i ? REPAIR_KEY_LATER
-                : REPAIR_KEY_MORE); /* else the repair would be tried at once again */
+                : REPAIR_KEY_MORE); /* MORE would retry a failed repair at once. */
 }
 END_TEST
 
-/* A key that is written all the time is waited for once it has much garbage. */
+/* The janitor waits for the lock of a busy key once that key has much garbage. */
 START_TEST(a_key_with_much_garbage_is_waited_for)
 {
     struct buf work = BUF_INIT;

@@ -1,4 +1,4 @@
-/* The index is looked through for keys with too few copies that count, over fakes. */
+/* Tests the sweep, which searches the index for under-replicated keys. */
 #include "common/base/buf.h"
 #include "common/protocol/store_status.h"
 #include "master/repair/flag.h"
@@ -25,7 +25,7 @@ size_t volumes_keeping(struct volumes *volumes UNUSED)
     return keeping;
 }
 
-/* --- changes, which are made at once but where the test has them wait --- */
+/* --- Fake commits, which complete at once unless the test delays them --- */
 
 static struct {
     bool wait;
@@ -74,14 +74,14 @@ void janitor_wake(struct janitor *janitor UNUSED)
 {
 }
 
-/* --- flags, as far as the sweep sees them --- */
+/* --- A fake for flagging keys --- */
 
 static struct {
     unsigned started, under_way, most;
-    unsigned fail_at; /* cannot be started; 0: none */
+    unsigned fail_at; /* The flag that cannot be started, or 0 for none. */
     char last[16];
     void (*flagged)(void *arg, enum status st);
-    void *args[AT_ONCE]; /* of those under way */
+    void *args[AT_ONCE]; /* Those of the flags in progress. */
 } flags;
 
 bool flag_start(struct worker *worker UNUSED, const struct key *key, enum flag_reason reason,
@@ -90,7 +90,7 @@ bool flag_start(struct worker *worker UNUSED, const struct key *key, enum flag_r
     ck_assert_int_eq(reason, FLAG_UNDER_REPLICATED);
     if (++flags.started == flags.fail_at)
         return false;
-    ck_assert_int_gt(strcmp(key->bytes, flags.last), 0); /* each once, in order */
+    ck_assert_int_gt(strcmp(key->bytes, flags.last), 0); /* Each key comes once, in order. */
     memcpy(flags.last, key->bytes, key->len + 1);
     ck_assert_uint_lt(flags.under_way, AT_ONCE);
     flags.args[flags.under_way++] = arg;
@@ -105,7 +105,7 @@ static void one_is_flagged(enum status st)
     flags.flagged(flags.args[--flags.under_way], st);
 }
 
-/* --- sweeps --- */
+/* --- Sweeps --- */
 
 #define VALUE "v1:1,v2:1,v3:1"
 #define FEW   "v1:1,v2:1"
@@ -152,7 +152,7 @@ static bool runs(void)
     return report().running;
 }
 
-/* A volume is lost, and its copies count no more. */
+/* Loses a volume, whose replicas then no longer count. */
 static void volume_is_lost(void)
 {
     fake_volumes[0].discounted = true;
@@ -160,7 +160,7 @@ static void volume_is_lost(void)
     keeping--;
 }
 
-/* Everything that is under way comes to its end. */
+/* Completes everything that is in progress. */
 static void runs_to_the_end(void)
 {
     while (fake_pool.job || flags.under_way)
@@ -171,7 +171,8 @@ static void runs_to_the_end(void)
     ck_assert(sweep_idle(sweep));
 }
 
-/* Begins another only where the last did not come to its end, and not at once. */
+/* Returns whether another sweep begins after a second. That happens only after an incomplete
+ * sweep. */
 static bool begins_again(void)
 {
     memset(flags.last, 0, sizeof flags.last);
@@ -194,7 +195,7 @@ START_TEST(a_volume_is_lost)
     volume_is_lost();
     sweep_tick(sweep);
     ck_assert(runs());
-    sweep_tick(sweep); /* runs already */
+    sweep_tick(sweep); /* This has no effect, because a sweep is running. */
     runs_to_the_end();
     ck_assert_uint_eq(flags.started, 3 * PAGE + 1);
     ck_assert_uint_eq(flags.most, AT_ONCE);
@@ -210,17 +211,18 @@ START_TEST(demanded)
     fake_cursor.every = 1000;
     fake_cursor.other = FEW;
     sweep_request(sweep);
-    ck_assert(runs()); /* from then on, for who waits for its end */
+    ck_assert(runs()); /* A client that waits for the end must see this at once. */
     sweep_tick(sweep);
     pool_runs();
-    ck_assert_uint_lt(fake_cursor.read, 40007); /* the pool has other work, too */
+    /* The sweep leaves time for the pool's other jobs. */
+    ck_assert_uint_lt(fake_cursor.read, 40007);
     runs_to_the_end();
     ck_assert(report().keys == 40007 && report().flagged == 41);
     ck_assert(!begins_again());
 }
 END_TEST
 
-/* With two volumes left nothing can have three copies. */
+/* With only two volumes left, no key can have three replicas. */
 START_TEST(fewer_volumes_than_copies)
 {
     keys_are(9, FEW);
@@ -247,7 +249,7 @@ START_TEST(another_volume_is_lost_meanwhile)
 }
 END_TEST
 
-/* A record that nobody understands hides none behind it. */
+/* A corrupt record does not hide the records after it. */
 START_TEST(a_record_is_damaged)
 {
     keys_are(3, VALUE);
@@ -262,8 +264,8 @@ START_TEST(a_record_is_damaged)
 }
 END_TEST
 
-/* A key that was not looked at, or not flagged, would wait for the next volume to be lost: all is
- * done again, after a pause that grows. Who has demanded it waits on. */
+/* A key that was not checked or not flagged would otherwise wait for the next loss of a volume. The
+ * sweep is therefore repeated after a growing pause, and counts as running meanwhile. */
 START_TEST(what_fails_is_repeated)
 {
     static const uint64_t pauses[] = {1000, 2000, 4000, 8000, 16000, 32000, 60000, 60000};
@@ -282,7 +284,7 @@ START_TEST(what_fails_is_repeated)
             one_is_flagged(ST_NO_SPACE);
         }
         if (_i == 4)
-            sweep_invalidate(sweep); /* another master has written */
+            sweep_invalidate(sweep); /* Another master has changed the index. */
         runs_to_the_end();
         ck_assert(runs());
         time_passes(pauses[i] - 1);
@@ -300,7 +302,7 @@ START_TEST(what_fails_is_repeated)
 }
 END_TEST
 
-/* It goes on without them, and comes back to them until they are flagged. */
+/* The sweep skips locked keys, and retries them until they are flagged. */
 START_TEST(keys_that_are_locked_for_long)
 {
     keys_are(3, VALUE);
@@ -311,7 +313,7 @@ START_TEST(keys_that_are_locked_for_long)
     one_is_flagged(ST_BUSY);
     one_is_flagged(ST_OK);
     ck_assert(!runs());
-    for (int i = 0; i < 3; i++) { /* one is locked still at the second try */
+    for (int i = 0; i < 3; i++) { /* One key is still locked at the second attempt. */
         ck_assert(!begins_again());
         ck_assert_uint_eq(flags.under_way, 1);
         ck_assert(!sweep_idle(sweep));
@@ -322,7 +324,7 @@ START_TEST(keys_that_are_locked_for_long)
 }
 END_TEST
 
-/* There are too many of them for the list, or the second try fails: all is looked at again. */
+/* The sweep is repeated if the locked keys do not fit in its list, or if a retry fails. */
 START_TEST(too_many_keys_are_locked)
 {
     keys_are(_i ? 1 : PAGE + 1, VALUE);
@@ -335,7 +337,7 @@ START_TEST(too_many_keys_are_locked)
             pool_runs();
     flags.fail_at = _i ? 2 : 0;
     if (_i)
-        ck_assert(!begins_again()); /* tries the one on the list */
+        ck_assert(!begins_again()); /* This retries the key on the list. */
     flags.fail_at = 0;
     ck_assert(begins_again());
     runs_to_the_end();
@@ -343,8 +345,8 @@ START_TEST(too_many_keys_are_locked)
 }
 END_TEST
 
-/* A write that chose its copies before the volume was lost is in the index, or on its way there
- * from one of the loops: read before it has come, the index would not show that it needs a flag. */
+/* A write that chose its volumes before the loss may still be on its way from an event loop to the
+ * index. The sweep must wait for it, or it would miss that key. */
 START_TEST(writes_are_not_overtaken)
 {
     commits.wait = fake_posts.wait = true;
@@ -353,17 +355,17 @@ START_TEST(writes_are_not_overtaken)
     for (unsigned i = 0; i < 3; i++) {
         struct loop_message *message = fake_posts.first;
         ck_assert(!sweep_idle(sweep) && runs());
-        ck_assert_ptr_null(commits.pending); /* not before each loop was visited */
+        ck_assert_ptr_null(commits.pending); /* The commit waits until each loop was visited. */
         ck_assert_ptr_nonnull(message);
         fake_posts.first = NULL;
         message->fn(message->arg);
     }
     ck_assert(!fake_posts.first && !fake_cursor.begun);
-    if (_i) { /* it ends before it could begin */
+    if (_i) { /* The sweep is stopped before it has begun. */
         sweep_stop(sweep);
         ck_assert(!sweep_idle(sweep));
     }
-    keys_are(1, VALUE); /* the write of before becomes visible, and then the empty change */
+    keys_are(1, VALUE); /* The earlier write becomes visible before the empty commit ends. */
     it_is_committed();
     runs_to_the_end();
     ck_assert_uint_eq(flags.started, _i == 0);
@@ -402,7 +404,7 @@ static void play_without_memory(unsigned k)
     while (begins_again())
         runs_to_the_end();
     memory.left = 0;
-    /* All were flagged, the last time at least. */
+    /* The last sweep has flagged all keys. */
     ck_assert(report().keys == 258 && report().flagged == 258);
     teardown();
 }

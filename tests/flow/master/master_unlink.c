@@ -1,4 +1,4 @@
-/* UNLINK, over fakes. */
+/* Tests UNLINK. */
 #include "master/api/api.h"
 #include "master/objects/edit.h"
 #include "tests/flow/fakes/fake_fanout.h"
@@ -47,7 +47,7 @@ START_TEST(hides_a_key)
     ck_index(HIDDEN, "");
     ck_trace("ask:UNLINK(v1:1@0mkv,v2:1@0mkv,v3:1@0mkv) ");
     ck_assert_uint_eq(client.answers, 0);
-    volumes_answer("204 404 -"); /* one note suffices */
+    volumes_answer("204 404 -"); /* One marked replica is enough. */
     ck_trace("unlock reply:204 ");
     ck_index(HIDDEN, "");
 }

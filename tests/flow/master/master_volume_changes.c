@@ -1,4 +1,4 @@
-/* Volumes are drained and removed, over fakes; what is added goes on in join.c. */
+/* Tests the draining and the removal of volumes. */
 #include "common/base/json.h"
 #include "master/admin/admin.h"
 #include "master/index/index_cursor.h"
@@ -13,7 +13,7 @@
 #include "tests/flow/fakes/fake_members.h"
 #include "tests/flow/fakes/fake_pool.h"
 
-/* --- the other shards --- */
+/* --- The other shards --- */
 
 static const struct shard_responses *shard_counts;
 static unsigned unaware_shard;
@@ -41,11 +41,11 @@ unsigned shards_with_old_volumes(struct shards *shards UNUSED, bool all)
     return all ? unaware_shard : 0;
 }
 
-/* --- the keys that the index has --- */
+/* --- The keys in the index --- */
 
 static struct {
-    const char *locations; /* of the only key; "": there is none */
-    const char *work;      /* the lines of the only key with work; "": there is none */
+    const char *locations; /* The locations of the only key, or "" if there is no key. */
+    const char *work;      /* The lines of the only work entry, or "" if there is none. */
     enum status fails;
 } scanned;
 
@@ -94,7 +94,7 @@ void add_volume_start(struct worker *worker UNUSED, struct http_request *req, co
     http_reply(req, 200, NULL, 0);
 }
 
-/* --- requests --- */
+/* --- Requests --- */
 
 typedef void handler(struct worker *worker, struct http_request *req);
 
@@ -103,7 +103,7 @@ static void setup(void)
     members_begin();
     member_is("v1:1", ID_A, "");
     member_is("v2:1", "", "");
-    member_is("v3:1", ID_B, "v9:1"); /* it has moved */
+    member_is("v3:1", ID_B, "v9:1"); /* This volume has moved. */
     memset(&fake_pool, 0, sizeof fake_pool);
     scanned.locations = scanned.work = "";
     scanned.fails = ST_OK;
@@ -117,7 +117,7 @@ static void teardown(void)
     members_end();
 }
 
-/* The facts of a volume as an operator has made them. */
+/* Sets whether a volume is draining, as an operator's request would. */
 static void drained(const char *name, bool draining)
 {
     struct volume_facts facts = facts_of(name);
@@ -125,7 +125,7 @@ static void drained(const char *name, bool draining)
     ck_assert_int_eq(volumes_set(members, name, &facts), ST_OK);
 }
 
-/* A request with this body; what it leads to is the test's. */
+/* Sends a request with this body. The test runs the steps that follow. */
 static void operator_asks(handler *handle, const char *query, const char *body)
 {
     trace[0] = 0;
@@ -160,8 +160,8 @@ static const char *name_of(int i)
     return strncmp(changes[i].value, "v1", 2) == 0 ? "v1:1" : "v3:1";
 }
 
-/* The change comes as far as the index. What a write that was under way has handed in is there
- * before the keys are counted. */
+/* Runs a change until its commit is pending. A removal first commits the writes in progress, and
+ * only then counts the keys. */
 static void play_to_commit(int i)
 {
     if (i == REMOVAL)
@@ -177,7 +177,7 @@ static void play_to_commit(int i)
 
 START_TEST(the_index_has_it_before_the_table)
 {
-    if (_i == REMOVAL) /* what others have does not matter */
+    if (_i == REMOVAL) /* The keys of other volumes do not matter. */
         scanned.locations = "v2:1,v11:1",
         scanned.work = "W1\ngarbage 1 larder v11:1\nholder v2:1\n";
     play_to_commit(_i);
@@ -218,7 +218,7 @@ START_TEST(a_volume_that_keys_need_is_not_removed)
 }
 END_TEST
 
-/* A value that is being written may come there although it is drained. */
+/* An object that is being written may still arrive on a drained volume. */
 START_TEST(a_volume_with_work_is_not_removed)
 {
     static const char *const work[] = {
@@ -240,7 +240,7 @@ START_TEST(a_volume_is_drained_before_it_is_removed)
     index_commits();
     pool_runs();
     ck_trace("read commit-lazy scan-work scan reply:409 ");
-    /* Nor where the draining was ended, and begun again, in the meantime. */
+    /* It is also refused if the drain was ended meanwhile, even if it has begun again. */
     drained("v1:1", true);
     operator_asks(volume_changes_remove, "", "http://v1:1");
     index_commits();
@@ -292,7 +292,7 @@ START_TEST(no_name)
     operator_asks(volume_changes_remove, "lost", bodies[_i]);
     ck_trace("read reply:400 ");
     char text[VOLUME_NAME_MAX + 128];
-    memset(text, ' ', sizeof text); /* a name with much behind it: refused, not cut */
+    memset(text, ' ', sizeof text); /* A name with much padding is refused, and not truncated. */
     memcpy(text, "v1:1", 4);
     text[sizeof text - 1] = 0;
     operator_asks(volume_changes_remove, "lost", text);
@@ -302,7 +302,7 @@ START_TEST(no_name)
 }
 END_TEST
 
-/* Half a name is not a name. */
+/* A name that has arrived only in part is not used. */
 START_TEST(the_client_goes_away)
 {
     client.query = "lost";
@@ -362,7 +362,7 @@ static void play_without_memory(unsigned k)
     }
     memory.left = 0;
     ck_assert_uint_eq(client.answers, 1);
-    /* The index has all of it or nothing, and the table what the index has. */
+    /* The index has the entire change or none of it, and the table agrees with the index. */
     bool good = client.status == 200;
     const char *name = name_of(change_played);
     ck_assert_int_eq(strcmp(fake_index.value, changes[change_played].value) == 0, good);

@@ -1,4 +1,5 @@
-/* Watches, over a fake client and the real ring: where they begin, what is sent, who is cut off. */
+/* Tests watches with a fake client and the real ring of changes: where they begin, what they send,
+ * and which clients are disconnected. */
 #include "master/accounts/accounts.h"
 #include "master/api/api.h"
 #include "master/index/changes.h"
@@ -28,7 +29,7 @@ static void setup(void)
     ck_assert_ptr_nonnull(fake_master.changes);
     changes_reset(fake_master.changes, 100);
     method = HTTP_GET;
-    fake_posts.wait = true; /* who feeds the ring holds its lock */
+    fake_posts.wait = true; /* Messages wait, because their sender holds the ring's lock. */
     client.path = "/a";
     client.query = "watch";
 }
@@ -36,7 +37,7 @@ static void setup(void)
 static void teardown(void)
 {
     changes_free(fake_master.changes);
-    ck_assert_ptr_null(fake_timers); /* nothing is left behind */
+    ck_assert_ptr_null(fake_timers); /* No timer is left behind. */
     client_free();
 }
 
@@ -57,14 +58,14 @@ static void ask(const char *query)
     watch_start(&fake_worker, client_asks());
 }
 
-/* Takes pieces until nothing more is sent now. */
+/* Receives pieces until the master has nothing more to send. */
 static void take_all(void)
 {
     while (client.req && client.drained)
         client_takes(true);
 }
 
-/* The client is gone, which the next piece shows. */
+/* Disconnects the client. The master notices that at the next piece. */
 static void go_away(void)
 {
     if (client.req && !client.drained)
@@ -133,13 +134,13 @@ END_TEST
 
 START_TEST(what_is_not_kept)
 {
-    ask(_i ? "watch&since=99" : "watch&since=101"); /* forgotten; in the future */
+    ask(_i ? "watch&since=99" : "watch&since=101"); /* Too old, or in the future. */
     ck_trace("reply:410 ");
     ck_body("{\"oldest\":100,\"sequence\":100}\n");
 }
 END_TEST
 
-/* It takes nothing, while the ring goes round. */
+/* The client reads nothing while the ring wraps around. */
 START_TEST(a_slow_reader_is_cut_off)
 {
     char key[1000];
@@ -150,7 +151,7 @@ START_TEST(a_slow_reader_is_cut_off)
     for (unsigned i = 1; i < 500; i++)
         put(key, 100 + i);
     size_t before = client.body_len;
-    ck_assert_uint_lt(before, (size_t)100); /* nothing is kept for it */
+    ck_assert_uint_lt(before, (size_t)100); /* No events are buffered for it. */
     take_all();
     ck_trace("piece piece reply:200 ");
     ck_assert(client.whole);
@@ -177,7 +178,7 @@ START_TEST(long_runs_go_in_pieces)
 }
 END_TEST
 
-/* Many events that are not for it do not keep the loop from others. */
+/* Skipping many events of other prefixes does not block the event loop. */
 START_TEST(others_events_are_passed_over)
 {
     changes_free(fake_master.changes);
@@ -207,7 +208,7 @@ START_TEST(there_may_be_so_many)
     ask("watch");
     take_all();
     go_away();
-    ask("watch"); /* it made room */
+    ask("watch"); /* The previous watch has freed its slot. */
     take_all();
     ck_assert_ptr_nonnull(client.req);
     go_away();

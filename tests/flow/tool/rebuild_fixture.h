@@ -1,4 +1,4 @@
-/* A rebuild of two volumes without a network, into a directory of its own; what came of it. */
+/* Rebuilds an index from two fake volumes into a temporary directory, and reads the result. */
 #ifndef LARDER_TESTS_FLOW_REBUILD_FIXTURE_H
 #define LARDER_TESTS_FLOW_REBUILD_FIXTURE_H
 
@@ -36,7 +36,7 @@ static inline void teardown(void)
     fake_clear();
 }
 
-/* How many entries the directory has that begin with `prefix`. */
+/* Returns how many entries of the directory begin with `prefix`. */
 static inline unsigned count_files(const char *prefix)
 {
     unsigned count = 0;
@@ -57,7 +57,7 @@ static inline int rebuild(const char *more)
     return fake_run(rebuild_run, arguments);
 }
 
-/* The text under a key of the index, "" where there is none. */
+/* Returns the index's entry for a key, or "" if there is none. */
 static inline struct buf read_index(const char *key)
 {
     const struct ldb_options options = {0};

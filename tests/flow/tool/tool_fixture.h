@@ -1,7 +1,7 @@
 /*
- * Volumes and a master without a network: http_fetch() and its kin for programs that test the
- * tool's flows. What is put here is listed, served and counted; all else is 404. A server that was
- * not named does not answer.
+ * Fake volumes and a fake master for the tests of commands. They replace http_fetch() and its
+ * relatives. The entries that a test adds are listed, served and counted, and any other URL gets
+ * 404. A server that the test has not named does not respond.
  */
 #ifndef LARDER_TESTS_FLOW_TOOL_FIXTURE_H
 #define LARDER_TESTS_FLOW_TOOL_FIXTURE_H
@@ -20,17 +20,17 @@
 
 enum { FAKE_MAX = 4000 };
 
-/* A file ("http://V/sv00/aa/bb/NAME") or a fixed answer ("http://M/admin/volumes"). */
+/* A file ("http://V/sv00/aa/bb/NAME") or a fixed response ("http://M/admin/volumes"). */
 struct fake_entry {
     char *url;
-    char *body;            /* of a fixed answer; NULL: a file */
-    const char *method;    /* of the requests that a fixed answer is for; NULL: all */
-    const char *fields[2]; /* of a fixed answer: "Name: value", NULL: none */
-    int status;            /* of a fixed answer */
-    unsigned size;         /* of a file */
-    unsigned requests;     /* that it has answered */
+    char *body;            /* The body of a fixed response, or NULL for a file. */
+    const char *method;    /* The method that a fixed response is for, or NULL for all. */
+    const char *fields[2]; /* A fixed response's headers, each "Name: value" or NULL. */
+    int status;            /* The status of a fixed response. */
+    unsigned size;         /* The size of a file. */
+    unsigned requests;     /* The number of requests that it has served. */
     bool gone;
-    char meta[403]; /* of a file: its members in a listing with ?meta: ",\"md5\":…" */
+    char meta[403]; /* A file's members in a listing with ?meta, such as ",\"md5\":…". */
 };
 
 static pthread_mutex_t fake_lock = PTHREAD_MUTEX_INITIALIZER;
@@ -45,12 +45,12 @@ static const char *fake_request_body; /* For fake_before(). It may be NULL. */
 struct http_fetcher {
     int status;
     struct buf body;
-    const char *const *fields; /* NULL: none */
+    const char *const *fields; /* NULL if there are none. */
     char length[24];
     char md5[64];
 };
 
-/* `method` NULL: whatever it answers. */
+/* Finds the entry for a URL. A `method` of NULL matches any entry. */
 static struct fake_entry *fake_find(const char *method, const char *url)
 {
     for (size_t i = 0; i < fake_count; i++) {
@@ -71,7 +71,7 @@ static struct fake_entry *fake_add(const char *url)
     return entry;
 }
 
-/* Answers this URL so; again: from now on. */
+/* Sets the response for a URL, and replaces any earlier response. */
 static UNUSED struct fake_entry *fake_answer(const char *url, int status, const char *body)
 {
     struct fake_entry *entry = fake_find(NULL, url);
@@ -83,7 +83,7 @@ static UNUSED struct fake_entry *fake_answer(const char *url, int status, const 
     return entry;
 }
 
-/* The same for one method, with a header (NULL: none). */
+/* Does the same for one method, with an optional header. */
 static UNUSED struct fake_entry *fake_method(const char *method, const char *url, int status,
                                              const char *field)
 {
@@ -103,7 +103,7 @@ static UNUSED void fake_server(const char *address)
     fake_servers[fake_server_count++] = address;
 }
 
-/* The URL of a version of a key at a place. */
+/* Returns the URL of a key's version at a location. */
 static UNUSED char *fake_url(const char *location, const char *key_text, uint64_t generation,
                              enum naming naming)
 {
@@ -119,7 +119,8 @@ static UNUSED char *fake_url(const char *location, const char *key_text, uint64_
     return url.data;
 }
 
-/* A copy of `size` bytes. `md5` may be NULL; `more` is added to its members in a listing. */
+/* Adds a replica of `size` bytes. `md5` may be NULL. `more` is added to its members in a
+ * listing. */
 static UNUSED struct fake_entry *fake_copy(const char *location, const char *key,
                                            uint64_t generation, unsigned size, const char *md5,
                                            const char *more)
@@ -143,7 +144,7 @@ static UNUSED void fake_clear(void)
     fake_before = NULL;
 }
 
-/* --- listings --- */
+/* --- Listings --- */
 
 static bool fake_listed(const struct buf *list, const char *name, size_t len)
 {
@@ -156,8 +157,8 @@ static bool fake_listed(const struct buf *list, const char *name, size_t len)
     return there;
 }
 
-/* What is below `directory`, a URL with its last '/'. Names in URLs are encoded, in listings not.
- */
+/* Lists `directory`, which is a URL that ends with '/'. Names are encoded in URLs, but not in
+ * listings. */
 static bool fake_list(const char *directory, struct buf *out)
 {
     size_t len = strlen(directory);
@@ -183,7 +184,7 @@ static bool fake_list(const char *directory, struct buf *out)
     return out->len > 4;
 }
 
-/* --- the client's functions --- */
+/* --- The HTTP client's functions --- */
 
 struct http_fetcher *http_fetcher_new(void)
 {
@@ -212,7 +213,7 @@ static void fake_serve(struct http_fetcher *fetcher, const struct http_call_spec
     char directory[4096];
     (void)snprintf(directory, sizeof directory, "%s", spec->url);
     char *owners = strstr(directory, "/admin/health?owners");
-    if (owners) /* nobody owns the disks that are played */
+    if (owners) /* The fake disks have no owner. */
         *strchr(owners, '?') = 0;
     char *wake = strstr(directory, "/admin/volumes?wake");
     if (wake) /* None of those disks sleeps. */
@@ -234,10 +235,10 @@ static void fake_serve(struct http_fetcher *fetcher, const struct http_call_spec
             buf_addc(&fetcher->body, 'x');
     } else if (query && (fake_list(directory, &fetcher->body) ||
                          strcspn(directory + 7, "/") + 8 == strlen(directory))) {
-        fetcher->status = 200; /* the root of a volume may be empty */
+        fetcher->status = 200; /* The root of a volume exists even if it is empty. */
     } else if (strcmp(spec->url, "http://m:1/admin/health") == 0 ||
                strcmp(spec->url, "http://n:1/admin/health") == 0) {
-        fetcher->status = 200; /* the masters, in all tests */
+        fetcher->status = 200; /* These are the masters in all tests. */
         buf_adds(&fetcher->body, "ok\n");
     } else {
         fetcher->status = 404;
@@ -261,7 +262,7 @@ enum status http_fetch(struct http_fetcher *fetcher, const struct http_call_spec
         fake_serve(fetcher, spec);
     (void)pthread_mutex_unlock(&fake_lock);
     const char *body = buf_text(&fetcher->body);
-    enum { PIECE = 7 }; /* bytes at a time: whoever takes them must not mind where they are cut */
+    enum { PIECE = 7 }; /* Small pieces show that the receiver copes with any split. */
     for (size_t at = 0, len = fetcher->body.len; up && spec->write && at < len; at += PIECE)
         if (!spec->write(spec->arg, body + at, len - at < PIECE ? len - at : PIECE))
             return ST_CLOSED;
@@ -315,9 +316,9 @@ const char *http_fetch_body(const struct http_fetcher *fetcher, size_t *len)
     return buf_text(&fetcher->body);
 }
 
-/* --- commands --- */
+/* --- Commands --- */
 
-/* Runs a command; the arguments are one text, with spaces between. */
+/* Runs a command. Its arguments are separated by spaces. */
 static UNUSED int fake_run(int (*command)(int argc, char **argv), const char *arguments)
 {
     char *text = strdup(arguments);

@@ -1,4 +1,4 @@
-/* larder get: copies that fail are passed over, and FILE is there whole or as it was. */
+/* `larder get` skips the replicas that fail, and either completes FILE or leaves it unchanged. */
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -6,7 +6,7 @@
 #include "tests/flow/tool/tool_fixture.h"
 #include "tools/larder/terminal/commands.h"
 
-/* of five times 'x', which is what the fixture serves */
+/* The MD5 of five times 'x', which the fixture serves. */
 #define MD5_X "fb0e22c79ac75679e9881e6ba183b354"
 #define MD5_A "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
 
@@ -29,13 +29,13 @@ static void setup(void)
     url = fake_url("b:1/sv01", "/k", 0, NAMING_LARDER);
     (void)snprintf(location_b, sizeof location_b, "Location: %s", url);
     free(url);
-    /* The master sends to a, and to b those that could not use a. */
+    /* The master redirects to a, or to b if the client could not use a. */
     (void)fake_method("GET", "http://m:1/k?redirect", 302, location_a);
     (void)fake_method("GET", "http://m:1/k?avoid=a%3A1/sv00", 302, location_b);
     (void)fake_method("GET", "http://m:1/k?avoid=a%3A1/sv00,b%3A1/sv01", 503, NULL);
 }
 
-/* How many files there are. */
+/* Returns the number of files in the directory. */
 static unsigned count_files(void)
 {
     unsigned count = 0;
@@ -51,7 +51,7 @@ static unsigned count_files(void)
 static void teardown(void)
 {
     (void)unlink(file);
-    ck_assert_int_eq(rmdir(dir), 0); /* no temp file is left */
+    ck_assert_int_eq(rmdir(dir), 0); /* No temporary file is left. */
     fake_clear();
 }
 
@@ -110,7 +110,7 @@ END_TEST
 
 static char md5_field[64];
 
-/* What the master says of the value. */
+/* Sets the MD5 that the master reports for the object. */
 static void with_md5(const char *md5)
 {
     (void)snprintf(md5_field, sizeof md5_field, "Content-Md5: %s", md5);
@@ -120,7 +120,7 @@ static void with_md5(const char *md5)
 
 START_TEST(a_damaged_copy_is_passed_over)
 {
-    /* The MD5 that the volume tells of is of no interest: what was read is compared. */
+    /* The command hashes the bytes that it reads, and ignores the MD5 that the volume reports. */
     with_md5(MD5_X);
     (void)fake_copy("a:1/sv00", "/k", 0, 6, NULL, "");
     (void)fake_copy("b:1/sv01", "/k", 0, 5, NULL, "");

@@ -1,23 +1,23 @@
-/* larder drain, remove-volume, add-volume --replace, repair, scrub: what they make of the answers,
- * and when they stop waiting. */
+/* Tests how drain, remove-volume, add-volume --replace, repair and scrub interpret the master's
+ * responses, and when they stop waiting. */
 #include "tests/flow/tool/tool_fixture.h"
 #include "tools/larder/api/wait.h"
 #include "tools/larder/terminal/commands.h"
 
 #define VOLUME_KEYS "http://m:1/admin/volume-keys?volume=a%3A1"
 
-/* What the master of the tests is like. It goes once through its work a look. */
+/* The state of the fake master. Each poll of its status advances it by one round of repairs. */
 static struct {
     unsigned rounds;
-    unsigned queue; /* from the third round on; the first two know nothing yet */
+    unsigned queue; /* It is reported from the third round on. The first two report 0. */
     unsigned queue_shrinks;
-    unsigned slow; /* looks at which the third round goes on; then it is started again */
-    unsigned keys; /* on the volume that is drained */
+    unsigned slow; /* The third round lasts for this many polls, and then the master restarts. */
+    unsigned keys; /* The keys on the draining volume. */
     unsigned keys_shrink;
-    unsigned sweeps_left, audits_left; /* looks at which one is still running */
+    unsigned sweeps_left, audits_left; /* The polls for which each is still running. */
     unsigned suspects;
-    unsigned volume_left; /* looks at which a volume still scrubs */
-    bool sweep_helps;     /* keys can only be moved after POST /admin/repair */
+    unsigned volume_left; /* The polls for which a volume is still scrubbing. */
+    bool sweep_helps;     /* Keys can be moved only after POST /admin/repair. */
 } master;
 
 static unsigned less(unsigned *number, unsigned by)
@@ -57,7 +57,7 @@ static void show_keys(void)
     (void)fake_answer(VOLUME_KEYS, 200, text);
 }
 
-/* The entry of a method with an answer of its own. */
+/* Sets the response, including its body, for one method and URL. */
 static void answer(const char *method, const char *url, int status, const char *body)
 {
     struct fake_entry *entry = fake_method(method, url, status, NULL);
@@ -144,7 +144,7 @@ START_TEST(drain_tells_of_keys_that_cannot_be_moved)
 }
 END_TEST
 
-/* A key that was being written when the master looked is passed over by it. */
+/* The master's sweep skips a key that is being written, so the command asks for another sweep. */
 START_TEST(drain_has_the_master_look_again)
 {
     master.keys = 5;
@@ -165,7 +165,7 @@ START_TEST(drain_of_nothing)
 }
 END_TEST
 
-/* --- adding and removing volumes --- */
+/* --- Adding and removing volumes --- */
 
 START_TEST(an_ambiguous_name_changes_nothing)
 {
@@ -239,11 +239,11 @@ START_TEST(repair_waits_for_sweep_and_queue)
     master.queue_shrinks = 1;
     ck_assert_int_eq(fake_run(repair_run, "-m m:1 --wait"), EXIT_OK);
     ck_assert_uint_eq(posts("http://m:1/admin/repair"), 1);
-    ck_assert_uint_eq(master.queue, 0); /* the zero of the first rounds was not believed */
+    ck_assert_uint_eq(master.queue, 0); /* The command did not trust the 0 of the first rounds. */
 }
 END_TEST
 
-/* A master that does not write knows nothing of what is queued: the one that does is asked. */
+/* A follower knows nothing of the repair queue, so the command asks the leader. */
 START_TEST(repair_waits_for_the_master_that_writes)
 {
     fake_server("n:1");
@@ -258,7 +258,7 @@ START_TEST(repair_waits_for_the_master_that_writes)
 }
 END_TEST
 
-/* Nothing changes for longer than it has patience, but within one round. */
+/* The queue stays the same for longer than --patience, but within a single round. */
 START_TEST(repair_waits_for_large_values)
 {
     master.queue = 2;
@@ -317,7 +317,7 @@ START_TEST(scrub_of_one_part)
 }
 END_TEST
 
-/* The volume found one, and no master knows of it. */
+/* A volume has found a corrupt replica, but no master knows of it. */
 START_TEST(damage_that_nobody_repairs_is_told)
 {
     ck_assert_int_eq(fake_run(scrub_run, "-m m:1 --wait --volumes-only"), EXIT_FAILED);

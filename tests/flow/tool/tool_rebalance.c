@@ -1,4 +1,5 @@
-/* larder rebalance: which keys it moves, what it makes of the answers, its exit status. */
+/* Tests `larder rebalance`: which keys it moves, how it reads the responses, and its exit
+ * status. */
 #include "tests/flow/tool/tool_fixture.h"
 #include "tools/larder/terminal/commands.h"
 
@@ -20,7 +21,8 @@ static void teardown(void)
     buf_free(&page);
 }
 
-/* A key on `volumes` that is wanted on `wanted` (JSON lists); GET /KEY?record says the same. */
+/* Adds a key that is on `volumes` and belongs on `wanted`, which are JSON lists. GET /KEY?record
+ * reports the same. */
 static void add_key(const char *key, const char *state, const char *volumes, const char *wanted)
 {
     struct buf record = BUF_INIT;
@@ -93,7 +95,7 @@ START_TEST(a_key_that_is_gone_is_fine)
 }
 END_TEST
 
-/* The index says that it stands right; the master looks whether that is so. */
+/* The index says that the key is in the right place, and --all makes the master check that. */
 START_TEST(all_hands_over_every_visible_key)
 {
     add_key("/right", "live", "[\"a:1\"]", "[\"a:1\"]");
@@ -109,7 +111,7 @@ START_TEST(all_hands_over_every_visible_key)
 }
 END_TEST
 
-/* The master has work left for a while: old copies that are to be removed. */
+/* The master needs a while to remove the old replicas. */
 static void work_shrinks(const char *method UNUSED, const char *url)
 {
     char text[80];
@@ -160,7 +162,7 @@ START_TEST(a_dropped_surplus_replica_is_waited_for)
 }
 END_TEST
 
-/* The first two times a client is at work on it. */
+/* A client has locked the key during the first two attempts. */
 static void free_it_later(const char *method, const char *url)
 {
     static unsigned times;
@@ -189,7 +191,7 @@ START_TEST(what_fails_is_told_and_the_others_are_moved)
 }
 END_TEST
 
-/* 204 without a move, and the record is as it was: where it belongs is down. */
+/* The key's target volume is down, so the master responds with 204 but moves nothing. */
 START_TEST(what_cannot_be_moved_now_is_told)
 {
     add_key("/wrong", "live", "[\"a:1\"]", "[\"c:1\"]");

@@ -1,4 +1,4 @@
-/* larder rebuild, from the listings of volumes to the new index, without a network. */
+/* Tests `larder rebuild`, from the listings of fake volumes to the new index. */
 #include <signal.h>
 #include <sys/stat.h>
 
@@ -34,13 +34,13 @@ START_TEST(files_become_records)
     check_index("!w/plain", "W1\nfew 1\n");
     check_has("/second", "L1 unlinked 1790000000000 larder " MD5_A " ");
     check_has("!va:1", "\"added\":");
-    ck_assert_uint_eq(count_files("db"), 1); /* nothing is left beside it */
+    ck_assert_uint_eq(count_files("db"), 1); /* No temporary directory is left. */
 }
 END_TEST
 
 #define CALLED "{\"server\":\"larder-volume\",\"id\":\"%s\",\"name\":\"%s\",\"subvolumes\":{}}"
 
-/* The volume at b:1 was added as c:1, and has moved since. */
+/* Makes the volume at b:1 report that it was added under `name`, and has thus moved. */
 static void moved_volume_says(const char *name)
 {
     char text[300];
@@ -62,13 +62,13 @@ START_TEST(a_volume_that_has_moved_keeps_its_name)
         check_index("!vb:1", "");
         check_has("!vc:1", "{\"id\":\"" MD5_B "\",");
         check_has("!vc:1", ",\"address\":\"b:1\"}");
-        if (i < 2) /* the old index knows it better */
+        if (i < 2) /* The name in the old index takes precedence. */
             moved_volume_says(later[i]);
     }
 }
 END_TEST
 
-/* Another volume is at the address that is its name: one of the two is not what it is taken for. */
+/* The volume at b:1 claims the name a:1, where another volume is running. One of them is wrong. */
 START_TEST(two_with_one_name_are_refused)
 {
     char text[300];
@@ -93,7 +93,7 @@ START_TEST(every_kind_of_name_is_found)
     free(url);
     ck_assert_int_eq(rebuild(""), EXIT_OK);
     check_index(key, "L1 live 12 larder - a:1/sv00");
-    check_index("/k?k?k?", "a:1/sv00"); /* minikeyvalue's form says its own naming */
+    check_index("/k?k?k?", "a:1/sv00"); /* minikeyvalue's record format implies its naming. */
 }
 END_TEST
 
@@ -109,7 +109,7 @@ START_TEST(stray_files_are_no_error)
 }
 END_TEST
 
-/* What an identity and the tombstones are asked of. */
+/* Makes a:1 a larder-volume, which has an ID and lists its tombstones. */
 static void larder_volume(const char *subvolumes, const char *tombstones)
 {
     char health[300];
@@ -119,7 +119,7 @@ static void larder_volume(const char *subvolumes, const char *tombstones)
     (void)fake_answer("http://a:1/admin/tombstones?place=/sv00", 200, tombstones);
 }
 
-/* Raw as nginx writes it, and as larder-volume does. */
+/* nginx sends the raw byte, and larder-volume escapes it. */
 START_TEST(names_that_are_not_utf8_are_stray_files)
 {
     (void)fake_copy("a:1/sv00", "/k", 0, 5, NULL, "");
@@ -131,7 +131,7 @@ START_TEST(names_that_are_not_utf8_are_stray_files)
 }
 END_TEST
 
-/* What stands before a volume may speak JSON too: that is no empty directory. */
+/* A proxy in front of a volume may send JSON too, which must not pass for an empty directory. */
 START_TEST(an_answer_that_is_no_array_is_no_listing)
 {
     (void)fake_copy("a:1/sv00", "/k", 0, 5, NULL, "");
@@ -146,9 +146,9 @@ END_TEST
 #define DIRECTORY_OF(name) "{\"name\":\"" name "\",\"type\":\"directory\""
 #define BELOW              ",\"below\":"
 
-/* As larder's volumes answer: listings of directories come along with that of the one above. The
- * first has a file that tells a key, one that tells none, and a directory, whose own listing would
- * be one level too deep. Of the second it has not come along, nor, really, of the third. */
+/* A larder-volume includes the listings of subdirectories in their parent's listing. The first
+ * subdirectory has a key's file, a stray file, and a directory whose listing is one level too deep
+ * to count. The second comes without a listing, and the third with null. */
 START_TEST(listings_that_came_along_are_not_asked_for)
 {
     fake_add("http://a:1/sv00/54/57/deep/L2sxNTM%3D")->size = 5;
@@ -199,7 +199,7 @@ START_TEST(a_deleted_key_stays_deleted)
 }
 END_TEST
 
-/* Loop: a page, two documents, no JSON, an item without end, a list without end. */
+/* The cases: a web page, two documents, no JSON, an unterminated item, an unterminated list. */
 START_TEST(tombstones_that_are_none_stop_it)
 {
     static const char *const texts[] = {"<html>{}</html>", "{} {}", "{\"tombstones\":[{no json}]}",
@@ -222,7 +222,7 @@ START_TEST(a_damaged_copy_is_left_out_and_removed)
 }
 END_TEST
 
-/* --- what stops it --- */
+/* --- What stops a rebuild --- */
 
 static void old_index(void)
 {
@@ -237,7 +237,7 @@ static void old_index(void)
     ldb_close(index);
 }
 
-/* The old index has another volume than those on the command line. */
+/* Creates an old index with a volume that is not on the command line. */
 static void old_index_has(const char *volume)
 {
     const struct ldb_options options = {0};
@@ -259,10 +259,10 @@ START_TEST(a_volume_that_was_forgotten_stops_it)
     ck_assert_int_eq(rebuild(""), EXIT_TROUBLE);
     check_index("/old", "a:1");
     ck_assert_uint_eq(count_files("db"), 1);
-    ck_assert_int_eq(rebuild("--without d:1"), EXIT_TROUBLE); /* misspelt */
+    ck_assert_int_eq(rebuild("--without d:1"), EXIT_TROUBLE); /* The name is misspelt. */
     ck_assert_int_eq(rebuild("--without c:1"), EXIT_OK);
     check_index("!vc:1", "");
-    ck_assert_uint_eq(count_files("db"), 2); /* and the old one */
+    ck_assert_uint_eq(count_files("db"), 2); /* The old index is kept beside the new index. */
 }
 END_TEST
 
@@ -281,7 +281,7 @@ END_TEST
 START_TEST(a_volume_that_is_down_stops_it)
 {
     old_index();
-    fake_server_count = 1; /* b:1 does not answer */
+    fake_server_count = 1; /* b:1 does not respond. */
     ck_assert_int_eq(rebuild(""), EXIT_FAILED);
     check_index("/old", "a:1");
     ck_assert_uint_eq(count_files("db"), 1);
@@ -295,7 +295,7 @@ START_TEST(unless_it_is_left_out)
     ck_assert_int_eq(rebuild("--without b:1"), EXIT_OK);
     check_index("/k", "a:1");
     check_index("!w/k", "W1\nfew 1\n");
-    check_has("!vb:1", "\"added\":"); /* placement counts it */
+    check_has("!vb:1", "\"added\":"); /* The volume still counts for placement. */
 }
 END_TEST
 

@@ -1,5 +1,5 @@
-/* larder rebuild: the directory that it makes an index for is its own meanwhile, and is what it was
- * where it fails. */
+/* `larder rebuild` locks the index's directory while it runs, and leaves it unchanged if it
+ * fails. */
 #include <fcntl.h>
 #include <spawn.h>
 #include <sys/stat.h>
@@ -92,7 +92,7 @@ START_TEST(a_directory_that_was_not_there_is_held)
 }
 END_TEST
 
-/* One that is there, and empty, stays where the rebuild fails; one that was not does not. */
+/* After a failure, an empty directory still exists, and a missing directory is still missing. */
 START_TEST(a_failure_leaves_what_was_there)
 {
     char lock[120];
@@ -118,7 +118,7 @@ START_TEST(a_directory_that_is_no_index_is_refused)
     ck_assert_int_eq(rebuild(""), EXIT_FAILED);
     ck_assert_int_eq(access(file, F_OK), 0);
     ck_assert_int_eq(unlink(file), 0);
-    ck_assert_int_eq(rebuild(""), EXIT_OK); /* an empty one is fine */
+    ck_assert_int_eq(rebuild(""), EXIT_OK); /* An empty directory is accepted. */
     ck_assert_uint_eq(count_files("db"), 1);
 }
 END_TEST

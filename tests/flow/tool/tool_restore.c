@@ -1,5 +1,5 @@
-/* larder restore: whose directory it takes. That a master is started, and ended, at any moment
- * while it looks, takes no key from anybody. */
+/* Tests which directories `larder restore` accepts. No key is lost if a master starts and stops at
+ * any moment during its checks. */
 #include <dirent.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -11,12 +11,12 @@
 #include "tests/unit/common/checkpoint/checkpoint_fixture.h"
 #include "tools/larder/terminal/commands.h"
 
-/* --- locks are taken one after the other; before the n-th one a key comes into the index --- */
+/* --- A master writes a key just before the command takes its n-th lock --- */
 
-static int lock_to_meet; /* 0: none */
-static bool came;        /* a master could begin there, and has written */
+static int lock_to_meet; /* That n, or 0 for never. */
+static bool came;        /* The master was able to start, and has written its key. */
 
-/* In another process, as a lock is one's own to one's own process. */
+/* This runs in another process, because a process's own locks do not keep it out. */
 static void begin_and_end_a_master(void)
 {
     int status = -1;
@@ -26,7 +26,7 @@ static void begin_and_end_a_master(void)
         struct ldb *index;
         struct ldb_batch *batch = ldb_batch_new();
         if (ldb_open(&index, dir, &options, NULL) != ST_OK)
-            _exit(1); /* refused */
+            _exit(1); /* The index is locked. */
         ldb_batch_put(batch, "/precious", 9, "a:1", 3);
         _exit(ldb_write(index, batch, true, NULL) == ST_OK ? 0 : 2);
     }
@@ -35,7 +35,7 @@ static void begin_and_end_a_master(void)
     came = WEXITSTATUS(status) == 0;
 }
 
-/* In the place of libc's, for the command and LevelDB alike. */
+/* Replaces the C library's function, for both the command and LevelDB. */
 int fcntl(int fd, int cmd, ...)
 {
     va_list values;
@@ -47,7 +47,7 @@ int fcntl(int fd, int cmd, ...)
     return (int)syscall(SYS_fcntl, fd, cmd, value);
 }
 
-/* --- */
+/* --- The tests --- */
 
 static char backup[100];
 
@@ -84,7 +84,7 @@ static bool has_key(const char *key)
     return st == ST_OK;
 }
 
-/* Names and sizes of what is in the index' directory, added up. */
+/* Returns a hash of the names and sizes of the files in the index's directory. */
 static uint64_t fingerprint(void)
 {
     uint64_t sum = 0;
@@ -109,7 +109,7 @@ static void no_keys(void)
     make_index(dir, "!vhost:9");
 }
 
-/* Whichever lock it is that a master comes before: either it is refused, or its key stays. */
+/* A master starts before the lock `which`. Either the master is refused, or its key survives. */
 static void restore_meets(int which)
 {
     lock_to_meet = which;
@@ -144,7 +144,7 @@ START_TEST(an_index_with_keys_stays_as_it_is)
 }
 END_TEST
 
-/* Work is left to do for a key that is not visible any more: it is one all the same. */
+/* A key that is no longer visible, but has work left, still counts as a key. */
 START_TEST(an_index_with_work_stays_as_it_is)
 {
     make_index(dir, "!w/deleted");
@@ -165,10 +165,10 @@ START_TEST(a_directory_of_somebody_elses_stays_as_it_is)
 }
 END_TEST
 
-/* LevelDB has begun a diary there by the time that it is refused. */
+/* By the time that the master is refused, LevelDB has created its LOG file in the directory. */
 START_TEST(nor_is_a_master_in_the_way_that_was_refused)
 {
-    lock_to_meet = 2; /* ours, then that of the new index */
+    lock_to_meet = 2; /* The first lock is the command's, and the second the new index's. */
     ck_assert_int_eq(truncate(backup, 1000), 0);
     ck_assert_int_eq(restore(), EXIT_FAILED);
     ck_assert(lock_to_meet == 0 && !came);
@@ -183,7 +183,7 @@ START_TEST(a_failure_leaves_what_was_there)
     ck_assert(!is_there(dir));
     ck_assert_int_eq(mkdir(dir, 0755), 0);
     ck_assert_int_eq(restore(), EXIT_FAILED);
-    ck_assert_int_eq(rmdir(dir), 0); /* it is empty */
+    ck_assert_int_eq(rmdir(dir), 0); /* The directory is empty. */
 }
 END_TEST
 

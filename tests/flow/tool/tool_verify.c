@@ -1,4 +1,4 @@
-/* larder verify, from the list of keys and the volumes to its exit status, without a network. */
+/* Tests `larder verify` with fake servers, from the list of keys and volumes to its exit status. */
 #include <signal.h>
 #include <sys/stat.h>
 
@@ -8,7 +8,7 @@
 
 #define MD5_A "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
 #define MD5_B "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
-/* of five times 'x', which is what the fixture serves */
+/* The MD5 of five times 'x', which the fixture serves. */
 #define MD5_X "fb0e22c79ac75679e9881e6ba183b354"
 
 static char dir[64];
@@ -31,11 +31,11 @@ static void setup(void)
 static void teardown(void)
 {
     (void)unlink(out);
-    ck_assert_int_eq(rmdir(dir), 0); /* so nothing of the scratch database is left */
+    ck_assert_int_eq(rmdir(dir), 0); /* Nothing of the scratch database is left. */
     fake_clear();
 }
 
-/* A record with copies at sv00 of both volumes. */
+/* Appends a record with replicas on sv00 of both volumes. */
 static void add_record(struct buf *out_text, const char *key, const char *md5, const char *more)
 {
     buf_addf(out_text,
@@ -45,7 +45,7 @@ static void add_record(struct buf *out_text, const char *key, const char *md5, c
              key, md5, more);
 }
 
-/* The index has these keys, each with two copies (the list ends with NULL). */
+/* Gives the index these keys, each with two replicas. The list ends with NULL. */
 static void index_has(const char *const *keys, const char *md5, const char *more)
 {
     struct buf page = BUF_INIT;
@@ -72,7 +72,7 @@ static void both_copies(const char *key, const char *md5)
     (void)fake_copy("b:1/sv00", key, 3, 5, md5, "");
 }
 
-/* Runs it with its standard output in a file. */
+/* Runs the command with its standard output in a file. */
 static int verify(const char *more)
 {
     char arguments[300];
@@ -82,7 +82,7 @@ static int verify(const char *more)
     return fake_run(verify_run, arguments);
 }
 
-/* What it printed. The caller frees it. */
+/* Returns the command's output. The caller frees it. */
 static struct buf output(void)
 {
     struct buf text = BUF_INIT;
@@ -103,7 +103,7 @@ static void check_output(const char *piece)
 
 static const char *const two_keys[] = {"/a", "/b", NULL};
 
-/* Both keys, as the index has them and with both copies. */
+/* Adds two keys to the index, and both of their replicas to the volumes. */
 static void two_keys_stand(const char *md5)
 {
     index_has(two_keys, md5, "");
@@ -111,14 +111,14 @@ static void two_keys_stand(const char *md5)
     both_copies("/b", md5);
 }
 
-/* Verifies, and looks for the text in what it prints. */
+/* Runs the command, and checks its exit status, and that its output contains the text. */
 static void verify_says(const char *more, int result, const char *text)
 {
     ck_assert_int_eq(verify(more), result);
     check_output(text);
 }
 
-/* Records name b:1; it is reached at c:1. */
+/* The records name b:1, whose address is now c:1. */
 START_TEST(a_volume_that_has_moved)
 {
     struct fake_entry *moved = NULL;
@@ -191,7 +191,7 @@ END_TEST
 
 START_TEST(only_a_deep_check_reads_the_values)
 {
-    two_keys_stand(MD5_A); /* the fixture's values have another */
+    two_keys_stand(MD5_A); /* The fixture's objects have another MD5. */
     ck_assert_int_eq(verify(""), EXIT_OK);
     verify_says("--deep", EXIT_FAILED, "4 problems: 4 md5\n");
 }
@@ -215,7 +215,7 @@ START_TEST(few_copies_are_told)
 }
 END_TEST
 
-/* --- while clients go on --- */
+/* --- While clients are writing --- */
 
 START_TEST(a_value_written_after_the_scan_is_no_fault)
 {
@@ -233,7 +233,7 @@ START_TEST(a_value_deleted_after_the_scan_is_no_fault)
     index_has(one_key, MD5_A, "");
     both_copies("/a", MD5_A);
     (void)fake_copy("a:1/sv00", "/gone", 0, 5, MD5_A, "");
-    /* The listing still has it; the volume does not. */
+    /* The listing still has the file, but the volume does not. */
     struct fake_entry *entry = &fake_entries[fake_count - 1];
     char directory[200];
     char listing[240];
@@ -243,7 +243,7 @@ START_TEST(a_value_deleted_after_the_scan_is_no_fault)
     (void)snprintf(listing, sizeof listing, "%s?meta&fragments&client-keys&unsorted", directory);
     (void)fake_answer(listing, 200, buf_text(&list));
     free(entry->url);
-    entry->url = strdup(directory); /* so that the directory is still found */
+    entry->url = strdup(directory); /* The directory must still be found. */
     ck_assert_int_eq(verify(""), EXIT_OK);
     buf_free(&list);
 }
@@ -251,7 +251,7 @@ END_TEST
 
 static unsigned record_requests;
 
-/* The record changes with every look. */
+/* Changes the record each time it is read. */
 static void change_record(const char *method UNUSED, const char *url)
 {
     if (strcmp(url, "http://m:1/a?record") != 0)
@@ -278,7 +278,7 @@ START_TEST(a_key_that_changes_all_the_time_is_not_checked)
 }
 END_TEST
 
-/* --- what cannot be checked --- */
+/* --- What cannot be checked --- */
 
 START_TEST(a_volume_that_is_down_cannot_be_checked)
 {
@@ -288,7 +288,8 @@ START_TEST(a_volume_that_is_down_cannot_be_checked)
 }
 END_TEST
 
-/* Loop: no JSON, no list, one without a name: going on would be to overlook a volume. */
+/* The response is no JSON, has no list, or has a volume without a name. To continue would be to
+ * overlook a volume. */
 START_TEST(a_list_of_volumes_that_is_none)
 {
     static const char *const lists[] = {"volumes", "{\"list\":[]}",
@@ -307,7 +308,7 @@ static void interrupt_the_second_look(const char *method UNUSED, const char *url
     done = done || strstr(url, "?record") != NULL;
 }
 
-/* A copy that is not read any more, for a signal has come, is not one that is missing. */
+/* A replica that was not read because of a signal must not count as missing. */
 START_TEST(an_interruption_makes_no_findings)
 {
     static const char *const one_key[] = {"/b", NULL};
@@ -326,7 +327,7 @@ START_TEST(unless_it_is_left_out)
     two_keys_stand(MD5_A);
     fake_server_count = 2;
     ck_assert_int_eq(verify("--without b:1"), EXIT_OK);
-    ck_assert_int_eq(verify("--without b:1 --deep"), EXIT_FAILED); /* a:1 is read */
+    ck_assert_int_eq(verify("--without b:1 --deep"), EXIT_FAILED); /* a:1 is still read. */
 }
 END_TEST
 
@@ -337,7 +338,7 @@ START_TEST(without_a_master_nothing_can_be_checked)
 }
 END_TEST
 
-/* --- repairing an index of a backup --- */
+/* --- Repairing an index that was restored from a backup --- */
 
 static struct fake_entry *begin_of_repair(void)
 {
@@ -346,7 +347,7 @@ static struct fake_entry *begin_of_repair(void)
     return fake_method("POST", "http://m:1/admin/reconcile?begin", 204, NULL);
 }
 
-/* Loop: the master sees that it is another; only the tool does. */
+/* Either the master reports the volume as foreign, or only the command notices its other ID. */
 START_TEST(a_volume_that_is_not_the_one_is_refused)
 {
     const struct fake_entry *begin = begin_of_repair();
@@ -356,12 +357,13 @@ START_TEST(a_volume_that_is_not_the_one_is_refused)
                            "{\"name\":\"b:1\",\"state\":\"foreign\"}]}");
     ck_assert_int_eq(verify("--repair --adopt"), EXIT_TROUBLE);
     ck_assert_uint_eq(begin->requests, 0);
-    ck_assert_int_eq(verify("--repair --adopt --without b:1"), EXIT_TROUBLE); /* no list of keys */
+    /* It fails later, because the fixture has no list of keys. */
+    ck_assert_int_eq(verify("--repair --adopt --without b:1"), EXIT_TROUBLE);
     ck_assert_uint_eq(begin->requests, 1);
 }
 END_TEST
 
-/* Loop: a volume is down; one to leave out is misspelt; there is no scratch directory. */
+/* The cases: a volume is down, --without is misspelt, or the scratch directory does not exist. */
 START_TEST(nothing_is_stopped_for_a_repair_that_cannot_begin)
 {
     static const char *const more[] = {"--repair --adopt", "--repair --adopt --without b:2",
@@ -374,8 +376,7 @@ START_TEST(nothing_is_stopped_for_a_repair_that_cannot_begin)
 }
 END_TEST
 
-/* A repair that cannot come to its end, since there is no list of keys; what it says is in the
- * output. */
+/* Runs a repair that fails because there is no list of keys. Its messages go to the output file. */
 static void repair_said(void)
 {
     int old = dup(STDERR_FILENO);
@@ -383,7 +384,7 @@ static void repair_said(void)
     ck_assert_int_ge(dup2(fileno(stdout), STDERR_FILENO), 0);
     char arguments[200];
     (void)snprintf(arguments, sizeof arguments, "-m m:1 --repair --adopt --scratch %s", dir);
-    ck_assert_int_eq(fake_run(verify_run, arguments), EXIT_TROUBLE); /* no list of keys */
+    ck_assert_int_eq(fake_run(verify_run, arguments), EXIT_TROUBLE); /* There is no list of keys. */
     ck_assert_int_ge(dup2(old, STDERR_FILENO), 0);
     (void)close(old);
 }
@@ -395,7 +396,7 @@ START_TEST(a_repair_that_fails_says_that_writes_are_refused)
         fake_method("POST", "http://m:1/admin/reconcile?leave", 204, NULL);
     repair_said();
     ck_assert_uint_eq(begin->requests, 1);
-    ck_assert_uint_eq(leave->requests, 1); /* the next one need not wait */
+    ck_assert_uint_eq(leave->requests, 1); /* The next repair need not wait. */
     check_output("writes stay refused");
 }
 END_TEST

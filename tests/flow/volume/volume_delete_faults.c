@@ -1,7 +1,7 @@
 /*
- * GET, listings, DELETE, UNLINK, seals and tombstones on a disk that fails: every call fails once.
- * Nothing is acknowledged that a power loss would undo, and a value never goes before its tombstone
- * is there.
+ * Tests GET, listings, DELETE, UNLINK, seals and tombstones while each call to the disk fails in
+ * turn. Nothing is acknowledged that a power loss would undo, and an object is never removed before
+ * its tombstone exists.
  */
 #include "common/format/objects/key.h"
 #include "common/format/objects/name.h"
@@ -10,9 +10,9 @@
 enum { MANY_CALLS = 200 };
 
 static const char value[] = "a value";
-static struct label label;  /* of the key's file */
-static char path[256];      /* "/sv00/aa/bb/NAME" of the key */
-static char tombstone[256]; /* its tombstone's file, below volume_dir */
+static struct label label;  /* The label of the key's file. */
+static char path[256];      /* The key's path, "/sv00/aa/bb/NAME". */
+static char tombstone[256]; /* The path of its tombstone, below volume_dir. */
 
 static void make_names(void)
 {
@@ -57,11 +57,11 @@ static bool unlinked_is_listed(void)
     return body_has("\"unlinked\":true");
 }
 
-/* A request of which every call fails once. */
+/* A request whose calls to the disk each fail once. */
 struct scenario {
     const char *method;
     const char *field;
-    bool reads; /* answered 200 where it works, else 204 */
+    bool reads; /* Its status on success is 200 instead of 204. */
 };
 
 static void check_delete(int status)
@@ -97,7 +97,7 @@ static void check_get(int status)
         ck_assert(body_is(value, sizeof value));
         return;
     }
-    ck_assert(value_is(path, value, sizeof value)); /* the next time */
+    ck_assert(value_is(path, value, sizeof value)); /* The next GET succeeds. */
 }
 
 static bool try_fault(const struct scenario *scenario, void (*check)(int status), int err,
@@ -112,7 +112,7 @@ static bool try_fault(const struct scenario *scenario, void (*check)(int status)
     ck_assert_msg(status == good || status == 500 || status == 507, "status %d", status);
     ck_assert_msg(fired || status == good, "status %d, and nothing failed", status);
     ck_assert_msg(status == good || fired, "%d", status);
-    /* What fails on the short way of a GET is tried once more on the long one; only that counts. */
+    /* If a GET's fast path fails, the slow path tries again, and only that attempt counts. */
     bool again = scenario->reads && !strcmp(faults.failed, "stat");
     ck_assert_msg(status != good || !passed_over() || again, "acknowledged though %s failed",
                   faults.failed);
@@ -147,7 +147,7 @@ START_TEST(test_tombstone)
 }
 END_TEST
 
-/* As when its temp file or a directory vanishes. */
+/* ENOENT occurs if the tombstone's temporary file or a directory vanishes. */
 START_TEST(test_tombstone_meets_no_such_file)
 {
     bool fired = true;
@@ -203,7 +203,7 @@ START_TEST(test_get)
 }
 END_TEST
 
-/* A value is in the listing, or its directory is left to be asked for itself, or there is none. */
+/* The listing includes the object, omits the subdirectory's contents, or fails entirely. */
 START_TEST(test_list)
 {
     unsigned left_out = 0, refused = 0;
@@ -241,8 +241,8 @@ static void make_link(const char *name, const char *target)
     ck_assert_int_eq(symlink(target, full), 0);
 }
 
-/* A directory behind a link that cannot be followed is not left out, which would look as if there
- * were none; that of one which leads nowhere is none. */
+/* A link that cannot be followed fails the listing, because leaving it out would hide a directory.
+ * A dangling link is listed, but not as a directory. */
 START_TEST(test_list_of_links)
 {
     begin();
@@ -255,7 +255,7 @@ START_TEST(test_list_of_links)
     faults.locked = "linked";
     (void)pthread_mutex_unlock(&faults.lock);
     ck_assert_int_eq(ask_plain("GET", "/sv00/?meta"), 500);
-    ck_assert(state_is("up")); /* the other disk is none of this volume's */
+    ck_assert(state_is("up")); /* The link's target is not a disk of this volume. */
     end();
 }
 END_TEST
@@ -284,7 +284,7 @@ START_TEST(test_dropped_tombstone)
 }
 END_TEST
 
-/* A 404 says that the value is gone, so that must be durable too. */
+/* A 404 says that the object is gone, so that must be durable too. */
 START_TEST(test_not_found_is_durable)
 {
     begin();

@@ -1,7 +1,6 @@
 /*
- * The disk of a volume, whose calls can be made to fail: the k-th of them, or those on a certain
- * file. It knows what a power loss would take, which files are open, and how often a sync was asked
- * for.
+ * A disk on which a test can make the k-th call fail, or all calls for a certain file. It tracks
+ * what a power loss would discard, which files are open, and how many syncs were requested.
  */
 #ifndef LARDER_TESTS_FLOW_VOLUME_FAULTS_H
 #define LARDER_TESTS_FLOW_VOLUME_FAULTS_H
@@ -21,8 +20,8 @@
 #include "volume/disk/disk.h"
 
 enum fault_kind {
-    FAULT_ERROR, /* the call fails with `err` */
-    FAULT_SHORT, /* a write takes only a part; other calls are let through */
+    FAULT_ERROR, /* The call fails with `err`. */
+    FAULT_SHORT, /* A write is short, and other calls succeed. */
 };
 
 static struct {
@@ -30,17 +29,17 @@ static struct {
     bool armed;
     enum fault_kind kind;
     int err;
-    unsigned at;        /* the call that fails, from 1 */
-    unsigned calls;     /* so far */
-    char failed[32];    /* the name of the call that did; "" */
-    ino_t unreadable;   /* a file whose every read fails; 0: none */
-    const char *locked; /* the end of a path that may not be opened (EACCES); NULL: none */
-    bool uncached;      /* no file is in the page cache */
-    bool renamed;       /* a value was put in its place */
-    bool open[1024];    /* by descriptor: opened since the beginning, and not closed again */
-    unsigned syncs;     /* that were asked for */
-    unsigned bypasses;  /* files that were to be written or read past the page cache */
-    ino_t dirty[256];   /* files and directories with changes that a power loss would take */
+    unsigned at;        /* The call that fails, counted from 1. */
+    unsigned calls;     /* The number of calls so far. */
+    char failed[32];    /* The name of the call that has failed, or "". */
+    ino_t unreadable;   /* A file whose every read fails, or 0. */
+    const char *locked; /* Opening a path with this ending fails with EACCES. It may be NULL. */
+    bool uncached;      /* No file is in the page cache. */
+    bool renamed;       /* An object was renamed to its final name. */
+    bool open[1024];    /* The descriptors that were opened and not closed yet. */
+    unsigned syncs;     /* The number of syncs that were requested. */
+    unsigned bypasses;  /* The number of files that asked to bypass the page cache. */
+    ino_t dirty[256];   /* The files and directories whose changes a power loss would discard. */
     size_t dirty_count;
 } faults = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
@@ -62,7 +61,7 @@ static inline void faults_reset(void)
 static inline void faults_arm(enum fault_kind kind, int err, unsigned at)
 {
     faults_reset();
-    (void)pthread_mutex_lock(&faults.lock); /* a thread of the scrub may be at a disk */
+    (void)pthread_mutex_lock(&faults.lock); /* A scrub thread may be using the disk. */
     faults.kind = kind;
     faults.err = err;
     faults.at = at;
@@ -77,10 +76,11 @@ static inline void faults_disarm(void)
     (void)pthread_mutex_unlock(&faults.lock);
 }
 
-/* The threads that look at the disks each second, and those of the scrub, would take a failure that
- * is meant for a request. They are known by a call that only they make, before any on a disk. */
+/* The threads that check the disks each second, and the scrub's threads, must not consume a failure
+ * that is meant for a request. Each is recognized by a call that only it makes, before it uses a
+ * disk. */
 static _Thread_local enum { SERVES, LOOKS, SCRUBS } thread_does;
-static _Atomic bool scrub_fails; /* set by a test that is about it */
+static _Atomic bool scrub_fails; /* The tests of the scrub set this. */
 
 int setpriority(__priority_which_t which UNUSED, id_t who UNUSED, int prio UNUSED)
 {
@@ -99,7 +99,7 @@ void wrapped_check(struct subvolumes *all)
     real_check(all);
 }
 
-/* Counts a call; true (errno set) where it is the one that fails. */
+/* Counts a call. Returns true, and sets errno, if this call is to fail. */
 static inline bool fault_now(const char *name)
 {
     bool now = false;
@@ -118,7 +118,7 @@ static inline bool fault_now(const char *name)
     return now;
 }
 
-/* For a request that was answered well: whether a call failed that must not. */
+/* Returns whether a call has failed that a successful request must not ignore. */
 static inline bool passed_over(void)
 {
     return faults.failed[0] && strcmp(faults.failed, "close") != 0;
@@ -167,7 +167,7 @@ static inline unsigned count_open(void)
     return count;
 }
 
-/* How many descriptors are never closed: who looks at the disk just now has a moment for it. */
+/* Returns the number of leaked descriptors. It waits for any disk check to close its own. */
 static inline unsigned faults_left_open(void)
 {
     for (int i = 0; i < 1000 && count_open(); i++)
@@ -184,7 +184,7 @@ static inline bool is_locked(const char *path)
     return locked && len >= end && !strcmp(path + len - end, locked);
 }
 
-/* --- the disk's calls --- */
+/* --- The disk's calls --- */
 
 static inline int twin_open(int dir, const char *path, int flags, mode_t mode)
 {
@@ -206,12 +206,12 @@ static inline int twin_open_cached(int dir, const char *path, int flags)
     return fd;
 }
 
-/* As Linux: the descriptor is gone, whatever the result. */
+/* As on Linux, the descriptor is closed even if the call fails. */
 static inline int twin_close(int fd)
 {
     bool fails = fault_now("close");
     int saved = errno;
-    note_open(fd, false); /* before it: another thread may get the same number */
+    note_open(fd, false); /* This comes first, because another thread may reuse the number. */
     int result = close(fd);
     errno = saved;
     return fails ? -1 : result;
@@ -257,8 +257,8 @@ static inline ssize_t twin_read_cached(int fd, void *to, size_t len, uint64_t of
     return -1;
 }
 
-/* Reading beside the page cache first waits until the file is on the disk. */
-static bool through_cache; /* set by a test before it starts a volume: it is read as all else is */
+/* A direct read first waits until the file is on the disk, which is slow. */
+static bool through_cache; /* A test sets this before it starts a volume, to turn direct I/O off. */
 
 static inline int twin_bypass(int fd, bool on)
 {
@@ -273,7 +273,7 @@ static inline void twin_forget(int fd, uint64_t offset, uint64_t len)
     disk_real.drop_cache(fd, offset, len);
 }
 
-/* The test says what is in the page cache: the kernel drops pages when it likes. */
+/* The test decides what is in the page cache, because the kernel may drop pages at any time. */
 static inline int twin_cached(int fd UNUSED, uint64_t offset UNUSED, uint64_t len UNUSED)
 {
     return !is_uncached();
@@ -284,7 +284,7 @@ static inline int twin_spread(int fd, uint64_t offset, uint64_t len)
     return fault_now("spread") ? -1 : disk_real.start_writeback(fd, offset, len);
 }
 
-/* What matters is that it was asked for: waiting for a real disk would only take time. */
+/* Only records the sync, because waiting for a real disk would waste time. */
 static inline int twin_sync(int fd)
 {
     faults.syncs++;

@@ -1,6 +1,6 @@
 /*
- * A volume inside of the test's process, on a directory of its own, with the disk of
- * volume_faults.h; and a client that asks it.
+ * A volume server within the test's process, and a client for it. The server has a temporary
+ * directory, and uses the disk of volume_faults.h.
  */
 #ifndef LARDER_TESTS_FLOW_VOLUME_FIXTURE_H
 #define LARDER_TESTS_FLOW_VOLUME_FIXTURE_H
@@ -29,10 +29,10 @@
 #include "volume/server.h"
 
 /*
- * In the place of libc's: what the volume syncs beside its values (identities; all of a disk at its
- * first sight) is durable as far as these tests can see. A real disk that others use as well takes
- * a tenth of a second for each, and the tests start some hundred volumes. What must be asked to be
- * synced of values goes through that disk, which keeps count.
+ * Replaces the C library's function, so that the syncs of metadata, such as IDs and newly found
+ * disks, take no time. On a busy disk each would take a tenth of a second, and the tests start
+ * hundreds of servers. The syncs of objects go through the disk of volume_faults.h, which counts
+ * them.
  */
 int fsync(int fd)
 {
@@ -68,13 +68,13 @@ static inline void volume_remove_dir(void)
     (void)nftw(volume_dir, remove_one, 16, FTW_DEPTH | FTW_PHYS);
 }
 
-/* Starts a volume on volume_dir; `master` is an option of it, or NULL. */
+/* Starts a volume server on volume_dir. `master` is its option --master=…, or NULL. */
 static inline void volume_start_with(const struct disk *disk, char *master)
 {
     char *argv[] = {"larder-volume",     "--port=0",    "--dir",          volume_dir, "--threads=1",
                     "--pool-threads=16", "--reserve=0", "--scrub-days=0", master,     NULL};
     (void)signal(SIGPIPE, SIG_IGN);
-    log_set_level((enum log_level)(LOG_ERROR + 1)); /* faults are what these tests are about */
+    log_set_level((enum log_level)(LOG_ERROR + 1)); /* These tests cause faults on purpose. */
     ck_assert_int_eq(config_parse(&volume_config, master ? 9 : 8, argv), OPTIONS_OK);
     ck_assert_int_eq(server_start(&volume, &volume_config, disk), ST_OK);
     fetcher = http_fetcher_new();
@@ -89,7 +89,7 @@ static inline void volume_start(const struct disk *disk)
 static inline void volume_stop(void)
 {
     http_fetcher_free(fetcher);
-    /* It gives a look at the disk two seconds, and the real one may stand for longer. */
+    /* The server waits two seconds for a disk check, but the real disk may stall for longer. */
     uint64_t began = loop_now_ms();
     bool stopped = server_stop(volume, 10000);
     ck_assert_msg(stopped || loop_now_ms() - began < 10000, "requests are still under way");
@@ -119,7 +119,7 @@ fill_pattern(char *data, size_t len, size_t step)
     }
 }
 
-static bool in_chunks; /* bodies are sent without saying how long they are */
+static bool in_chunks; /* Bodies are sent in chunks, without a length. */
 
 struct sending {
     const char *data;
@@ -136,7 +136,7 @@ static inline size_t send_more(void *arg, char *to, size_t max)
     return len;
 }
 
-/* Asks; the status of the answer. `body` may be NULL; `field` is a further header, or NULL. */
+/* Sends a request, and returns the status. `body` and the further header `field` may be NULL. */
 static inline int ask(const char *method, const char *path, const char *body, size_t len,
                       const char *field)
 {
@@ -162,7 +162,7 @@ static inline int ask_plain(const char *method, const char *path)
     return ask(method, path, NULL, 0, NULL);
 }
 
-/* True where the answer's body is exactly this. */
+/* Returns whether the response's body is exactly this. */
 static inline bool body_is(const char *value, size_t len)
 {
     size_t got;
@@ -170,13 +170,13 @@ static inline bool body_is(const char *value, size_t len)
     return got == len && memcmp(body, value, len) == 0;
 }
 
-/* True where GET answers exactly this. */
+/* Returns whether a GET returns exactly these bytes. */
 static inline bool value_is(const char *path, const char *value, size_t len)
 {
     return ask_plain("GET", path) == 200 && body_is(value, len);
 }
 
-/* True where the answer's body has this text. */
+/* Returns whether the response's body contains this text. */
 static inline bool body_has(const char *text)
 {
     size_t len;
@@ -184,7 +184,7 @@ static inline bool body_has(const char *text)
     return memmem(body, len, text, strlen(text)) != NULL;
 }
 
-/* The state that health says sv00 is in. */
+/* Returns whether the health report has this state for sv00. */
 static inline bool state_is(const char *state)
 {
     char text[64];
@@ -193,7 +193,7 @@ static inline bool state_is(const char *state)
     return body_has(text);
 }
 
-/* Files below volume_dir/path, without those whose names begin with a dot. */
+/* Counts the files below volume_dir/path, except those whose names begin with a dot. */
 static inline unsigned files_in(const char *path)
 {
     char full[256];
@@ -210,7 +210,7 @@ static inline unsigned files_in(const char *path)
 
 enum { PATIENCE_MS = 20000 };
 
-/* For what a thread of the volume, or of the test, is about to set. */
+/* Waits until a thread of the server or of the test has set the flag. */
 static inline void wait_until_set(atomic_bool *flag)
 {
     uint64_t give_up = loop_now_ms() + PATIENCE_MS;

@@ -1,6 +1,6 @@
 /*
- * GET of values that are damaged or cannot be read: whatever their size, and whichever byte it is,
- * no answer looks whole and has a wrong byte. And what was verified lately is not read once more.
+ * Tests GETs of objects that are corrupt or unreadable. Whatever the size and the corrupt byte, no
+ * complete response has a wrong byte. An object that was verified recently is not verified again.
  */
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -24,7 +24,7 @@ static const char path[] = "/sv00/aa/bb/value";
 static const size_t sizes[] = {1, 1000, CHUNK + 4000, MIB, MIB + 1, LARGE};
 enum { SIZES = sizeof sizes / sizeof sizes[0], FIRST_LARGE = 4 };
 
-static char value[HUGE]; /* of which the first bytes are put */
+static char value[HUGE]; /* Each test stores the first bytes of this. */
 
 static void begin(const char *at, size_t len)
 {
@@ -43,7 +43,7 @@ static void end(void)
 
 /* --- The client --- */
 
-/* GET or HEAD; ST_OK: the answer is complete. */
+/* Sends a GET or a HEAD. Returns ST_OK if the response is complete. */
 static enum status get(const char *method, const char *at, const char *field)
 {
     char url[512];
@@ -61,7 +61,7 @@ static bool body_has_bytes(size_t offset, size_t len)
     return got == len && (len == 0 || memcmp(body, value + offset, len) == 0);
 }
 
-/* A number of /admin/metrics. */
+/* Returns a number from /admin/metrics. */
 static unsigned metric(const char *name)
 {
     char line[100];
@@ -79,14 +79,14 @@ static unsigned verified(void)
     return metric("reads_verified_total");
 }
 
-/* --- Damage --- */
+/* --- Corrupting files --- */
 
 static void full_path(const char *at, char full[400])
 {
     (void)snprintf(full, 400, "%s%s", volume_dir, at);
 }
 
-/* As a disk would: neither size nor mtime tell of it. */
+/* Flips a bit as a failing disk would, without changing the size or the mtime. */
 static void flip(const char *at, size_t offset)
 {
     char full[400], byte;
@@ -103,7 +103,7 @@ static void flip(const char *at, size_t offset)
     (void)close(fd);
 }
 
-/* Changes the ctime, and nothing else: it has to be verified again. */
+/* Changes only the ctime, which makes the server verify the file again. */
 static void touch(const char *at)
 {
     char full[400];
@@ -136,10 +136,10 @@ static void wait_gone(const char *at)
 START_TEST(test_verified_once)
 {
     size_t len = sizes[_i];
-    bool large = _i >= FIRST_LARGE;          /* verified on every read */
-    unsigned first = large ? 3 : len == MIB; /* one MiB went past the page cache */
+    bool large = _i >= FIRST_LARGE;          /* A large object is verified on every read. */
+    unsigned first = large ? 3 : len == MIB; /* A PUT of one MiB bypasses the page cache. */
     begin(path, len);
-    for (int i = 0; i < 3; i++) /* else the PUT has hashed what is there */
+    for (int i = 0; i < 3; i++) /* A smaller object counts as verified by its PUT. */
         ck_assert(value_is(path, value, len));
     ck_assert_uint_eq(verified(), first);
     for (unsigned round = 1; round <= 2; round++) {
@@ -153,7 +153,7 @@ START_TEST(test_verified_once)
 }
 END_TEST
 
-/* The same by the kernel's word. It may drop a page at any time, but not each time. */
+/* This uses the real page cache. The kernel may drop a page at any time, but not every time. */
 START_TEST(test_in_the_real_cache)
 {
     enum { READS = 10 };
@@ -168,7 +168,7 @@ START_TEST(test_in_the_real_cache)
 }
 END_TEST
 
-/* What has left the page cache comes from the disk: verified each time. */
+/* An object that has left the page cache comes from the disk, and is verified on each read. */
 START_TEST(test_out_of_the_cache)
 {
     size_t len = sizes[_i];
@@ -243,7 +243,7 @@ START_TEST(test_empty_value)
 }
 END_TEST
 
-/* Nobody knows what they should be. */
+/* A file without attributes has no MD5 to be verified against. */
 START_TEST(test_plain_files)
 {
     char full[400];
@@ -259,9 +259,9 @@ START_TEST(test_plain_files)
 }
 END_TEST
 
-/* --- Damage --- */
+/* --- Corrupt objects --- */
 
-/* The first byte, the last, one in the middle, and those around the end of a chunk. */
+/* Returns the first byte, the last, one in the middle, or one near the end of a chunk. */
 static size_t position(size_t len, unsigned number)
 {
     const size_t positions[] = {0, len - 1, len / 2, CHUNK - 1, CHUNK, len - len % 4096};
@@ -293,7 +293,7 @@ static void break_digest(void)
     ck_assert_int_eq(setxattr(full, name, "no digest at all", 16, XATTR_REPLACE), 0);
 }
 
-/* An attribute that cannot be one is damage, too. */
+/* A malformed attribute counts as corruption too. */
 START_TEST(test_broken_digest)
 {
     begin(path, sizes[_i]);
@@ -354,7 +354,7 @@ START_TEST(test_repeated_range)
 }
 END_TEST
 
-/* A part of a small value is as good as the whole of it. */
+/* A range of a small object is served only if the entire object is intact. */
 START_TEST(test_range_of_a_damaged_value)
 {
     begin(path, 1000);
@@ -365,7 +365,7 @@ START_TEST(test_range_of_a_damaged_value)
 }
 END_TEST
 
-/* For larder's own copies, which compare digests themselves; and answers without any byte. */
+/* larder's own copies verify the MD5 themselves, and responses without a body need no check. */
 START_TEST(test_not_verified)
 {
     size_t len = sizes[_i];
@@ -397,7 +397,8 @@ START_TEST(test_unreadable)
 }
 END_TEST
 
-/* Each call of a GET fails once: the right bytes, an error, or a cut connection. */
+/* Fails the k-th call of a GET, which must yield the right bytes, an error or a broken
+ * connection. */
 static bool try_fault(size_t len, int err, unsigned k)
 {
     begin(path, len);
@@ -417,14 +418,14 @@ START_TEST(test_every_call_fails_once)
 {
     static const int errors[] = {EIO, ENOMEM, EINTR};
     unsigned k = 1;
-    unsigned step = _i < 2 ? 1 : 3; /* where a call fails matters more than how */
+    unsigned step = _i < 2 ? 1 : 3; /* Which call fails matters more than the error. */
     while (k < MANY_CALLS && try_fault(_i % 2 ? LARGE : 1000, errors[_i / 2], k))
         k += step;
     ck_assert_msg(k > 8 && k < MANY_CALLS, "%u calls", k);
 }
 END_TEST
 
-/* --- Readers that take nothing --- */
+/* --- Clients that do not read --- */
 
 enum { READERS = 100 };
 
@@ -444,7 +445,7 @@ static int connect_slowly(const char *at)
     return fd;
 }
 
-/* Reads to the end; what follows the head must be the value. */
+/* Reads the response to its end, and checks that its body is the object. */
 static void finish_reading(int fd, size_t len)
 {
     static char text[LONG + 2000];
@@ -462,14 +463,14 @@ static void finish_reading(int fd, size_t len)
     ck_assert_int_eq(memcmp(body, value, len), 0);
 }
 
-/* More of them than there is memory for: the rest gets the value from the page cache, verified all
- * the same, and all of them get it whole. */
+/* There are more readers than there is memory for. The others get the object from the page cache,
+ * still verified, and every reader gets all of it. */
 START_TEST(test_slow_readers)
 {
     size_t len = sizes[_i];
     int fds[READERS];
     begin(path, len);
-    faults.uncached = true; /* each of them has it verified */
+    faults.uncached = true; /* Each reader then causes a verification. */
     for (unsigned i = 0; i < READERS; i++)
         fds[i] = connect_slowly(path);
     uint64_t until = loop_now_ms() + DEADLINE_MS;
@@ -498,7 +499,7 @@ START_TEST(test_stalled_readers)
 }
 END_TEST
 
-/* The connection goes in the midst of a stream: nothing is left behind (the sanitizer tells). */
+/* The client disconnects in the middle of a response. The sanitizer checks that nothing leaks. */
 START_TEST(test_readers_that_go)
 {
     size_t len = _i ? LONG : LARGE;

@@ -1,6 +1,6 @@
 /*
- * Large values where the room for answers is gone, since slow readers have it: they are sent as
- * they are read all the same, and never whole where they are damaged.
+ * A large GET still streams when slow readers have used up the memory budget. The response for a
+ * corrupt object is never complete.
  */
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -31,7 +31,7 @@ static void wait_until(atomic_bool *flag)
     ck_assert(atomic_load(flag));
 }
 
-/* The rest of the value is not to be had before its beginning has arrived. */
+/* Holds back the rest of the object until its beginning has reached the client. */
 static ssize_t holding_read(int fd, void *to, size_t len, uint64_t offset)
 {
     if (atomic_load(&holds) && atomic_fetch_add(&reads, 1) == 100)
@@ -39,7 +39,7 @@ static ssize_t holding_read(int fd, void *to, size_t len, uint64_t offset)
     return disk_real.read(fd, to, len, offset);
 }
 
-/* How many bytes of the value arrive. */
+/* Returns how many bytes of the object arrive. */
 static size_t get_value(void)
 {
     static const char request[] =
@@ -61,7 +61,8 @@ static size_t get_value(void)
     return body ? got - (size_t)(body + 4 - answer) : 0;
 }
 
-/* Its ctime changes, so it has to be verified again. */
+/* Changes the file's ctime, so that it is verified again. With `damage`, it also corrupts the
+ * file. */
 static void change_file(bool damage)
 {
     char full[400];

@@ -1,6 +1,7 @@
 /*
- * Copies that a volume fetches by itself: from another subvolume of its own, from a source that the
- * test plays, from nobody; who may ask; what a DELETE does to one that is under way.
+ * Tests the copies that a volume server fetches itself: from another of its disks, from a source
+ * that the test plays, or from an unreachable source. It also tests who may ask for a copy, and
+ * what a DELETE does to a copy in progress.
  */
 #include "tests/flow/volume/volume_fixture.h"
 
@@ -11,12 +12,12 @@
 
 #include "common/base/hashes/md5.h"
 
-#define FROM "/sv00/54/a9/L2s=" /* of the key /k */
+#define FROM "/sv00/54/a9/L2s=" /* The path of the key /k. */
 #define TO   "/sv01/54/a9/L2s="
 
-enum { SIZE = 2500001 }; /* some chunks, and a rest that is no block */
+enum { SIZE = 2500001 }; /* This is several chunks and a partial block. */
 
-/* --- a name that the test resolves --- */
+/* --- A host name that the test resolves --- */
 
 static const char *moving;
 
@@ -59,7 +60,7 @@ static void teardown(void)
     volume_remove_dir();
 }
 
-/* Asks for the copy at TO; the status. */
+/* Asks for a copy to TO, and returns the status. */
 static int pull(const char *md5, unsigned port, const char *from)
 {
     char field[512];
@@ -82,8 +83,8 @@ START_TEST(test_copies)
     ck_assert_str_eq(http_fetch_header(fetcher, "Content-Type"), "image/png");
     ck_assert_int_eq(ask("GET", TO, NULL, 0, "Range: bytes=1048570-1048580"), 206);
     ck_assert(body_is(value + 1048570, 11));
-    ck_assert_int_eq(pull(value_md5, server_port(volume), FROM), 204); /* replaced */
-    ck_assert_uint_eq(faults.dirty_count, 0); /* nothing is left that a power loss would take */
+    ck_assert_int_eq(pull(value_md5, server_port(volume), FROM), 204); /* The file is replaced. */
+    ck_assert_uint_eq(faults.dirty_count, 0); /* A power loss would discard nothing. */
 }
 END_TEST
 
@@ -99,7 +100,7 @@ START_TEST(test_source_has_not_got_it)
 {
     ck_assert_int_eq(ask_plain("DELETE", FROM), 204);
     ck_assert_int_eq(pull(value_md5, server_port(volume), FROM), 502);
-    ck_assert_int_eq(pull(value_md5, 1, FROM), 502); /* nobody is there */
+    ck_assert_int_eq(pull(value_md5, 1, FROM), 502); /* Nothing listens on this port. */
     ck_assert(!is_stored());
 }
 END_TEST
@@ -110,19 +111,21 @@ START_TEST(test_refuses_what_is_no_such_request)
     char field[512];
     ck_assert_int_eq(pull("0123", port, FROM), 400);
     ck_assert_int_eq(pull(value_md5, port, "/sv00/other"), 400);
-    ck_assert_int_eq(pull(value_md5, port, "/sv00/54/a9/L2s=.7"), 400); /* another version */
+    /* This is another version. */
+    ck_assert_int_eq(pull(value_md5, port, "/sv00/54/a9/L2s=.7"), 400);
     ck_assert_int_eq(pull(value_md5, port, FROM " HTTP/1.1"), 400);
     ck_assert_int_eq(pull(value_md5, port, ""), 400);
     ck_assert_int_eq(ask("PUT", TO, NULL, 0, "Larder-Copy-From: here"), 400);
     (void)snprintf(field, sizeof field, "Larder-Copy-From: %s http://127.0.0.1:%u" FROM, value_md5,
                    port);
-    ck_assert_int_eq(ask("PUT", TO, "text", 4, field), 400); /* one or the other */
+    /* A PUT has a body or a source, not both. */
+    ck_assert_int_eq(ask("PUT", TO, "text", 4, field), 400);
     ck_assert_int_eq(ask("PUT", "/sv01/other", NULL, 0, field), 400);
     ck_assert(!is_stored());
 }
 END_TEST
 
-/* Nobody else can have it open connections to whomever he likes. */
+/* Other clients must not be able to make the server connect to hosts of their choice. */
 START_TEST(test_only_masters_may_ask)
 {
     setup_as(&disk_unsynced, NULL);
@@ -132,21 +135,21 @@ START_TEST(test_only_masters_may_ask)
     ck_assert_int_eq(ask_plain("POST", "/admin/name?name=a:1"), 200);
     ck_assert_int_eq(pull(value_md5, server_port(volume), FROM), 201);
     volume_stop();
-    volume_start_with(&disk_unsynced, NULL); /* it is kept */
+    volume_start_with(&disk_unsynced, NULL); /* The server remembers its master. */
     ck_assert_int_eq(pull(value_md5, server_port(volume), FROM), 204);
     volume_stop();
     char another[] = "--master=127.0.0.9:1";
     volume_start_with(&disk_unsynced, another);
     ck_assert_int_eq(ask_plain("POST", "/admin/name?name=a:1"), 200);
     ck_assert_int_eq(pull(value_md5, server_port(volume), FROM), 403);
-    size_t len; /* both sides learn what is to be done about it */
+    size_t len; /* The response says how to allow this master. */
     ck_assert_ptr_nonnull(
         strstr(http_fetch_body(fetcher, &len), "add 127.0.0.1:PORT to the end of --master"));
     teardown();
 }
 END_TEST
 
-/* A name that has another address by now: it is looked up again before its master is refused. */
+/* The master's name has a new address, so the server looks it up again before it refuses. */
 START_TEST(test_a_master_that_has_moved)
 {
     char master[] = "--master=moving:1";
@@ -160,7 +163,7 @@ START_TEST(test_a_master_that_has_moved)
 }
 END_TEST
 
-/* Whatever call fails: an error, and nothing that looks like a copy; or all of it. */
+/* Whichever call fails, there is either an error and no file, or a complete copy. */
 START_TEST(test_failing_disk)
 {
     static const int errors[] = {EIO, ENOSPC};
@@ -229,7 +232,7 @@ static void send_all(int fd, const char *data, size_t len)
     }
 }
 
-/* Up to the first half of the value; the source's connection. */
+/* Runs a copy up to the first half of the object, and returns the source's connection. */
 static int begin_pull(struct asker *asker)
 {
     char request[2048];
@@ -286,8 +289,7 @@ START_TEST(test_source_stands_still)
 }
 END_TEST
 
-/* The master has given the copy up and removes what there may be of it: nothing may turn up
- * afterwards. */
+/* The master has given the copy up, and deletes its file. The file must not appear afterwards. */
 START_TEST(test_delete_gives_up_what_is_under_way)
 {
     struct asker asker;
@@ -325,7 +327,7 @@ START_TEST(test_delete_of_one_that_is_about_to_end)
     atomic_store(&holds, true);
     ck_assert_int_eq(pthread_create(&asker.thread, NULL, ask_once, &asker), 0);
     wait_until_set(&is_held);
-    ck_assert_int_eq(ask_plain("DELETE", TO), 503); /* try again */
+    ck_assert_int_eq(ask_plain("DELETE", TO), 503); /* The master must try again. */
     atomic_store(&let_go, true);
     ck_assert_int_eq(pthread_join(asker.thread, NULL), 0);
     ck_assert_int_eq(asker.status, 201);

@@ -1,23 +1,23 @@
 /*
- * PUT on a disk that fails: every call that a PUT makes fails once, with EIO and with ENOSPC, and a
- * write may take only a part. Whatever happens: no acknowledgement without durability, no temp
- * file is left, what was there before is there still, and a disk that erred takes no more.
+ * Tests PUT on a failing disk. Each call fails once with EIO and once with ENOSPC, and a write may
+ * be short. In every case, only a durable object is acknowledged, no temporary file is left, the
+ * previous object survives, and a disk that has failed accepts no more writes.
  */
 #include "tests/flow/volume/volume_fixture.h"
 
-/* DIRECT is for the way past the page cache: two chunks and an end that is no whole block. Not
- * longer, since each of those writes waits for a real disk. */
+/* An object of the size DIRECT bypasses the page cache, in two chunks and a partial block. It is no
+ * larger because each of those writes waits for a real disk. */
 enum { BIG = 9 * 1024 * 1024, MIB = 1024 * 1024, DIRECT = MIB + MIB / 4 + 77, MANY_CALLS = 400 };
 
 static const char path[] = "/sv00/aa/bb/NAME";
 static const char old_value[] = "the value that was there before";
 
-/* What is put, and over what. */
+/* The object that is stored, and whether it replaces another. */
 struct scenario {
     const char *value;
     size_t len;
-    bool old;          /* a value is there already */
-    const char *field; /* a header of the PUT */
+    bool old;          /* The path has an object already. */
+    const char *field; /* A header of the PUT. */
 };
 
 static void begin(const struct scenario *scenario)
@@ -35,7 +35,7 @@ static void end(void)
     volume_remove_dir();
 }
 
-/* What must be true after a PUT of which a call failed, or none did. */
+/* Checks what must be true after a PUT was acknowledged, even if one of its calls has failed. */
 static void check_acknowledged(const struct scenario *scenario)
 {
     ck_assert_msg(faults.dirty_count == 0, "acknowledged, and not durable (%s failed)",
@@ -44,7 +44,7 @@ static void check_acknowledged(const struct scenario *scenario)
     ck_assert(value_is(path, scenario->value, scenario->len));
 }
 
-/* A disk that was full is so until the next look at it, a second later. */
+/* A disk that was full counts as full until its next check, a second later. */
 static bool comes_up(void)
 {
     for (int i = 0; i < 1000 && !state_is("up"); i++)
@@ -52,7 +52,7 @@ static bool comes_up(void)
     return state_is("up");
 }
 
-/* What failed has left nothing behind that harms the next PUT. */
+/* Checks that the failure has left nothing behind that harms the next PUT. */
 static void check_next(const struct scenario *scenario)
 {
     ck_assert(comes_up());
@@ -72,7 +72,7 @@ static void check_refused(const struct scenario *scenario, int status, int err)
     const char *failed = faults.failed;
     bool sync_failed = has_sync_failed();
     ck_assert_msg(status == (err == ENOSPC ? 507 : 500), "%s: status %d", failed, status);
-    /* Only a failed sync of a directory may leave the new value, and that whole. */
+    /* Only a failed sync of a directory may leave the new object, which must then be complete. */
     if (faults.renamed)
         ck_assert_msg(sync_failed && value_is(path, scenario->value, scenario->len),
                       "%s: renamed, and not whole", failed);
@@ -90,7 +90,7 @@ static void check_refused(const struct scenario *scenario, int status, int err)
     }
 }
 
-/* Fails the k-th call. False where a PUT makes no such call. */
+/* Fails the k-th call. Returns false if a PUT makes fewer calls. */
 static bool try_fault(const struct scenario *scenario, int err, unsigned k)
 {
     begin(scenario);
@@ -114,7 +114,8 @@ static void try_all(const struct scenario *scenario, int err)
     unsigned k = 1;
     while (k < MANY_CALLS && try_fault(scenario, err, k))
         k++;
-    ck_assert_msg(k > 12 && k < MANY_CALLS, "%u calls", k); /* it did go through all of them */
+    /* The loop has reached the last call. */
+    ck_assert_msg(k > 12 && k < MANY_CALLS, "%u calls", k);
 }
 
 static char *make_big(void)
@@ -141,7 +142,8 @@ START_TEST(test_replaced_value)
 }
 END_TEST
 
-/* Many chunks and a sync_file_range; or past the page cache, where the length is known before. */
+/* A chunked upload takes many writes and a sync_file_range. An upload of known length bypasses the
+ * page cache. */
 START_TEST(test_big_value)
 {
     char *big = make_big();
@@ -153,7 +155,7 @@ START_TEST(test_big_value)
 }
 END_TEST
 
-/* From 1 MiB on, where that is known beforehand. */
+/* An upload bypasses the page cache if its length is known, and is at least 1 MiB. */
 START_TEST(test_past_the_page_cache)
 {
     static const struct {
@@ -186,7 +188,7 @@ START_TEST(test_short_and_interrupted_writes)
         faults_arm(_i % 2 ? FAULT_ERROR : FAULT_SHORT, EINTR, k);
         int status = ask("PUT", path, big, scenario.len, NULL);
         faults_disarm();
-        /* EINTR is for writes only; no other call here may say so. */
+        /* Only a write can fail with EINTR here, so the other calls are not checked. */
         if (!strcmp(faults.failed, "write") || !faults.failed[0]) {
             ck_assert_int_eq(status, 201);
             ck_assert(value_is(path, big, scenario.len));
@@ -199,7 +201,7 @@ START_TEST(test_short_and_interrupted_writes)
 }
 END_TEST
 
-/* A disk without attributes keeps values without them. */
+/* A disk without extended attributes stores objects without them. */
 START_TEST(test_no_attributes)
 {
     struct scenario scenario = {.value = "new", .len = 3};
@@ -222,7 +224,7 @@ START_TEST(test_no_attributes)
 }
 END_TEST
 
-/* A temp file that could not be removed goes with the next start. */
+/* A temporary file that could not be removed is removed at the next start. */
 START_TEST(test_temp_file_that_stays)
 {
     struct scenario scenario = {.value = "new", .len = 3};
@@ -248,7 +250,7 @@ START_TEST(test_temp_file_that_stays)
 }
 END_TEST
 
-/* After ENOSPC the next check finds room again, and the subvolume goes on. */
+/* After ENOSPC, the next check finds free space again, and the disk accepts writes. */
 START_TEST(test_full_is_not_for_ever)
 {
     struct scenario scenario = {.value = "new", .len = 3};

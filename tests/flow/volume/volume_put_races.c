@@ -1,6 +1,6 @@
 /*
- * Requests that meet: one relies on a directory that another has made and not synced yet; many put
- * into the same new directories, and over each other; a body stops in the middle.
+ * Tests concurrent requests. One PUT depends on a directory that another has not synced yet, many
+ * PUTs share new directories and overwrite each other, and a body stops in the middle.
  */
 #include "tests/flow/volume/volume_fixture.h"
 
@@ -9,7 +9,7 @@
 
 enum { WRITERS = 16, PUTS_EACH = 20, SHORT_WHILE_MS = 300 };
 
-/* --- A disk whose n-th fsync waits until it is let go --- */
+/* --- A disk whose n-th fsync waits until it is released --- */
 
 static atomic_uint sync_to_hold;
 static atomic_uint syncs_seen;
@@ -41,7 +41,7 @@ static struct disk holding_disk(unsigned n)
 struct writer {
     pthread_t thread;
     const char *path;
-    const char *field; /* of the request, or NULL */
+    const char *field; /* A header of the request, or NULL. */
     atomic_bool ended;
     int status;
 };
@@ -86,7 +86,7 @@ static void join(struct writer *writer)
     ck_assert_int_eq(writer->status, 201);
 }
 
-/* The fsync of a directory that the first has made is held, and the second has put into it. */
+/* Holds the fsync of a directory that the first PUT has created, while the second PUT uses it. */
 static void meet(struct writer *first, struct writer *second, const struct disk *disk)
 {
     volume_make_dir();
@@ -98,20 +98,21 @@ static void meet(struct writer *first, struct writer *second, const struct disk 
     wait_until_set(&sync_is_held);
     start(second, "/sv00/aa/bb/second");
     uint64_t until = loop_now_ms() + PATIENCE_MS;
-    while (ask_plain("GET", "/sv00/aa/bb/second") != 200) /* it is in its place … */
+    while (ask_plain("GET", "/sv00/aa/bb/second") != 200) /* The file has its final name. */
         ck_assert_uint_lt(loop_now_ms(), until);
     (void)usleep(SHORT_WHILE_MS * 1000);
-    ck_assert(!atomic_load(&second->ended)); /* … and not acknowledged */
+    ck_assert(!atomic_load(&second->ended)); /* The PUT is not acknowledged yet. */
 }
 
-/* The first makes aa/bb, and its fsync of the directory above aa takes its time: what the second
- * puts into aa/bb would be lost with the directory, so it is not acknowledged before. */
+/* The first PUT creates aa/bb, and its fsync of sv00 is slow. The second PUT's file in aa/bb would
+ * be lost with those directories, so that PUT must wait for the fsync. */
 START_TEST(test_waits_for_a_directory_of_another)
 {
     struct writer first, second;
-    struct disk disk = holding_disk(4); /* the file, bb, aa, sv00 */
+    struct disk disk = holding_disk(4); /* The order is the file, bb, aa and sv00. */
     meet(&first, &second, &disk);
-    ck_assert_int_eq(ask("PUT", "/sv00/cc/other", "x", 1, NULL), 201); /* shares no directory */
+    /* This PUT shares no directory. */
+    ck_assert_int_eq(ask("PUT", "/sv00/cc/other", "x", 1, NULL), 201);
 
     atomic_store(&let_go, true);
     join(&first);
@@ -128,13 +129,13 @@ static atomic_bool losing;
 int __real_pthread_cond_broadcast(pthread_cond_t *condition);
 int __wrap_pthread_cond_broadcast(pthread_cond_t *condition);
 
-/* As glibc before 2.41 may do it (its bug 25847), only more often. */
+/* Loses wake-ups as glibc before 2.41 can (its bug 25847), but more often. */
 int __wrap_pthread_cond_broadcast(pthread_cond_t *condition)
 {
     return atomic_load(&losing) ? 0 : __real_pthread_cond_broadcast(condition);
 }
 
-/* Who waits for another's directory goes on all the same. */
+/* A PUT that waits for another PUT's directory continues even if its wake-up is lost. */
 START_TEST(test_does_not_need_to_be_woken)
 {
     struct writer first, second;
@@ -161,7 +162,7 @@ static void *put_many(void *arg)
     char path[64], data[2048];
     memset(data, 'a' + (int)*number % 26, sizeof data);
     for (unsigned i = 0; own && i < PUTS_EACH; i++) {
-        /* Half of them into directories of all, half over one value. */
+        /* Half of the PUTs go into shared directories, and the others overwrite one object. */
         if (i % 2)
             (void)snprintf(path, sizeof path, "/sv00/%02x/%02x/v%u", i, i, *number);
         else
@@ -193,7 +194,7 @@ START_TEST(test_many_at_once)
     const char *body = http_fetch_body(fetcher, &len);
     ck_assert_uint_eq(len, 2048);
     for (size_t i = 1; i < len; i++)
-        ck_assert_int_eq(body[i], body[0]); /* one of them, whole */
+        ck_assert_int_eq(body[i], body[0]); /* The object is one of the uploads, unmixed. */
     for (unsigned i = 1; i < PUTS_EACH; i += 2) {
         char path[64];
         (void)snprintf(path, sizeof path, "sv00/%02x/%02x", i, i);
@@ -241,7 +242,7 @@ START_TEST(test_client_that_goes_away)
 }
 END_TEST
 
-/* A stop in the middle of a request waits for it. */
+/* A server that is stopping waits for a request in progress. */
 START_TEST(test_stop_waits_for_a_put)
 {
     struct writer writer;
@@ -251,15 +252,15 @@ START_TEST(test_stop_waits_for_a_put)
     start(&writer, "/sv00/last");
     wait_until_set(&sync_is_held);
     atomic_store(&let_go, true);
-    volume_stop(); /* asserts that all were answered */
+    volume_stop(); /* This asserts that all requests have a response. */
     join(&writer);
     volume_remove_dir();
 }
 END_TEST
 
-/* --- Masters that write one after the other --- */
+/* --- A change of leader --- */
 
-/* An upload of the one before is on its way when the next one is heard of: it is not stored. */
+/* An upload of the old leader is not stored if the server hears of a new leader meanwhile. */
 START_TEST(test_a_term_that_is_over)
 {
     struct writer late = {.path = "/sv00/late", .field = "Larder-Term: 5"};
@@ -278,18 +279,18 @@ START_TEST(test_a_term_that_is_over)
     ck_assert_int_eq(ask_plain("GET", "/sv00/late"), 404);
     ck_assert_uint_eq(files_in("sv00/.larder/tmp"), 0);
 
-    /* Nor does it do anything else; reading is harmless. */
+    /* The old leader's other changes are refused too, but its reads are harmless. */
     ck_assert_int_eq(ask("DELETE", "/sv00/x", NULL, 0, "Larder-Term: 5"), 503);
     ck_assert_int_eq(ask("PUT", "/sv00/y", "y", 1, "Larder-Term: 5"), 503);
     ck_assert_int_eq(ask("GET", "/sv00/x", NULL, 0, "Larder-Term: 5"), 200);
     ck_assert_int_eq(ask("DELETE", "/sv00/x", NULL, 0, "Larder-Term: 6"), 204);
-    ck_assert_int_eq(ask("PUT", "/sv00/x", "x", 1, NULL), 201); /* an only master has no term */
+    ck_assert_int_eq(ask("PUT", "/sv00/x", "x", 1, NULL), 201); /* A single master sends no term. */
     volume_stop();
     volume_remove_dir();
 }
 END_TEST
 
-/* The master's request was for the volume that was at this address before. */
+/* The master's request was meant for the volume that had this address before. */
 START_TEST(test_another_volume_is_meant)
 {
     char other[] = "Larder-Identity: 0123456789abcdef0123456789abcdef";

@@ -1,8 +1,8 @@
 /*
- * Small values that are finished together (writing_finish_many()) on a disk that fails: every call
- * fails once. Each value has a result of its own: one that is said to be stored is whole, and it
- * and the directories above it are durable; any other left what was there before, or is there
- * whole; no temp file and no descriptor is left.
+ * Tests writing_finish_many(), which finishes small objects together, while each call to the disk
+ * fails in turn. Each object has its own result. An object that is reported as stored is complete
+ * and durable, with its parent directories. Any other object is complete, or leaves the previous
+ * content. No temporary file or descriptor is left.
  */
 #include "tests/flow/volume/volume_faults.h"
 #include "tests/unit/volume/volume_dir.h"
@@ -12,12 +12,12 @@ enum { VALUES = 6, MANY_CALLS = 200 };
 static const struct {
     const char *file;
     const char *text;
-    const char *expected; /* MD5 */
-    enum status result;   /* where nothing fails */
+    const char *expected; /* The expected MD5. */
+    enum status result;   /* The result if no call fails. */
 } values[VALUES] = {
     {"aa/bb/one", "the first value", NULL, ST_OK},
-    {"aa/bb/two", "the second value", NULL, ST_OK}, /* in a directory that the first one makes */
-    {"dd/old", "the new value", NULL, ST_OK},       /* over an old one */
+    {"aa/bb/two", "the second value", NULL, ST_OK}, /* The first object creates this directory. */
+    {"dd/old", "the new value", NULL, ST_OK},       /* This replaces an old object. */
     {"ee/wrong", "x", "00000000000000000000000000000000", ST_DIGEST},
     {"aa/cc/three", "the third value", NULL, ST_OK},
     {"ff", "a directory is in the way", NULL, ST_CONFLICT},
@@ -42,7 +42,7 @@ static void end(void)
     dir_remove();
 }
 
-/* Whether the file has this text, and nothing else. */
+/* Returns whether the file contains exactly this text. */
 static bool has(const char *file, const char *text)
 {
     char full[512], found[128];
@@ -55,7 +55,7 @@ static bool has(const char *file, const char *text)
     return len == (ssize_t)strlen(text) && !memcmp(found, text, strlen(text));
 }
 
-/* Whether a power loss would take the file, or a directory above it. */
+/* Returns whether a power loss would discard the file, or one of its parent directories. */
 static bool is_dirty(const char *file)
 {
     char full[512];
@@ -81,7 +81,7 @@ static bool has_no_temp_files(void)
     return rmdir(full) == 0;
 }
 
-/* Finishes the first `count` of them together; what could not be begun has its result already. */
+/* Finishes the first `count` objects together, except those that fail before that step. */
 static void put_all(unsigned count, enum status results[VALUES])
 {
     struct store_op where[VALUES];
@@ -126,7 +126,7 @@ static void check(unsigned i, enum status result)
     }
 }
 
-/* The k-th call fails. False where no call did. */
+/* Fails the k-th call. Returns false if there were fewer calls. */
 static bool try_fault(unsigned count, int err, unsigned k)
 {
     enum status results[VALUES];
@@ -142,7 +142,7 @@ static bool try_fault(unsigned count, int err, unsigned k)
         ck_assert_msg(fired || results[i] == values[i].result, "%s: %s", values[i].file,
                       status_text(results[i]));
     }
-    /* An error of one file alone is no error of the others; what a sync meets fails the disk. */
+    /* An error of one file does not affect the others, but a failed sync fails the disk. */
     ck_assert_msg(err != EACCES || stored > 0 || !strncmp(faults.failed, "sync", 4) ||
                       faults.renamed,
                   "%s failed, and nothing was stored", faults.failed);
@@ -156,18 +156,19 @@ static bool try_fault(unsigned count, int err, unsigned k)
 START_TEST(test_each_call_fails)
 {
     static const struct {
-        unsigned count; /* 3: with fsyncs of their own; 6: with one syncfs for all */
+        unsigned count; /* 3 objects each have an fsync, and 6 share one syncfs. */
         int err;
     } tries[] = {{3, EIO},         {VALUES, EIO}, {3, ENOSPC},
                  {VALUES, ENOSPC}, {3, EACCES},   {VALUES, EACCES}};
     unsigned k = 1;
     while (k < MANY_CALLS && try_fault(tries[_i].count, tries[_i].err, k))
         k++;
-    ck_assert_msg(k > 30 && k < MANY_CALLS, "%u calls", k); /* it did go through all of them */
+    /* The loop has reached the last call. */
+    ck_assert_msg(k > 30 && k < MANY_CALLS, "%u calls", k);
 }
 END_TEST
 
-/* Two syncs of everything, each with its leader's own, for however many values. */
+/* Any number of objects needs two calls of syncfs, each followed by one fsync. */
 START_TEST(test_shares_syncs)
 {
     enum status results[VALUES];
@@ -180,7 +181,7 @@ START_TEST(test_shares_syncs)
 }
 END_TEST
 
-/* The directory goes between the open and the rename, of one of them, and is made again. */
+/* An object's directory vanishes between the open and the rename, and is created again. */
 START_TEST(test_directory_that_goes)
 {
     enum status results[VALUES];

@@ -1,7 +1,7 @@
 /*
- * Damaged values: found, set aside, told, on a disk whose every call fails once, with a master that
- * is away, and after crashes. Whatever happens, a damaged value is never lost sight of, and a good
- * one never goes.
+ * Corrupt objects are found, quarantined and reported, even if each call to the disk fails in turn,
+ * the master is offline, or the server crashes. A corrupt object is never forgotten, and an intact
+ * object is never removed.
  */
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -15,15 +15,15 @@ static const char good[] = "/sv00/aa/bb/good";
 static const char bad[] = "/sv00/aa/bb/bad";
 static const char value[] = "a value of some length";
 
-/* --- A master that takes reports --- */
+/* --- A master that accepts reports --- */
 
 static struct {
     int fd;
     pthread_t thread;
-    char option[64];   /* for the volume's command line */
-    atomic_int answer; /* to /admin/damaged */
-    atomic_int told;   /* how often it gave the answer 204 */
-    char last[1024];   /* the last report, written before `told` counts it */
+    char option[64];   /* The option for the volume server's command line. */
+    atomic_int answer; /* The status with which it responds to /admin/damaged. */
+    atomic_int told;   /* How often it has responded with 204. */
+    char last[1024];   /* The last report. It is written before `told` counts it. */
 } master;
 
 static void master_answer(int fd)
@@ -87,7 +87,7 @@ static void master_stop(void)
     (void)close(master.fd);
 }
 
-/* --- Damage --- */
+/* --- Corrupting files --- */
 
 static void full_path(const char *path, char full[400])
 {
@@ -135,7 +135,7 @@ static bool scrub_is_over(void)
     return body_has("\"running\":false");
 }
 
-/* When the round began that the last answer tells of; unix milliseconds. */
+/* Returns the start of the round that the last response describes, in Unix milliseconds. */
 static uint64_t told_start(void)
 {
     static const char name[] = "\"started\":";
@@ -146,7 +146,7 @@ static uint64_t told_start(void)
     return strtoull(at + sizeof name - 1, NULL, 10);
 }
 
-/* Two values are read in no time: the round may be over before the answer tells of it. */
+/* Runs a round. With only two objects, it may be over before the response is written. */
 static void scrub(void)
 {
     uint64_t asked = loop_wall_ms();
@@ -165,7 +165,7 @@ static bool bad_is_gone(void)
     return !is_there(bad);
 }
 
-/* Entries of the quarantine whose names contain `text`. */
+/* Counts the entries of the quarantine whose names contain `text`. */
 static unsigned in_quarantine(const char *text)
 {
     char full[400];
@@ -206,7 +206,7 @@ static void end(void)
     volume_remove_dir();
 }
 
-/* --- Finding it --- */
+/* --- Finding corruption --- */
 
 static void (*const ways[])(const char *path) = {flip_a_bit, cut_off};
 
@@ -241,7 +241,7 @@ START_TEST(test_found_and_told)
 }
 END_TEST
 
-/* A GET that meets a short value never answers with it, and has it set aside. */
+/* A GET never returns a truncated object, and has it quarantined. */
 START_TEST(test_get_of_a_short_value)
 {
     master_start();
@@ -255,7 +255,7 @@ START_TEST(test_get_of_a_short_value)
 }
 END_TEST
 
-/* Without an MD5 nothing but I/O errors can be found. */
+/* Without an MD5, the scrub can find only I/O errors. */
 START_TEST(test_plain_files_are_left_alone)
 {
     char full[400];
@@ -284,7 +284,7 @@ static ino_t inode_of(const char *path)
     return st.st_ino;
 }
 
-/* A value that cannot be read is damaged, and its disk is not trusted with writes any more. */
+/* An unreadable object counts as corrupt, and its disk gets no more writes. */
 START_TEST(test_unreadable)
 {
     master_start();
@@ -302,7 +302,8 @@ START_TEST(test_unreadable)
 }
 END_TEST
 
-/* What the volume may not open says nothing of the disk: it stays, and so does the disk. */
+/* A file that the server may not open says nothing about the disk. It stays, and the disk stays
+ * up. */
 START_TEST(test_not_ours_to_open)
 {
     begin(NULL);
@@ -316,7 +317,7 @@ START_TEST(test_not_ours_to_open)
 }
 END_TEST
 
-/* Where the disk takes no writes any more, the value stays, and is told all the same. */
+/* If the disk is read-only, the corrupt object stays where it is, but is still reported. */
 START_TEST(test_damage_on_a_read_only_disk)
 {
     master_start();
@@ -330,7 +331,7 @@ START_TEST(test_damage_on_a_read_only_disk)
     ck_assert(body_has("\"damaged\":1"));
     ck_assert(is_there(bad));
     wait_for(was_told, "the report");
-    /* After a restart it is found again, and set aside. */
+    /* After a restart it is found again, and quarantined. */
     restart(master.option);
     scrub();
     ck_assert(!is_there(bad));
@@ -339,8 +340,8 @@ START_TEST(test_damage_on_a_read_only_disk)
 }
 END_TEST
 
-/* Every call of a round fails once. One in eight reads beside the page cache, as a volume does: for
- * the others that is only waiting for a disk. */
+/* Fails the k-th call of a round. Only every eighth round uses direct reads, as a real server does,
+ * because those wait for the disk. */
 static bool try_fault(int err, unsigned k)
 {
     through_cache = k % 8 != 0;
@@ -371,7 +372,7 @@ START_TEST(test_every_call_fails_once)
 {
     static const int errors[] = {EIO, ENOSPC};
     unsigned k = 1;
-    unsigned step = _i == 0 ? 1 : 3; /* where a call fails matters more than how */
+    unsigned step = _i == 0 ? 1 : 3; /* Which call fails matters more than the error. */
     while (k < MANY_CALLS && try_fault(errors[_i], k))
         k += step;
     through_cache = false;
@@ -379,7 +380,7 @@ START_TEST(test_every_call_fails_once)
 }
 END_TEST
 
-/* --- Masters that are away, and crashes --- */
+/* --- Offline masters, and crashes --- */
 
 START_TEST(test_told_after_a_restart)
 {
@@ -416,7 +417,8 @@ START_TEST(test_told_when_the_master_is_back)
 }
 END_TEST
 
-/* Killed between the note and the move: the value is examined at the next start. */
+/* The server was killed between the note and the move, so it examines the object at its next
+ * start. */
 START_TEST(test_crash_before_the_move)
 {
     char full[400];

@@ -1,6 +1,6 @@
 /*
- * Rounds of the scrub, seen from outside: each value is read once, wherever it stands, also where
- * the volume was restarted meanwhile; and no faster than was asked for.
+ * Tests the scrub's rounds through the server's API. Each object is read once, wherever it is
+ * stored and even across a restart, and no faster than the requested rate.
  */
 #include "tests/flow/volume/volume_fixture.h"
 
@@ -22,7 +22,7 @@ static void write_file(const char *path, const char *text)
     (void)fclose(file);
 }
 
-/* A number of the scrub's report. */
+/* Returns a number from the scrub's report. */
 static uint64_t told(const char *name)
 {
     char field[32];
@@ -62,8 +62,8 @@ static void end(void)
     volume_remove_dir();
 }
 
-/* Directories of any depth, and many names in one; not links, not what is ours, and what stands in
- * DIR itself apart from its disks. */
+/* The scrub covers directories of any depth and size, including the files in DIR that are outside
+ * its disks. It skips links and larder's own files. */
 START_TEST(test_each_value_is_read_once)
 {
     enum { MANY = 3000 };
@@ -91,13 +91,13 @@ START_TEST(test_each_value_is_read_once)
 }
 END_TEST
 
-/* How a position that is found on the disk is gone on with: what comes after it, in the order of
- * paths, whether it is still there or not. */
+/* A scrub resumes with the paths that sort after its saved position, whether or not that path still
+ * exists. */
 static const struct {
     const char *after;
     unsigned values;
 } places[] = {{"", 5},          {"b/w", 3},
-              {"b/x/1", 2},     {"b/x", 1}, /* was a file then, and is a directory now */
+              {"b/x/1", 2},     {"b/x", 1}, /* "b/x" was a file then, and is a directory now. */
               {"b/wx/gone", 3}, {"a/z/nothing/here", 4},
               {"top", 0}};
 
@@ -123,7 +123,8 @@ START_TEST(test_goes_on_after_a_place)
 }
 END_TEST
 
-/* Finding a value costs 16 KiB, so these are 80 KiB: a second's worth is free, the rest is not. */
+/* Each object counts as 16 KiB, so these are 80 KiB. Only one second's worth is read without a
+ * pause. */
 START_TEST(test_restart_in_the_middle_of_a_slow_round)
 {
     enum { VALUES = 5 };
@@ -154,7 +155,7 @@ START_TEST(test_restart_in_the_middle_of_a_slow_round)
 }
 END_TEST
 
-/* One that was asked for goes on at another rate at once, however long it was to rest. */
+/* A request changes the rate of a running round at once, even in the middle of a long pause. */
 START_TEST(test_faster)
 {
     begin();
@@ -181,7 +182,7 @@ static ssize_t hanging_read(int fd, void *to, size_t len, uint64_t offset)
     return disk_real.read(fd, to, len, offset);
 }
 
-/* The other disk is the one of /dev/shm. */
+/* /dev/shm serves as the other disk. */
 START_TEST(test_a_disk_that_hangs_stops_nobody)
 {
     char other[] = "/dev/shm/larder-volume-XXXXXX", link[400];

@@ -1,21 +1,21 @@
 /*
- * Masters that write one after the other: what the one before has sent, and what waits for a disk
- * when the next one is heard of, changes nothing; and whose word of a term counts.
+ * Tests changes of leader. A request of the old leader changes nothing if it is still waiting for
+ * the disk when the server hears of a new leader. It also tests whose terms the server believes.
  */
 #include "common/format/objects/key.h"
 #include "common/format/objects/name.h"
 #include "tests/flow/volume/volume_fixture.h"
 
 static const char value[] = "a value";
-static char path[256]; /* "/sv00/aa/bb/NAME" of a key */
+static char path[256]; /* The key's path, "/sv00/aa/bb/NAME". */
 
-/* --- A disk that is slow to open files, once --- */
+/* --- A disk that delays one open --- */
 
 static atomic_bool hold_next;
 static atomic_bool is_held;
 static atomic_bool let_go;
 
-/* Only what is of the key, by its "aa/bb": the volume opens others by itself, at any time. */
+/* Delays only a path with the key's "aa/bb", because the server opens other files at any time. */
 static int holding_open(int dir, const char *name, int flags, mode_t mode)
 {
     if (memmem(name, strlen(name), path + strlen("/sv00/"), strlen("aa/bb")) &&
@@ -69,7 +69,7 @@ static void ck_tombstones(bool any)
     ck_assert_int_eq(body_has("generation"), any);
 }
 
-/* The status of a request with two fields; by a client of its own, on any thread. */
+/* Sends a request with two headers, and returns the status. Any thread may call this. */
 static int ask_as(const char *method, const char *at, const char *term, const char *field)
 {
     struct http_fetcher *own = http_fetcher_new();
@@ -83,7 +83,7 @@ static int ask_as(const char *method, const char *at, const char *term, const ch
     return status;
 }
 
-/* What the volume says of itself. */
+/* Reads the ID that the volume server reports. */
 static void read_id(char *id, size_t size)
 {
     static const char before[] = "\"id\":\"";
@@ -109,7 +109,7 @@ static void *send_one(void *arg)
     return NULL;
 }
 
-/* What was let in while its term was the last, and has come to the disk only now. */
+/* A request is admitted while its term is current, but reaches the disk only after that term. */
 START_TEST(test_what_waits_for_a_disk)
 {
     static const struct sender all[] = {{.method = "DELETE"},
@@ -119,7 +119,7 @@ START_TEST(test_what_waits_for_a_disk)
     struct sender sender = all[_i];
     begin();
     bool drops = sender.field && strstr(sender.field, "drop");
-    if (drops) { /* of a key that has a value again */
+    if (drops) { /* The key has a tombstone, and an object again. */
         ck_assert_int_eq(ask("DELETE", path, NULL, 0, "Larder-Tombstone: 3"), 204);
         ck_assert_int_eq(ask("PUT", path, value, sizeof value, NULL), 201);
     }
@@ -137,8 +137,8 @@ START_TEST(test_what_waits_for_a_disk)
 }
 END_TEST
 
-/* The masters of several stores may ask here, each with terms of its own etcd: by mistake, or
- * because another volume was at this address before. */
+/* A master of another store, whose etcd has other terms, may send requests here. That can happen by
+ * mistake, or because one of its volumes had this address before. */
 START_TEST(test_what_is_not_meant_for_us)
 {
     char field[128];
