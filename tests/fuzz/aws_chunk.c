@@ -1,4 +1,4 @@
-/* aws-chunked: what it tells fits its line, and a broken body stays broken. */
+/* aws-chunked bodies: each value fits into the parser's line buffer, and an error is final. */
 #include "common/access/aws_chunk.h"
 
 #include <string.h>

@@ -1,6 +1,6 @@
-/* Checkpoints: the reader minds nothing, and pieces do not matter. Half of the inputs are taken as
- * they are; the other half as the payloads of blocks, which get frames and chains that hold, since
- * no fuzzer guesses an MD5. */
+/* Checkpoints: no input crashes the reader, and the result does not depend on how the input is
+ * split. Half of the inputs are used as they are. The others become the payloads of blocks with
+ * valid frames and chains, because no fuzzer guesses an MD5. */
 #include "common/checkpoint/checkpoint.h"
 
 #include <string.h>
@@ -27,7 +27,7 @@ static enum status see_entry(void *arg, const char *key, size_t key_len, const c
     struct seen *seen = arg;
     check(key_len > 0, "a key is not empty");
     for (size_t i = 0; i < value_len; i++)
-        seen->sum += (unsigned char)value[i]; /* touches all of it */
+        seen->sum += (unsigned char)value[i]; /* This reads every byte. */
     seen->bytes += value_len;
     size_t len = key_len < seen->last.len ? key_len : seen->last.len;
     int order = len ? memcmp(key, seen->last.data, len) : 0;
@@ -65,7 +65,7 @@ static enum status read_all(const char *data, size_t len, size_t piece, struct s
     return st;
 }
 
-/* From [type][length, two bytes][payload]… to blocks whose chain holds. */
+/* Turns a series of [type][two-byte length][payload] into blocks with a valid chain. */
 static void frame(struct buf *out, const uint8_t *bytes, size_t len)
 {
     unsigned char chain[MD5_SIZE] = {0};

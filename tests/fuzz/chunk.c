@@ -1,4 +1,5 @@
-/* The chunked coding: pieces give what the whole gives, and no byte is lost or made up. */
+/* The chunked coding: splitting the input does not change the result, and no byte is lost or
+ * invented. */
 #include "common/http/http_chunk.h"
 
 #include <string.h>
@@ -7,12 +8,13 @@
 
 struct outcome {
     enum http_chunk_result result;
-    size_t used; /* of the input, framing and data */
+    size_t used; /* The input that was consumed, including the framing. */
     size_t body;
     uint64_t sum;
 };
 
-/* Feeds it `piece` bytes at a time, and takes at most `take` of what comes out. */
+/* Feeds the decoder `piece` bytes at a time, and consumes at most `take` bytes of its output at a
+ * time. */
 static struct outcome decode(const char *bytes, size_t len, size_t piece, size_t take)
 {
     struct outcome out = {HTTP_CHUNK_MORE, 0, 0, 0};
@@ -44,8 +46,8 @@ static struct outcome decode(const char *bytes, size_t len, size_t piece, size_t
     return out;
 }
 
-/* The coding once more, in the plainest way there is: false where it is not complete and good. It
- * is less strict about what stands in extensions and trailers. */
+/* A second decoder, as simple as possible. Returns false unless the input is complete and valid. It
+ * is less strict about extensions and trailers. */
 static bool read_plainly(const char *bytes, size_t len, size_t *used, size_t *body)
 {
     const char *at = bytes;

@@ -1,4 +1,4 @@
-/* Config files: any text is either taken or refused; what was allocated is freed. */
+/* Config files: any text is either accepted or refused, and no memory leaks. */
 #include "common/base/options.h"
 
 #include <string.h>
@@ -7,7 +7,8 @@
 
 int LLVMFuzzerInitialize(int *argc, char ***argv);
 
-/* Each refusal is printed, a thousand times a second. libFuzzer keeps its own copy of stderr. */
+/* Silences the refusals, of which there are a thousand per second. libFuzzer keeps its own copy of
+ * stderr. */
 int LLVMFuzzerInitialize(int *argc, char ***argv)
 {
     (void)argc;

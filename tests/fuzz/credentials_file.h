@@ -1,4 +1,4 @@
-/* Credentials from bytes, by way of a file in memory. */
+/* Loads credentials from bytes, through a file in memory. */
 #ifndef LARDER_TESTS_FUZZ_CREDENTIALS_FILE_H
 #define LARDER_TESTS_FUZZ_CREDENTIALS_FILE_H
 
@@ -9,7 +9,7 @@
 #include "common/base/buf.h"
 #include "tests/fuzz/fuzz.h"
 
-/* NULL where they are refused. */
+/* Returns NULL if the credentials are refused. */
 static inline struct credentials *credentials_of(const void *bytes, size_t len)
 {
     char path[40];

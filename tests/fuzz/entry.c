@@ -1,5 +1,5 @@
-/* Entries of the log: what is taken for one is encoded again to the same bytes, and its operations
- * can be gone through. With its digest set right first, since no fuzzer guesses that. */
+/* Log entries: an accepted entry is encoded to the same bytes again, and its operations can be
+ * read. The input's digest is corrected first, because no fuzzer guesses it. */
 #include "common/format/entry.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* etcd's answers: whatever it is, it is taken whole or refused, and freed. */
+/* etcd's responses: any input is either parsed completely or refused, and no memory leaks. */
 #include "common/format/etcd_response.h"
 
 #include <string.h>

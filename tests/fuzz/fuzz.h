@@ -1,5 +1,5 @@
-/* What every fuzz target has: its entry, and a check that stops libFuzzer with the input at hand.
- */
+/* What every fuzz target needs: its entry point, and a check that stops libFuzzer at the current
+ * input. */
 #ifndef LARDER_TESTS_FUZZ_FUZZ_H
 #define LARDER_TESTS_FUZZ_FUZZ_H
 
@@ -10,7 +10,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
 
-/* Unlike assert, it is there in every build. */
+/* Unlike assert(), this works in every build. */
 static inline void check(int holds, const char *what)
 {
     if (holds)

@@ -1,4 +1,5 @@
-/* Heads: pieces give what the whole gives, and whatever is accepted is beyond doubt. */
+/* Request heads: splitting the input does not change the result, and an accepted head is
+ * unambiguous. */
 #include "common/http/http_head.h"
 
 #include <string.h>
@@ -46,7 +47,7 @@ static void check_accepted(const struct http_head *head)
     check_fields(head);
 }
 
-/* The pieces in which it arrives are made up from the bytes themselves. */
+/* Delivers the head in pieces, whose sizes are derived from its own bytes. */
 static size_t find_in_pieces(const char *bytes, size_t len, enum status *refusal)
 {
     size_t scanned = 0;
@@ -62,7 +63,7 @@ static size_t find_in_pieces(const char *bytes, size_t len, enum status *refusal
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    /* Memory of exactly this size, so that a byte too far is seen. */
+    /* Allocate exactly this size, so that the sanitizer catches a read past the end. */
     char *copy = malloc(len ? len : 1);
     if (!copy)
         return 0;
@@ -73,7 +74,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     size_t whole = http_head_find(copy, len, NULL, &whole_refusal);
     size_t pieces = find_in_pieces(copy, len, &refusal);
     check(whole == pieces, "the same end, whole and in pieces");
-    /* Which of two faults is met first may differ, that there is one may not. */
+    /* The two ways may report different faults, but must agree on whether there is one. */
     check(!whole_refusal == !refusal, "refused whole and in pieces");
     check(whole <= HTTP_HEAD_MAX && (!whole || !whole_refusal), "an end, or a refusal");
     static struct http_head head;

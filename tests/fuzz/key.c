@@ -1,4 +1,5 @@
-/* Keys: what is decoded can be encoded again, in paths and in queries, and nothing is merged. */
+/* Keys: a decoded key can be encoded again, in a path or a query, and different keys stay
+ * different. */
 #include "common/format/objects/key.h"
 
 #include <string.h>
@@ -19,7 +20,7 @@ static void check_round_trip(const struct key *key)
     buf_free(&path);
 }
 
-/* A key as a parameter of a query. */
+/* Checks a key as the value of a query parameter. */
 static void check_query(const struct key *key)
 {
     struct buf query = BUF_INIT;

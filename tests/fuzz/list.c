@@ -1,5 +1,5 @@
-/* JSON as volumes and masters send it: any text is parsed or refused, and every part of it may be
- * asked for anything. */
+/* The JSON of volume servers and masters: any text is parsed or refused, and every accessor is safe
+ * on every part of it. */
 #include <string.h>
 
 #include "common/base/buf.h"
@@ -16,7 +16,7 @@ static void visit_member(void *arg, const char *name, const struct json *value)
     visit(value, *(int *)arg - 1);
 }
 
-/* Asks a value everything, whatever it is; as the readers of listings do. */
+/* Calls every accessor on a value of any type, as the readers of listings do. */
 static void visit(const struct json *value, int depth)
 {
     if (depth == 0)
@@ -26,7 +26,8 @@ static void visit(const struct json *value, int depth)
         struct buf again = BUF_INIT;
         json_add_string(&again, text, strlen(text));
         struct json *copy = json_parse(buf_text(&again), again.len, NULL);
-        /* A bare string is a text of its own only for some parsers: then nothing is compared. */
+        /* Only some parsers accept a bare string as a document. If it is refused, skip the
+         * comparison. */
         check(!copy || (json_text(copy) && strcmp(json_text(copy), text) == 0),
               "a string that was written is read again");
         json_free(copy);

@@ -1,4 +1,5 @@
-/* Metadata in the index: what is read can be written again, and its lines make sound fields. */
+/* Metadata in the index: whatever is accepted can be written again, and its lines are valid
+ * headers. */
 #include "common/format/objects/meta.h"
 
 #include <stdlib.h>

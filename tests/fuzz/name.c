@@ -1,4 +1,4 @@
-/* Names of files: each tells its key and generation, whichever way one begins. */
+/* File names: a key and a generation survive the trip to a name and back, and so does a name. */
 #include "common/format/objects/name.h"
 
 #include <string.h>
@@ -13,7 +13,7 @@ static bool same_key(const struct key *a, const struct key *b)
     return a->len == b->len && memcmp(a->bytes, b->bytes, a->len) == 0;
 }
 
-/* True where a file system could have the path. */
+/* Returns whether a file system could have the path. */
 static bool can_exist(const char *path)
 {
     for (size_t len; *path; path += len) {
@@ -25,7 +25,7 @@ static bool can_exist(const char *path)
     return true;
 }
 
-/* The path of a version is parsed into just that version. */
+/* Checks that the path of a version is parsed as exactly that version. */
 static void check_path(const struct key *key, uint64_t generation, enum naming naming,
                        struct label label)
 {

@@ -1,5 +1,4 @@
-/* Owners of disks and turns: what is taken for one is written again as a text that says the same.
- */
+/* The owner of a disk, or an epoch, means the same after it has been written again. */
 #include "common/format/owner.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* Records: what is decoded, encoded again and decoded is the same. */
+/* A record that is accepted is unchanged after it is encoded and decoded again. */
 #include "common/format/objects/record.h"
 
 #include <string.h>
@@ -24,8 +24,8 @@ static void free_texts(struct texts *texts)
     buf_free(&texts->work);
 }
 
-/* minikeyvalue's text cannot say a place that begins with one of its own words; no host:port does.
- */
+/* minikeyvalue's format cannot store a location that begins with one of its keywords. No host:port
+ * does. */
 static bool is_ambiguous(const struct record *rec)
 {
     for (size_t i = 0; i < rec->location_count; i++)
@@ -56,11 +56,12 @@ static void check_round_trip(const struct record *rec, const struct key *key)
     record_free(&again);
 }
 
-/* A value, and behind a NUL what is still to do; without either it is not there. */
+/* The input is a record, followed by a NUL and its work entry. If both are missing, the key does
+ * not exist. */
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     static const char *const keys[] = {"/key",
-                                       "/\xff\xff\xff"}; /* the second has a '/' in base64 */
+                                       "/\xff\xff\xff"}; /* The second has a '/' in base64. */
     if (len == 0)
         return 0;
     struct key key;

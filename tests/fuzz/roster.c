@@ -1,5 +1,5 @@
-/* A roster that is accepted is unchanged after it is written and parsed again, and every question
- * about its machines has an answer. */
+/* A roster that is accepted is unchanged after it is written and parsed again, and every query
+ * about its machines is safe. */
 #include "common/format/roster.h"
 
 #include "common/base/buf.h"

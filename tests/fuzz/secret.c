@@ -1,4 +1,5 @@
-/* The store's secret: no head gets in without it, and any gets in with its ticket. */
+/* The cluster secret: no request is admitted without it, and any request is admitted with its
+ * ticket. */
 #include "common/access/secret.h"
 
 #include <stdio.h>

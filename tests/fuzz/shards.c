@@ -1,4 +1,4 @@
-/* Reports of shards: what is read can be written again, and names one owner for a key. */
+/* A shard's report that is accepted can be written again, and names one owner for each key. */
 #include <stdlib.h>
 #include <string.h>
 

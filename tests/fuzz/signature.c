@@ -1,4 +1,4 @@
-/* Signatures: no head gets in without the secret. */
+/* Signatures: no request is admitted without the secret key. */
 #include "common/access/signature.h"
 
 #include <string.h>
@@ -9,7 +9,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     static const char line[] = "K not-the-secret-of-the-corpus admin";
-    /* When the corpus was signed. */
+    /* This is the time at which the corpus was signed. */
     static const struct signature_context context = {.now_ms = 1798158692000, .basic = true};
     static struct credentials *credentials;
     if (!credentials)

@@ -1,4 +1,4 @@
-/* Ids of watches: what is taken for one is written again as a text that says the same. */
+/* The ID of a watch means the same after it has been written again. */
 #include "common/format/watch_id.h"
 
 #include <string.h>
