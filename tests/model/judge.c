@@ -1,12 +1,12 @@
-/* The rule of master/volumes/owners/ownership.c for owners.py: plain arguments, so that no struct
- * is described twice. */
+/* Lets owners.py call the rule in master/volumes/owners/ownership.c. The arguments are plain
+ * values, so that Python need not describe any struct again. */
 #include <stdio.h>
 
 #include "common/format/owner.h"
 #include "master/volumes/owners/ownership.h"
 
-/* An enum ownership; -1: `owner` or `turn` is no such text. `last`: -1 where the turn is unknown.
- */
+/* Returns an enum ownership, or -1 if `owner` or `turn` cannot be parsed. `last` is -1 if the
+ * owner's epoch is unknown. */
 int judge(const char *owner, const char *store, const char *location, const char *turn,
           long long last, bool fresh, bool restored);
 int judge(const char *owner, const char *store, const char *location, const char *turn,
@@ -21,7 +21,8 @@ int judge(const char *owner, const char *store, const char *location, const char
                                 .volume = location,
                                 .has_epoch = true,
                                 .knows_epoch = last >= 0,
-                                .last = (uint64_t)last, /* means nothing where it is not known */
+                                /* This is ignored if the epoch is unknown. */
+                                .last = (uint64_t)last,
                                 .fresh = fresh,
                                 .restored = restored};
     if ((owner[0] && !owner_parse(&has, owner)) || !owner_parse_epoch(&is.epoch, turn))

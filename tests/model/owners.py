@@ -1,15 +1,15 @@
-"""A model of who may change a disk (larder-protocol(7), 'Owners').
+"""A model of which master may change a disk (larder-protocol(7), 'Owners'). A "turn" here is an epoch, and a
+"value" is an object.
 
-All orders of events of a few masters, disks and values are gone through, breadth first. An index is a
-directory: it may be copied at any moment, and each copy may be started. What a master sends is a
-message, which may be lost, or arrive at any later time, also after its process has ended. Whether a
-disk may be claimed is asked of the real ownership_judge() (judge.c); what volumes do is written here as
-volume/values/owner.c does it.
+The model searches all orders of events for a few masters, disks and objects, breadth first. An index is a
+directory: it may be copied at any moment, and each copy may be started. A master's message may be lost, or
+arrive at any later time, even after the master has exited. The real ownership_judge() decides whether a disk
+may be claimed; see judge.c. The volume servers are modelled on volume/disk/owner.c.
 
-No value that was acknowledged, and that nobody has deleted or replaced, may be gone.
+An acknowledged object must never be lost, unless a client has deleted or replaced it.
 
-With Play.quorum a master claims nothing until most disks have responded (master/volumes/owners/votes.c). Then
-an index that is too old for most disks at its start must never get a disk.
+With Play.quorum, a master claims nothing until most disks have responded (master/volumes/owners/votes.c). An
+index that is too old for most disks at its start must then never get a disk.
 """
 import ctypes
 from collections import deque
@@ -19,41 +19,41 @@ from itertools import combinations
 from typing import NamedTuple, TypeVar
 
 OURS, FREE, EMPTY, WAIT, OLDER, OTHER = range(6)  # enum ownership
-JUMP = 5  # of the numbers, at a start after a crash
+JUMP = 5  # The sequence number jumps by this much at a start after a crash.
 UNKNOWN = -1
 
 
 class Disk(NamedTuple):
-    store: int  # 0: nobody owns it
+    store: int  # 0 if the disk has no owner.
     turn: int
-    number: int  # in memory
-    gone: bool  # its master has let go of it
-    saved: int  # the number in its file
-    changed: bool  # since that was written
+    number: int  # The owner's sequence number in the volume server's memory.
+    gone: bool  # The master has released the disk.
+    saved: int  # The sequence number in the owner file.
+    changed: bool  # An object has changed since the owner file was written.
     place: int
-    files: tuple[int, ...]  # a value a slot; 0: none
-    loose: frozenset[int]  # values that came without a turn
+    files: tuple[int, ...]  # The object in each slot, or 0 for none.
+    loose: frozenset[int]  # The objects that were written without an epoch.
 
 
 class Record(NamedTuple):
-    kind: str  # '-': none, 'L': live, 'I': a PUT was begun, 'G': deleted by a client
+    kind: str  # '-': none, 'L': live, 'I': a PUT has begun, 'G': deleted by a client
     value: int
 
 
 class Index(NamedTuple):
     store: int
-    turn: int  # 0: never started
-    ends: tuple[tuple[int, int], ...]  # of earlier turns: how far they came
+    turn: int  # 0 if the index has never been started.
+    ends: tuple[tuple[int, int], ...]  # Each earlier epoch, with its last sequence number.
     sequence: int
     synced: int
     records: tuple[Record, ...]
     up: bool
-    closed: bool  # in good order
-    put: tuple[int, int, bool] | None  # under way: path, value, whether the volume has it
-    restored: int  # 0: no; 1: it counts as that; 2: owners were noted; 3: files were read
-    fresh: bool  # its volumes were never claimed by it
-    held: bool = False  # it has no quorum yet
-    outdated: bool = False  # at its start, most disks knew of a newer copy
+    closed: bool  # The index was closed cleanly.
+    put: tuple[int, int, bool] | None  # The PUT in progress: path, object, whether the volume has it.
+    restored: int  # 0: not restored; 1: counts as restored; 2: owners were noted; 3: files were read
+    fresh: bool  # The index has never claimed its volumes.
+    held: bool = False  # The master has no quorum yet.
+    outdated: bool = False  # At its start, most disks knew of a newer copy of the index.
 
 
 class Message(NamedTuple):
@@ -76,23 +76,25 @@ class World(NamedTuple):
     values: int = 1
     starts: int = 0
     turns: int = 1
-    events: int = 0  # of those that Play.events bounds
+    events: int = 0  # The number of events so far that count towards Play.events.
 
 
 class Play(NamedTuple):
-    """What may happen."""
+    """The events that may happen, and their limits."""
     values: int = 2
     starts: int = 2
     indexes: int = 2
     messages: int = 1
-    events: int = 0  # restarts of volumes, disks that change places
+    events: int = 0  # The limit on restarts of volume servers and swaps of disks.
     deletes: bool = False
-    lazy: bool = False  # changes that are not synced
-    plain: bool = False  # writers without a turn, with keys of their own while the disk is owned
+    lazy: bool = False  # Some changes are not synced.
+    plain: bool = False  # Clients write without an epoch, and use their own keys while the disk has an owner.
     verify: bool = False  # `larder verify --repair`
-    kills: bool = True  # of masters; else they are stopped
-    in_put: bool = False  # copies of an index in the middle of a PUT
-    calm: bool = False  # who is up is heard, and none is killed before its numbers were told and saved
+    kills: bool = True  # Masters may be killed. Otherwise, they are only stopped.
+    in_put: bool = False  # An index may be copied in the middle of a PUT.
+    # A running master always counts as active, and is killed only after its disks have received its sequence
+    # number.
+    calm: bool = False
     quorum: bool = False  # a starting master waits for a quorum
 
 
@@ -122,12 +124,12 @@ def change(items: tuple[T, ...], at: int, item: T) -> tuple[T, ...]:
 
 
 class Model:
-    """`without`: the parts of the rule that are left out, to see that they are missed."""
+    """`without` names a part of the rule that is left out, to show that the part is needed."""
 
     def __init__(self, judge: Callable[..., int], play: Play, without: str = "") -> None:
         self.judge, self.play, self.without = judge, play, without
 
-    # --- what a master knows ---
+    # --- What a master knows ---
 
     def told(self, index: Index) -> int:
         return index.sequence if self.without == "synced numbers" else index.synced
@@ -144,7 +146,7 @@ class Model:
                           index.turn, last, index.fresh and self.without != "fresh volumes",
                           index.restored > 0 and self.without != "restored indexes")
 
-    # --- steps ---
+    # --- Steps ---
 
     def steps(self, world: World) -> Iterator[Step]:
         for i, index in enumerate(world.indexes):
@@ -231,7 +233,7 @@ class Model:
 
     def value(self, world: World, index: Index, path: int, record: Record,
               may: bool) -> Iterator[tuple[str, World | Message]]:
-        """What happens to one key; the first index of a world is this one."""
+        """Yields the steps for one key. In each resulting world, the first index is this one."""
         per = len(world.disks[0].files)
         at, slot = divmod(path, per)
         disk = world.disks[at]
@@ -244,7 +246,7 @@ class Model:
 
         if any(m.kind != "claim" and m.turn == index.turn and (m.disk, m.slot) == (at, slot)
                for m in world.messages):
-            return  # the key is locked
+            return  # The key is locked.
         message = Message("", at, index.store, index.turn, self.told(index), slot)
         if index.put and index.put[0] == path:
             value = index.put[1]
@@ -268,7 +270,7 @@ class Model:
             yield f"removes v{there}, which it does not know", message._replace(kind="delete")
 
     def stop(self, world: World, mine: list[int], told: int) -> World:
-        """It lets go of its disks."""
+        """The master releases its disks."""
         for at in mine:
             disk = world.disks[at]
             number = disk.number if self.without == "numbers of releases" else max(disk.number, told)
@@ -277,7 +279,7 @@ class Model:
         return world
 
     def verify(self, world: World, index: Index, become: Callable[[Index], World]) -> Iterator[Step]:
-        """Notes the owners, then reads all files, then it is an ordinary index."""
+        """A restored index notes the owners, then reads all files, and then becomes an ordinary index."""
         disks = [d for at, d in enumerate(world.disks) if d.store == index.store and d.place == at]
         heard = any(o.up and o.turn == d.turn != index.turn and not d.gone
                     for o in world.indexes for d in disks)
@@ -297,7 +299,7 @@ class Model:
             yield "is whole again", become(index._replace(restored=0, sequence=sequence, synced=sequence))
 
     def arrive(self, world: World, message: Message) -> Iterator[Step]:
-        """As volume/values/owner.c: refuse() of a claim, judge() of a change."""
+        """Follows volume/disk/owner.c: check_claim() for a claim, and check_change() for a change."""
         at, disk = message.disk, world.disks[message.disk]
         if message.kind == "claim":
             same = disk.turn == message.turn and not disk.gone
@@ -335,7 +337,7 @@ class Model:
             yield f"V{at} does the {message.kind}", world._replace(indexes=change(world.indexes, i, new))
 
     def beside(self, world: World, at: int, disk: Disk) -> Iterator[Step]:
-        """What comes from no master, and what happens to the disk itself."""
+        """Yields the steps that come from no master, and those that happen to the disk itself."""
         def become(new: Disk) -> World:
             return world._replace(disks=change(world.disks, at, new))
 
@@ -351,7 +353,7 @@ class Model:
                     files=change(disk.files, slot, value), loose=disk.loose | {value}))._replace(
                         values=value, wanted=world.wanted - {there} | {value})
         if disk.changed and disk.number > disk.saved:
-            # Its LIVE record follows a change: what is heard some seconds later is saved, too.
+            # The LIVE record follows the change, so a number that arrives seconds later is saved too.
             ends = not any(o.up and o.turn == disk.turn and (o.put or o.synced > disk.number)
                            for o in world.indexes)
             yield f"V{at} saves its number", become(disk._replace(
@@ -364,7 +366,7 @@ class Model:
                 disks=(disk, *world.disks[1:at], world.disks[0], *world.disks[at + 1:]),
                 events=world.events + 1)
 
-    # --- the search ---
+    # --- The search ---
 
     def lost(self, world: World) -> str:
         there = {value for disk in world.disks for value in disk.files}
@@ -374,7 +376,7 @@ class Model:
         for index in world.indexes:
             if index.outdated and any(disk.turn == index.turn for disk in world.disks):
                 return "an outdated index has taken a disk from the newer one"
-        # An index that was never copied owns its disks for ever, whatever went with the power.
+        # An index that was never copied always keeps its disks, whatever a power loss has discarded.
         for index in world.indexes if self.play.indexes == 1 else ():
             ends = {**dict(index.ends), index.turn: index.synced}
             for at, disk in enumerate(world.disks):
@@ -383,7 +385,7 @@ class Model:
         return ""
 
     def search(self, first: World, most: int = 400_000) -> tuple[int, list[str]]:
-        """How many states there are, and the way to a loss; [] where there is none."""
+        """Returns the number of states, and the steps that lead to a loss, or [] if there is no loss."""
         before: dict[World, tuple[World, str] | None] = {first: None}
         queue = deque([first])
         while queue:
@@ -405,8 +407,8 @@ class Model:
 
 
 def begin(disks: int = 1, slots: int = 2, second: bool = False, owned: bool = True) -> World:
-    """Index A has stored v1 in its first turn. `second`: an empty index of another store is beside it.
-    Not `owned`: the disks have no owner yet, as an older larder has left them."""
+    """Returns a world in which index A has stored v1 in its first epoch. With `second`, another store has an
+    empty index. Without `owned`, the disks have no owner yet, as an earlier release left them."""
     none = Record("-", 0)
     records = (Record("L", 1), *[none] * (disks * slots - 1))
     indexes = [Index(1, 1 if owned else 0, (), 2, 2, records, owned, False, None, 0, False)]

@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
-"""Goes through the cases of owners.py: run.py JUDGE.SO. Each has to hold, and the parts of the rule that
-are named beside it are needed: without one of them a value is lost. The last line is
-"model: N passed, N failed"."""
+"""Checks the cases of the model in owners.py. Usage: run.py JUDGE.SO
+
+No case may lose an object. Each case also names the parts of the rule that it needs, and must fail if one of
+them is left out. The last line of the output is "model: N passed, N failed".
+"""
 import sys
 import time
 
