@@ -1,9 +1,9 @@
 /*
- * Clients in C, for tests that measure: those in Python would take the processors for themselves.
+ * A load generator for tests that measure speed. Clients in Python would use up the processors.
  * Usage: loader put URL COUNT SIZE THREADS     puts /load/0 … /load/COUNT-1, each of SIZE bytes
- *        loader get URL COUNT SECONDS THREADS  gets them at random, the value from its volume too
- * Prints "DONE FAILED": how many requests of either kind there were.
- * LARDER_TLS_CA and LARDER_SECRET_FILE are as for the tool.
+ *        loader get URL COUNT SECONDS THREADS  gets them at random, and follows the redirects
+ * Prints "DONE FAILED": the numbers of requests that succeeded and failed.
+ * LARDER_TLS_CA and LARDER_SECRET_FILE work as for the larder command.
  */
 #include <pthread.h>
 #include <stdatomic.h>
@@ -22,7 +22,7 @@ static struct {
     const char *url;
     unsigned long count, size;
     uint64_t until_ms;
-    char *value; /* the same bytes for all, but for the number at their beginning */
+    char *value; /* All objects have these bytes, except for a number at the start. */
 } load;
 static _Atomic unsigned long next_key, done, failed;
 
@@ -79,7 +79,7 @@ static bool drop(void *arg, const char *data, size_t len)
     return true;
 }
 
-/* As a client that follows redirects: from the master to a volume, and perhaps back. */
+/* Gets an object, following redirects from the master to a volume, and perhaps back. */
 static bool get_one(struct http_fetcher *fetcher, unsigned long key)
 {
     char url[2048];

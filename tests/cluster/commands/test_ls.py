@@ -1,4 +1,4 @@
-"""Sizes and times in `larder ls`, and the tool before a master that relays."""
+"""Sizes and times in `larder ls`, and the larder command with a master that relays reads."""
 import json
 import time
 

@@ -1,4 +1,4 @@
-"""The tool with many files and keys: put, get -r, sync, rm -r, cp, mv, du."""
+"""Tests put, get -r, sync, rm -r, cp, mv and du with many files and keys."""
 import ctypes
 import http.server
 import os
@@ -25,7 +25,7 @@ def content(top):
 
 
 def obey_modes():
-    """Root, too: drops CAP_DAC_OVERRIDE and CAP_DAC_READ_SEARCH."""
+    """Drops CAP_DAC_OVERRIDE and CAP_DAC_READ_SEARCH, so that file modes apply to root too."""
     for capability in (1, 2):
         ctypes.CDLL(None).prctl(24, capability)
 
@@ -44,7 +44,7 @@ class Tool:
         return [BIN + "/larder", "-m", self.cluster.url, *self.options, *args]
 
     def tool(self, *args, status=0, **how):
-        """All that it says."""
+        """Runs the larder command, and returns all its output."""
         done = subprocess.run(self.command(*args), stdin=subprocess.DEVNULL, capture_output=True,
                               timeout=120 * SLOW, check=False, **how)
         said = (done.stdout + done.stderr).decode(errors="replace")
@@ -74,7 +74,8 @@ class Tool:
         self.assertEqual(self.tool("du", "app").split(), ["0B", "0", "keys", "/app/"])
 
     def proxy(self, meddle):
-        """The URL of one before the master. meddle(method, path) may give a status to answer."""
+        """Returns the URL of a proxy for the master. If meddle(method, path) returns a status, the proxy
+        responds with that status instead of forwarding the request."""
         url = self.cluster.url
 
         class Handler(http.server.BaseHTTPRequestHandler):
@@ -228,7 +229,7 @@ class FoldersTest(Tool, ClusterTest):
         self.assertEqual((said.count("different content"), said.count("--overwrite")), (16, 1))
         self.tool("mv", p + "new", p + "1", status=1)
         self.assertEqual(self.values(p), old | {"new": b"1"})
-        self.tool("mv", p + "0", p + "1")  # as after an interruption
+        self.tool("mv", p + "0", p + "1")  # The target is equal, as after an interrupted mv.
         self.expect(self.cluster.get(p + "0"), 404)
 
     def test_an_interrupted_sync_goes_on(self):

@@ -1,4 +1,4 @@
-"""Masters that send the tool on to each other, and none of them writes."""
+"""Masters redirect the larder command to each other, and none of them is the leader."""
 import http.server
 import threading
 import unittest
@@ -7,7 +7,7 @@ from harness import SLOW, ClusterTest, free_port
 
 
 class Sender(http.server.BaseHTTPRequestHandler):
-    """A master that lives, and says of every change that another one makes it."""
+    """A running master that redirects every DELETE to another master."""
     protocol_version = "HTTP/1.1"
 
     def answer(self, status, body=b"", **fields):
@@ -31,7 +31,7 @@ class Sender(http.server.BaseHTTPRequestHandler):
 
 class RedirectsTest(ClusterTest):
     def test_two_that_name_each_other(self):
-        """As with the same --advertise by mistake: the tool gives up, and asks calmly until then."""
+        """A duplicate --advertise can cause this. The command must pause between attempts, and give up."""
         c = self.new_cluster(volumes=0, start=False)
         servers = []
         for port in (free_port(), free_port()):

@@ -1,4 +1,4 @@
-"""`larder get` goes on where a copy broke off."""
+"""`larder get` resumes a download that has broken off."""
 import os
 import subprocess
 import unittest
@@ -6,11 +6,11 @@ import unittest
 from harness import BIN, SLOW, ClusterTest
 from timing import racing
 
-SIZE = 24 * 1024 * 1024  # more than sockets and pipes hold
+SIZE = 24 * 1024 * 1024  # This is more than sockets and pipes can hold.
 
 
 def unsent(port):
-    """Bytes that wait in the connections of the server at the port."""
+    """Returns the unsent bytes in the connections of the server at this port."""
     with open("/proc/net/tcp") as table:
         rows = [line.split() for line in table][1:]
     return sum(int(row[4].split(":")[0], 16) for row in rows
@@ -19,7 +19,7 @@ def unsent(port):
 
 class ResumeTest(ClusterTest):
     def begin(self, c, key, *args):
-        """The tool in the middle of the value, and the volume that it reads from."""
+        """Starts a download. Returns the process, its first bytes, and the volume that it reads from."""
         tool = subprocess.Popen([BIN + "/larder", "get", "-m", c.url, key, *args],
                                 stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         self.addCleanup(tool.stderr.close)
@@ -28,7 +28,7 @@ class ResumeTest(ClusterTest):
         return tool, first, max(c.volumes, key=lambda v: unsent(v.port))
 
     def test_another_copy_goes_on(self):
-        """What went to a pipe cannot be taken back, so it has to fit."""
+        """Bytes in a pipe cannot be taken back, so the other replica must continue at the right offset."""
         c = self.new_cluster(volumes=2)
         value = os.urandom(SIZE)
         self.expect(c.put("/k", value), 201)
@@ -51,7 +51,7 @@ class ResumeTest(ClusterTest):
         self.assertTrue(first + rest == value)
 
     def test_another_value_is_not_joined(self):
-        """It was replaced meanwhile: of a pipe nothing can be saved, and that is said."""
+        """The object is replaced meanwhile. The command must then say that its output is unusable."""
         c = self.new_cluster(volumes=1, master_options=["--overwrite"])
         self.expect(c.put("/k", os.urandom(SIZE)), 201)
         tool, _, volume = self.begin(c, "/k")

@@ -1,4 +1,4 @@
-"""What the tool does on a terminal."""
+"""What the larder command shows on a terminal."""
 import contextlib
 import os
 import pty
@@ -11,7 +11,7 @@ from pathlib import Path
 from harness import BIN, SLOW, ClusterTest
 
 PROGRESS = rb": [\d.]+[BKM] of 32M \(\d+ %\), [\d.]+[BKMG]/s, [\d:]+ left"
-HOLD = 0.7  # seconds: no time left is told sooner
+HOLD = 0.7  # The command shows no remaining time before this many seconds.
 
 
 class TerminalTest(ClusterTest):
@@ -28,7 +28,7 @@ class TerminalTest(ClusterTest):
         os.close(its)
 
     def read(self, until=None):
-        with contextlib.suppress(OSError):  # the tool has ended
+        with contextlib.suppress(OSError):  # Reading fails when the command has ended.
             while not (until and re.search(until, self.screen)):
                 self.assertTrue(select.select([self.terminal], [], [], 60 * SLOW)[0], self.screen)
                 self.screen += os.read(self.terminal, 4096)
@@ -64,7 +64,8 @@ class TerminalTest(ClusterTest):
         self.assertEqual(self.end(), b"\x89PNG\x1a\0")
 
     def shows_progress(self, label, *args):
-        """While the volume holds it up; for longer where the tool took a while to get there."""
+        """Pauses the volume until the command shows progress. A slow start of the command needs a longer
+        pause, so each attempt doubles it."""
         volume = self.cluster.volumes[0]
         for turn in range(5):
             volume.pause()

@@ -1,4 +1,4 @@
-"""Servers that take connections and do not answer, and the tool, which is not to wait for them."""
+"""The larder command does not wait for servers that accept connections but never respond."""
 import os
 import select
 import signal
@@ -11,12 +11,12 @@ from harness import BIN, SLOW, ClusterTest, Server, free_port, poll, server_comm
 from masters import MastersTest
 from timing import real_timeouts
 
-SOON = 20 * SLOW  # on a busy machine; the tool would wait for minutes
+SOON = 20 * SLOW  # This allows for a busy machine. A command that hangs would wait for minutes.
 
 
 class MasterTest(ClusterTest):
     def new_frozen(self, c):
-        """Another master, that does not answer any more."""
+        """Starts another master, and pauses it."""
         port = free_port()
         argv = server_command("larder-master", "--port", str(port), "--db", c.path("frozen"))
         server = Server("frozen", argv, port, "/admin/health", c.path("frozen.log"))
@@ -50,7 +50,7 @@ class MasterTest(ClusterTest):
         self.assertEqual((done.returncode, done.stderr), (0, b""))
 
     def test_a_signal_ends_the_tool(self):
-        """Also in the middle of a value that does not come."""
+        """The signal arrives while the command is waiting for an object."""
         c = self.new_cluster(volumes=1, master_options=["--voltimeout", "10m"])  # The volume stays up.
         self.expect(c.put("/k", b"v" * 100), 201)
         c.volumes[0].pause()
@@ -62,7 +62,7 @@ class MasterTest(ClusterTest):
             self.addCleanup(tool.stderr.close)
             poll("the value is asked for", SOON,
                  lambda: any(n.startswith("got") for n in os.listdir(c.dir)))
-            time.sleep(0.5)  # into the request, mostly; any moment will do
+            time.sleep(0.5)  # The request has usually begun by now, but any moment will do.
             tool.send_signal(number)
             self.assertEqual(tool.wait(SOON), 1)
             self.assertIn(b"interrupted", tool.stderr.read())
@@ -86,7 +86,7 @@ class MasterTest(ClusterTest):
 @real_timeouts
 class WriterTest(MastersTest):
     def test_a_writer_that_freezes(self):
-        """Who is sent to it by the others waits until there is another, and no longer."""
+        """A command that followers redirect to the frozen leader waits only until there is a new leader."""
         c = self.new_masters(master_options=["--overwrite"])
         writer, others = c.writer(), c.followers()
         writer.pause()

@@ -1,4 +1,5 @@
-"""minikeyvalue's own database, goleveldb, on larder's index: one of them at a time, and going back."""
+"""minikeyvalue's database, goleveldb, shares the index with larder: only one of them can have it open, and a
+store can return to minikeyvalue."""
 import concurrent.futures
 import json
 import shutil
@@ -19,7 +20,7 @@ class GoleveldbTest(ClusterTest):
         return dict(line.split(b"\t", 1) for line in out.stdout.split(b"\n") if line.startswith(b"/"))
 
     def hold(self, folder):
-        """Has it open until the end of the process's input."""
+        """Returns a process that keeps the database open until its input ends."""
         process = subprocess.Popen([self.program, "hold", folder], stdin=subprocess.PIPE,
                                    stdout=subprocess.PIPE)
         self.assertEqual(process.stdout.readline(), b"open\n")
@@ -44,7 +45,7 @@ class GoleveldbTest(ClusterTest):
         c.start_master()
 
     def test_all_is_read_after_a_clean_stop(self):
-        """Written while tables are made, so that the log holds what is older than the newest table."""
+        """Writes while LevelDB creates tables, so that its log has entries older than the newest table."""
         c = self.new_cluster(volumes=1, replicas=1)
         keys = [b"/%d/%s" % (i, b"k" * 100) for i in range(40000)]
 

@@ -1,4 +1,4 @@
-"""Stores that were made by minikeyvalue, with other options, or that go back to it."""
+"""Stores that minikeyvalue has created, with various options, and stores that return to minikeyvalue."""
 import signal
 import subprocess
 
@@ -7,7 +7,7 @@ from harness import BIN, ClusterTest, placement, poll
 
 
 class SubvolumesTest(ClusterTest):
-    """--subvolumes is what the store was made with, which only the places of its copies tell."""
+    """--subvolumes must be the number that the store was created with, which only its records show."""
 
     def setUp(self):
         self.c = self.new_cluster(volumes=2, replicas=2)
@@ -15,14 +15,15 @@ class SubvolumesTest(ClusterTest):
         self.keys = [b"/key/%d" % i for i in range(50)]
 
     def write_index(self, *numbers):
-        """Key by key with another of these numbers."""
+        """Writes an index whose keys are placed with each of these numbers of subvolumes in turn."""
         names = self.c.names()
         minikeyvalue.write_index(self.c.path("index"), {
             key: minikeyvalue.record(placement(key, names, numbers[i % len(numbers)])[:2], b"x")
             for i, key in enumerate(self.keys)})
 
     def start_with(self, number):
-        """What a master says that does not start with this number; None where it starts."""
+        """Starts a master with this --subvolumes. Returns its log if it refuses to start, and otherwise
+        None."""
         with open(self.c.path("master.log"), "w", encoding="utf-8"):
             self.c.subvolumes = number
         self.c.master = self.c.new_master()
@@ -51,7 +52,7 @@ class SubvolumesTest(ClusterTest):
 
 
 class CommandLineTest(ClusterTest):
-    """minikeyvalue's, as its scripts have it."""
+    """The master accepts the command line that minikeyvalue's scripts use."""
 
     def run_master(self, *args):
         return subprocess.run([BIN + "/larder-master", "-port", "0", "-voltimeout", "60s", *args],
@@ -83,7 +84,7 @@ class CommandLineTest(ClusterTest):
         self.expect(c.get("/a"), 200)
 
     def test_hangup(self):
-        """logrotate moves the log away, and says so."""
+        """logrotate renames the log, and then sends SIGHUP."""
         c = self.new_cluster(volumes=1, replicas=1)
         old = c.path("master.log.1")
         with open(c.master.log, "rb") as log:
@@ -101,7 +102,7 @@ class CommandLineTest(ClusterTest):
 
 
 class BackTest(ClusterTest):
-    """What larder wrote, read by minikeyvalue's master."""
+    """minikeyvalue's master reads what larder has written."""
 
     def test_values_are_found(self):
         c = self.new_cluster(volumes=3, replicas=2)

@@ -1,4 +1,4 @@
-"""nginx volumes that do not take a value: the client is told so, and why."""
+"""If an nginx volume refuses an object, the client gets an error with the reason."""
 import os
 import shutil
 import subprocess
@@ -12,7 +12,7 @@ MIB = 1024 * 1024
 @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "no nginx here")
 class NginxLimitsTest(ClusterTest):
     def limited(self, old, new):
-        """A cluster over one nginx, with this change to its configuration."""
+        """Returns a cluster with one nginx, in whose configuration `new` replaces `old`."""
         c = self.new_cluster(volumes=1, nginx=True, start=False)
         conf = c.path("volume1.nginx", "nginx.conf")
         with open(conf) as f:
@@ -27,7 +27,7 @@ class NginxLimitsTest(ClusterTest):
         c.start_master()
 
     def refused(self, c, status, *words):
-        """A value of 3 MiB: with its length and without it, and one that is sent in one piece."""
+        """Checks that an upload of 3 MiB is refused, both with a Content-Length and in chunks."""
         value = os.urandom(3 * MIB)
         for key, answer in (("/length", c.put("/length", value)),
                             ("/chunked", curl("-T", "-", c.key_url("/chunked"), data=value))):
@@ -45,7 +45,7 @@ class NginxLimitsTest(ClusterTest):
 
     @unittest.skipUnless(os.getuid() == 0, "needs root to mount")
     def test_full_disk(self):
-        """Of the values, and of the bodies that nginx writes down first."""
+        """Fills the disk for the objects, and then the disk on which nginx buffers request bodies."""
         for what in ("volume1", "volume1.nginx"):
             with self.subTest(disk=what):
                 c = self.new_cluster(volumes=0, start=False, replicas=1)

@@ -1,5 +1,5 @@
-"""Several masters over other etcds than the installed one (tools/internal/etcds.sh builds them), and over one
-that is set up as people do it."""
+"""Master clusters with other versions of etcd than the installed one, and with an etcd that is set up as
+people often do. tools/internal/etcds.sh builds those versions."""
 import glob
 import os
 import unittest
@@ -14,7 +14,7 @@ CACHE = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.
 
 
 def make_tests(program):
-    """The tests of the quota, whose refusals each line of etcd words in its own way."""
+    """Creates the tests of the quota, because each release series of etcd words its refusals differently."""
     version = os.path.basename(program).replace("etcd-", "")
 
     class Store(masters.Masters):
@@ -30,8 +30,8 @@ for _path in sorted(glob.glob(os.path.join(CACHE, "etcd-*[0-9]"))):
 
 
 class ByFile(masters.Masters):
-    """An etcd with a config file, where 3.4 has its JSON gateway off unless told otherwise, and
-    masters that were given its address with a slash."""
+    """etcd reads a config file, in which case 3.4 turns its JSON gateway off by default. The masters get
+    etcd's address with a trailing slash."""
 
     def command(self, name, argv):
         if not name.startswith("etcd"):

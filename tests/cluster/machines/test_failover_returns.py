@@ -68,7 +68,7 @@ class Returns(FailoverTest):
     def test_after_a_takeover(self):
         first, second, third = self.start_cluster()
 
-        # The survivor's index misses two deletions, and the others go on without the survivor.
+        # The survivor's index misses two deletions, and the others continue without the survivor.
         third.catch_up()
         third.stop()
         for name in ("index", "etcd"):

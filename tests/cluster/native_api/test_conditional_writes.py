@@ -1,4 +1,4 @@
-"""Conditions of PUT, DELETE and UNLINK: 412 and nothing changed, or atomic with the write."""
+"""A conditional PUT, DELETE or UNLINK checks its condition atomically, and changes nothing after a 412."""
 import os
 import shutil
 import threading
@@ -18,7 +18,7 @@ class ConditionsTest(ClusterTest):
         return self.expect(self.cluster.request("HEAD", key), 200).headers
 
     def refuses(self, key, **fields):
-        """Every change with these conditions; the value and its record stay."""
+        """Checks that every change with these conditions is refused, and leaves the object and its record."""
         c = self.cluster
         value, generation = c.get(key).body, c.record(key)["generation"]
         fields = {name.replace("_", "-"): text for name, text in fields.items()}
@@ -32,7 +32,7 @@ class ConditionsTest(ClusterTest):
         c, key = self.cluster, self.key()
         self.expect(c.put(key, "1", If_None_Match="*"), 201)
         self.refuses(key, If_None_Match="*")
-        self.expect(c.request("UNLINK", key, headers={"If-Match": "*"}), 204)  # no value then
+        self.expect(c.request("UNLINK", key, headers={"If-Match": "*"}), 204)  # The key then has no object.
         self.expect(c.put(key, "2", If_None_Match="*"), 201)
         self.soon(lambda: c.delete(key), 204)
         self.soon(lambda: c.put(key, "3", If_None_Match="*"), 201)
@@ -50,7 +50,7 @@ class ConditionsTest(ClusterTest):
         self.soon(lambda: c.request("DELETE", key, headers={"If-Match": "*"}), 204)
 
     def tags(self, key):
-        """As a GET says them."""
+        """Tests conditions with the ETags that a read of the key returns."""
         c = self.cluster
         first = self.head(key)["etag"]
         for fields in ({"If_Match": '"x"'}, {"If_Match": "W/" + first}, {"If_None_Match": first},
@@ -89,12 +89,12 @@ class ConditionsTest(ClusterTest):
 
     def test_times(self):
         c, key = self.cluster, self.key()
-        self.expect(c.put(key, "1", If_Unmodified_Since=LONG_AGO), 201)  # there was none
+        self.expect(c.put(key, "1", If_Unmodified_Since=LONG_AGO), 201)  # The key had no object.
         self.refuses(key, If_Unmodified_Since=LONG_AGO)
         modified = self.head(key)["last-modified"]
         self.expect(c.put(key, "2", If_Unmodified_Since=modified), 201)
         self.expect(c.put(key, "3", If_Unmodified_Since=LATER), 201)
-        # With If-Match it means nothing (RFC 9110, 13.1.4); nor does If-Modified-Since (13.1.3).
+        # If-Match overrides If-Unmodified-Since (RFC 9110, 13.1.4). A PUT ignores If-Modified-Since (13.1.3).
         self.expect(c.put(key, "4", If_Unmodified_Since=LONG_AGO, If_Match="*"), 201)
         self.expect(c.put(key, "5", If_Modified_Since=LATER), 201)
         self.assertEqual(c.get(key).body, b"5")
@@ -127,7 +127,7 @@ class ConditionsTest(ClusterTest):
             key, statuses = self.key(), []
 
             def take(number, key=key, statuses=statuses):
-                status = 409  # while another is at it
+                status = 409  # A PUT gets 409 while another client writes the key.
                 while status == 409:
                     status = fetch("PUT", c.key_url(key), b"%d" % number,
                                    {"If-None-Match": "*"}).status
@@ -136,7 +136,7 @@ class ConditionsTest(ClusterTest):
             self.assertEqual(sorted(statuses), [201] + 7 * [412])
 
     def test_no_change_gets_lost(self):
-        """A counter that everybody reads, and writes only where it is as he has read it."""
+        """Each client reads a counter, and increments it only if it has not changed since."""
         c, key = self.cluster, self.key()
         self.expect(c.put(key, "0"), 201)
 
@@ -145,7 +145,7 @@ class ConditionsTest(ClusterTest):
             while done < 5:
                 seen = client.request("GET", c.key_url(key))
                 if seen.status != 200:
-                    continue  # the copy that it was sent to was overwritten long ago
+                    continue  # The redirect led to a replica that has been overwritten.
                 answer = client.request("PUT", c.key_url(key), b"%d" % (int(seen.body) + 1),
                                         {"If-Match": seen.headers["etag"]})
                 done += answer.status == 201
@@ -156,10 +156,10 @@ class ConditionsTest(ClusterTest):
 
 @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "no nginx here")
 class NginxConditionsTest(ConditionsTest):
-    """Each copy has a tag and a time of its own there."""
+    """On nginx, each replica has its own ETag and time."""
     OPTIONS = {"volumes": 3, "nginx": True, "master_options": ["--overwrite"]}
 
-    # It takes what is no time for a very old one; and two values of one second have one tag there.
+    # nginx treats an invalid time as a very old one, and gives two objects of the same second one ETag.
     test_a_time_that_is_none = test_tags_of_values_without_md5 = test_no_change_gets_lost = None
 
 
@@ -181,7 +181,7 @@ class KeepingConditionsTest(ClusterTest):
         tag = c.request("HEAD", "/k").headers["etag"]
         c.volumes[0].kill()
         self.expect(c.put("/k", "2", If_Match=tag), 503)
-        self.expect(c.put("/k", "2", If_None_Match="*"), 412)  # the index knows that
+        self.expect(c.put("/k", "2", If_None_Match="*"), 412)  # The index alone can decide this.
         c.volumes[0].start()
         poll("it is written", 30, lambda: c.put("/k", "2", If_Match=tag).status == 201)
 

@@ -1,4 +1,4 @@
-"""What a PUT says of its value comes back with the value, also after it was copied."""
+"""The headers of a PUT are returned with the object, also after its replicas have been copied."""
 import gzip
 import os
 import unittest
@@ -21,12 +21,12 @@ class FieldsTest(ClusterTest):
     def test_come_back(self):
         c, key = self.cluster, self.key()
         self.expect(c.request("PUT", key, gzip.compress(b"<p>"), FIELDS), 201)
-        for _ in range(8):  # from any copy
+        for _ in range(8):  # Each GET may go to another replica.
             self.check(c.get(key))
         self.check(c.request("HEAD", key))
         self.check(c.get(key, Range="bytes=1-2"))
         self.assertEqual(curl("-L", "--compressed", c.key_url(key)).body, b"<p>")
-        self.expect(c.put(key, "another"), 201)  # they were the old value's
+        self.expect(c.put(key, "another"), 201)  # The headers belonged to the old object.
         self.check(c.get(key), {"Content-Type": "application/octet-stream",
                                 "Content-Disposition": "inline; filename*=UTF-8''" + key.split("/")[-1]})
 
@@ -48,7 +48,7 @@ class FieldsTest(ClusterTest):
         self.assertEqual(c.get(key).body, b"x")
 
     def test_go_where_the_value_goes(self):
-        """Small values come with an answer; others by volumes, or, without MD5, by the master."""
+        """The master copies small objects and those without an MD5. The volume servers copy the others."""
         for option in ("--md5sum", "--no-md5sum"):
             with self.subTest(option=option):
                 self.drain(self.new_cluster(volumes=3, replicas=2,

@@ -1,4 +1,4 @@
-"""Clients that stand still in the midst of an upload or a download: for how long they may."""
+"""How long a client may pause in the middle of an upload or a download."""
 import hashlib
 import time
 import unittest
@@ -6,7 +6,7 @@ import unittest
 from harness import SLOW, ClusterTest, Raw, fetch
 
 MIB = 1024 * 1024
-PAUSE = 7  # longer than a volume may take nothing of what a master has for it
+PAUSE = 7  # A master would not wait this long for a volume server that accepts no data.
 
 
 def put(path, *lines):
@@ -18,7 +18,7 @@ def chunk(data):
 
 
 class PausesTest(ClusterTest):
-    """The volumes' own limit is shorter than the master's: it is not for what a master passes on."""
+    """The volume servers have shorter timeouts than the master. Those do not apply to its requests."""
 
     OPTIONS = {"volumes": 2, "master_options": ["--upload-pause", "1m", "--download-pause", "1m"],
                "volume_options": ["--upload-pause", "1s", "--download-pause", "1s"]}

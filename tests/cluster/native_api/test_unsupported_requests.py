@@ -1,4 +1,4 @@
-"""What larder cannot do is refused before the body, and nothing is changed by it."""
+"""A request that larder cannot carry out is refused before its body, and changes nothing."""
 import os
 import unittest
 

@@ -1,4 +1,4 @@
-"""Header fields that are kept with a value: a volume gives them back, and hands them on."""
+"""A volume server stores headers with an object, returns them, and passes them on to other volumes."""
 import gzip
 import hashlib
 import os
@@ -42,7 +42,7 @@ class FieldsTest(ClusterTest):
         for size in SIZES:
             value = gzip.compress(os.urandom(size))
             url = self.put("S%d" % size, value, FIELDS)
-            for _ in range(3):  # from the disk, and out of memory
+            for _ in range(3):  # The object comes from the disk, and later from memory.
                 answer = fetch("GET", url)
                 self.expect_fields(answer, 200)
                 self.assertEqual(answer.body, value)
@@ -50,7 +50,7 @@ class FieldsTest(ClusterTest):
             self.expect_fields(fetch("GET", url, headers={"Range": "bytes=1-9"}), 206)
             tag = answer.headers["etag"]
             self.expect_fields(fetch("GET", url, headers={"If-None-Match": tag}), 304, CACHED)
-            # They belong to the value, and not to its name.
+            # The headers belong to the object, so an overwrite replaces them.
             self.put("S%d" % size, value, {"Content-Type": FIELDS["Content-Type"]}, status=204)
             self.expect_fields(fetch("GET", url), 200, {"Content-Type"},
                                {"Content-Disposition": "inline; filename*=UTF-8''S%d" % size})
@@ -67,7 +67,7 @@ class FieldsTest(ClusterTest):
             self.assertEqual(answer.body, value)
 
     def refuse(self, status, *lines):
-        """Before the body, and nothing is stored."""
+        """Checks that a PUT with these headers is refused before its body, and stores nothing."""
         with Raw(self.volume.port) as connection:
             connection.send("\r\n".join(["PUT %s HTTP/1.1" % path_of("Refused"), "Host: x",
                                          "Expect: 100-continue", "Content-Length: 5", *lines, "",
@@ -90,7 +90,7 @@ class FieldsTest(ClusterTest):
         self.assertEqual(fetch("GET", url).headers["cache-control"], headers["Cache-Control"])
 
     def test_what_others_wrote(self):
-        """An attribute can have anything in it: only sound fields that are known go out."""
+        """An attribute may contain anything. The server sends only the valid headers that it knows."""
         url = self.put("Others", b"value", FIELDS)
         file = self.volume.dir + path_of("Others")
         for text in (b"Set-Cookie: a=b\nCache-Control: no-store\n", b"\n\nCache-Control: no-store",

@@ -1,5 +1,5 @@
-"""A master starts while clients go on: who is told that it is ready can write, with all copies, and who
-writes a moment earlier waits."""
+"""A master starts while clients are writing. Once it reports that it is ready, a write gets all its replicas.
+A write that arrives a moment earlier waits."""
 import os
 import threading
 import unittest
@@ -12,7 +12,7 @@ ROUNDS = int(os.environ.get("CLUSTER_ROUNDS") or (4 if SMALL else 10))
 
 
 def restart(test, c, number):
-    """Clean and by kill -9, in turns; writes as soon as it says that it is ready."""
+    """Stops or kills the master, alternately. Then restarts it, and writes as soon as it is ready."""
     if number % 2:
         c.master.kill()
     else:
@@ -36,7 +36,8 @@ def write_when_ready(test, c, number):
 
 class ReadyTest(ClusterTest):
     def write_on(self, c, number, wrong, ending):
-        """Again and again; connections that are refused or break off are no answer."""
+        """Writes until `ending` is set. A connection that is refused or breaks off does not count as
+        wrong."""
         count = 0
         while not ending.is_set():
             key = "/w/%d/%d" % (number, count)
@@ -69,7 +70,7 @@ class ReadyTest(ClusterTest):
 @real_timeouts
 class MastersReadyTest(MastersTest):
     def test_first_start_and_others(self):
-        """The first value of a store does not come before its disks are claimed."""
+        """A store accepts its first object only after it has claimed its disks."""
         c = self.new_masters(masters=1, etcds=1, volumes=3, start=False)
         for volume in c.volumes:
             volume.start()

@@ -1,4 +1,4 @@
-"""Whose a disk is: no master changes what another store, or a newer copy of its own index, wrote."""
+"""Disk ownership: no master changes what another store, or a newer copy of its own index, has written."""
 import json
 import os
 import shutil
@@ -13,14 +13,15 @@ FAST = ("--orphan-after", "1ms", "--grace", "100ms")
 
 
 def owner(volume, disk=""):
-    """The words of its owner: store, turn, number, place, master; [] without one."""
+    """Returns the words of a disk's owner line (store, epoch, number, location, master), or [] if it has
+    none."""
     text = fetch("GET", volume.url + "/admin/owner?disk=" + disk).body.decode().split()
     return text if len(text) == 5 else []
 
 
 class OwnersTest(ClusterTest):
     def master_beside(self, cluster, index, *options, ready=False):
-        """Another master on the same volumes."""
+        """Starts another master on the same volumes."""
         port = free_port()
         argv = server_command("larder-master", "--port", str(port), "--db", index, "--replicas",
                               str(cluster.replicas), "--volumes", ",".join(cluster.names()), *options)
@@ -32,7 +33,7 @@ class OwnersTest(ClusterTest):
         return server
 
     def start_again(self, cluster):
-        cluster.client.close()  # its connections were to the one before
+        cluster.client.close()  # Its connections were to the previous master.
         cluster.start_master()
 
     def wait_ready(self, server):
@@ -40,7 +41,8 @@ class OwnersTest(ClusterTest):
              lambda: fetch("GET", server.url + "/admin/ready").status == 200)
 
     def says(self, server, *texts):
-        """What a master says of why it may not use volumes."""
+        """Waits until the master's reason for not using each volume contains the texts. Returns the
+        reasons."""
         def look():
             volumes = json.loads(fetch("GET", server.url + "/admin/volumes").body)["volumes"]
             whys = [v["why"] for v in volumes]
@@ -48,7 +50,7 @@ class OwnersTest(ClusterTest):
         return poll("it says %r" % (texts,), 20 * SLOW, look)
 
     def scrub(self, server):
-        """A whole round of its audit, at full speed."""
+        """Runs a complete audit at full speed."""
         rounds = json.loads(fetch("GET", server.url + "/admin/status").body)["audit"]["rounds"]
         self.expect(fetch("POST", server.url + "/admin/scrub"), 204)
         poll("an audit is over", 60 * SLOW, lambda: json.loads(
@@ -66,8 +68,8 @@ class OwnersTest(ClusterTest):
             self.assertEqual(len(cluster.places_with(key)), cluster.replicas, key)
 
     def test_second_store(self):
-        """A second master with an index of its own, on volumes in use: it takes nothing, and says
-        whose they are. When the first one is stopped that stays so."""
+        """A second master with its own index claims no volume that is in use, and names the volumes' store.
+        That does not change when the first master stops."""
         cluster = self.new_cluster(master_options=FAST)
         values = self.fill(cluster)
         second = self.master_beside(cluster, cluster.path("other"), *FAST)
@@ -85,7 +87,7 @@ class OwnersTest(ClusterTest):
         self.check(cluster, values)
 
     def test_older_copy(self):
-        """The index as it was an hour ago, started after the newer one was stopped or killed."""
+        """An older copy of the index starts after the master of the newer index was stopped or killed."""
         cluster = self.new_cluster(master_options=FAST)
         values = self.fill(cluster, name="before")
         cluster.catch_up()
@@ -105,7 +107,7 @@ class OwnersTest(ClusterTest):
             self.check(cluster, values)
 
     def test_older_index_is_repaired(self):
-        """What a newer one wrote since, just before it ended, is there again, and stays so."""
+        """The repair permanently recovers what the newer index wrote just before its master was killed."""
         cluster = self.new_cluster(master_options=(*FAST, "--overwrite"))
         values = self.fill(cluster, name="before")
         cluster.catch_up()
@@ -129,7 +131,7 @@ class OwnersTest(ClusterTest):
         self.check(cluster, values)
 
     def test_copy_beside(self):
-        """A copy of the very index, while the first one is up."""
+        """A master starts on a copy of the current index while the first master is running."""
         cluster = self.new_cluster(master_options=FAST)
         values = self.fill(cluster)
         cluster.catch_up()
@@ -143,7 +145,8 @@ class OwnersTest(ClusterTest):
         self.check(cluster, values)
 
     def test_restart(self):
-        """After a stop at once, after a kill when the last one has been silent for a second."""
+        """The master reclaims its disks at once after a stop, and after a second of inactivity after a
+        kill."""
         cluster = self.new_cluster()
         values = self.fill(cluster)
         turns = {owner(cluster.volumes[0])[1]}
@@ -169,7 +172,7 @@ class OwnersTest(ClusterTest):
         self.check(cluster, values)
 
     def test_values_without_owner(self):
-        """An empty index by mistake, on volumes that an older larder has filled."""
+        """A master starts with an empty index by mistake, on volumes that an earlier release has filled."""
         cluster = self.new_cluster(master_options=FAST)
         values = self.fill(cluster)
         cluster.master.stop()
@@ -188,8 +191,8 @@ class OwnersTest(ClusterTest):
         self.check(cluster, values)
 
     def test_without_a_turn(self):
-        """Plain requests to a volume: new files are taken, and never removed as unknown; a value of
-        the store is left to its master, until that is stopped."""
+        """A volume server accepts new files from requests without an epoch, and the audit never removes them.
+        Such requests can change the store's own objects only while the master is stopped."""
         cluster = self.new_cluster(volumes=1, replicas=1, master_options=FAST)
         self.expect(cluster.put("/a/b", b"value"), 201)
         volume = cluster.volumes[0]
@@ -208,7 +211,7 @@ class OwnersTest(ClusterTest):
         self.expect(fetch("DELETE", loose), 204)
 
     def test_own_orphans_go(self):
-        """What this store has written, and forgotten, is still removed."""
+        """The audit still removes a file that this store has written and then forgotten."""
         cluster = self.new_cluster(volumes=1, replicas=1, master_options=FAST)
         self.expect(cluster.put("/a/b", b"value"), 201)
         volume = cluster.volumes[0]
@@ -224,7 +227,7 @@ class OwnersTest(ClusterTest):
         self.assertEqual(cluster.get("/a/b").body, b"value")
 
     def test_taken_over_with_a_volume_away(self):
-        """An index that knows its volumes by the command line alone, one of which comes later."""
+        """The master knows its volumes only from the command line, and one of them starts later."""
         cluster = self.new_cluster(volumes=3, start=False)
         values = {b"/mkv/%d" % i: b"value %d" % i for i in range(20)}
         records = {}
@@ -249,7 +252,7 @@ class OwnersTest(ClusterTest):
             "/admin/volumes")["volumes"]].count("up") == 3)
 
     def test_removed_volume_is_free(self):
-        """One that was drained and removed can join another store; one with values cannot."""
+        """A volume that was drained and removed can join another store, unlike a volume with objects."""
         cluster = self.new_cluster(volumes=4, replicas=2, master_options=FAST)
         self.fill(cluster)
         leaves = cluster.volumes[0]
@@ -269,7 +272,7 @@ class OwnersTest(ClusterTest):
         self.assertNotEqual(owner(leaves)[0], owner(cluster.volumes[1])[0])
 
     def test_disk_in_another_volume(self):
-        """A disk that is mounted in the wrong place is left alone, and said."""
+        """A disk that is mounted in the wrong volume is left alone, and reported."""
         cluster = self.new_cluster(volumes=2, replicas=1, master_options=FAST)
         values = self.fill(cluster)
         first, second = cluster.volumes

@@ -1,4 +1,4 @@
-"""Whose a volume is, where it is a plain server: the master keeps that in a file there."""
+"""The ownership of a volume on a plain WebDAV server, which the master records in a file there."""
 import json
 import os
 import shutil
@@ -16,7 +16,8 @@ def owner_file(volume):
 
 
 def owner(volume):
-    """The words of its owner: store, turn, number, place, master; [] without one."""
+    """Returns the words of the owner line (store, epoch, number, location, master), or [] if there is
+    none."""
     try:
         with open(owner_file(volume)) as f:
             return f.read().split()
@@ -30,7 +31,7 @@ class PlainOwnersTest(ClusterTest):
         return self.new_cluster(volumes=volumes, nginx=True, master_options=FAST, **options)
 
     def master_beside(self, cluster, index):
-        """Another master on the same volumes."""
+        """Starts another master on the same volumes."""
         port = free_port()
         argv = server_command("larder-master", "--port", str(port), "--db", index, "--replicas",
                               str(cluster.replicas), "--volumes", ",".join(cluster.names()), *FAST)
@@ -43,13 +44,13 @@ class PlainOwnersTest(ClusterTest):
         return json.loads(fetch("GET", server.url + "/admin/volumes").body)["volumes"]
 
     def says(self, server, *texts):
-        """All its volumes are foreign, and why."""
+        """Waits until the master reports all its volumes as foreign, with the texts in each reason."""
         return poll("it says %r" % (texts,), 20 * SLOW, lambda: all(
             v["state"] == "foreign" and all(t in v["why"] for t in texts)
             for v in self.volumes(server)))
 
     def start_again(self, cluster):
-        cluster.client.close()  # its connections were to the one before
+        cluster.client.close()  # Its connections were to the previous master.
         cluster.start_master()
 
     def fill(self, cluster, name, count=10):
@@ -64,7 +65,8 @@ class PlainOwnersTest(ClusterTest):
             self.assertEqual(len(cluster.places_with(key)), cluster.replicas, key)
 
     def test_second_store(self):
-        """It takes nothing, beside the first one and after it, and says whose they are."""
+        """A second master claims nothing, whether or not the first is running, and names the volumes'
+        store."""
         c = self.nginx_cluster()
         values = self.fill(c, "v")
         store = owner(c.volumes[0])[0]
@@ -80,7 +82,7 @@ class PlainOwnersTest(ClusterTest):
         self.check(c, values)
 
     def test_older_copy(self):
-        """Started after the newer index was stopped or killed, and beside it."""
+        """An older copy of the index starts while the newer one is running, stopped or killed."""
         c = self.nginx_cluster()
         values = self.fill(c, "before")
         c.catch_up()
@@ -102,7 +104,7 @@ class PlainOwnersTest(ClusterTest):
             self.check(c, values)
 
     def test_two_at_once(self):
-        """Of two masters that find a volume free at the same time one gets it."""
+        """If two masters find a volume free at the same time, only one of them gets it."""
         c = self.nginx_cluster(volumes=1, start=False)
         c.volumes[0].start()
         with racing():  # Both masters must find the volume free.
@@ -116,7 +118,8 @@ class PlainOwnersTest(ClusterTest):
             v["state"] for m in (c.master, second) for v in self.volumes(m)) == ["foreign", "up"])
 
     def test_restart(self):
-        """After a stop at once, after a kill when the last one has been silent for a while."""
+        """The master reclaims its volumes at once after a stop, and after a period of inactivity after a
+        kill."""
         c = self.nginx_cluster()
         values, turns = self.fill(c, "v"), {owner(c.volumes[0])[1]}
         for end in (c.master.stop, c.master.kill):
@@ -130,7 +133,7 @@ class PlainOwnersTest(ClusterTest):
         self.check(c, values)
 
     def test_who_stood_still(self):
-        """A master that was stopped for a while finds that another has the volume, and leaves it."""
+        """A master that was paused finds that another master has claimed the volume, and leaves it alone."""
         c = self.nginx_cluster(volumes=1)
         self.fill(c, "v")
         c.master.pause()
@@ -147,7 +150,7 @@ class PlainOwnersTest(ClusterTest):
         self.expect(fetch("PUT", second.url + "/x/y", b"mine"), 201)
 
     def test_refused(self):
-        """By a rule for dot files: the volume is used as ever, and the log says it once."""
+        """nginx denies access to dot files. The master still uses the volume, and logs the problem once."""
         c = self.nginx_cluster(volumes=1, start=False)
         conf = c.path("volume1.nginx", "nginx.conf")
         with open(conf) as f:
@@ -164,7 +167,7 @@ class PlainOwnersTest(ClusterTest):
         self.assertEqual(owner(c.volumes[0]), [])
 
     def test_server_is_replaced(self):
-        """nginx by a larder-volume on its directory and port, and the other way round."""
+        """A larder-volume replaces nginx on the same directory and port, and then nginx replaces it again."""
         c = self.nginx_cluster(volumes=1)
         values = self.fill(c, "nginx")
         nginx = c.volumes[0]
@@ -192,7 +195,7 @@ class PlainOwnersTest(ClusterTest):
         poll("it has no owner", 20 * SLOW, lambda: not owner(leaves))
 
     def test_garbage_stays_for_a_while(self):
-        """Until ten seconds after a claim; what clients delete goes at once."""
+        """The janitor waits for ten seconds after a claim, but a client's DELETE removes files at once."""
         c = self.nginx_cluster(volumes=2)
         self.fill(c, "v", 2)
         c.volumes[0].kill()
@@ -209,7 +212,7 @@ class PlainOwnersTest(ClusterTest):
         self.assertGreater(time.monotonic() - began, 10)
 
     def test_few_requests(self):
-        """Two a second, health checks included."""
+        """An idle master sends two requests per second, including health checks."""
         c = self.nginx_cluster(volumes=1, start=False)
         conf, log = c.path("volume1.nginx", "nginx.conf"), c.path("access.log")
         with open(conf) as f:

@@ -1,4 +1,4 @@
-"""A master whose index is not the one of its volumes: what its operator is told, and the way out."""
+"""If a master's index does not match its volumes, the operator gets an explanation and a remedy."""
 import os
 import shutil
 import unittest
@@ -10,11 +10,11 @@ from tool_cases import OperatorTest
 
 class WrongIndexTest(OperatorTest):
     def advice(self, c):
-        """The line of `larder status` that says what to do."""
+        """Returns the line of `larder status` that says what to do."""
         return self.tool(c, 1, "status").splitlines()[1]
 
     def with_older_copy(self):
-        """Its index knows /before, which was deleted since, and not /after."""
+        """Returns a store with an outdated index, which has the deleted key /before, and lacks /after."""
         c = self.new_cluster(volumes=2, replicas=1)
         self.expect(c.put("/before", "x"), 201)
         c.catch_up()
@@ -50,7 +50,7 @@ class WrongIndexTest(OperatorTest):
         self.expect(fetch("GET", c.url + "/admin/ready"), 200)
 
     def test_empty_index(self):
-        """Whether or not the volumes are on the master's command line."""
+        """The volumes may be on the master's command line or not."""
         c = self.new_cluster(volumes=1)
         self.expect(c.put("/k", "x"), 201)
         for volumes in [], c.names():
@@ -62,7 +62,7 @@ class WrongIndexTest(OperatorTest):
         self.assertEqual(len(c.places_with("/k")), 1)
 
     def test_rebuild_with_many_tombstones(self):
-        """Their list is far longer than one read: none is lost where it is cut."""
+        """The list of tombstones takes many reads, and no tombstone may be lost between two reads."""
         c = self.new_cluster(volumes=2, replicas=1, subvolumes=1, volume_options=["--sync", "none"])
         self.expect(c.put("/kept", "x"), 201)
         c.master.stop()

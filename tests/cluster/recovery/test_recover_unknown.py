@@ -1,4 +1,4 @@
-"""`larder recover` brings back the objects that the index has forgotten, and tells them from deleted ones."""
+"""`larder recover` brings back the objects that the index has forgotten, but not the deleted ones."""
 import json
 import os
 import pathlib

@@ -1,4 +1,4 @@
-"""Readers at a volume that has lost their copy: it sends them to a master that lives."""
+"""A volume server that has lost a replica redirects its readers to a running master."""
 import os
 import unittest
 
@@ -7,7 +7,7 @@ from masters import MastersTest
 
 
 def lose(c, volume, key):
-    """Removes the volume's copy; its URL."""
+    """Removes the volume's replica, and returns its URL and its location."""
     (place,) = [p for p in c.places_with(key) if p.startswith(volume.address)]
     (path,) = [f for f in c.files(volume) if os.path.dirname(f)]
     os.unlink(os.path.join(volume.dir, path))
@@ -16,7 +16,7 @@ def lose(c, volume, key):
 
 class HoleTest(ClusterTest):
     def test_a_volume_without_master(self):
-        """Masters tell it where they are."""
+        """A volume server without --master learns the master's address from the master itself."""
         c = self.new_cluster(volumes=2)
         self.expect(c.put("/k", "value"), 201)
         for volume in c.volumes:

@@ -1,4 +1,4 @@
-"""A volume that is away while its keys are repaired leaves no copy too many behind."""
+"""A volume that is offline while its keys are repaired leaves no surplus replica behind."""
 import unittest
 
 from harness import SLOW, ClusterTest, placement, poll
@@ -19,8 +19,8 @@ class SurplusTest(ClusterTest):
             wait_state(c, volume, "up")
 
     def test_copy_that_was_not_seen(self):
-        """The repair makes two copies while a third volume is away: nobody can say yet that the fourth is
-        not needed."""
+        """The repair makes two replicas while a third volume is offline, so it cannot know yet that the
+        fourth replica is not needed."""
         c = self.new_cluster(volumes=4, replicas=3, master_options=["--grace", "0s"])
         key = "/surplus"
         places = placement(key, c.names())

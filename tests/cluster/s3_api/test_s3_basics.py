@@ -1,4 +1,4 @@
-"""The S3 endpoint: buckets, values and lists."""
+"""The S3 endpoint: buckets, objects and listings."""
 import hashlib
 import random
 import zlib
@@ -86,7 +86,7 @@ class BucketTest(S3Test):
         self.has(key, b"v")
 
     def walk(self, kind, marker, **query):
-        """All pages of a list: its keys and its folders."""
+        """Reads all pages of a listing, and returns its keys and its folders."""
         found = []
         query.update({"v1": {"marker": marker}, "v2": {"list_type": 2, "start_after": marker},
                       "versions": {"versions": "", "key_marker": marker}}[kind])
@@ -294,7 +294,7 @@ class ValueTest(S3Test):
 
 
 class PauseTest(S3Test):
-    """A writer who pauses is in nobody's way."""
+    """An upload that pauses does not block other writes to its key."""
 
     def test_who_ends_last_wins(self):
         c = self.store()

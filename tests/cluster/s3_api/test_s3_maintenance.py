@@ -1,4 +1,4 @@
-"""What came through S3 is looked after like all else; and what the plain API shares with S3."""
+"""Maintenance covers the objects that came through S3, and the native API shares those objects with S3."""
 import os
 
 from coding import needs_replicas
@@ -50,7 +50,8 @@ class PlainTest(S3Test):
         self.expect(c.put(key, "value"), 201)
         self.assertEqual(c.request("GET", key, follow=False).body, b"value")
         self.expect(c.request("GET", key, query="redirect", follow=False), 302)
-        self.assertIn("-", self.s3.head(key).headers["etag"])  # so it is taken for no MD5
+        # The hyphen keeps clients from taking it for an MD5.
+        self.assertIn("-", self.s3.head(key).headers["etag"])
         for endpoint in (c, self.s3):
             for origin, allowed in (("https://app.example", True), ("https://app.exam", False)):
                 for method in ("OPTIONS", "GET"):

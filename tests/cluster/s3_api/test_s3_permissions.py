@@ -1,4 +1,4 @@
-"""The S3 endpoint: who may do what, at one master and at several."""
+"""Permissions at the S3 endpoint, with a single master and with a cluster."""
 
 from harness import SLOW, poll
 from masters import MastersTest

@@ -1,4 +1,4 @@
-"""Admin clients other than mc are told from S3 clients, and see only what their access key may see."""
+"""Admin clients other than mc are recognized as such, and see only what their access key may see."""
 import json
 
 from access import Secret, file_with

@@ -1,4 +1,4 @@
-"""Credentials at the plain API, and volumes that obey only their masters."""
+"""Credentials on the native API, and volume servers that obey only their masters."""
 import base64
 import hashlib
 import hmac
@@ -41,7 +41,7 @@ def location(c, key, method="GET"):
 
 
 def tool(c, who, *args, status=0, password="pw", **how):
-    """All that it says."""
+    """Runs the larder command, and returns all its output."""
     keys = {"LARDER_ACCESS_KEY": who, "LARDER_SECRET_KEY": password} if who else {}
     with mock.patch.dict(os.environ, keys):
         done = c.larder(*args, **how)
@@ -51,7 +51,7 @@ def tool(c, who, *args, status=0, password="pw", **how):
 
 
 def presigned(host, path):
-    """The target of a GET, signed by root."""
+    """Returns the target of a GET that root has presigned."""
     date = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
     scope = [date[:8], "us-east-1", "s3", "aws4_request"]
     query = ("X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=%s&X-Amz-Date=%s&X-Amz-Expires=900"
@@ -122,7 +122,7 @@ class StoreTest(ClusterTest):
         self.assertIn(b"version 2", self.expect(answer, 403).body)
 
     def test_a_presigned_url_is_refused(self):
-        host = "bucket.s3.test"  # to S3 these paths are keys in that bucket
+        host = "bucket.s3.test"  # To S3, these paths are keys in that bucket.
         for path in ("/admin/keys", self.stored()):
             answer = curl("-H", "Host: " + host, self.cluster.url + presigned(host, path))
             self.assertIn(b"presigned", self.expect(answer, 403).body)
@@ -186,7 +186,7 @@ class StoreTest(ClusterTest):
         proof = SECRET.proof("volume", "GET", path, life=300)
         answer = curl("-L", volume.url + path + "?larder-ticket=" + proof)
         self.assertEqual((answer.body, len(answer.hops)), (b"value", 2))
-        for _, headers in answer.hops:  # it gains no time by that
+        for _, headers in answer.hops:  # A redirect does not extend the ticket's life.
             self.assertIn("larder-ticket=" + proof.partition(".")[0], headers["location"])
         poll("the copy is back", 30 * SLOW, lambda: os.path.exists(volume.dir + path))
 

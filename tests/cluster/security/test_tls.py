@@ -1,4 +1,4 @@
-"""TLS: a store that speaks nothing else, and what is said where it is set up wrongly."""
+"""A store that speaks only TLS, and the messages about mistakes in its setup."""
 import http.server
 import os
 import shutil
@@ -45,7 +45,7 @@ class StoreTest(ClusterTest):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        cls.stalled = Raw(cls.cluster.port).send(b"\x16\x03\x01")  # its time runs meanwhile
+        cls.stalled = Raw(cls.cluster.port).send(b"\x16\x03\x01")  # Its timeout runs during the other tests.
         cls.addClassCleanup(cls.stalled.close)
 
     def test_values_and_ranges(self):
@@ -73,7 +73,7 @@ class StoreTest(ClusterTest):
         with Raw(port, rcvbuf=32768, tls=True) as slow, Raw(port, tls=True) as leaving:
             slow.send(ask)
             self.assertEqual(leaving.send(ask).head()[0], 200)
-            self.assertTrue(tool(c, "get", key) == value)  # both stand still meanwhile
+            self.assertTrue(tool(c, "get", key) == value)  # The two other downloads are stalled meanwhile.
             leaving.close()
             self.assertTrue(slow.answer().body == value)
 
@@ -101,7 +101,7 @@ class StoreTest(ClusterTest):
                      ["bench", "--op", "cycle", "--count", "12", "--clients", "3", "--size", "300K"]):
             tool(c, *args)
         self.assertEqual(c.larder("--tls-ca", CA.cert, "-m", c.url, "ls").returncode, 0)
-        for variable in ("LARDER_TLS_CA", "SSL_CERT_FILE"):  # the second stands for the system's
+        for variable in ("LARDER_TLS_CA", "SSL_CERT_FILE"):  # The second stands for the system's CAs.
             with mock.patch.dict(os.environ, {variable: CA.cert}):
                 self.assertEqual(c.larder("ls").returncode, 0)
 
@@ -111,7 +111,7 @@ class StoreTest(ClusterTest):
 
         def give_slowly():
             with open(c.path("authorities"), "w") as pipe, open(CA.cert) as cert:
-                time.sleep(2.1)  # a master has 2 s to say that it lives
+                time.sleep(2.1)  # The command gives a master 2 seconds to respond.
                 pipe.write(cert.read())
         threading.Thread(target=give_slowly, daemon=True).start()
         with mock.patch.dict(os.environ, SSL_CERT_FILE=c.path("authorities")):
@@ -150,7 +150,7 @@ class SetupTest(ClusterTest):
                 self.assertIn(cause, said(done))
 
     def expired_server(self):
-        """Its address. A volume would not start with this certificate."""
+        """Returns the address of a server with an expired certificate, which larder-volume would refuse."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(*CA.issue(days=0))
         server = http.server.HTTPServer(("127.0.0.1", free_port()),
@@ -203,7 +203,7 @@ class SetupTest(ClusterTest):
         options, renewed = Authority().options(), CA.options()
         c = self.new_cluster(volumes=1, master_options=options, volume_options=options)
 
-        def replace(i):  # as an editor on Windows saves it
+        def replace(i):  # The new files are written as an editor on Windows saves them.
             with open(renewed[i]) as new, \
                     open(options[i], "w", encoding="utf-8-sig", newline="\r\n") as old:
                 old.write(new.read())
@@ -223,7 +223,7 @@ class SetupTest(ClusterTest):
         replace(5)
         reload("certificates-read")
         self.assertEqual(tool(c, "get", "/a"), b"value")
-        c.volumes[0].stop()  # the master has to connect anew, with the new CA
+        c.volumes[0].stop()  # The master must connect again, with the new CA.
         c.volumes[0].start()
         poll("a value is taken", 30 * SLOW, lambda: c.put("/b", "value").status == 201)
 

@@ -1,4 +1,4 @@
-"""`larder server` does not expose a store, lose its access keys or lower its replicas by itself."""
+"""`larder server` never exposes a store, loses its access keys or lowers its replicas unasked."""
 import json
 
 from harness import free_port

@@ -1,4 +1,4 @@
-"""The tool and the operator's pages, at any master of a store with shards."""
+"""The larder command and the admin pages, at any master of a store with shards."""
 import contextlib
 import json
 import os
@@ -25,14 +25,15 @@ KEYS = ["/k%02d" % n for n in range(30)]
 
 class Operated(ShardsTest):
     def tool(self, store, master, *args, status=0, **how):
-        """All that it says."""
+        """Runs the larder command, and returns all its output."""
         done = store.larder("-m", master.url, *args, **how)
         said = (done.stdout + done.stderr).decode()
         self.assertEqual(done.returncode, status, said)
         return said
 
     def begin(self, store, master, *args):
-        """A command in the background, and a function that waits for its words."""
+        """Starts a command in the background. Returns it, and a function that waits for words in its
+        output."""
         log = pathlib.Path(store.path("said%d" % free_port()))
         with log.open("w") as out:
             process = subprocess.Popen([BIN + "/larder", "-m", master.url, *args], stdout=out, stderr=out)
@@ -61,7 +62,7 @@ class Operated(ShardsTest):
 
     @contextlib.contextmanager
     def holding_up(self, store, master):
-        """An upload, behind all KEYS, keeps this shard from leaving."""
+        """Keeps this shard from leaving, with an unfinished upload whose key sorts after all KEYS."""
         with socket.create_connection(("127.0.0.1", master.port), 30) as upload:
             key = store.key_of(master).encode()
             upload.sendall(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\nx" % key)

@@ -1,4 +1,4 @@
-"""Lists and watches are of the whole store, from any master, also while shards come and go."""
+"""Listings and watches cover the entire store from any master, also while shards join and leave."""
 import contextlib
 import http.client
 import json
@@ -20,7 +20,7 @@ raw = urllib.parse.unquote_to_bytes
 
 @contextlib.contextmanager
 def meanwhile(*steps):
-    """Each step is done again and again, by a thread of its own."""
+    """Repeats each step on its own thread during the block."""
     over = threading.Event()
 
     def repeat(step):
@@ -38,7 +38,8 @@ def meanwhile(*steps):
 
 class Asking(ShardsTest):
     def ask(self, master, method, target, body=None, status=200):
-        """On a busy machine a batch may be in flight for longer than a request waits."""
+        """Retries after 409 and 503, because on a busy machine a batch may take longer than a request
+        waits."""
         answers = []
         poll("an answer to " + target, 30 * SLOW, lambda: answers.append(
             fetch(method, master.url + target, body, follow=True)) or answers[-1].status not in (409, 503))
@@ -64,7 +65,7 @@ class Asking(ShardsTest):
                      lambda n=before: master.log_text().count(refusal) > n)
 
     def paged(self, master, target, limit, *members):
-        """All pages but the last are full."""
+        """Returns the entries of all pages, and checks that every page except the last is full."""
         found, start = [], ""
         while True:
             page = self.page(master, "%s&limit=%d&start=%s" % (target, limit, start))
@@ -148,7 +149,7 @@ class Lists(Asking):
 
 
 class Watch:
-    """Events are read when they are asked for."""
+    """A watch that reads events only when the test asks for them."""
 
     def __init__(self, test, master, target="/?watch", headers=None):
         self.connection = http.client.HTTPConnection("127.0.0.1", master.port, timeout=30 * SLOW)
@@ -163,7 +164,7 @@ class Watch:
         return dict(line.split(": ", 1) for line in lines)
 
     def take(self, count):
-        """Fewer where the watch ends, or has been idle for long."""
+        """Returns `count` events, or fewer if the watch ends or stays idle for long."""
         events, idle = [], 0
         while len(events) < count and idle < 4 and (block := self.block()):
             self.id = block.get("id", self.id)
@@ -179,7 +180,7 @@ class Watches(Asking):
         return super().new_store(*args, master_options=["--overwrite", *options], **SMALL, **more)
 
     def write(self, master):
-        """The size of a key's value counts its writes."""
+        """The size of each object is the number of writes to its key."""
         for key in self.sizes:
             self.sizes[key] += 1
             self.ask(master, "PUT", key, b"x" * self.sizes[key], 201)
@@ -195,7 +196,7 @@ class Watches(Asking):
         with meanwhile(lambda: self.write(store.master)):
             store.join()
             third = store.join()
-            while not re.search(r"-3\.[1-9]", watch.id):  # else it could go before the watch has met it
+            while not re.search(r"-3\.[1-9]", watch.id):  # The watch must meet the shard before it leaves.
                 events.append(*watch.take(1))
             store.remove(third)
             store.remove(store.master)

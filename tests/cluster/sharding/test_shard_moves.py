@@ -26,7 +26,7 @@ class Filled(ShardsTest):
             self.assertEqual(answer.body, key.encode())
 
     def assert_spread(self, store, keys, masters):
-        """`masters`: by the names of their shards."""
+        """`masters` maps the name of each shard to its master."""
         for name, master in masters.items():
             self.assertEqual(set(store.own_keys(master)), {k for k in keys if owner(k, masters) == name})
         self.assert_served(store, keys, list(masters.values()))
@@ -133,7 +133,7 @@ class Absences(Filled):
         second.start()
         store.join()
         store.lose_index(second)
-        store.volumes[0].kill()  # which would tell it, too
+        store.volumes[0].kill()  # The volume would also reveal that the index is outdated.
         shutil.move(store.path("copy"), second.dir)
         with racing():  # This index can never catch up.
             second.start()
@@ -178,7 +178,7 @@ class Joining(Filled):
     def test_a_join_without_keys_is_taken_back(self):
         store = self.new_store(shards=2, **SMALL)
         keys = self.fill(store)
-        store.volumes[0].stop()  # so the new one does not get ready
+        store.volumes[0].stop()  # This keeps the new shard from becoming ready.
         third = store.new_shard().start()
         poll("it is let in", 30 * SLOW, lambda: store.map(third)["self"])
         third.kill()

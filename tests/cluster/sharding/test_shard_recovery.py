@@ -37,7 +37,7 @@ class Recovery(ShardsTest):
             self.soon(lambda key=key: self.store.at(self.any(), "PUT", key, self.values[key]), 201)
 
     def soon(self, request, *statuses):
-        """Also while shards and volumes find each other."""
+        """Also retries while the shards and the volumes are still finding each other."""
         answer, = poll("it is served", 30 * SLOW,
                        lambda: [a for a in [request()] if a.status not in (409, 503)])
         return self.expect(answer, *statuses)
@@ -46,7 +46,7 @@ class Recovery(ShardsTest):
         return self.store.running_masters()[0]
 
     def go_on(self):
-        """Keys come, change and go."""
+        """Adds, changes and deletes keys."""
         self.write(KEYS[1::3], "new")
         for key in KEYS[:30:6]:
             self.soon(lambda key=key: self.store.at(self.any(), "DELETE", key), 204)
@@ -147,7 +147,7 @@ class Backups(Recovery):
             self.assertIn("Shard %d has" % name, self.repair(via=store.shards[2]))
             self.assert_well()
         store.lose_index(store.shards[1])
-        self.restore(store.new_shard(), 2)  # elsewhere, and two lives behind
+        self.restore(store.new_shard(), 2)  # It has a new address, and its backup is two incarnations old.
         self.repair(via=store.master)
         self.assert_well()
 

@@ -57,7 +57,7 @@ class AtRest(ShardedS3Test):
             self.ok(self.s3.put(keys[0], b"part", uploadId=upload, partNumber=number))
         store.shards[2].kill()
         store.master.stop()
-        store.start_master()  # and looks for parts without an upload
+        store.start_master()  # At its start, it searches for parts without an upload.
         for method in "GET", "PUT", "DELETE":
             self.refused(self.s3.request(method, keys[2], b""), 503, "ServiceUnavailable")
         self.refused(self.s3.get(keys[0], uploadId=upload), 503, "ServiceUnavailable")
@@ -86,10 +86,11 @@ class AtRest(ShardedS3Test):
         second.argv[second.argv.index("--db") + 1] = store.path("copy")
         second.start()
         poll("it answers", 20 * SLOW, lambda: self.s3.get(self.b, uploads="").status == 200)
-        self.refused(self.s3.get(key, uploadId=upload), 503, "ServiceUnavailable")  # as expiry is told
+        # A 404 would mean it had expired.
+        self.refused(self.s3.get(key, uploadId=upload), 503, "ServiceUnavailable")
 
     def test_a_bucket_is_found_without_its_volumes(self):
-        """It has no mark, and a rebuilt index has no metadata."""
+        """The bucket has no marker, and a rebuilt index has no metadata."""
         store = self.sharded(1)
         self.expect(store.put("/plain/key", "v"), 201)
         store.lose_index(store.master)

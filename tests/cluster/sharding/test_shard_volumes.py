@@ -1,4 +1,4 @@
-"""Volumes that several shards share: one owner a shard, and the list of them."""
+"""Shards share their volumes. Each disk has one owner per shard, and each volume has the list of shards."""
 import glob
 import http.client
 import http.server
@@ -25,7 +25,7 @@ def owner_files(volume, disk=""):
 
 
 class Turn:
-    """What a master says to a volume in one turn."""
+    """Sends the requests that a master would send to a volume server within one epoch."""
 
     def __init__(self, volume, shard, store=STORE, host="127.0.0.1"):
         self.volume, self.store, self.host = volume, store, host
@@ -140,7 +140,7 @@ class PlayedMastersTest(ClusterTest):
         self.assertEqual(two.health(Master=":" + second.split(":")[1])["master"], second)
 
     def test_reports_find_their_shard(self):
-        """--master is gone, the way has three redirects, and one shard is down."""
+        """The master in --master is gone, each report is redirected three times, and one shard is down."""
         taken = []
 
         class Master(http.server.BaseHTTPRequestHandler):
@@ -228,7 +228,7 @@ class SharedVolumesTest(ShardsTest):
         self.writes(c, c.master)
 
     def test_index_from_before_the_shards(self):
-        """Also where its own shard has left, and the other one is stopped."""
+        """The index is refused even if its own shard has left, and the other shard is stopped."""
         c = self.store()
         c.catch_up()
         c.master.stop()

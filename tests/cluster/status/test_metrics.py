@@ -15,7 +15,7 @@ def metrics(server):
 
 
 def kinds(server, labels=""):
-    """How many requests there were of each kind, but for /admin/."""
+    """Returns the number of requests of each kind, except those for /admin/."""
     return {found[1]: count for name, count in metrics(server).items()
             if count and (found := re.search(r'_count{%skind="(?!admin)(\w+)"' % labels, name))}
 

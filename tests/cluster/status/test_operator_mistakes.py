@@ -1,4 +1,4 @@
-"""What operators get wrong, and what they are told then: a wrong port, another store's volume, no room."""
+"""The messages about operators' mistakes, such as a wrong port, another store's volume or a full disk."""
 import contextlib
 import http.server
 import os
@@ -17,7 +17,7 @@ from tool_cases import OperatorTest
 
 class WrongAddressTest(OperatorTest):
     def test_a_master_is_no_volume(self):
-        """Neither itself nor another; nor where it comes to the address of one."""
+        """A master is refused as a volume, both by add-volume and on the command line."""
         c = self.new_cluster(volumes=2, replicas=1)
         own = "127.0.0.1:%d" % c.port
         for options in [], ["--replace"]:
@@ -50,7 +50,7 @@ class WrongAddressTest(OperatorTest):
         self.assertIn("added, but not used yet", self.tool(c, 0, "add-volume", address))
 
     def test_a_volume_of_another_store(self):
-        """It is neither added silently nor accepted, and can be used as it was afterwards."""
+        """The command reports the other store and refuses --replace. That store can still use the volume."""
         other = self.new_cluster(volumes=1)
         self.expect(other.put("/k", "x"), 201)
         address = other.names()[0]
@@ -66,7 +66,7 @@ class WrongAddressTest(OperatorTest):
 
 
 class Broken(http.server.BaseHTTPRequestHandler):
-    """Answers with `status` to everything."""
+    """Responds to every request with `status`."""
     status = 503
 
     def do_GET(self):
@@ -95,10 +95,10 @@ def broken_server(status, port=0):
 
 
 class MovingTest(OperatorTest):
-    """Who is asked may hang, be broken, or be another."""
+    """While a volume moves, the server at its old address may hang, fail, or be another volume."""
 
     def test_a_volume_answers_503(self):
-        """That says nothing of what it is."""
+        """A 503 says nothing about the server's kind or identity, so the master keeps both."""
         c = self.new_cluster(volumes=2)
         volume = c.volumes[0]
         before = self.volume(c, volume.address)
@@ -113,7 +113,7 @@ class MovingTest(OperatorTest):
 
     @real_timeouts
     def test_the_old_address_hangs(self):
-        """It may be there all the same, for a moment."""
+        """The volume may still be running there, so the master refuses the move until it is down."""
         c = self.new_cluster(volumes=2, master_options=["--voltimeout", "2s"])
         volume, copy = c.volumes[0], c.path("copy")
         volume.stop()
@@ -147,7 +147,7 @@ class MovingTest(OperatorTest):
 
 class ReconcileTest(ClusterTest):
     def test_bad_bodies(self):
-        """Nothing of them is taken, and the repair can go on."""
+        """No part of a bad body is applied, and the reconciliation can continue."""
         c = self.new_cluster(volumes=1)
         self.expect(c.put("/k", "x"), 201)
 
@@ -174,7 +174,7 @@ class WrongIndexTest(OperatorTest):
         self.c.master.stop()
 
     def test_verify(self):
-        """One sentence, not one for each value."""
+        """The command prints one message, and not one for each object."""
         c = self.c
         c.master.argv[c.master.argv.index("--db") + 1] = c.path("index-misspelt")
         c.start_master(ready=False)
@@ -184,7 +184,7 @@ class WrongIndexTest(OperatorTest):
         self.assertRegex(text, r"^larder: .*belongs to store .*is --db right\?.*\n$")
 
     def test_other_subvolumes(self):
-        """The last line of the log speaks of the option, too."""
+        """The last line of the log also says that an option is the cause."""
         c = self.c
         c.master.argv[c.master.argv.index("--subvolumes") + 1] = "4"
         c.master.start(wait=False)
@@ -225,7 +225,7 @@ class NoRoomTest(OperatorTest):
 
     @unittest.skipUnless(os.getuid() == 0, "needs root to mount")
     def test_full_to_the_last_value(self):
-        """Disks that PUTs have filled up to the reserve, and not beyond it."""
+        """PUTs fill the disks up to the reserve, but not beyond it."""
         base = "/tmp/larder-full.%d" % os.getpid()
         self.addCleanup(shutil.rmtree, base, True)
         with contextlib.ExitStack() as mounts:
@@ -259,7 +259,7 @@ class NoRoomTest(OperatorTest):
             c.close()
 
     def test_disk_of_the_index_is_full(self):
-        """Another volume would be no help."""
+        """The message must not advise adding a volume, which would not help."""
         c = self.new_cluster(volumes=1, start=False)
         c.master.argv += ["--reserve", "4000T"]
         c.volumes[0].start()
@@ -272,7 +272,7 @@ class NoRoomTest(OperatorTest):
 
 class SilentEtcdTest(MastersTest):
     def test_etcd_never_answered(self):
-        """Who waits is told for what, from the start on."""
+        """From the start, every refusal names the etcd that the master is waiting for."""
         c = self.new_masters(masters=1, volumes=1, start=False)
         c.etcds[0].kill()
         c.volumes[0].start()
@@ -291,7 +291,7 @@ class SilentEtcdTest(MastersTest):
         self.expect(c.put("/k", "x"), 201)
 
     def test_no_json_gateway(self):
-        """As of an etcd 3.4 that was started with a config file."""
+        """etcd 3.4 behaves like this if it was started with a config file."""
         with broken_server(404) as address:
             c = self.new_cluster(volumes=1, start=False)
             c.volumes[0].start()

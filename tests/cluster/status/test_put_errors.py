@@ -1,4 +1,4 @@
-"""Who refuses a PUT says what is wrong, and where."""
+"""The refusal of a PUT says what is wrong, and on which server."""
 import os
 import unittest
 
@@ -12,7 +12,7 @@ class ReasonsTest(ClusterTest):
         self.assertEqual([v.address.encode() in body for v in c.volumes], [False, True, True], body)
 
     def test_volumes_are_down(self):
-        """At once, and when the master has noticed it by itself."""
+        """The error names the volumes both before and after the master has noticed that they are down."""
         c = self.new_cluster(volumes=3)
         self.expect(c.put("/k", "1"), 201)
         c.master.pause()  # Otherwise it might notice that one is down, and try only the other.

@@ -1,4 +1,4 @@
-"""What is said is so: `larder status`, /admin/ready and refused writes tell the same, and what to do."""
+"""`larder status`, /admin/ready and refused writes agree on the store's true state, and say what to do."""
 import contextlib
 import http.client
 import json
@@ -17,7 +17,8 @@ from timing import real_timeouts
 
 class VerdictTest(ClusterTest):
     def verdict(self, c, status):
-        """The first line of `larder status`, which is what /admin/ready says, and what follows it."""
+        """Returns the first line of `larder status`, which must equal /admin/ready, and the remaining
+        text."""
         done = c.larder("status")
         text = done.stdout.decode()
         first, _, rest = text.partition("\n")
@@ -34,14 +35,15 @@ class VerdictTest(ClusterTest):
         return first, rest
 
     def wait_said(self, c, *words):
-        """What follows from one event is found by several looks, one after the other."""
+        """Waits for all the words, because several checks find the effects of one event at different
+        times."""
         def is_said():
             said = fetch("GET", c.url + "/admin/ready").body.decode()
             return all(word in said for word in words)
         poll("/admin/ready says %r" % (words,), 30 * SLOW, is_said)
 
     def wait_refused(self, c, *statuses):
-        """A PUT is refused, and /admin/ready knows it."""
+        """Waits until a PUT is refused, and /admin/ready reports that."""
         poll("a write is refused", 30 * SLOW, lambda: c.put(self.key(), "x").status in statuses)
         poll("the master knows", 30 * SLOW,
              lambda: fetch("GET", c.url + "/admin/ready").status == 503)
@@ -82,7 +84,7 @@ class VerdictTest(ClusterTest):
 
     @unittest.skipUnless(os.path.exists(MKVDB), "needs mkvdb")
     def test_damaged_record(self):
-        """Nobody has to ask for its key."""
+        """The master finds the corrupt record without any request for its key."""
         c = self.new_cluster()
         self.expect(c.put("/good", "x"), 201)
         c.master.stop()
@@ -135,7 +137,7 @@ class VerdictTest(ClusterTest):
             c.start_master()
             self.assertEqual(self.verdict(c, 0)[0], "ready")
             for i, volume in enumerate(c.volumes):
-                with open(volume.dir + "/other", "wb") as other:  # which is not the store's
+                with open(volume.dir + "/other", "wb") as other:  # This file does not belong to the store.
                     other.write(b"x" * (3 << 20))
             self.wait_refused(c, 507)
             self.wait_said(c, "writes are refused: ", " 2 volumes are full ")
@@ -155,7 +157,7 @@ class VerdictTest(ClusterTest):
         self.expect(c.put("/k", "x"), 201)
         c.etcds[0].kill()
         self.wait_refused(c, 503)
-        self.wait_said(c, "writes and reads are refused: ",  # it is no pause
+        self.wait_said(c, "writes and reads are refused: ",  # The status must not call this a pause.
                        "no connection to etcd at " + c.etcds[0].url)
         self.assertIn("majority", self.verdict(c, 1)[1])
         # If the master cannot even create a socket, etcd is not to blame.
@@ -176,7 +178,7 @@ class VerdictTest(ClusterTest):
 
 class CensusTest(ClusterTest):
     def wait_copies(self, c, *copies):
-        """Until all keys were counted, so many of them with 0, 1, 2 … copies within reach."""
+        """Waits for a complete count with these numbers of keys that have 0, 1, 2 … reachable replicas."""
         def counted():
             census = c.admin("/admin/status")["census"]
             return census["whole"] and census["copies"] == list(copies) and census

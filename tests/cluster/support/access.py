@@ -12,7 +12,7 @@ import http11
 
 
 def file_with(content):
-    """The path of a new file, which goes when the process ends."""
+    """Returns the path of a new file, which is deleted when the process ends."""
     fd, path = tempfile.mkstemp(prefix="larder-access.", dir=http11.temp_root())
     atexit.register(os.unlink, path)
     with open(fd, "wb") as f:
@@ -21,13 +21,13 @@ def file_with(content):
 
 
 def basic(user):
-    """The headers of `curl -u`."""
+    """Returns the headers that `curl -u` sends."""
     return {"Authorization": "Basic " + base64.b64encode(user.encode()).decode()}
 
 
 class Secret:
     def __init__(self, path=None):
-        """A new cluster secret, or the one in the first line of a file."""
+        """Creates a cluster secret, or reads it from the first line of a file."""
         self.path = path or file_with(os.urandom(16).hex() + "\n")
         with open(self.path, errors="replace") as file:
             self.text = file.readline().strip()
@@ -42,7 +42,7 @@ class Secret:
         return until + "." + hmac.new(key, text, "sha256").hexdigest()
 
     def sign(self, method, host, target, headers, life=900):
-        """The header to add to a request that has no kept fields."""
+        """Returns the signature header for a request that has no stored headers other than Content-Type."""
         fields = ["%s:%s" % field for field in {"Host": host, **headers}.items()
                   if field[0].lower().startswith(("host", "larder-", "content-md5", "content-type"))]
         return {"Larder-Signature": self.proof("request", method, target, fields, life)}

@@ -22,7 +22,7 @@ def works(*command):
 
 
 class Disk:
-    """ext4 on a block device whose server can be stopped, and with it all that needs the disk."""
+    """ext4 on a block device whose server can be stopped, which blocks every access to the disk."""
 
     def __init__(self, folder):
         self.path, self.file = folder + "/disk", folder + "/nbd"
@@ -51,7 +51,7 @@ class Disk:
         os.kill(self.pid, signal.SIGCONT)
 
     def mount_again(self):
-        """So that nothing of it is in memory."""
+        """Unmounts and mounts the disk, so that nothing of it remains in memory."""
         subprocess.check_call(["umount", self.path])
         subprocess.check_call(["mount", self.device, self.path])
 

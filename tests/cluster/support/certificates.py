@@ -1,4 +1,4 @@
-"""Certificates for tests, made by the openssl command."""
+"""Creates certificates for tests with the openssl command."""
 import atexit
 import os
 import shutil
@@ -15,19 +15,20 @@ def openssl(*args, data=None):
 
 
 class Authority:
-    """A CA, which the tests' own client trusts. Its files go when the process ends."""
+    """A CA that the tests' own client trusts. Its files are deleted when the process ends."""
 
     def __init__(self):
         self.dir = tempfile.mkdtemp(prefix="larder-ca.", dir=http11.temp_root())
         atexit.register(shutil.rmtree, self.dir, ignore_errors=True)
         self.cert, self.key, self.serial = self.dir + "/ca.pem", self.dir + "/ca.key", 0
         openssl("req", "-x509", *NEW_KEY, "-subj", "/CN=" + os.path.basename(self.dir),
-                "-addext", "keyUsage=critical,keyCertSign",  # Python 3.13 demands it
+                "-addext", "keyUsage=critical,keyCertSign",  # Python 3.13 requires this.
                 "-keyout", self.key, "-out", self.cert)
         http11.TLS.load_verify_locations(self.cert)
 
     def issue(self, names="IP:127.0.0.1,DNS:localhost", days=2):
-        """The paths of a new certificate and of its key. With 0 days it has expired."""
+        """Returns the paths of a new certificate and its TLS key. With 0 days, the certificate has
+        expired."""
         self.serial += 1
         cert, key = ("%s/%d.%s" % (self.dir, self.serial, end) for end in ("pem", "key"))
         request = openssl("req", *NEW_KEY, "-subj", "/CN=larder", "-keyout", key,
@@ -38,6 +39,6 @@ class Authority:
         return cert, key
 
     def options(self, **how):
-        """Of a master or a volume, with a new certificate."""
+        """Returns the TLS options of a master or a volume server, with a new certificate."""
         cert, key = self.issue(**how)
         return ["--tls-cert", cert, "--tls-key", key, "--tls-ca", self.cert]

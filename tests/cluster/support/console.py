@@ -1,4 +1,4 @@
-"""`larder console` before a cluster, for tests with and without a browser."""
+"""Runs `larder console` for a cluster, in tests with and without a browser."""
 import html
 import re
 import urllib.parse
@@ -7,7 +7,7 @@ from harness import BIN, COMPLAINTS, SLOW, Server, fetch, free_port, poll
 
 
 class Console(Server):
-    """Runs within `with`, and must end well."""
+    """Runs within `with`, and must exit cleanly."""
 
     def __init__(self, cluster, *options, port=None):
         port = port or free_port()
@@ -30,7 +30,7 @@ class Console(Server):
         return [link for link in map(html.unescape, found) if link.startswith(beginning)]
 
     def post(self, path, headers=None, **form):
-        """As a button of the overview does it."""
+        """Sends a form, as a button on the overview does."""
         form.setdefault("token", re.search(rb"name=token value=(\w+)", self.get().body)[1])
         return fetch("POST", self.url + path, urllib.parse.urlencode(form).encode(), headers)
 

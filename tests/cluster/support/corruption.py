@@ -12,7 +12,7 @@ LARGE = random.Random(2).randbytes(3 * MIB)
 
 
 def flip_in_file(path, at):
-    """As a disk would: the times of the file are put back, as far as they can be."""
+    """Flips a bit as a failing disk would. The file's times are restored as far as possible."""
     is_ = os.stat(path)
     with open(path, "r+b", buffering=0) as f:
         byte = os.pread(f.fileno(), 1, at)[0]

@@ -8,13 +8,13 @@ from masters import base64_of
 
 
 class QuotaCases:
-    """At etcd's quota writes get 507, reads go on everywhere, and nothing is lost; what larder can
-    give back it gives back, and with room writes go on."""
+    """At etcd's quota, writes get 507, every master still serves reads, and nothing is lost. larder frees the
+    space that it can, and writes resume once there is enough."""
 
     TTL = 3  # The default --session-ttl.
 
     def fill(self, c):
-        """Other data in etcd, up to its quota."""
+        """Fills etcd up to its quota with other data."""
         block = base64_of(os.urandom(1 << 20))
         for i in range(40):
             _, response = c.etcd("kv/put", key=base64_of(b"/filler/%d" % i), value=block)
@@ -28,7 +28,7 @@ class QuotaCases:
         return int(answer["header"]["revision"])
 
     def end_alarm(self, c):
-        """What only the operator does."""
+        """Defragments etcd and clears its alarm, which only an operator does."""
         for etcd in c.etcds:
             fetch("POST", etcd.url + "/v3/maintenance/defragment", b"{}")
         _, alarms = c.etcd("maintenance/alarm")
@@ -37,8 +37,8 @@ class QuotaCases:
                    memberID=alarm["memberID"])
 
     def new_full(self, etcds):
-        """Masters over an etcd at its quota, whose log a member that is away keeps from being
-        trimmed."""
+        """Returns a cluster whose etcd is at its quota. The position of an offline master keeps the log from
+        being trimmed."""
         c = self.new_masters(etcds=etcds, etcd_options=["--quota-backend-bytes", str(16 << 20)],
                              master_options=["--overwrite", "--grace", "100ms",
                                              "--session-ttl", "%ds" % self.TTL], start=False)
@@ -96,7 +96,7 @@ class QuotaCases:
                 self.expect(c.get_at(master, "/during"), 404)
 
     def wait_trimmed(self, c):
-        """The log is empty, and etcd has forgotten what was in it."""
+        """Waits until the log is empty, and etcd has compacted its old entries."""
         poll("the log is trimmed", 30 * SLOW, lambda: c.log_keys() == 0, every=0.2)
         poll("etcd is compacted", 30 * SLOW,
              lambda: "compacted" in str(c.etcd("kv/range", key=base64_of(b"/larder/head"),
@@ -114,7 +114,7 @@ class QuotaCases:
     def test_quota(self):
         c = self.new_full(etcds=3)
         other = c.followers()[0]
-        time.sleep(4)  # longer than what was seen before could be believed
+        time.sleep(4)  # This outlasts anything that the masters remember from before.
         lease = c.etcd("kv/range", key=base64_of(b"/larder/writer"))[1]["kvs"][0]["lease"]
         poll("the leader renews its lease", 20 * SLOW, every=0.1,
              condition=lambda: int(c.etcd("lease/timetolive", ID=lease)[1].get("TTL", 0)) >= self.TTL - 2)
@@ -124,7 +124,7 @@ class QuotaCases:
             poll(f"{master.name} is not ready", 20 * SLOW,
                  lambda master=master: fetch("GET", master.url + "/admin/ready").status == 503)
         self.assertGreater(c.log_keys(), 20)
-        # One that starts now gets no lease, and follows all the same.
+        # A master that starts now gets no lease, but still follows the leader.
         other.stop()
         other.start()
         poll("it knows the writer", 20 * SLOW,
@@ -137,7 +137,7 @@ class QuotaCases:
         self.wait_writes(c)
 
     def test_quota_without_a_writer(self):
-        """Nobody can be elected then, and the log is trimmed all the same."""
+        """No leader can be elected then, but the log is still trimmed."""
         c = self.new_full(etcds=1)
         c.writer().kill()
         time.sleep(4)

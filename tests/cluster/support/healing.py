@@ -4,7 +4,7 @@ import os
 from harness import SLOW, poll, to_bytes
 from tool_cases import ToolTest
 
-SOON = 35 * SLOW  # for what the master does by itself
+SOON = 35 * SLOW  # The time allowed for the master's automatic repairs.
 
 
 def volume_states(c):
@@ -30,8 +30,8 @@ class HealingTest(ToolTest):
         return values
 
     def wrong(self, c, values, copies, without=()):
-        """What is not yet as it should be: each key with so many good copies, and no other file.
-        None: nothing."""
+        """Describes a problem, or returns None if each key has `copies` intact replicas and no other file
+        exists."""
         known = {v.name: set() for v in c.volumes}
         away = {v.address for v in without}
         for key, value in values.items():

@@ -18,7 +18,7 @@ class Proxy(socketserver.ThreadingTCPServer):
     def __init__(self, login=None):
         super().__init__(("127.0.0.1", 0), Handler)
         self.login, self.seen, self.forbidden_ports = login, [], set()
-        # Like tinyproxy, it can answer a wrong password with 401 and close connections unannounced.
+        # Like tinyproxy, it can respond to a wrong password with 401, and close connections unannounced.
         self.login_status, self.closes_silently = 407, False
         self.address = "127.0.0.1:%d" % self.server_address[1]
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()

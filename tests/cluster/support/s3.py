@@ -1,4 +1,4 @@
-"""A small client of S3 that signs, and what the tests of the S3 endpoint share."""
+"""A small S3 client that signs its requests, and what the tests of the S3 endpoint share."""
 import base64
 import hashlib
 import hmac
@@ -13,7 +13,7 @@ from xml.sax.saxutils import escape
 from harness import SLOW, Cluster, ClusterTest, Raw, convert_now, free_port, key_of_path, md5, poll
 
 MIB = 1024 * 1024
-PART = random.Random(1).randbytes(5 * MIB)  # the least that a part may be
+PART = random.Random(1).randbytes(5 * MIB)  # This is the smallest size of a part.
 V4 = "AWS4-HMAC-SHA256"
 
 
@@ -34,7 +34,7 @@ def joined_etag(parts):
 
 
 def texts(answer, path):
-    """Of all elements at a path below the root."""
+    """Returns the texts of all elements at a path below the root."""
     steps = "/".join("{*}" + step for step in path.split("/"))
     return [e.text or "" for e in ElementTree.fromstring(answer.body).findall(steps)]
 
@@ -44,7 +44,7 @@ def text(answer, path):
 
 
 def parts_document(parts):
-    """Of pairs of number and value."""
+    """Returns the body of CompleteMultipartUpload for pairs of a part number and its bytes."""
     return ("<CompleteMultipartUpload>%s</CompleteMultipartUpload>" % "".join(
         "<Part><ETag>%s</ETag><PartNumber>%d</PartNumber></Part>" % (etag(value), number)
         for number, value in parts)).encode()
@@ -56,7 +56,7 @@ def delete_document(names, more=""):
 
 
 class S3:
-    """Each request has a connection of its own. Keyword arguments are the query, '_' for '-'."""
+    """Each request has its own connection. Keyword arguments form the query, with '_' in place of '-'."""
 
     service, region = "s3", "anywhere"
 
@@ -65,7 +65,7 @@ class S3:
         self.host = host or "127.0.0.1:%d" % port
 
     def request_head(self, method, path, body=None, fields=None, expires=None, **query):
-        """`expires`: the signature is in the query."""
+        """With `expires`, the signature is in the query."""
         fields = {"host": self.host, **{n.lower(): v for n, v in (fields or {}).items()}}
         query = {n.replace("_", "-"): str(v) if isinstance(v, int) else v for n, v in query.items()}
         if self.account:
@@ -103,7 +103,7 @@ class S3:
                 V4, credential, names, key.hex())
 
     def begin(self, *request, **query):
-        """A connection on which the head of a request was sent, and not its body."""
+        """Sends the head of a request but not its body, and returns the connection."""
         return Raw(self.port, 60, tls=self.tls).send(self.request_head(*request, **query))
 
     def request(self, method, path, body=None, fields=None, **query):
@@ -136,7 +136,7 @@ class S3:
 
 
 def with_endpoint(*master_options, **options):
-    """The options of a Cluster."""
+    """Returns the options of a Cluster that has an S3 endpoint."""
     return {"subvolumes": 2, **options,
             "master_options": ["--s3", str(free_port()), "--grace", "100ms", *master_options]}
 
@@ -146,7 +146,7 @@ def endpoint_of(master, **options):
 
 
 def files_of(c, prefix):
-    """The files of the keys that begin so, in the order of the volumes."""
+    """Returns the files of the keys with this prefix, in the order of the volumes."""
     return [os.path.join(volume.dir, name) for volume in c.volumes for name in c.files(volume)
             if key_of_path(name.partition("/")[2].partition(".")[0])[0].startswith(prefix.encode())]
 
@@ -157,7 +157,7 @@ def damage(path):
 
 
 class S3Test(ClusterTest):
-    """A test has the client `s3` and the bucket `b`: in the store of its class, or from store()."""
+    """Each test has the client `s3` and the bucket `b`, in the store of its class or in one from store()."""
 
     SHARED = False
     _buckets = itertools.count()
@@ -193,7 +193,7 @@ class S3Test(ClusterTest):
         self.assertEqual({name: answer.headers.get(name) for name in fields or {}}, fields or {})
 
     def upload(self, key, parts=(), fields=None):
-        """The id of an upload that has these parts, and is open."""
+        """Begins a multipart upload with these parts, and returns its ID."""
         upload = text(self.ok(self.s3.post(key, None, fields, uploads="")), "UploadId")
         for number, part in reversed(list(enumerate(parts, 1))):
             answer = self.ok(self.s3.put(key, part, uploadId=upload, partNumber=number))
@@ -204,7 +204,7 @@ class S3Test(ClusterTest):
         return self.ok(self.s3.complete(key, self.upload(key, parts, fields), parts))
 
     def held(self, key, value, fields=None, **query):
-        """The connection of a PUT that is under way, and lacks its last byte."""
+        """Sends a PUT without its last byte, and returns the connection."""
         fields = {"Expect": "100-continue", **(fields or {})}
         connection = self.s3.begin("PUT", key, value, fields, **query)
         self.addCleanup(connection.close)

@@ -10,7 +10,7 @@ from timing import racing
 
 
 def owner(key, names):
-    """The name of the shard that has a key."""
+    """Returns the name of the shard that owns a key."""
     return max(names, key=lambda name: hashlib.md5(to_bytes(key) + b"%d" % name).digest())
 
 
@@ -29,14 +29,14 @@ class Joining:
 
     @property
     def shards(self):
-        """All masters that were made by new_shard(), behind the first; removed ones too."""
+        """The first master, followed by all masters from new_shard(), including removed ones."""
         return [self.master, *self.joined]
 
     def servers(self):
         return self.joined + super().servers()
 
     def new_shard(self, options=None, via=None):
-        """Not started; with the options of the first, unless others are given."""
+        """Creates a shard without starting it. By default, it has the options of the first shard."""
         name, port = "shard%d" % (len(self.joined) + 2), free_port()
         argv = server_command("larder-master", "--port", str(port), "--db", self.path(name),
                               "--join", (via or self.master).url,
@@ -47,7 +47,7 @@ class Joining:
         return server
 
     def join(self, options=None, via=None):
-        """Another shard, which has its keys."""
+        """Starts another shard, and waits until it has received its keys."""
         with racing():
             server = self.new_shard(options, via).start()
         self.wait_settled()
@@ -72,7 +72,7 @@ class Joining:
         return self.report(server)["map"]
 
     def wait_settled(self, seconds=60):
-        """Until all masters that run have one list, by which no keys move."""
+        """Waits until all running masters have the same shard map, and no keys are moving."""
         def settled():
             maps = [self.map(server) for server in self.running_masters()]
             return all(m["self"] and m["number"] == maps[0]["number"] and not m["joins"] + m["leaves"]
@@ -91,13 +91,13 @@ class Joining:
              lambda: fetch("GET", server.url + "/admin/ready").status == 200)
 
     def owner(self, key):
-        """A master of the shard that has a key, while none move."""
+        """Returns a master of the shard that owns a key. No keys may be moving."""
         maps = {server: self.map(server) for server in self.running_masters()}
         return next(server for server, m in maps.items()
                     if m["self"] == owner(key, [shard["name"] for shard in m["shards"]]))
 
     def key_of(self, server, prefix="/key"):
-        """A key that this master's shard has."""
+        """Returns a key that this master's shard owns."""
         m = self.map(server)
         keys = ("%s%d" % (prefix, n) for n in range(10000))
         return next(key for key in keys if owner(key, [s["name"] for s in m["shards"]]) == m["self"])
@@ -115,7 +115,7 @@ class Shards(Joining, Cluster):
 
 
 class Groups(Joining, Masters):
-    """The first shard has several masters, and others may have."""
+    """The first shard is a cluster of masters, and the other shards may be clusters too."""
 
     def join_group(self, masters=2):
         options = [*self.master_options, "--cluster", ",".join(e.url for e in self.etcds),

@@ -67,7 +67,7 @@ class BackupTest(ToolTest):
 
 class BenchTest(ClusterTest):
     def bench(self, *args, url=None, status=0):
-        """Runs it; its JSON, or where it gave none what it said."""
+        """Runs `larder bench`. Returns its JSON, or its errors if it printed no JSON."""
         argv = [BIN + "/larder", "bench", url or self.cluster.url, "--json", *map(str, args)]
         done = subprocess.run(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                               stderr=subprocess.PIPE, timeout=120 * SLOW)
@@ -85,7 +85,7 @@ class OperatorTest(ClusterTest):
         return text
 
     def volume(self, c, name):
-        """As the master has it; None where it has none of that name."""
+        """Returns the master's description of a volume, or None if it has no volume of that name."""
         return next((v for v in c.admin("/admin/volumes")["volumes"] if v["name"] == name), None)
 
 

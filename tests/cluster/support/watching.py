@@ -7,7 +7,7 @@ from harness import SLOW, poll, quote
 
 
 class Watch:
-    """One watch, read by a thread of its own into self.events: (id, event, data)."""
+    """A watch whose own thread appends (id, event, data) to self.events."""
 
     def __init__(self, c, prefix="/", since=None, headers=(), read=True, window=None):
         self.events, self.comments, self.last_id, self.ended = [], 0, None, False

@@ -36,7 +36,7 @@ class GuardTest(HistoryTest, ShardsTest):
         self.assertIsNone(text(self.ok(self.s3.get(self.b, versioning="")), "Status"))
 
     def enable_after_upgrade(self):
-        """The master goes on refusing until it has heard from the upgraded server."""
+        """The master keeps refusing until it has heard from the upgraded server."""
         poll("versioning can be enabled", 20 * SLOW, every=0.1,
              condition=lambda: self.expect(versioning(self.s3, self.b), 200, 409, 503).status == 200)
 

@@ -1,5 +1,5 @@
-"""A volume that is reached at another address than before, where it still is: a store that began on one
-machine, and is to be used from others."""
+"""A volume gets a new address without moving, as when a store that began on one machine is to be used from
+other machines."""
 import shutil
 import unittest
 
@@ -8,7 +8,7 @@ from timing import racing
 
 
 def elsewhere(server):
-    """The same socket by another name."""
+    """Returns another name for the server's socket."""
     return "localhost:%d" % server.port
 
 
@@ -32,7 +32,7 @@ class SecondAddressTest(ClusterTest):
             v["state"] == "up" for v in c.admin("/admin/volumes")["volumes"]))
 
     def check(self, c, values, names):
-        """Every reader is sent to the new addresses, and nothing else has changed."""
+        """Checks that every reader is sent to the new addresses, and that nothing else has changed."""
         self.assertEqual(self.addresses(c), {n: elsewhere(v) for n, v in zip(names, c.volumes)})
         self.wait_up(c)
         for key, value in values.items():
@@ -61,7 +61,7 @@ class SecondAddressTest(ClusterTest):
         self.check(c, values, names)
 
     def test_an_operator_says_so(self):
-        """Also where --volumes had made volumes of the new addresses."""
+        """add-volume works even if --volumes has already added the new addresses as separate volumes."""
         c = self.new_cluster(volumes=2)
         values, names = self.fill(c), c.names()
         c.master.stop()
@@ -81,7 +81,7 @@ class SecondAddressTest(ClusterTest):
         self.check(c, values, names)
 
     def test_a_copy_of_its_directory_is_refused(self):
-        """Just started, and later."""
+        """The copy is refused both right after its start and later."""
         c = self.new_cluster(volumes=2)
         self.fill(c)
         names = c.names()

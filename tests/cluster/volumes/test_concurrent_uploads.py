@@ -9,7 +9,7 @@ MIB = 1024 * 1024
 
 
 class ManyUploadsTest(ClusterTest):
-    """Uploads that stand still have so much memory together, and no other waits for them."""
+    """Stalled uploads share a limited amount of memory, and other uploads do not wait for them."""
 
     OPTIONS = {"volumes": 1, "volume_options": ["--reserve", "0", "--sync", "none"]}
 

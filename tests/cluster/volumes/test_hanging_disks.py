@@ -1,4 +1,4 @@
-"""Disks that hang: who waits for one stops nobody else, and the health says which it is."""
+"""A disk that hangs blocks no request for another disk, and the health report names it."""
 import json
 import os
 import shutil
@@ -12,7 +12,7 @@ from block_devices import Disk, need_disks, works
 from harness import SLOW, Raw, Server, fetch, free_port, poll, server_command
 from http11 import temp_root
 
-CLIENTS = 80  # more than a volume has threads for two disks
+CLIENTS = 80  # This is more than a volume server has threads for two disks.
 
 
 class DisksTest(unittest.TestCase):
@@ -43,7 +43,7 @@ class DisksTest(unittest.TestCase):
         return {name: sub["state"] for name, sub in json.loads(answer.body)["subvolumes"].items()}
 
     def test_file_system_without_attributes(self):
-        """Two subvolumes on one: both say so, and one line of the log."""
+        """Two subvolumes share the file system. Both report the problem, but it is logged only once."""
         if os.getuid() != 0 or not works("unshare", "-m", "mount", "-t", "ramfs", "none", "/mnt"):
             raise unittest.SkipTest("needs mounts, which are not allowed here")
         plain = self.dir + "/plain"
@@ -69,11 +69,11 @@ class DisksTest(unittest.TestCase):
         self.addCleanup(self.volume.kill)
         for n in range(5):
             self.assertEqual(self.put("/sv%02d/aa/bb/first" % n), 201)
-        time.sleep(2.5)  # so that all that a look needs is in memory
+        time.sleep(2.5)  # After this, all that a disk check reads is in memory.
         results = []
         for disk in disks:
             disk.hang()
-            self.addCleanup(disk.go_on)  # or the volume could not be killed
+            self.addCleanup(disk.go_on)  # Otherwise, the volume server could not be killed.
 
         def put(n):
             results.append(self.put("/sv%02d/%02x/cc/%d" % (n % 4, n, n), 120))
@@ -109,7 +109,7 @@ class DisksTest(unittest.TestCase):
         self.addCleanup(upload.close)
         upload.send(b"PUT /sv00/aa/bb/begun HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\na")
         disk.hang()
-        self.addCleanup(disk.go_on)  # or the volume could not be killed
+        self.addCleanup(disk.go_on)  # Otherwise, the volume server could not be killed.
         poll("it counts as hanging", 60 * SLOW, lambda: self.states()["sv00"] == "missing")
         upload.send(b"b")
         self.assertEqual(self.put("/sv00/aa/bb/late"), 503)
@@ -130,7 +130,7 @@ class DisksTest(unittest.TestCase):
         self.volume.stop()
         disk.mount_again()
         disk.hang()
-        self.addCleanup(disk.go_on)  # or the volume could not be killed
+        self.addCleanup(disk.go_on)  # Otherwise, the volume server could not be killed.
         self.volume.start()
         self.assertEqual(self.put("/sv02/aa/bb/second"), 201)
         self.assertEqual(self.put("/sv00/aa/bb/second"), 503)

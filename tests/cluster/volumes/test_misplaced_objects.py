@@ -1,4 +1,4 @@
-"""Values are kept where they lie in an unusual place, or come back by an unusual way."""
+"""Objects are kept even if they are in an unusual location, or return in an unusual way."""
 import os
 import pathlib
 import shutil
@@ -15,7 +15,7 @@ class KeepingTest(ClusterTest):
              lambda: text in c.admin("/admin/volumes")["volumes"][0]["why"])
 
     def test_values_below_a_path(self):
-        """Such a volume is not empty for another store. One with other files is."""
+        """Another store cannot claim a volume with objects below a path. Unrelated files do not count."""
         c = self.new_cluster(volumes=1, master_options=FAST, start=False)
         volume = c.volumes[0]
         os.makedirs(os.path.join(volume.dir, "lost+found"))
@@ -34,7 +34,7 @@ class KeepingTest(ClusterTest):
         self.expect(fetch("PUT", c.url + "/x/y", b"mine"), 503)
 
     def test_lost_volume_returns_elsewhere(self):
-        """The last copy of a key is no unknown file."""
+        """The audit must not remove the last replica of a key as an unknown file."""
         c = self.new_cluster(volumes=2, replicas=1, master_options=FAST)
         self.expect(c.put("/a/b", b"value"), 201)
         lost = c.volume_of(c.places_with("/a/b")[0])
@@ -45,7 +45,7 @@ class KeepingTest(ClusterTest):
         self.assertEqual(c.larder("add-volume", back.address).returncode, 0)
         poll("it is used", 20 * SLOW, lambda: [
             v["state"] for v in c.admin("/admin/volumes")["volumes"]].count("up") == 2)
-        for _ in range(2):  # the first may have begun without it
+        for _ in range(2):  # The first audit may have begun without this volume.
             rounds = c.admin("/admin/status")["audit"]["rounds"]
             self.expect(fetch("POST", c.url + "/admin/scrub"), 204)
             poll("an audit is over", 60 * SLOW,
@@ -55,7 +55,7 @@ class KeepingTest(ClusterTest):
         self.assertEqual(len(c.record("/a/b")["volumes"]), 1)
 
     def test_older_index_takes_no_disk(self):
-        """Not even one that the newer index has not had yet."""
+        """An older index claims no disk, not even a disk that the newer index has never claimed."""
         c = self.new_cluster(volumes=1)
         self.expect(c.put("/a/b", b"value"), 201)
         volume = c.volumes[0]
@@ -67,7 +67,7 @@ class KeepingTest(ClusterTest):
         c.start_master()
         c.master.stop()
         volume.stop()
-        owner.write_text(before)  # as if it had been away
+        owner.write_text(before)  # The disk now looks as if it had been offline.
         volume.start()
         shutil.rmtree(c.path("index"))
         os.rename(c.path("copy"), c.path("index"))
@@ -79,7 +79,7 @@ class KeepingTest(ClusterTest):
 
     @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "no nginx here")
     def test_owner_is_refused_for_a_while(self):
-        """Another store's volume stays that store's."""
+        """A volume of another store stays foreign, even if its owner file is unreadable for a while."""
         c = self.new_cluster(volumes=1, nginx=True, start=False)
         conf, flag = pathlib.Path(c.path("volume1.nginx", "nginx.conf")), pathlib.Path(c.path("flag"))
         conf.write_text(conf.read_text().replace(

@@ -1,4 +1,4 @@
-"""A file that the volume may not read: its neighbours are there all the same."""
+"""A file that the volume server may not read does not hide the other files in its directory."""
 import json
 import os
 import shutil

@@ -1,4 +1,4 @@
-"""A value that its volume may not read (somebody's copy with the wrong owner, say)."""
+"""A replica that its volume server may not read, such as a file that was copied with the wrong owner."""
 import os
 import shutil
 import unittest
@@ -11,7 +11,7 @@ class UnreadableTest(ClusterTest):
     def test_a_rebuild_goes_on(self):
         c = self.new_cluster(volumes=1, start=False)
         volume = c.volumes[0]
-        # As root, who may read all, but without that right.
+        # The server runs as root, but without the capability to read every file.
         volume.argv = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] + volume.argv
         volume.start()
         c.start_master()
@@ -22,7 +22,7 @@ class UnreadableTest(ClusterTest):
         os.chmod(os.path.join(volume.dir, path), 0o600)
         os.chown(os.path.join(volume.dir, path), 65534, 65534)
         done = c.larder("rebuild", "--db", c.path("index"), "--volumes", volume.address)
-        self.assertEqual(done.returncode, 1)  # not quite like success
+        self.assertEqual(done.returncode, 1)  # This does not count as a success.
         self.assertIn(b"unreadable", done.stdout)
         self.assertIn(path.encode() + b" cannot be read", done.stderr)
         c.start_master()

@@ -1,5 +1,5 @@
-"""Who is at an address: a volume that is taken for the master, names that are resolved late, volumes
-that have much to say of themselves."""
+"""The server at a volume's address may be mistaken for a master, have a name that resolves slowly, or send
+a very long health report."""
 import os
 import shutil
 import subprocess
@@ -8,7 +8,7 @@ import unittest
 from harness import SANITIZED, SLOW, ClusterTest, fetch, poll
 from timing import real_timeouts
 
-# "late-N.test" is this machine, which the name server needs some time to say.
+# "late-N.test" resolves to this machine, but only after a delay.
 LATE = r"""
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -52,7 +52,7 @@ class VolumeTest(ClusterTest):
             self.assertEqual(c.get("/k").body, b"value")
 
     def test_many_subvolumes(self):
-        """Its health is longer than 64 KiB."""
+        """The volume's health report is longer than 64 KiB."""
         c = self.new_cluster(volumes=1, subvolumes=1500, start=False)
         for i in range(1500):
             os.makedirs(c.path("volume1", "sv%02X" % i))
@@ -78,14 +78,14 @@ class NameTest(ClusterTest):
 
     @real_timeouts
     def test_names_that_are_resolved_late(self):
-        """Later than a volume may take to answer (--voltimeout, a second): it is reached all the same."""
+        """The lookup takes longer than --voltimeout, which is one second, but the volume is still reached."""
         c = self.new_cluster(volumes=2, start=False, replicas=2)
         names = ["late-%d.test:%d" % (i, v.port) for i, v in enumerate(c.volumes)]
         c.master = c.new_master(volumes=names)
         c.master.argv = self.preload(c) + c.master.argv
         for volume in c.volumes:
             volume.start()
-        for i in range(2):  # and once more, when the index has them
+        for i in range(2):  # The second time, the index already has the volumes.
             c.start_master()
             self.expect(fetch("PUT", c.key_url("/%d" % i), b"value"), 201)
             c.master.stop()

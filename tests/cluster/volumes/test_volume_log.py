@@ -1,4 +1,4 @@
-"""The log of a volume: whoever reads it, or does not, requests are answered."""
+"""A volume server responds to requests whether or not anyone reads its log."""
 import fcntl
 import os
 import pty
@@ -14,8 +14,8 @@ import unittest
 from harness import SLOW, fetch, free_port, poll, server_command
 from http11 import temp_root
 
-LIMIT = 4096          # bytes a file of the volume may have: each PUT of more is logged
-NAME = "n" * 200      # makes the lines long
+LIMIT = 4096  # The server's file size limit in bytes. Each larger PUT fails, and is logged.
+NAME = "n" * 200  # This makes the log lines long.
 
 
 class LogTest(unittest.TestCase):
@@ -43,14 +43,14 @@ class LogTest(unittest.TestCase):
         return volume
 
     def fail_puts(self, count):
-        """Each of them is a line of the log."""
+        """Sends PUTs that fail, each of which adds a line to the log."""
         for i in range(count):
             answer = fetch("PUT", "%s/aa/bb/%s%06d" % (self.url, NAME, i), b"x" * 2 * LIMIT,
                            timeout=20 * SLOW)
             self.assertEqual(answer.status, 413)
 
     def lines_lost(self, volume, reader):
-        """Far more than a pipe or a terminal holds, while nobody reads it; then all of it."""
+        """Logs far more than a pipe or a terminal holds while nobody reads, and then reads the log."""
         count = 1500
         self.fail_puts(count)
         self.assertEqual(fetch("PUT", self.url + "/aa/bb/good", b"x").status, 201)
@@ -60,7 +60,7 @@ class LogTest(unittest.TestCase):
             try:
                 while data := os.read(reader, 65536):
                     got.append(data)
-            except OSError:  # a terminal whose other side is closed
+            except OSError:  # Reading a terminal fails once its other side is closed.
                 pass
         thread = threading.Thread(target=read)
         thread.start()
@@ -85,7 +85,7 @@ class LogTest(unittest.TestCase):
     def test_terminal_that_nobody_reads(self):
         reader, terminal = pty.openpty()
         volume = self.start(terminal)
-        # Others share the terminal: what they get from it must not change.
+        # Other programs share the terminal, so the server must not change its flags.
         self.assertFalse(fcntl.fcntl(terminal, fcntl.F_GETFL) & os.O_NONBLOCK)
         os.close(terminal)
         self.lines_lost(volume, reader)
@@ -112,7 +112,7 @@ class LogTest(unittest.TestCase):
         self.fail_puts(1)
         poll("it is logged there", 10 * SLOW, lambda: "File too large" in open(log).read())
         self.assertEqual(open(log + ".1").read().count("File too large"), 1)
-        # One that cannot be opened: the log goes on where it is.
+        # If the new log file cannot be opened, the server continues with the old file.
         os.rename(log, log + ".2")
         os.mkdir(log)
         volume.send_signal(signal.SIGHUP)

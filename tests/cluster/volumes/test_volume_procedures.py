@@ -1,4 +1,4 @@
-"""Runs the procedures for volumes in larder-services(7), and then looks at the disks."""
+"""Runs the procedures for volumes in larder-services(7), and then checks the disks."""
 import os
 import re
 import shutil

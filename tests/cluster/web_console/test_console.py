@@ -1,4 +1,4 @@
-"""`larder console` over HTTP, as a browser without script has it."""
+"""Tests `larder console` over HTTP, as a browser without JavaScript sees it."""
 import os
 import pathlib
 import re
