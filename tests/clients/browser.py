@@ -12,13 +12,13 @@ TAB, ENTER = "\ue004", "\ue007"
 FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
          "--disable-component-update", "--disable-sync", "--disable-dev-shm-usage", "--no-proxy-server",
          "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--window-size=1000,700",
-         "--remote-debugging-pipe"]  # by which it ends with its driver
+         "--remote-debugging-pipe"]  # The browser then ends when its driver does.
 if os.geteuid() == 0:
     FLAGS.append("--no-sandbox")
 
 
 class Browser(contextlib.ExitStack):
-    """All that it writes is below `home`. `flags` override those in FLAGS."""
+    """The browser writes only below `home`. `flags` override those in FLAGS."""
 
     def __init__(self, home, *flags):
         super().__init__()

@@ -8,7 +8,8 @@ import unittest
 
 from harness import BIN, ROOT, patience
 
-# A network of its own, nothing to write to but HOME, and no process that outlives the script or the test.
+# This prefix gives a script its own network, lets it write only below HOME, and ends its processes when the
+# script or the test ends.
 APART = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "--pid", "--kill-child", "--mount-proc",
          *(["--map-root-user"] if os.getuid() else []), "sh", "-ec",
          'ip link set lo up; mount --bind "$HOME" "$HOME"; mount -o remount,bind,ro /; cd "$PWD"; "$@"', "sh"]
@@ -18,10 +19,11 @@ class CloneTest(unittest.TestCase):
     SCRIPT_SECONDS = 180
 
     def setUp(self):
-        # Not below TMPDIR, from which programs may not be allowed to run.
+        # Avoid TMPDIR, from which programs may not be allowed to run.
         self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp")))
         self.clone = self.home / "clone"
-        shutil.copytree(BIN, self.clone / "bin", copy_function=shutil.copy)  # newer than the source
+        # The programs must be newer than the source.
+        shutil.copytree(BIN, self.clone / "bin", copy_function=shutil.copy)
         for folder in "common", "master", "volume", "tools":
             shutil.copytree(os.path.join(ROOT, folder), self.clone / folder)
         for name in "Makefile", "README.md", "LICENSE":
@@ -32,7 +34,7 @@ class CloneTest(unittest.TestCase):
                     "PATH": "/usr/bin:/usr/sbin:/bin:/sbin", "LARDER_CONFIG_DIR": ""}
 
     def shell(self, script, before=()):
-        """What it prints; each of its commands must succeed."""
+        """Runs a script, and returns its output. Each of its commands must succeed."""
         done = subprocess.run([*before, "bash", "-exo", "pipefail", "-c", script], cwd=self.clone,
                               env=self.env, stdin=subprocess.DEVNULL, capture_output=True, text=True,
                               timeout=self.SCRIPT_SECONDS * patience())
@@ -42,7 +44,7 @@ class CloneTest(unittest.TestCase):
         return done.stdout
 
     def apart(self, script):
-        """As shell(), for what takes the default ports."""
+        """Works like shell(), but in a private network, so that the script can use the default ports."""
         tried = subprocess.run([*APART, "true"], cwd=self.clone, env=self.env, capture_output=True, text=True)
         if tried.returncode:
             self.skipTest("no namespaces here: " + tried.stderr)

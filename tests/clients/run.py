@@ -1,4 +1,4 @@
-"""Runs the tests with real S3 clients, by the cluster tests' runner: "clients: N passed, N failed".
+"""Runs the tests with real S3 clients, using the cluster tests' runner. Prints "clients: N passed, N failed".
 
 Usage: run.py [OPTION]... [test_NAME[.CLASS[.METHOD]]]...   (--help lists the options)
 """

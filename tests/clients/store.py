@@ -1,7 +1,7 @@
 """A store with an S3 endpoint and credentials, and what the tests of all clients share.
 
-Clients see nothing of the user's environment: they have a home of their own, no proxy, and are told the
-endpoint and the keys, so none of them asks another host.
+Clients see nothing of the user's environment. They get their own home directory, no proxy, and an explicit
+endpoint and access key, so no client contacts another host.
 """
 import itertools
 import os
@@ -25,7 +25,7 @@ sys.path.insert(0, sysconfig.get_path("platlib", "posix_prefix", {"platbase": VE
 KEY, SECRET, REGION = "tester", "only/for+these-tests", "us-east-1"
 MIB = 1 << 20
 CA = Authority()
-# All can be names of files, too.
+# Each of these is also a valid file name.
 ODD_NAMES = ["a blank", "a+plus", "100%", "%2F%20", "what?x=1&y", "#hash", "<a>&amp;'\"", "a;b,c:d=e@f$",
              "~(*)![]{}^`|", "back\\slash", "grüße/日本語/🥫", "e\u0301", ".hidden", "dots...",
              "-dash", "CASE", "case", "/".join(["long" * 50] * 4)]
@@ -36,7 +36,8 @@ def value(size):
 
 
 def sample(largest):
-    """Names and values of files: odd ones, an empty one, and one of the given size."""
+    """Returns the contents of files by name. Some have odd names, one is empty, and one has the given
+    size."""
     return {**{name: name.encode() for name in ODD_NAMES},
             **{"sizes/%d" % size: value(size) for size in (0, 1, 65536, MIB + 1, largest)}}
 
@@ -61,7 +62,7 @@ class Store(Cluster):
         return super().curl(key, "-L", "--cacert", CA.cert, "-u", KEY + ":" + SECRET, *args, **how)
 
     def boto3(self, secret=SECRET, key=KEY, token=None, service="s3", **config):
-        """A client that does not try again, which would hide errors."""
+        """Returns a client that does not retry, because retries would hide errors."""
         import boto3
         import botocore.config
         return boto3.client(service, REGION, endpoint_url=self.s3_url, verify=CA.cert,
@@ -76,7 +77,7 @@ class KeyedStore(Store):
 
 
 class ClientTest(ClusterTest):
-    """A store for each class; for each test the name of a bucket, and a working directory."""
+    """The tests of a class share a store. Each test has its own bucket name and working directory."""
 
     TLS = False
     VOLUMES = 2
@@ -99,7 +100,7 @@ class ClientTest(ClusterTest):
             AWS_ACCESS_KEY_ID=KEY, AWS_SECRET_ACCESS_KEY=SECRET, LARDER_CONFIG_DIR=""))
 
     def program(self, *argv, data=b"", fails=False):
-        """What it printed; its errors where it is meant to fail."""
+        """Runs a program. Returns its output, or its errors if it is expected to fail."""
         done = subprocess.run(argv, cwd=self.home, input=data, capture_output=True,
                               timeout=180 * SLOW * patience())
         out, errors = (text.decode(errors="replace") for text in (done.stdout, done.stderr))
@@ -116,7 +117,7 @@ class ClientTest(ClusterTest):
         return argv
 
     def begin(self, *argv, data):
-        """A program that has read `data` and waits for more."""
+        """Starts a program, and writes `data` to its standard input, which stays open."""
         process = self.enterContext(subprocess.Popen(argv, cwd=self.home, stdin=subprocess.PIPE))
         self.addCleanup(process.kill)
         process.stdin.write(data)
@@ -136,15 +137,15 @@ class ClientTest(ClusterTest):
             self.assertTrue((top / name).read_bytes() == data, name + " differs")
 
     def plain(self, name, *args, **how):
-        """curl with a key of the bucket, at the plain port."""
+        """Requests an object of the bucket with curl, through the native API."""
         return self.cluster.curl("/%s/%s" % (self.bucket, name), *args, **how)
 
     def expect_stored(self, files):
-        """The plain API has these values: no client's framing was stored."""
+        """Reads the objects through the native API, to check that no client's framing was stored."""
         for name, data in files.items():
             self.assertTrue(self.expect(self.plain(name), 200).body == data, name + " differs")
 
     def visit(self, url, *args, **how):
-        """curl without credentials."""
+        """Requests a URL with curl, without credentials."""
         self.assertTrue(url.startswith(self.cluster.s3_url + "/"), url)
         return curl("--cacert", CA.cert, *args, url.strip(), **how)

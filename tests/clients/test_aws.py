@@ -1,4 +1,5 @@
-"""The aws command: bodies with their SHA-256 over HTTP, in chunks with a trailing CRC over TLS."""
+"""Tests the aws command. It sends bodies with their SHA-256 over HTTP, and in chunks with a trailing CRC over
+TLS."""
 import json
 import os
 
@@ -34,7 +35,7 @@ class Plain(ClientTest):
         self.assertNotIn(self.bucket, self.aws("ls"))
 
     def test_file_after_an_empty_file(self):
-        """Where the empty one gets no `100 Continue`, aws misreads the connection's next answer and hangs."""
+        """If the empty file gets no `100 Continue`, aws misreads the connection's next response and hangs."""
         self.write(".aws", {"config": b"[default]\ns3 =\n  max_concurrent_requests = 1\n"})
         files = {"%d" % n: b"x" * (n % 2) for n in range(6)}
         self.write("up", files)

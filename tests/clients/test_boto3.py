@@ -1,4 +1,5 @@
-"""boto3: bodies with their SHA-256 over HTTP, in chunks with a trailing checksum over TLS."""
+"""Tests boto3. It sends bodies with their SHA-256 over HTTP, and in chunks with a trailing checksum over
+TLS."""
 import concurrent.futures
 import contextlib
 import gzip
@@ -10,7 +11,7 @@ import urllib.parse
 from harness import Raw, poll
 from store import MIB, ODD_NAMES, ClientTest, value
 
-from botocore.exceptions import ClientError  # on the path by way of `store`
+from botocore.exceptions import ClientError  # `store` puts it on the path.
 
 
 class Plain(ClientTest):
@@ -140,7 +141,7 @@ class Plain(ClientTest):
         self.expect_stored({"key": first + last})
 
     def test_abort_frees_the_space(self):
-        size = 123457  # of no other value
+        size = 123457  # No other object has this size.
 
         def on_disk():
             for volume in self.cluster.volumes:

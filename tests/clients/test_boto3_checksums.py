@@ -5,7 +5,7 @@ import zlib
 
 from store import MIB, ClientTest, value
 
-from botocore.exceptions import ClientError  # on the path by way of `store`
+from botocore.exceptions import ClientError  # `store` puts it on the path.
 
 
 def crc32(data):

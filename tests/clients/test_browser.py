@@ -17,7 +17,7 @@ class BrowserTest(ClusterTest):
     def setUp(self):
         self.store = self.new_cluster(volumes=3, replicas=2, subvolumes=1)
         self.console = self.enterContext(Console(self.store))
-        self.browser.do("se/log", type="browser")  # forgets that of other tests
+        self.browser.do("se/log", type="browser")  # This discards the log of earlier tests.
         self.addCleanup(self.browser.do, "url", url="about:blank")
 
     def put(self, key, value="x", **headers):
@@ -50,7 +50,7 @@ class BrowserTest(ClusterTest):
         for i in range(40):
             self.put(f"/k{i:02}")
         b.do("url", url=self.console.url + "/keys")
-        b.value("void (performance.now = () => 0)")  # no time passes: only events bring updates
+        b.value("void (performance.now = () => 0)")  # With the clock stopped, only events cause updates.
         b.tab_to("Names that begin with")
         b.press("typed")
         b.press(TAB * 80)

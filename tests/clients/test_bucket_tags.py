@@ -3,7 +3,7 @@ import json
 
 from store import ClientTest
 
-from botocore.exceptions import ClientError  # on the path by way of `store`
+from botocore.exceptions import ClientError  # `store` puts it on the path.
 
 
 class BucketTags(ClientTest):

@@ -40,7 +40,7 @@ CASES = [
 
 class CompletionTest(CloneTest):
     def type(self, keys):
-        """What appears until the next prompt."""
+        """Types the keys, and returns what appears before the next prompt."""
         os.write(self.terminal, keys.encode())
         seen = b""
         while not re.search(b"<done>.*<prompt>", seen, re.S):

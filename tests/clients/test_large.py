@@ -1,11 +1,11 @@
-"""Large values on a real disk, and the memory that they cost the servers."""
+"""Large objects on a real disk, and the memory that they cost the servers."""
 import os
 import zlib
 from unittest import mock
 
 from store import MIB, ClientTest, value
 
-MEMORY = 48 * MIB  # that S3 may add to a process
+MEMORY = 48 * MIB  # S3 may add this much memory to a process.
 
 
 def crc(stream):
@@ -20,14 +20,14 @@ class LargeTest(ClientTest):
 
     @classmethod
     def setUpClass(cls):
-        with mock.patch.dict(os.environ, TMPDIR="/var/tmp"):  # /tmp is in memory on Debian 13
+        with mock.patch.dict(os.environ, TMPDIR="/var/tmp"):  # On Debian 13, /tmp is in memory.
             super().setUpClass()
 
     def round_trip(self, size, upload):
         before = {server: server.peak_memory() for server in self.cluster.servers()}
         s3, at = self.cluster.boto3(read_timeout=600), {"Bucket": self.bucket, "Key": "large"}
         s3.create_bucket(Bucket=self.bucket)
-        with open(self.home / "large", "w+b") as file:  # mostly holes, and no two MiB alike
+        with open(self.home / "large", "w+b") as file:  # The file is mostly holes, and each MiB differs.
             for n in range(size // MIB):
                 os.pwrite(file.fileno(), value(1000 + n), n * MIB)
             file.truncate(size)

@@ -9,7 +9,7 @@ from mc_admin import policy
 from real_minio import ROOT_PASSWORD, ROOT_USER, Minio, mc_environment
 from supervised import Endpoint, ServerTest
 
-from minio import MinioAdmin  # on the path by way of `real_minio`
+from minio import MinioAdmin  # `real_minio` puts it on the path.
 from minio.credentials import StaticProvider
 from minio.error import MinioAdminException
 

@@ -8,7 +8,7 @@ from harness import ROOT
 from receivers import Receiver, targets_file
 from store import KEY, REGION, SECRET, ClientTest
 
-import minio  # on the path by way of `store`
+import minio  # `store` puts it on the path.
 from aws_lambda_powertools.utilities.parser.models import S3RecordModel
 from botocore.exceptions import ClientError
 from minio.notificationconfig import NotificationConfig, QueueConfig, SuffixFilterRule

@@ -1,4 +1,4 @@
-"""make install, uninstall and deb; what the servers tell a service manager."""
+"""Tests make install, uninstall and deb, and the servers' notifications to a service manager."""
 import json
 import os
 import re

@@ -39,7 +39,7 @@ class Prometheus(ShardsTest):
         self.wait_for("sum(up) == %d" % len(c.servers()))
 
     def query(self, query):
-        """The series that have a number."""
+        """Returns the series whose value is a number."""
         answer = fetch("GET", self.prometheus.url + "/api/v1/query?" + urlencode({"query": query}))
         series = json.loads(self.expect(answer, 200).body)["data"]["result"]
         return [one for one in series if math.isfinite(float(one["value"][1]))]
@@ -61,7 +61,7 @@ class Prometheus(ShardsTest):
         report = c.url + "/admin/offsite?name=usb&schedule=nightly&age="
         self.expect(fetch("POST", report + "0"), 200)
         write()
-        self.promtool("check", "config", FILES / "prometheus.yml")  # with its rules
+        self.promtool("check", "config", FILES / "prometheus.yml")  # This checks the rules too.
         for server in (c.master, c.volumes[0]):
             self.promtool("check", "metrics", data=fetch("GET", server.url + "/admin/metrics").body)
         self.scrape(c, "prometheus.yml")

@@ -1,7 +1,8 @@
-"""pyarrow: parts in chunks with a trailing CRC-64, folders as empty values, reads by ranges."""
+"""Tests pyarrow. It sends parts in chunks with a trailing CRC-64, stores folders as empty objects, and reads
+ranges."""
 from store import CA, KEY, MIB, REGION, SECRET, ClientTest, sample
 
-import pyarrow  # on the path by way of `store`
+import pyarrow  # `store` puts it on the path.
 from pyarrow import fs, parquet
 
 

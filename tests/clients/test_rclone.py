@@ -1,4 +1,5 @@
-"""rclone: unsigned bodies with Content-MD5, lists of version 1, times in metadata."""
+"""Tests rclone. It sends unsigned bodies with Content-MD5, uses version 1 of listings, and keeps times in
+metadata."""
 import os
 
 from harness import poll
@@ -62,7 +63,7 @@ class Tls(Plain):
 
 class Many(RcloneTest):
     def test_thousands_of_keys(self):
-        """More than a page of keys and of folders, which boto3 sees alike and removes."""
+        """The keys and the folders each need several pages. boto3 lists the same keys, and deletes them."""
         names = sorted(form % n for n in range(1250) for form in ("%d", "%d.d/file"))
         self.write("up", {name: name.encode() for name in names})
         self.rclone("sync", "--fast-list", "--transfers=16", "up", self.remote)

@@ -34,7 +34,7 @@ class ReadmeTest(CloneTest):
         self.assertLessEqual(sum(len(line) // 100 + 1 for line in self.first_screen.splitlines()), 25)
         self.assertIn("`make check`", self.first_screen)
         self.assertIn("`tools/test.sh`", self.first_screen)
-        # These curl commands exit with 0 after any response, so the test looks at the statuses.
+        # These curl commands exit with 0 after any response, so the test checks the statuses.
         said = self.apart(TERMINAL + "curl() { command curl -sS -w '[%{http_code}]' \"$@\"; }\n"
                           + commands(self.first_screen) + "curl -L localhost:3000/greeting; stop")
         self.assertRegex(said, r"(?s)\[201\]hello\[200\]\[204\].*\[404\]$")

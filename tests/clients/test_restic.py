@@ -1,4 +1,4 @@
-"""restic: bodies in signed chunks over HTTP, unsigned ones over TLS; reads by ranges."""
+"""Tests restic. It sends bodies in signed chunks over HTTP and unsigned over TLS, and it reads ranges."""
 import os
 
 from store import CA, MIB, ClientTest, sample, value

@@ -10,7 +10,7 @@ from s3 import S3, text
 from sessions import Session, ask, policy, statement
 from store import KEY, MIB, SECRET, VENV, ClientTest, value
 
-import minio  # on the path by way of `store`
+import minio  # `store` puts it on the path.
 from minio.commonconfig import SnowballObject
 
 

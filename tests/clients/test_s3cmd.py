@@ -1,4 +1,5 @@
-"""s3cmd: holds every ETag against its own MD5, asks for locations and ACLs, signs URLs by version 2."""
+"""Tests s3cmd. It compares every ETag with its own MD5, asks for locations and ACLs, and presigns URLs with
+Signature Version 2."""
 import re
 
 from harness import poll

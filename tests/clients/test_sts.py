@@ -9,7 +9,7 @@ from s3 import S3, texts
 from sessions import Session, policy, statement
 from store import CA, KEY, REGION, SECRET, ClientTest
 
-import botocore.exceptions  # on the path by way of `store`
+import botocore.exceptions  # `store` puts it on the path.
 import botocore.session
 import minio
 import pyarrow

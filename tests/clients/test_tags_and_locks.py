@@ -4,7 +4,7 @@ import json
 
 from store import ClientTest
 
-from botocore.exceptions import ClientError  # on the path by way of `store`
+from botocore.exceptions import ClientError  # `store` puts it on the path.
 
 
 def year(number):
