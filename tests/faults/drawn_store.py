@@ -6,7 +6,7 @@ import pathlib
 import shutil
 import string
 
-import means  # first: it says where the harness is
+import means  # The import makes the harness available, so it comes first.
 from failover import roster, seats
 from orchestrated import OrchestratedTest
 from supervised import wipe

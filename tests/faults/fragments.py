@@ -4,7 +4,7 @@ import os
 import re
 from pathlib import Path
 
-import means  # noqa: F401  first: it says where the harness is
+import means  # The import makes the harness available, so it comes first.
 from coding import labels_of, parse_path
 from harness import SLOW, poll
 

@@ -5,7 +5,7 @@ import subprocess
 import time
 import types
 
-import means  # first: it says where the harness is
+import means  # The import makes the harness available, so it comes first.
 from harness import SLOW, Cluster, patience
 from supervised import LARDER
 

@@ -9,7 +9,7 @@ import ssl
 import types
 from unittest import mock
 
-import means  # first: it says where the harness is
+import means  # The import makes the harness available, so it comes first.
 from failover import FailoverTest, status
 from harness import poll
 from http11 import Raw

@@ -4,7 +4,7 @@ import socket
 import subprocess
 import time
 
-import means  # noqa: F401  first: it says where the harness is
+import means  # noqa: F401  The import makes the harness available, so it comes first.
 import harness
 from harness import poll
 from inject import Injection
@@ -12,7 +12,7 @@ from sharded import between
 from shards import owner
 from store import FaultTest
 
-BLOWS = 4  # of a move, unless it ends before
+BLOWS = 4  # The number of faults during each move, unless the move ends first.
 MOMENTS = SENT, TAKEN, ENDING, ELSE = ("with a batch sent", "with one taken and its giver not told",
                                        "as a move ends", "at other moments")
 
@@ -23,7 +23,7 @@ def listens(server):
 
 
 class Removal:
-    """`larder remove-shard`, run again until it says that it is done."""
+    """Runs `larder remove-shard` repeatedly until it succeeds."""
 
     def __init__(self, store, rng, leaver):
         self.store, self.rng, self.leaver = store, rng, leaver
@@ -47,7 +47,7 @@ class Removal:
 class MovesTest(FaultTest):
     """A subclass sets `store`, `load`, `rng` and the counter `blows`, and then calls round()."""
 
-    # --- blows: each gets the programs that are hit ---
+    # --- Faults. Each gets the servers that it hits. ---
 
     def kill(self, victims):
         for victim in victims:
@@ -60,7 +60,7 @@ class MovesTest(FaultTest):
         self.store.disks.power_off(victims, self.rng, [master.disk for master in masters])
 
     def fail_syncs(self, victims):
-        """What could not be synced is in the index's log all the same, and comes to light later."""
+        """A write whose sync has failed is still in the index's log, and appears later."""
         self.thaw()
         with contextlib.ExitStack() as injections:
             for master in [victim for victim in victims if victim in self.store.masters]:
@@ -70,7 +70,7 @@ class MovesTest(FaultTest):
             time.sleep(0.5)
 
     def depose(self, victims):
-        """Writers of groups are killed or frozen, until another one writes."""
+        """Kills or freezes the leaders among the victims, and waits until each has been replaced."""
         writers = {s.writer: s for s in self.store.shards if len(s.masters) > 1 and s.writer in victims}
         frozen = [writer for writer in writers if self.rng.random() < 0.5]
         for writer in frozen:
@@ -90,10 +90,10 @@ class MovesTest(FaultTest):
             if master.running() and master not in but:
                 master.resume()
 
-    # --- moments ---
+    # --- The moments for faults ---
 
     def goes_on(self):
-        """Whether the move has not ended yet."""
+        """Returns whether the move is still in progress."""
         if self.store.rests(self.after):
             return False
         if self.removal and self.removal.is_done():
@@ -102,12 +102,13 @@ class MovesTest(FaultTest):
         return True
 
     def hold_batch(self, givers, taker):
-        """(giver, begin, end) of a batch that waits for `taker`, who is frozen; or None."""
+        """Freezes `taker`, the receiving shard. Returns (giver, begin, end) of a batch that then waits for
+        it, or None."""
         giver = next((g for g in self.rng.sample(givers, len(givers)) if g.in_flight()), None)
         if not giver or not taker.map():
             return None
         taker.writer.pause()
-        time.sleep(0.03)  # he may have answered already: then the next one is held
+        time.sleep(0.03)  # If the taker has already responded, the next batch is held instead.
         batch = giver.in_flight()
         time.sleep(0.03)
         if batch and batch == giver.in_flight():
@@ -116,7 +117,7 @@ class MovesTest(FaultTest):
         return None
 
     def aim(self, moment, givers, taker):
-        """Waits for a moment: (which, the giver). None: the move is over."""
+        """Waits for a moment. Returns the moment that was reached and the giver, or None after the move."""
         if moment == ENDING:
             poll("all is given", 120, lambda: all(g.has_given() for g in givers) or not self.goes_on())
             time.sleep(self.rng.random() * 0.08)
@@ -140,7 +141,7 @@ class MovesTest(FaultTest):
             time.sleep(0.005)
         return SENT, giver
 
-    # --- rounds ---
+    # --- Rounds ---
 
     def victims(self, giver, taker):
         servers = self.store.servers()
@@ -176,7 +177,8 @@ class MovesTest(FaultTest):
         before = store.shards
         joiner = store.new_shard(rng.choice(store.masters), masters)
         self.move(before, [joiner], store.shards, blow)
-        # The founder goes at once, or else a group: the short form has these, too.
+        # The first round removes the new shard if it is a cluster, and otherwise the first shard, so that a
+        # short run covers these cases too.
         leaver = rng.choice(store.shards) if number else joiner if masters > 1 else before[0]
         others = [shard for shard in store.shards if shard is not leaver]
         self.removal = Removal(store, rng, leaver)

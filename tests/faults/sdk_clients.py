@@ -13,7 +13,7 @@ import sys
 import threading
 import time
 
-import means  # first: it says where the harness is
+import means  # The import makes the harness available, so it comes first.
 from harness import SLOW, patience, poll
 from timing import ENFORCES_SPEED
 

@@ -1,5 +1,5 @@
-"""With FAULTS_SECURE=1 every store has credentials, a secret and TLS. Its clients have an access key,
-and follow redirects by their tickets alone; what inspects a store signs with the secret."""
+"""With FAULTS_SECURE=1, every store has credentials, a cluster secret and TLS. Its clients have an access
+key, and follow redirects with only their tickets. The test's own checks sign with the cluster secret."""
 import atexit
 import http.client
 import os
@@ -7,7 +7,7 @@ import shutil
 import tempfile
 from unittest import mock
 
-import means  # noqa: F401  first: it says where the harness is
+import means  # noqa: F401  The import makes the harness available, so it comes first.
 import access
 import http11
 from certificates import Authority
@@ -15,7 +15,7 @@ from certificates import Authority
 from network import NET
 
 ON = os.environ.get("FAULTS_SECURE", "") not in ("", "0")
-MASTER, VOLUME = [], []  # their options
+MASTER, VOLUME = [], []  # The further options of each kind of server.
 ADMIN = ("admin", os.urandom(16).hex()) if ON else None  # This account may change bucket settings.
 CLIENT = ("client", os.urandom(16).hex()) if ON else None
 
@@ -44,7 +44,7 @@ def socket_options(name, argv):
 
 
 def let_in(argv):
-    """The harness signs what it asks of the server with this command line."""
+    """Makes the harness sign its requests to the server that has this command line."""
     if ON and "--secret" in argv:
         http11.SIGNERS[int(argv[argv.index("--port") + 1])] = _secret.sign
 
@@ -56,5 +56,5 @@ def connection(host, timeout):
 
 
 def headers(path):
-    """Of a client's request."""
+    """Returns the headers that authorize a client's request."""
     return access.basic(":".join(CLIENT)) if ON and "larder-ticket=" not in path else {}

@@ -1,8 +1,9 @@
-"""A store with several shards, in the fault suite.
+"""A store with several shards, for the fault suite.
 
-A move is to have many batches, with the clients' keys in all of them, and a test cannot wait for
-millions of PUTs. So two things lie between those keys: ballast, which are values that nobody changes,
-and padding, which is long metadata of keys that are not there. A batch ends at half a MiB."""
+A move should have many batches, each with some of the clients' keys, but a test cannot wait for millions of
+PUTs. A batch ends at half a MiB, so two kinds of filler lie between those keys. Ballast consists of objects
+that no client changes, and padding is long metadata for keys that do not exist.
+"""
 import bisect
 import concurrent.futures
 import json
@@ -10,7 +11,7 @@ import os
 import subprocess
 import time
 
-import means  # first: it says where the harness is
+import means  # The import makes the harness available, so it comes first.
 import harness
 from harness import Server, fetch, free_port, poll, start_together
 from masters import Etcd
@@ -25,8 +26,8 @@ KEYS = sorted("/f/%d" % n for n in range(300))
 BALLAST = sorted("%s-%d" % (key, n) for key in KEYS for n in range(2))
 PADDING = ["%s-pad%d" % (key, n) for key in KEYS for n in range(4)]
 PADDING_BYTES = 32 * 1024
-END = "0"  # behind all keys
-META = "!i"  # before a key, in the index
+END = "0"  # This sorts after all keys.
+META = "!i"  # The prefix of a key's metadata in the index.
 
 
 def between(keys, begin, end):
@@ -34,7 +35,7 @@ def between(keys, begin, end):
 
 
 def report_of(master):
-    """None where it does not answer, or is not the one that writes."""
+    """Returns a master's report on shards, or None if it does not respond or is not the leader."""
     try:
         answer = fetch("GET", master.url + "/admin/shards", follow=False, timeout=2)
     except OSError:
@@ -44,13 +45,13 @@ def report_of(master):
 
 
 class Shard:
-    """Its masters, and the one of them that was last seen writing."""
+    """The masters of a shard. `writer` is the master that was last seen leading."""
 
     def __init__(self, name, masters):
         self.name, self.masters, self.writer = name, masters, masters[0]
 
     def map(self, but=None):
-        """None while no master writes."""
+        """Returns the leader's shard map, or None while the shard has no leader."""
         for master in sorted(self.masters, key=lambda m: m is not self.writer):
             report = master is not but and report_of(master)
             if report:
@@ -59,7 +60,7 @@ class Shard:
         return None
 
     def in_flight(self):
-        """Begin and end of its batch, or None."""
+        """Returns the begin and the end of the batch that the shard is sending, or None."""
         m = self.map()
         return (m["given"], m["sent"]) if m and m["given"] != m["sent"] else None
 
@@ -74,8 +75,8 @@ class Shard:
 
 class ShardedClient(SeveralClient):
     def request(self, method, path, body=None):
-        """A change that was turned away for its shard's sake must not have happened. As one with an
-        unknown result, a DELETE would excuse a key that a move has lost."""
+        """A change that was refused because of its shard counts as not sent. If its result counted as
+        unknown, a DELETE would excuse a key that a move has lost."""
         answer = super().request(method, path, body)
         if answer[0] == 503 and method != "GET" and b"shard" in answer[1]:
             raise NotSent(answer[1])
@@ -87,13 +88,13 @@ class ShardedWorker(Worker):
         what = self.random.random()
         if what < 0.08:
             return self.list()
-        if what < 0.09:  # a batch waits for its lock, or ends before it
+        if what < 0.09:  # A batch must wait for the lock of this slow PUT, or end before its key.
             pause = self.random.uniform(0.01, 0.12)
             return self.client.put(self.load.key(self.random), 3000, lambda: time.sleep(pause))
         return super().step()
 
     def list(self):
-        """One page, which tells of every key from its start to its `next`."""
+        """Lists one page, which counts as a read of every key from its start to its `next`."""
         begin = KEYS[max(0, KEYS.index(self.load.key(self.random)) - self.random.randrange(10))]
         limit = self.random.choices((1, 7, 60, 1000), (4, 8, 8, 1))[0]
         path, start = "/f/?list&limit=%d&start=%s" % (limit, begin), self.history.now()
@@ -120,7 +121,7 @@ class ShardedWorker(Worker):
 
 class ShardedWorkload(Workload):
     worker = ShardedWorker
-    hot = ()  # keys that get half of the requests
+    hot = ()  # These keys get half of the requests.
     pages = 0
 
     def key(self, rng):
@@ -128,7 +129,7 @@ class ShardedWorkload(Workload):
 
 
 class Sharded(Store):
-    """One shard at first. With `disks` each index has one of them."""
+    """The store begins with one shard. With `disks`, each index gets its own disk."""
 
     keys = KEYS  # The clients change these, in sorted order.
 
@@ -174,7 +175,7 @@ class Sharded(Store):
         with concurrent.futures.ThreadPoolExecutor(16) as pool:
             list(pool.map(put, range(16)))
 
-    # --- shards come and go ---
+    # --- Joins and removals ---
 
     def _etcd(self):
         if not self.etcds:
@@ -188,7 +189,7 @@ class Sharded(Store):
         return self.etcds[0]
 
     def new_shard(self, via, masters=1):
-        """Started, but perhaps not listening yet."""
+        """Starts a shard, which may not be listening yet when this returns."""
         self.last += 1
         options, prefix = ["--join", via.url, *self.master_options], "/shard%d" % self.last
         if masters > 1:
@@ -208,7 +209,7 @@ class Sharded(Store):
         return self.shards[-1]
 
     def retire(self, shard):
-        """Ends the masters of one that has left. Returns complaints about its index."""
+        """Stops the masters of a shard that has left, and returns complaints about its index."""
         complaints = self.misplaced(shard, set())
         self.check()
         self.retired += shard.masters
@@ -217,12 +218,12 @@ class Sharded(Store):
         return complaints
 
     def rests(self, shards):
-        """Whether these have one list, which is of them, and by which no keys move."""
+        """Returns whether the map of each of these shards lists exactly them, and no keys are moving."""
         return all(m and not m["joins"] + m["leaves"]
                    and [s["name"] for s in m["shards"]] == [s.name for s in shards]
                    for m in (shard.map() for shard in shards))
 
-    # --- the judgement ---
+    # --- The final check ---
 
     def settle(self, seconds=120):
         for shard in self.shards:
@@ -235,7 +236,7 @@ class Sharded(Store):
         return self.listed
 
     def misplaced(self, shard, wanted):
-        """Ends its masters, and reads its index apart from larder: records and metadata."""
+        """Stops the shard's masters, and checks the records and metadata in its index without larder."""
         # Only a leader is sure to have applied the whole log. A restarted master applies it again.
         poll("shard %d has a writer" % shard.name, 60, shard.map)
         for master in sorted(shard.masters, key=lambda m: m is shard.writer):

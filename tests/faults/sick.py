@@ -5,7 +5,7 @@ import time
 import types
 from concurrent.futures import ThreadPoolExecutor
 
-import means  # first: it says where the harness is
+import means  # The import makes the harness available, so it comes first.
 from availability import await_status
 from failover import without_descriptors
 from harness import fetch

@@ -9,7 +9,7 @@ import signal
 import threading
 import unittest
 
-import means  # first: it says where the harness is
+import means  # The import makes the harness available, so it comes first.
 from access import basic
 from harness import SLOW, poll
 from orchestrated import OrchestratedTest

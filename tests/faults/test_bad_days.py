@@ -5,7 +5,7 @@ import shutil
 import subprocess
 import unittest
 
-import means  # first: it says where the harness is
+import means  # The import makes the harness available, so it comes first.
 from clocks import DAY, YEAR, Clock
 from harness import poll
 from lossy_relay import LossyRelay

@@ -17,7 +17,7 @@ import threading
 import time
 import unittest
 
-import means  # first: it says where the harness is
+import means  # The import makes the harness available, so it comes first.
 from access import basic
 from corruption import flip_in_file
 from harness import SLOW, patience, poll

@@ -9,7 +9,7 @@ import shutil
 import subprocess
 import unittest
 
-import means  # first: it says where the harness is
+import means  # The import makes the harness available, so it comes first.
 import fragments
 import table
 from damage import damage

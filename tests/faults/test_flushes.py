@@ -5,7 +5,7 @@ import os
 import re
 import unittest
 
-import means  # first: it says where the harness is
+import means  # The import makes the harness available, so it comes first.
 from harness import fetch
 from means import run
 

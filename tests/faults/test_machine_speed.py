@@ -8,7 +8,7 @@ import threading
 import time
 import unittest
 
-import means  # first: it says where the harness is
+import means  # The import makes the harness available, so it comes first.
 from harness import fetch, poll
 from timing import has_speed_limit, real_timeouts, speed_limit
 

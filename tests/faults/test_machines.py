@@ -2,7 +2,7 @@
 must be linearizable, and boto3 and `aws` must report no error through the other two machines."""
 import unittest
 
-import means  # first: it says where the harness is
+import means  # The import makes the harness available, so it comes first.
 from timing import real_timeouts
 
 import sdk_clients

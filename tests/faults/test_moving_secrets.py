@@ -6,7 +6,7 @@ import pathlib
 import shutil
 import signal
 
-import means  # first: it says where the harness is
+import means  # The import makes the harness available, so it comes first.
 from harness import SLOW
 from power import disks_for
 from store_secrets import VARIABLES, in_force, private_files, write_secret

@@ -1,15 +1,17 @@
-"""Three shards, then a fourth, then any one is removed: that is a round. Clients write, delete, read and
-list at any master, and every program is killed meanwhile.
+"""In each round, a fourth shard joins three others, and then one of them is removed. Clients write, delete,
+read and list at any master, and every program is killed meanwhile.
 
-A batch is in flight for milliseconds, so most blows are aimed: its taker is frozen until the giver is
-seen waiting for him. Only those are counted as having hit one. FAULTS_ROUNDS sets the rounds."""
+A batch is in flight for only milliseconds, so most faults are aimed: the receiving shard is frozen until the
+sender is seen waiting for it. Only such faults count as having hit a batch. FAULTS_ROUNDS sets the number of
+rounds.
+"""
 import collections
 import contextlib
 import os
 import random
 import unittest
 
-import means  # first: it says where the harness is
+import means  # The import makes the harness available, so it comes first.
 from harness import poll
 from moves import MOMENTS, TAKEN, MovesTest
 from power import disks_for

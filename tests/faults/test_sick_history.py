@@ -5,7 +5,7 @@ import random
 import shutil
 import unittest
 
-import means  # first: it says where the harness is
+import means  # The import makes the harness available, so it comes first.
 from access import basic
 from harness import fetch
 from timing import real_timeouts

@@ -1,11 +1,11 @@
-"""One of three machines is sick. The others must go on, and say which one it is and why."""
+"""One of three machines is sick. The others must continue, and say which one it is and why."""
 import contextlib
 import subprocess
 import threading
 import time
 import unittest
 
-import means  # first: it says where the harness is
+import means  # The import makes the harness available, so it comes first.
 from failover import status
 from supervised import LARDER
 from timing import ENFORCES_SPEED, has_speed_limit, real_timeouts, speed_limit

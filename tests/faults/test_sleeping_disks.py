@@ -12,7 +12,7 @@ import tempfile
 import time
 import unittest
 
-import means  # first: it says where the harness is
+import means  # The import makes the harness available, so it comes first.
 from coding import content
 from failover import FailoverTest, status
 from harness import SLOW, poll

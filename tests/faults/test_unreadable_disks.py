@@ -7,7 +7,7 @@ import tempfile
 import time
 import unittest
 
-import means  # first: it says where the harness is
+import means  # The import makes the harness available, so it comes first.
 from failover import FailoverTest, status
 from supervised import objects
 from timing import has_speed_limit, speed_limit

@@ -8,7 +8,7 @@ import shutil
 import time
 import unittest
 
-import means  # first: it says where the harness is
+import means  # The import makes the harness available, so it comes first.
 from layout import key_of_path
 
 from inject import Injection

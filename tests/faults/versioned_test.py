@@ -3,7 +3,7 @@ import os
 import random
 import time
 
-import means  # first: it says where the harness is
+import means  # The import makes the harness available, so it comes first.
 
 from store import FaultTest
 

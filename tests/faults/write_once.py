@@ -3,7 +3,7 @@ import contextlib
 import itertools
 import random
 
-import means  # first: it says where the harness is
+import means  # The import makes the harness available, so it comes first.
 from harness import SLOW, fetch
 
 PAUSE = means.rounds(0.5, 0.05)  # The seconds between a client's steps.
