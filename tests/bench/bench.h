@@ -1,11 +1,12 @@
-/* What the limits of `make bench` are measured with. */
+/* A clock and a random generator for the programs with which `make bench` measures its
+ * baselines. */
 #ifndef LARDER_TESTS_BENCH_BENCH_H
 #define LARDER_TESTS_BENCH_BENCH_H
 
 #include <stdint.h>
 #include <time.h>
 
-/* Seconds, of a clock that is never set. */
+/* Returns the time in seconds, from a monotonic clock. */
 static inline double now(void)
 {
     struct timespec t;
@@ -13,7 +14,7 @@ static inline double now(void)
     return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
 }
 
-/* xorshift64 (Marsaglia, "Xorshift RNGs", 2003); its state is not 0. */
+/* xorshift64 (Marsaglia, "Xorshift RNGs", 2003). The state must not be 0. */
 #define RANDOM_SEED 88172645463325252ULL
 static inline uint64_t next_random(uint64_t *state)
 {

@@ -1,8 +1,9 @@
 /*
- * A bare LevelDB, with records as an index has them: what the master's index can do at best.
+ * Measures a bare LevelDB with records like those of an index. This is the upper limit for the
+ * speed of the master's index.
  *
  * Usage: common_ldbloop DIR KEYS THREADS SECONDS get|put|putsync
- * Makes the database where it is missing, with KEYS keys. Prints {"operations":N,"seconds":S}.
+ * If the database is missing, it is created with KEYS keys. Prints {"operations":N,"seconds":S}.
  */
 #include <pthread.h>
 #include <stdbool.h>
@@ -17,11 +18,11 @@
 
 enum { THREADS_MAX = 64, FILL_BATCH = 1000 };
 
-/* As long as a record with three copies is. */
+/* This has the length of a record with three replicas. */
 static const char value[] = "HASHd41d8cd98f00b204e9800998ecf8427e127.0.0.1:3001/sv01,"
                             "127.0.0.1:3002/sv02,127.0.0.1:3003/sv03";
 
-/* The same for all threads. */
+/* All threads share these. */
 static struct {
     struct ldb *db;
     uint64_t keys;
@@ -32,7 +33,7 @@ static struct {
 
 struct looper {
     pthread_t thread;
-    uint64_t random; /* next_random()'s */
+    uint64_t random; /* The state of next_random(). */
     uint64_t operations;
     bool failed;
 };

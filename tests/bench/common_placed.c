@@ -1,9 +1,9 @@
 /*
- * What the file system does by itself of what a store asks of it: threads that each stand for a
- * volume and leave files as one does. A temp file, its bytes, three attributes, a rename into
- * aa/bb of one of ten directories, made where missing. With "sync" BATCH of them share a syncfs
- * before the renames, and one behind. Nothing is sent, hashed or kept of them, so no store whose
- * values are files at such places can be faster.
+ * Measures how fast the file system alone can do a store's file operations. Each thread stands for
+ * a volume server: it writes a temporary file with three attributes, and renames it to aa/bb in one
+ * of ten directories, which it creates on demand. With "sync", BATCH files share one syncfs before
+ * their renames, and one after them. Nothing is sent, hashed or indexed, so no store with this
+ * layout of files can be faster.
  *
  * Usage: common_placed DIR BYTES THREADS SECONDS sync|none
  * Prints {"files":N,"seconds":S}. The files stay; the caller removes DIR.
@@ -25,7 +25,7 @@
 
 enum { THREADS_MAX = 64, DISKS = 10, BATCH = 64, BYTES_MAX = 1024 * 1024, PATH = 128 };
 
-/* The same for all threads. */
+/* All threads share these. */
 static struct {
     int root;
     size_t bytes;
@@ -39,7 +39,7 @@ struct volume {
     uint64_t files;
     uint64_t random;
     unsigned number;
-    int err; /* errno of what failed, 0 */
+    int err; /* The errno of the call that failed, or 0. */
     char temp[BATCH][PATH], place[BATCH][PATH];
 };
 
@@ -77,7 +77,7 @@ static int write_temp(struct volume *v, unsigned i)
     return err;
 }
 
-/* The directories are made when they are missed. */
+/* Renames a file to its final path, and creates the directories if they are missing. */
 static int place(struct volume *v, unsigned i)
 {
     char path[PATH];
@@ -89,7 +89,7 @@ static int place(struct volume *v, unsigned i)
     if (mkdirat(job.root, path, 0755) && errno == ENOENT) {
         char *above = strrchr(path, '/');
         *above = '\0';
-        (void)mkdirat(job.root, path, 0755); /* the rename tells */
+        (void)mkdirat(job.root, path, 0755); /* If this fails, the rename fails too. */
         *above = '/';
         (void)mkdirat(job.root, path, 0755);
     }

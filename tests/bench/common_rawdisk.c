@@ -1,9 +1,9 @@
 /*
- * What the disk does by itself: threads that each write new files, and sync each of them or not.
- * The limit of what a store on it can do.
+ * Measures the disk alone, which limits the speed of any store on it. Each thread writes new files,
+ * and optionally syncs each of them.
  *
  * Usage: common_rawdisk DIR BYTES THREADS SECONDS FILES sync|none
- * Each thread ends after SECONDS, or after FILES files (0: no such bound), whichever is first.
+ * Each thread ends after SECONDS or after FILES files, whichever is first. 0 FILES means no limit.
  * Prints {"files":N,"bytes":N,"seconds":S}. The files stay; the caller removes DIR.
  */
 #include <errno.h>
@@ -22,22 +22,22 @@
 
 enum { PIECE = 1024 * 1024, THREADS_MAX = 256 };
 
-/* The same for all threads. */
+/* All threads share these. */
 static struct {
     const char *dir;
-    uint64_t bytes; /* of a file */
-    double seconds; /* a thread begins no file after them */
-    uint64_t files; /* of a thread at most; 0: no bound */
+    uint64_t bytes; /* The size of each file. */
+    double seconds; /* A thread begins no file after this time. */
+    uint64_t files; /* The most files per thread, or 0 for no limit. */
     bool sync;
     double start;
-    char piece[PIECE]; /* what is written, again and again */
+    char piece[PIECE]; /* Each file repeats these bytes. */
 } job;
 
 struct writer {
     pthread_t thread;
     uint64_t files;
     unsigned number;
-    int err; /* errno of what failed, 0 */
+    int err; /* The errno of the call that failed, or 0. */
 };
 
 static int write_all(int fd)
@@ -62,8 +62,8 @@ static int write_file(const char *path)
     return err;
 }
 
-/* Each thread has a directory, as the places of a store have: one alone would be what all wait for.
- */
+/* Each thread has its own directory, as each disk of a store has. All threads would contend for a
+ * single directory. */
 static void *work(void *arg)
 {
     struct writer *writer = arg;
@@ -81,7 +81,7 @@ static void *work(void *arg)
     return NULL;
 }
 
-/* Random, so that nothing between here and the disk makes it smaller. */
+/* The bytes are random, so that no layer above the disk can compress them. */
 static void fill_piece(void)
 {
     uint64_t state = RANDOM_SEED;

@@ -1,7 +1,9 @@
 /*
- * How many changes of the index a second: commits DIR CHANGES IN-FLIGHT VALUE-BYTES [ETCD,…]
- * Without etcd through LevelDB's synced write, with it through the log of several masters. Prints
- * JSON: {"operations":N,"seconds":S,"failed":N,"a_write":CHANGES}.
+ * Measures how many changes per second the index commits. Without etcd, a commit is a synced write
+ * to LevelDB. With etcd, it goes through the cluster's log.
+ *
+ * Usage: commits DIR CHANGES IN-FLIGHT VALUE-BYTES [ETCD,…]
+ * Prints {"operations":N,"seconds":S,"failed":N,"a_write":CHANGES}.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,7 +30,7 @@ static struct {
     struct loop *loop;
     struct slot *slots;
     unsigned total, begun, ended, failed, in_flight;
-    struct buf text; /* the places of a record */
+    struct buf text; /* The text of each record, which lists its locations. */
 } bench;
 
 static void committed(void *arg, enum status st);
@@ -63,7 +65,7 @@ static void start(const char *dir, char *etcd)
 {
     struct index_options options = {.path = dir, .sync = true};
     bench.config.listen = "127.0.0.1";
-    bench.master.volumes = volumes_new(1, 60000); /* the log may tell of some */
+    bench.master.volumes = volumes_new(1, 60000); /* The log may name some volumes. */
     if (!bench.master.volumes)
         exit(EXIT_FAILURE);
     bench.config.cluster_prefix = "/bench";

@@ -1,5 +1,5 @@
-"""Rows of this build beside an earlier one (BASE=): the same load on a store of each, in turns. A row is
-worse where its median is below 0.95 and no turn reached the other's figure."""
+"""Compares this build with an earlier build (BASE=). A store of each build gets the same load in turns. A row
+misses its target if its median ratio is below 0.95, and no turn has reached a ratio of 1."""
 import os
 import subprocess
 import time
@@ -48,7 +48,7 @@ def volume_rows(b, stores):
 
 
 def memory_row(b, stores):
-    """After all that was asked of both; what is mapped comes and goes."""
+    """Compares the masters' memory after the other rows. Mapped files are left out, because they vary."""
     b.row(Row("memory", "memory of the master after that, without mapped files", "the earlier build",
               1.05, "MiB", "ratio most"), *[lambda s=s: s.memory()[1] for s in stores], turns=1)
 
@@ -79,7 +79,7 @@ def rebuild_row(b):
 
 
 def with_stores(b, names, *parts, sync="none", keys=0):
-    """Gives the parts a running store of each build."""
+    """Starts a store of each build, and calls each function in `parts` with both stores."""
     if not b.wants(*names):
         return
     stores = []

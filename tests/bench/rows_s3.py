@@ -1,5 +1,5 @@
-"""Rows of the S3 endpoint. Its requests are signed, as they are in use; those that it is compared with
-are not."""
+"""Rows for the S3 endpoint. Its requests are signed, as they are in practice. The requests that it is
+compared with are not signed."""
 import os
 import random
 import re
@@ -64,7 +64,7 @@ def put_rows(b, store):
 
 
 def parts_row(b, store):
-    """As aws sends them: 8 MiB each, ten at a time."""
+    """Uploads parts as the aws command does: 8 MiB each, and ten at a time."""
     count = 128 if b.full else 32
     part, url = os.urandom(8 * MIB), store.s3 + "/bench/parts"
 

@@ -1,5 +1,6 @@
-"""Rows of shards: how fast records move, what clients notice of it, and three shards beside one master.
-Both stores are synced, and have a million records with metadata; with FULL=1 ten."""
+"""Measures how fast records move between shards, how a move affects clients, and how three shards compare
+with one master. Both stores are synced. They have a million records with metadata, or ten million with
+FULL=1."""
 import json
 import os
 import time
@@ -20,16 +21,16 @@ def map_of(master):
 
 
 class Sharded(means.Store):
-    """The last one to join is the next to leave."""
+    """A store whose shards leave in the reverse order of their joins."""
 
     def __init__(self, folder):
         super().__init__(folder, sync="full")
         self.joined = []
-        self.began = None  # the last move
+        self.began = None  # The time at which the last move began.
 
     def fill(self, keys):
-        """On volumes that the store has not: else the audit, which begins after a minute, would miss
-        the values, and ever more time would go into repairs."""
+        """Fills the index with records on volumes that the store does not have. Otherwise the audit, which
+        begins after a minute, would find the objects missing, and repairs would take more and more time."""
         means.run([means.TOOLS + "/tool_fill", "varied", self.db, str(keys), str(self.subvolumes),
                    *["127.0.0.1:%d" % free_port() for _ in self.volumes]], 600)
 
@@ -51,7 +52,7 @@ class Sharded(means.Store):
         self.began = time.monotonic()
 
     def end_move(self):
-        """Seconds that it took."""
+        """Waits for the end of the move, and returns its duration in seconds."""
         poll("the move ends", 600, lambda: not self.moves(), every=0.05)
         took = time.monotonic() - self.began
         if len(map_of(self.master)["shards"]) == len(self.joined):
@@ -65,8 +66,8 @@ class Sharded(means.Store):
         self.wait_quiet()
 
     def warm(self):
-        """A master reads its records into memory at its start; those that it takes later it reads when
-        they are first asked for, which is not to be measured."""
+        """Restarts the masters, which then read all their records into memory. A record that arrives in a
+        move is read only at its first request, and the rows must not measure that."""
         for master in [self.master, *self.joined]:
             master.stop(60)
             master.start()
@@ -77,7 +78,7 @@ class Sharded(means.Store):
         self.wait_quiet()
 
     def wait_quiet(self):
-        """Until the sweeps and compactions behind a move are over."""
+        """Waits until the sweeps and compactions after a move have ended."""
         def ticks():
             stats = (open("/proc/%d/stat" % m.pid).read().split() for m in [self.master, *self.joined])
             return sum(int(stat[13]) + int(stat[14]) for stat in stats)
@@ -89,7 +90,7 @@ class Sharded(means.Store):
         poll("the masters are idle", 120, is_quiet)
 
     def moved(self):
-        """Records, in the move that is under way."""
+        """Returns the number of records that the current move has moved so far."""
         return sum(map_of(master)["moved"] for master in [self.master, *self.joined])
 
     def stop(self, remove=True):
@@ -107,7 +108,8 @@ def puts(b, store, **options):
 
 
 def idle_rows(b, store):
-    """From the decision until all shards know of the end. A quarter moves, give or take 0.2 %."""
+    """Times each move from the decision until all shards know that it has ended. A quarter of the records
+    move, give or take 0.2%."""
     def move(shards, begin):
         store.resize(shards)
         begin()
@@ -126,7 +128,7 @@ def idle_rows(b, store):
 
 
 def busy_row(b, store, name, what, clients):
-    """Joins and removals in turns. Four masters run on both sides, and clients ask the first."""
+    """Alternates joins and removals. Four masters run for both figures, and clients use the first master."""
     def during():
         joins = len(store.joined) == 2
         if joins:
@@ -171,7 +173,7 @@ def beside_rows(b, three, one):
 
 
 def index_bytes(store):
-    """On the disks, with what givers have deleted and LevelDB not dropped yet."""
+    """Returns the indexes' size on disk per key, including moved records that LevelDB has yet to drop."""
     folders = [m.argv[m.argv.index("--db") + 1] for m in [store.master, *store.joined]]
     return sum(os.path.getsize(os.path.join(home, name))
                for folder in folders for home, _, names in os.walk(folder) for name in names) / KEYS
@@ -189,7 +191,7 @@ def all_rows(b):
         b.start_clock()
         b.row(Row("shards-bytes", "index for each key, three shards after their joins", "one master",
                   None, "B", "ratio most"), lambda: index_bytes(three), lambda: index_bytes(one), turns=1)
-        idle_rows(b, three)  # before PUTs add to the keys
+        idle_rows(b, three)  # This must come before the PUTs add keys.
         three.resize(3)
         three.warm()
         beside_rows(b, three, one)
@@ -198,4 +200,4 @@ def all_rows(b):
     finally:
         three.stop(remove=False)
         one.stop(remove=False)
-        b.began = others_began + time.monotonic() - began  # moves are not of the other rows' time
+        b.began = others_began + time.monotonic() - began  # The other rows are not charged this time.

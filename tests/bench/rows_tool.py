@@ -1,4 +1,4 @@
-"""The row of the command-line tool: a folder of small files, beside the load generator."""
+"""Compares `larder put -r` of a folder of small files with the load generator."""
 import os
 import time
 
@@ -24,7 +24,7 @@ def all_rows(b):
     store = means.Store(b.folder("tool"), sync="full")
     try:
         store.start()
-        b.puts(store.url, "1K", JOBS)  # with `after` the row does not warm up by a whole turn
+        b.puts(store.url, "1K", JOBS)  # This is the warm-up, because `after` turns off that of Bench.row().
         b.row(Row("tool-put-r", "`larder put -r` of 10,000 files of 1 KiB, 3 replicas, synced",
                   f"`larder bench`, also with {JOBS} connections", 0.5, "/s"), put,
               lambda: means.load(store.url, "put", JOBS, count=FILES, size="1K", prefix=b.prefix()),

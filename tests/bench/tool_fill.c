@@ -1,13 +1,14 @@
 /*
- * Fills indexes and volumes faster than any client could, with what larder itself would have
- * written there; the values are missing (index), or of one byte (volume).
+ * Fills an index or a volume with what larder would have written there, but faster than any client
+ * could. The objects of an index do not exist, and those of a volume have one byte.
  *
- * Usage: tool_fill index DIR KEYS SUBVOLUMES VOLUME...   keys /bench/0000000000 and on, each on the
- *                                                        first three volumes of its order
- *        tool_fill varied …                              the same, each with an MD5 of its own
- *        tool_fill volume DIR KEYS                       files of a volume without subvolumes, as
- *                                                        thick in its directories as those of a
- *                                                        million keys are: sixteen in each
+ * Usage: tool_fill index DIR KEYS SUBVOLUMES VOLUME...
+ *            Writes the keys /bench/0000000000 and so on, each on its first three volumes.
+ *        tool_fill varied DIR KEYS SUBVOLUMES VOLUME...
+ *            Does the same, but gives each key a different MD5.
+ *        tool_fill volume DIR KEYS
+ *            Writes the files of a volume without subvolumes. Each directory gets sixteen files,
+ *            as with a million keys.
  *
  * With `--buckets N` as the first arguments, an index's keys are divided evenly among N buckets, as
  * /bucket-00000/0000000000 and so on. Object number I has a size of I * 7919 % 5000000 bytes.
@@ -36,7 +37,7 @@
 
 enum { COPIES = 3, VOLUMES_MAX = 1000, BUCKETS_MAX = 100000, FILES_EACH = 16, BATCH_KEYS = 2000 };
 
-static const char byte_md5[] = "9dd4e461268c8034f5c8564e155c67a6"; /* of "x" */
+static const char byte_md5[] = "9dd4e461268c8034f5c8564e155c67a6"; /* The MD5 of "x". */
 
 static uint64_t buckets, all_keys; /* Without --buckets, `buckets` is 0. */
 
@@ -98,7 +99,7 @@ static enum status encode_record(const struct filling *filling, const struct key
     return st;
 }
 
-/* As rclone leaves it: a type, and a time of its own. */
+/* Writes the metadata that rclone would store: a type and a modification time. */
 static enum status encode_metadata(const struct filling *filling, const struct key *key UNUSED,
                                    uint64_t number, struct buf *value)
 {
@@ -166,7 +167,7 @@ static int fill_index(const char *dir, const struct filling *filling)
 
 /* --- a volume --- */
 
-/* The directories of `path`, which begins with '/', below `dir`. */
+/* Creates the parent directories of `path` below `dir`. The path begins with '/'. */
 static bool make_parents(const char *dir, const char *path)
 {
     char whole[2048];
@@ -183,10 +184,9 @@ static bool write_value(const char *whole)
     int fd = open(whole, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
     if (fd < 0)
         return false;
-    /* A file system without attributes makes a volume whose MD5s are not known: that counts, too.
-     */
-    /* In the order in which volumes write them: on ext4 it decides which ones find room in the
-     * inode. */
+    /* Ignore errors: without attributes, the MD5s are unknown, but the volume is still valid. */
+    /* Use the same order as a volume server, because on ext4 it decides which attributes fit into
+     * the inode. */
     (void)fsetxattr(fd, "user.larder.size", "1", 1, 0);
     (void)fsetxattr(fd, "user.larder.created", "1700000000000", 13, 0);
     (void)fsetxattr(fd, "user.larder.md5", byte_md5, MD5_HEX, 0);
@@ -206,8 +206,8 @@ static bool add_file(const char *dir, const struct key *key)
     return good;
 }
 
-/* Only keys whose MD5 begins with one of the first bytes are taken, so that fewer keys fill fewer
- * directories just as full. */
+/* Uses only keys whose MD5 begins with a low byte. A few keys then fill a few directories as
+ * densely as a million keys would. */
 static int fill_volume(const char *dir, uint64_t keys)
 {
     uint64_t wanted = keys / ((uint64_t)FILES_EACH * 256) + 1;
