@@ -101,7 +101,7 @@ static const struct setting_spec rows[] = {
      .effect = "New shared links will have the machine's own address."},
     {"console", OPTION_TEXT, "PORT|off", "port of the console (default: 3080)", .to = TO_NONE},
     {"root-user", OPTION_TEXT, "NAME",
-     "create an access key with this name and all permissions (default: LARDER_ROOT_USER)",
+     "create an administrator's access key with this name (default: LARDER_ROOT_USER)",
      MEMBER(root_user)},
     {"root-password-file", OPTION_TEXT, "FILE",
      "file with the secret key of --root-user (default: the secret key in LARDER_ROOT_PASSWORD)",
