@@ -117,6 +117,20 @@ class SecretsDir(ServerTest):
         self.assertEqual(in_force(store / "a")["ca_key"], replaced["ca_key"])
         self.assert_readable(store, self.stored)
 
+    def test_a_copy_of_the_old_secret_saves_the_access_keys(self):
+        store = self.new_store("--secrets-dir", "keys")
+        shutil.copy(store / "keys/security/secret", store / "old-secret")
+        shutil.rmtree(store / "keys")
+        write_secret(store)
+
+        store.start("a", "b", "--secret", "secret", "--previous-secret", "old-secret")
+        store.until("the mirror is back", lambda: store.account() == ROOT)
+
+        store.restart("a", "b", "--secret", "secret")
+        self.assertNotEqual(in_force(store / "a")["secret"], self.before["secret"])
+        self.assertEqual(store.account(), ROOT)
+        self.assert_readable(store, self.stored)
+
     def test_the_first_disk_is_replaced(self):
         store = self.new_store("--secrets-dir", "keys")
         wipe(store / "a")
