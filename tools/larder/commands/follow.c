@@ -1065,7 +1065,7 @@ int follow_run(int argc, char **argv)
         "  larder follow -m https://store1:3000 store: vault:\n"
         "  # Copy one bucket to a local directory, and exit.\n"
         "  export LARDER_TLS_CA=ca.pem LARDER_CREDENTIALS=/etc/larder/reader\n"
-        "  larder follow --once -m https://store1:3000 store:photos photos-copy",
+        "  larder follow --once -m https://store1:3000 store:photos ./photos-copy",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 2, 2, follow, &follower);
 }
