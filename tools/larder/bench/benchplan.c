@@ -184,9 +184,12 @@ void benchobject_of(const struct benchplan *plan, const void *key, size_t len,
 struct iovec benchobject_piece(const struct benchplan *plan, const struct benchobject *object,
                                uint64_t offset, uint64_t end)
 {
-    const unsigned char *at = object->front + offset;
-    uint64_t available = BENCHOBJECT_FRONT - offset;
-    if (offset >= BENCHOBJECT_FRONT) {
+    const unsigned char *at;
+    uint64_t available;
+    if (offset < BENCHOBJECT_FRONT) {
+        at = object->front + offset;
+        available = BENCHOBJECT_FRONT - offset;
+    } else {
         size_t start = (size_t)((object->hash + offset) % PERIOD);
         at = plan->sequence + start;
         available = PERIOD - start;
