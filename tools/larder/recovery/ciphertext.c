@@ -10,7 +10,9 @@
 #include "common/format/objects/lost_label.h"
 #include "tools/larder/terminal/output.h"
 
-/* Unlike name_parse(), this needs no "aa/bb/", so a file may have been copied elsewhere. */
+/* Decodes a key from the NAME in a replica's path (name.h), which starts at `at`. The parts of a
+ * long name are joined at "-/", and a suffix is ignored. Unlike name_parse(), this needs no
+ * "aa/bb/", so a file may have been copied elsewhere. */
 static bool decode_name(struct key *name, const char *at)
 {
     char base64[BASE64_LENGTH(KEY_CAPACITY)] = "", bytes[KEY_CAPACITY];
@@ -28,6 +30,7 @@ static bool decode_name(struct key *name, const char *at)
 
 bool ciphertext_find_name(const char *path, struct key *name, bool (*fits)(void *), void *arg)
 {
+    /* Each suffix of the path is tried as an encoded file name, and then as the key itself. */
     for (const char *at = strchr(path, '/'); at; at = strchr(at + 1, '/')) {
         if (decode_name(name, at + 1) && fits(arg))
             return true;
@@ -42,7 +45,8 @@ bool ciphertext_open(struct ciphertext *input, char *const *paths, int count)
     struct label label = REPLICA_LABEL;
     *input = (struct ciphertext){.paths = paths, .count = count};
 
-    /* If all the files are fragments, put them in the order of their numbers. */
+    /* If all the files are fragments, put them in the order of their numbers. Otherwise, the files
+     * are read in the order in which they were given. */
     for (int i = 0; i < count; i++) {
         const char *dot = strrchr(paths[i], '.');
         if (!dot || !label_parse(dot + 1, strlen(dot + 1), &label) || !label_is_fragment(label))
@@ -95,6 +99,7 @@ size_t ciphertext_read(struct ciphertext *input, unsigned char *to, size_t len)
     return done;
 }
 
+/* Reads an attribute into `input->fields`. Returns false if it is missing or empty. */
 static bool read_attribute(struct ciphertext *input, const char *path, const char *name)
 {
     ssize_t len = getxattr(path, name, input->fields, STORED_HEADERS_MAX);

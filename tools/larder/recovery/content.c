@@ -8,7 +8,7 @@
 
 bool content_is_intact(const struct scan_file *file)
 {
-    if (file->is_needed) /* It stands in for the intact file. */
+    if (file->is_needed) /* A quarantined file stands in for the intact file that it once was. */
         return true;
     if (naming_is_marker(file->naming) || file->is_empty_object)
         return file->size == 0;
@@ -96,6 +96,8 @@ const struct scan_file *content_vote(const struct version *version, const char *
 
         const char *md5 = scan_object_md5(file);
         struct votes votes = {.has_md5 = md5[0], .is_known = md5[0] && strcmp(md5, known) == 0};
+
+        /* The earlier index's content counts as readable if the scan may have missed its files. */
         votes.is_readable = (votes.is_known && is_partial) || is_readable(version, file);
         for (size_t j = 0; j < version->count; j++) {
             const struct scan_file *other = &version->files[j];

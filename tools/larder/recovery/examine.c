@@ -117,6 +117,8 @@ static bool check_file(struct comparison *comparison, const struct scan_file *fi
 {
     const char *md5 = record_file_md5(comparison->record, file->label);
     const struct manifest *manifest = record_manifest(comparison->record, file->label.code);
+
+    /* The size must match the file's attribute, and if it does, the manifest too. */
     uint64_t expected = file->has_expected ? file->expected : file->size;
     if (manifest && expected == file->size)
         expected = label_file_size(file->label, manifest->size);
@@ -194,6 +196,10 @@ static void find_lacking(struct comparison *comparison)
     for (size_t i = 0; i < record->location_count; i++)
         label_set_add_code(&findings->lacking, record->labels[i].code);
 
+    /*
+     * A file that the record lists is useful unless it is corrupt. Any other file is useful if it
+     * is a sealed fragment of the same object.
+     */
     for (size_t i = 0; i < group->files.count; i++) {
         const struct scan_file *file = &group->files.items[i];
         uint64_t bit = record_file_bit(record, scan_object_file(file));
@@ -204,6 +210,10 @@ static void find_lacking(struct comparison *comparison)
     }
 }
 
+/*
+ * Adds a finding if the record is flagged as under-replicated, or lists too few files to read the
+ * object.
+ */
 static void check_count(struct comparison *comparison)
 {
     const struct record *record = comparison->record;
@@ -216,17 +226,21 @@ static void check_count(struct comparison *comparison)
                     record->location_count);
 }
 
-/* Adds a finding if the object seems encrypted, and neither the index nor a file has its label. A
- * record that was rebuilt from files without attributes has no MD5. No file is marked as bad. */
+/* Adds a finding if the object seems encrypted, and neither the index nor a file has its encryption
+ * label (lost_label.h). No file is marked as bad. */
 static void check_label(struct comparison *comparison)
 {
     const struct record *record = comparison->record;
+
+    /* A record that was rebuilt from files without attributes has no MD5, and no label either. */
     bool index_knows = record->md5[0] || record->md5_pending;
     bool is_lost = false;
     for (size_t i = 0; i < record->location_count; i++) {
         const struct scan_file *file = find_file(comparison->group, record, i);
         if (!file)
             continue;
+
+        /* One file with its original attributes overrules the guess that the label is lost. */
         if (file->has_expected && !file->lost_label)
             return;
         is_lost |= file->lost_label && (file->has_expected || !index_knows);
@@ -244,7 +258,7 @@ static void check_files(struct comparison *comparison)
     const struct scan_file **intact =
         calloc(record->location_count + 1, sizeof(struct scan_file *));
     size_t intact_count = 0;
-    uint64_t usable = 0;
+    uint64_t usable = 0; /* The bits (record_file_bit()) of the files that passed all checks. */
     if (!intact) {
         comparison->st = ST_NO_MEMORY;
         return;
@@ -452,7 +466,8 @@ static enum status refresh_file(struct examiner *examiner, struct scan_file *fil
     if (copy.exists) {
         file->size = copy.size;
         file->is_unsealed = copy.is_unsealed;
-        /* If the size still matches the attribute, that proves an empty file to be intact. */
+        /* Keep the scanned size attribute only if it still matches. It then proves that an empty
+         * file is intact. */
         file->has_expected = file->has_expected && file->expected == copy.size;
         memcpy(file->md5, copy.md5, sizeof file->md5);
     }
@@ -739,8 +754,18 @@ bool examiner_drop_superseded(struct examiner *examiner, const struct key *key,
     bool dropped = false;
     for (size_t i = 0; i < findings->count && !findings->unreadable; i++) {
         const struct finding *file = &findings->list[i];
+
+        /*
+         * Only an extra file with a lower generation can have been replaced. add_extra() sets
+         * `written_ms` only if a master wrote the file.
+         */
         if (!file->written_ms || file->generation >= findings->generation)
             continue;
+
+        /*
+         * The request cannot give a naming scheme, so the file must have the path of larder's
+         * scheme.
+         */
         bool has_larder_name = file->naming == NAMING_LARDER ||
                                (file->naming == NAMING_MKV && name_is_same_in_both(key));
         if (!has_larder_name)
@@ -766,6 +791,7 @@ bool examiner_drop_superseded(struct examiner *examiner, const struct key *key,
 
 /* --- Tombstones that the index does not know --- */
 
+/* Returns whether the examination found that this tombstone covers the current version. */
 static bool covers_object(const struct findings *findings, const struct scan_file *tombstone)
 {
     for (size_t i = 0; i < findings->count; i++)
@@ -775,7 +801,8 @@ static bool covers_object(const struct findings *findings, const struct scan_fil
     return false;
 }
 
-/* Returns whether the tombstone may cover a file of the current key. */
+/* Returns whether the tombstone may cover a file of the current key, and so may be what keeps that
+ * file from coming back. Any excluded volume may have such a file. */
 static bool may_cover_file(const struct examiner *examiner, const struct scan_file *tombstone)
 {
     const struct scan_list *lists[] = {&examiner->fresh.files, &examiner->scanned.quarantined};

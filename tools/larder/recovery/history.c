@@ -6,6 +6,10 @@
  * object's key holds. The entries that this affects are stored together, after all others of the
  * object. An interrupted reconciliation may thus leave a version under two keys, but never under
  * none.
+ *
+ * Until then, struct history holds back two entries: `own` for the object's key, and `null` for the
+ * null version's version key. The null version starts out in `own`, and displace_null() moves it.
+ * An entry is stored only if its flag `changed` is set.
  */
 #include "tools/larder/recovery/history.h"
 
@@ -36,6 +40,8 @@ bool history_alternate_key(struct key *alternate, const struct key *home)
 const struct record *history_find(const struct key *home, struct version_records records)
 {
     struct version_parts parts;
+
+    /* Any key but a version key is the home of a null version. */
     if (!version_key_split(home->bytes, home->len, &parts) || parts.id.kind == VERSION_SIDECAR)
         parts.id = null_id;
 
@@ -64,7 +70,8 @@ void history_full_name(struct buf *out, const struct key *home)
         buf_addf(out, ", version %s", id);
 }
 
-/* Keys move in order, so it is enough to test the object's first and last possible keys. */
+/* Keys move between shards in order, so it is enough to test the object's first and last possible
+ * keys. The last is that of the sidecar of generation 0, because newer generations sort first. */
 bool history_is_held(const struct shard_map *map, const struct key *home)
 {
     struct key key;
@@ -133,6 +140,7 @@ static enum status move_version(struct record *to, struct record *from)
     return record_set_replicas(from, NULL, 0);
 }
 
+/* Passes an entry to the caller, unless its key belongs to another shard. */
 static enum status store(const struct history *history, struct history_entry entry)
 {
     if (history->map && !shard_map_holds(history->map, entry.key->bytes, entry.key->len))
@@ -151,6 +159,7 @@ static enum status displace_null(struct history *history)
         return record_mark_deleted(&history->own.record);
     }
 
+    /* Both entries change, unless the earlier index had already made this move. */
     history->null.changed = history->own.changed || !history->had_null;
     history->null.reread = history->own.reread || !history->had_null;
     history->null.is_known = history->own.is_known;
@@ -164,11 +173,16 @@ static enum status store_held(struct history *history)
     struct held_record *own = &history->own;
     struct held_record *null = &history->null;
     enum status st = ST_OK;
+
+    /* A delete marker never stays under the object's key. */
     if (naming_is_marker(own->record.naming))
         st = displace_null(history);
+
+    /* If the null version has left its version key, both entries must be stored again. */
     if (history->had_null && !info_is_visible(&null->record))
         null->changed = own->changed = own->reread = true;
 
+    /* All entries but the last have `more` set, so that they are committed together. */
     if (!st && history->vacated.len)
         st = store(history,
                    (struct history_entry){&history->vacated, &(struct record){0}, .more = true});
@@ -267,12 +281,15 @@ enum status history_finish(struct history *history, enum status st)
     return st;
 }
 
-/* Places a version other than the null version, or a sidecar. `stored` are its earlier records. */
+/* Stores a sidecar or a version other than the null version, or holds the version back for the
+ * object's key. `stored` are its records in the earlier index. */
 static enum status place_version(struct history *history, const struct key *home,
                                  struct version_records stored, struct held_record *version)
 {
     struct held_record *own = &history->own;
     struct record *record = &version->record;
+
+    /* The version was current if the earlier index had it under the object's key. */
     bool was_current = history_find(home, (struct version_records){NULL, stored.alternate});
 
     /* The first version that exists is the newest, unless the null version is newer. */
@@ -287,6 +304,10 @@ static enum status place_version(struct history *history, const struct key *home
     if (st)
         return st;
 
+    /*
+     * The newest version moves to the object's key, unless it is a delete marker. Any entry that
+     * the earlier index has under its version key is removed.
+     */
     if (is_newest && !naming_is_marker(record->naming)) {
         if (stored.home)
             history->vacated = *home;
@@ -296,6 +317,7 @@ static enum status place_version(struct history *history, const struct key *home
         return move_version(&own->record, record);
     }
 
+    /* Any other version stays under its home key. If it was current, it leaves the object's key. */
     own->changed |= was_current;
     if (version->changed || was_current)
         st = store(history,
@@ -343,10 +365,12 @@ enum status history_add(struct history *history, struct scan_group *group,
                                   .changed = !earlier || resolution->change != RESOLVE_SAME ||
                                              resolution->reread,
                                   .reread = resolution->reread};
+
+    /* The earlier index's metadata still applies if generation and MD5 are unchanged. */
     version.is_known = !resolution->reread && info_is_visible(&known) &&
                        has_generation(&version.record, known.generation) &&
                        strcmp(known.md5, version.record.md5) == 0;
-    record_init(&resolution->record);
+    record_init(&resolution->record); /* `version` owns the record now. */
 
     if (!st && resolution->may_hide_newer)
         name_hidden(&group->key);
@@ -355,6 +379,8 @@ enum status history_add(struct history *history, struct scan_group *group,
         if (history->unreadable_count <= UNREADABLE_SHOWN)
             name_unreadable(&group->key, resolution->unproven && !version.record.manifest_count);
     }
+
+    /* A record that is kept differs from the earlier one only if files were spared. */
     if (!st && resolution->change == RESOLVE_KEPT)
         version.changed = resolution->may_hide_newer;
 

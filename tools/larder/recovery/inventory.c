@@ -52,15 +52,15 @@ struct inventory {
     size_t excluded_count;
     struct name *unlisted; /* The store's volumes that are missing from `volumes`. */
     size_t unlisted_count, unlisted_capacity;
-    struct name *given_up;
+    struct name *given_up; /* The volumes and disks that the store has given up. */
     size_t given_up_count, given_up_capacity;
     struct location *locations;
     size_t location_count, location_capacity;
     char store[IDENTITY_SIZE + 1]; /* The store's ID, or "" if no volume has reported one. */
     struct epoch *epochs; /* The epochs in which the store's indexes wrote to the volumes. */
     size_t epoch_count, epoch_capacity;
-    unsigned shard; /* The only shard whose ownership is checked, or 0 for all shards. */
-    struct owner_list shards;
+    unsigned shard;           /* The only shard whose ownership is checked, or 0 for all shards. */
+    struct owner_list shards; /* The newest shard list that any volume has. */
     /* The master's list of volumes. It is zeroed if the inventory did not come from a master. */
     struct volume_list reported;
 };
@@ -429,7 +429,7 @@ struct probe {
 };
 
 /* Fails the probe if a disk is missing or was given up, and is not excluded. An unmounted disk
- * looks like an empty directory, so a scan would not notice it. A replacement has no owner yet. */
+ * looks like an empty directory, so a scan would not notice it. */
 static void check_disk(struct probe *probe, const struct disk_health *disk)
 {
     const char *name = disk->name;
@@ -438,6 +438,10 @@ static void check_disk(struct probe *probe, const struct disk_health *disk)
     (void)snprintf(location, sizeof location, "%s%s%.40s", probe->volume->name, *name ? "/" : "",
                    name);
 
+    /*
+     * A mounted disk is looked up by the location in its owner line. A new disk that has replaced a
+     * given-up one has no owner yet, and so is not mistaken for it.
+     */
     struct owner owner;
     bool is_missing = disk->state == SUBVOLUME_MISSING;
     bool is_given_up = listed && listed->given_up;
@@ -667,6 +671,7 @@ static enum status fetch_health(struct probe *probe, struct volume_health *healt
             volume->has_owner |= health->disks[j].owner[0] != '\0';
         why[0] = '\0'; /* A WebDAV server's 404 for the health check is not a failure. */
         st = read_shards(probe, volume->is_larder ? health : NULL, &list);
+        /* An inventory is for a rebuild if it has no list from a master, or is for one shard. */
         bool is_for_rebuild = !inventory->reported.memory.json || inventory->shard;
         if (st || !is_for_rebuild)
             return st;
@@ -814,6 +819,11 @@ enum status inventory_confirm(const struct inventory *inventory, struct client *
     for (size_t i = 0; now && i < now->count; i++) {
         const struct inventory_volume *reported = &now->volumes[i];
         const struct inventory_volume *probed = find_volume(inventory, reported->name, "");
+
+        /*
+         * There is nothing to compare if the volume was not probed, or the master knows no
+         * identity.
+         */
         bool same = reported->listed->now.state != VOLUME_FOREIGN &&
                     (!probed || !*reported->listed->id ||
                      strcmp(probed->identity, reported->listed->id) == 0);

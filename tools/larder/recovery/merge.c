@@ -38,8 +38,8 @@ static bool is_history(const struct key *key)
     return version_key_split(key->bytes, key->len, &parts);
 }
 
-/* Reads the next record. If the index has lost its label, the version becomes a suspect here,
- * because neither the record nor the files need show that. */
+/* Reads the next record. If the index has lost its encryption label, the version becomes a suspect
+ * here, because that loss need not show in the record or in the files. */
 static enum status read_record(struct keylist *list, struct scan *scan, struct info *info)
 {
     enum status st = keylist_next(list, info);
@@ -77,6 +77,10 @@ static enum status copy_records(struct keylist *list, struct scan *scan, bool wo
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
 
+/*
+ * Advances to the next record of the list. It skips the range of history keys, whose records are in
+ * the scan already.
+ */
 static enum status next_record(struct merger *merger)
 {
     enum status st = read_record(merger->list, merger->scan, &merger->info);
@@ -130,6 +134,8 @@ static enum status visit_object(struct merger *merger, const struct key *object,
 
     /* The current version must be visited even if all its files are gone. */
     struct key home;
+
+    /* `unvisited` is set while the current version still awaits its visit under its version key. */
     bool unvisited = info_is_visible(current) && !naming_is_null(current->naming);
     if (!st && unvisited)
         st = version_key(&home, object, version_id_of(current->generation, current->naming));
@@ -162,6 +168,7 @@ static enum status visit_object(struct merger *merger, const struct key *object,
     return st;
 }
 
+/* Visits the objects of the list and of the scan, always taking the lower key next. */
 static enum status visit_all(struct merger *merger)
 {
     enum status st = next_record(merger);

@@ -47,18 +47,19 @@ struct metadata {
     const struct inventory *inventory;
     struct scan_reader *reader;
     struct stored_settings *settings;
-    bool is_from_mkv; /* No master has used the disks, so no object has ever had tags. */
+    /* No master has used the disks, so they come from minikeyvalue, and no object has had tags. */
+    bool is_from_mkv;
     /* These members describe the current version. */
     const struct record *record;
     bool is_empty; /* The version is known to be empty. */
     struct meta_votes votes;
     struct evidence evidence;
     struct meta meta;
-    struct buf text;
+    struct buf text; /* The memory for the headers in `meta`. */
     /* The totals. metadata_report() describes the counts. */
     struct last_time times;
     uint64_t lost, held, without_attributes, unknown_tags;
-    struct buf notes;
+    struct buf notes; /* A line for each of the first objects whose metadata is lost. */
 };
 
 /* Returns whether a master has used the disks. It checks the files' names as well as the owners,
@@ -102,6 +103,9 @@ void metadata_free(struct metadata *metadata)
     free(metadata);
 }
 
+/*
+ * Keeps the largest size seen for the last data fragment, and the largest for all other fragments.
+ */
 static void measure_fragment(void *arg, const struct scan_file *file)
 {
     struct evidence *evidence = arg;
@@ -124,7 +128,8 @@ static enum status measure_object(struct metadata *metadata, const struct key *k
     return scan_each_replica(metadata->reader, key, record, measure_fragment, &metadata->evidence);
 }
 
-/* Returns the size of the object that has fragments of this code, or 0 if it is not known. */
+/* Returns the size of the object that has fragments of this code, or 0 if it is not known. Without
+ * a manifest, it adds up the sizes that measure_object() found, if they fit together. */
 static uint64_t coded_size(const struct metadata *metadata, struct code code)
 {
     const struct manifest *manifest = record_manifest(metadata->record, code);
@@ -155,6 +160,7 @@ static void add_vote(void *arg, const struct scan_file *file)
     if (has_wrong_size)
         return;
 
+    /* A file that seems to be encrypted, but has no label, votes for the label "lost". */
     if (file->lost_label && !lost_label_is_in(meta.headers))
         meta.headers = LOST_LABEL_LINE;
     metadata->evidence.unlisted |= file->unreadable || (has_attributes && !file->headers);
@@ -185,6 +191,7 @@ static const char *why_lost(const struct meta *meta, enum meta_verdict verdict)
                                     : "no replica has intact attributes";
 }
 
+/* Counts an object whose metadata is lost, and names the first few for metadata_report(). */
 static void note_loss(struct metadata *metadata, const struct key *object,
                       const struct record *record, enum meta_verdict verdict, bool held)
 {
@@ -233,6 +240,7 @@ static enum status handle_doubt(struct metadata *metadata, const struct key *key
         return ST_OK;
     }
 
+    /* A version that may have been locked gets a legal hold. */
     bool held = record->naming == NAMING_VERSION &&
                 stored_settings_may_lock(metadata->settings, &object) &&
                 !has_sidecar(metadata, &object, record->generation);
@@ -286,6 +294,8 @@ enum status metadata_find(struct metadata *metadata, const struct key *key,
         return st == ST_NOT_FOUND ? ST_OK : st;
 
     last_time_add(&metadata->times, metadata->meta.time_ms);
+
+    /* If a volume server did not list the headers, the master compares the replicas later. */
     if (metadata->evidence.unlisted)
         return ST_OK;
     if (verdict != META_CERTAIN)

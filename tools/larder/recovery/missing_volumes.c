@@ -166,7 +166,8 @@ static bool has_no_files(struct http_fetcher *fetcher, const char *address, cons
     for (size_t i = 0; i < listing_count(listing) && empty; i++) {
         struct listing_item item;
         SCOPED_BUF path = BUF_INIT;
-        /* The name of a long key's file can be split just before ".GENERATION". */
+        /* Skip lost+found and hidden entries. A dot and a digit begin a replica's name, because the
+         * name of a long key's file can be split just before ".GENERATION". */
         if (!listing_item(listing, i, &item) ||
             (item.name[0] == '.' && !isdigit((unsigned char)item.name[1])) ||
             strcmp(item.name, "lost+found") == 0)
@@ -183,6 +184,9 @@ static bool has_no_files(struct http_fetcher *fetcher, const char *address, cons
     return empty;
 }
 
+/*
+ * Fails if a volume that the store has given up is among those to be scanned, and still has files.
+ */
 static enum status refuse_former_members(const struct lists *lists)
 {
     for (size_t i = 0; i < lists->count; i++) {
@@ -312,7 +316,8 @@ static enum status remove_unlisted(struct client *client, const struct lists *li
     enum status st = ST_OK;
     for (size_t i = 0; members && i < lists->count && !st; i++) {
         const struct inventory_volume *volume = inventory_volume(lists->inventory, i);
-        /* The list has a former member again if --volumes names its new address. */
+        /* A former member is removed even if it is listed. The list can have it again if --volumes
+         * names its new address. */
         if (is_listed(members, volume) && !is_former_member(lists, i))
             continue;
 
@@ -443,6 +448,8 @@ enum status members_update(struct client *client, const struct option_list *with
         return client_explain(client, st, "get the ID of the store", NULL);
 
     const char *store = string_member(report, "store");
+
+    /* `added` starts at 1 to begin the first round. Without a store ID, no round runs. */
     size_t added = *store != '\0';
     for (int i = 0; i < ROUNDS && added && !st; i++) {
         added = 0;
@@ -455,6 +462,7 @@ enum status members_update(struct client *client, const struct option_list *with
     return ST_CONFLICT;
 }
 
+/* Tells the master which of the member's disks were given up. */
 static enum status send_disks(struct client *client, const struct json *member)
 {
     char location[INVENTORY_LOCATION];

@@ -576,6 +576,7 @@ enum status newindex_add_settings(struct newindex *index, const char *bucket, ui
     return put(index, "", op.key, op.key_len, &value);
 }
 
+/* The entry has the master's trusted time and its system clock, which both start at `time_ms`. */
 enum status newindex_add_clock(struct newindex *index, uint64_t time_ms)
 {
     char text[48];
@@ -713,8 +714,8 @@ static enum status swap(struct newindex *index, char **old)
 
 /* Gives a rebuilt index a new ID and a sequence number. The number is the current time in
  * microseconds, so that it is higher than any that `larder watch` clients received from the lost
- * index (larder-files(5), 'Index'). If the disks show that the clock is too slow for that, they
- * decide. For a restore, checkpoint_load.c takes care of this. */
+ * index (larder-files(5), 'Index'). If the clock is behind, the number is the highest on any disk
+ * plus a margin instead. For a restore, checkpoint_load.c takes care of this. */
 static enum status add_identity(struct newindex *index)
 {
     char marks[FORMAT_MARKS_TEXT], id[IDENTITY_SIZE + sizeof marks];

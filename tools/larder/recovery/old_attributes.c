@@ -21,13 +21,15 @@ static size_t get(const char *path, const char *name, char *to, size_t size, str
     return (size_t)len;
 }
 
+/* Appends the Content-Type and the stored headers. Sets `bad_headers` if either is malformed. */
 static void read_headers(const char *path, struct scan_file *file, struct buf *headers)
 {
     char type[META_TYPE_MAX + 1], text[STORED_HEADERS_MAX + 1], *rest = text;
     (void)get(path, "user.larder.type", type, sizeof type, file);
     size_t len = get(path, "user.larder.fields", text, sizeof text, file);
 
-    /* A malformed line gets lost on the way, and may have been a lock or an encryption label. */
+    /* Parse the lines and write them again. That drops a malformed line, which may have been a lock
+     * or an encryption label, so the length must not change. */
     SCOPED_BUF lines = BUF_INIT;
     for (const char *name, *value; stored_headers_next(&rest, &name, &value);)
         stored_headers_collect(&lines, name, value);
@@ -38,6 +40,7 @@ static void read_headers(const char *path, struct scan_file *file, struct buf *h
     buf_adds(headers, buf_text(&lines));
 }
 
+/* Reads the MD5 and the creation time, from the compact attribute if the file has one. */
 static void read_identity(const char *path, struct compact_content *compact, struct scan_file *file)
 {
     char md5[COMPACT_ATTRIBUTE_SIZE], created[COMPACT_ATTRIBUTE_SIZE];
@@ -51,6 +54,8 @@ static void read_identity(const char *path, struct compact_content *compact, str
 
     if (md5_parse(fields.md5, file->md5))
         file->md5[0] = '\0';
+
+    /* A leading zero marks a file that was written without a master's epoch. */
     if (fields.created[0] == '0' || !decimal_parse(fields.created, &file->created))
         file->created = 0;
 }

@@ -38,18 +38,18 @@ struct comparison {
     const struct inventory *inventory;
     struct client *client;
     struct http_fetcher *fetcher;
-    struct scan_reader *store;
+    struct scan_reader *store; /* Reads the scan of the store's volumes. */
     struct stored_settings *settings;
-    struct scan_group group;
-    struct scan *unknown;
+    struct scan_group group; /* The result of the latest lookup, normally in `store`. */
+    struct scan *unknown;    /* The old files that the store lacks. */
     struct location locations[LOCATIONS_MAX]; /* The directories that contain "aa/bb/NAME". */
     uint32_t location_count;
     const char *span_location; /* The location to which `span` belongs. */
-    struct unbroken_span span;
-    size_t dir_len;   /* The length of the current argument, without trailing slashes. */
-    bool has_objects; /* Whether that directory has any. */
-    bool has_volume;  /* Whether that directory has a volume that is not running. */
-    bool is_incomplete;
+    struct unbroken_span span; /* The cached result of unbroken_find(). */
+    size_t dir_len;            /* The length of the current argument, without trailing slashes. */
+    bool has_objects;          /* Whether that directory has any. */
+    bool has_volume;           /* Whether that directory has a volume that is not running. */
+    bool is_incomplete;        /* Whether some path could not be compared. */
 };
 
 /* Reports a path that cannot be compared, and marks the comparison as incomplete. Returns ST_OK,
@@ -65,9 +65,13 @@ static enum status skip(struct comparison *comparison, const char *path, const c
 
 /* --- One file --- */
 
-/* Returns true if `a` was written before `b`. If either has generation 0, their times decide,
- * because a key that was removed completely starts again at that generation. The times are compared
- * in whole seconds, because a listing may be no more precise, unless the files clearly differ. */
+/*
+ * Returns true if `a` was written before `b`. The generations normally decide. If either is 0, the
+ * times decide, because a key that was removed completely starts again at that generation.
+ *
+ * Times within the same second count as equal, because a listing may be no more precise. The
+ * exception is two files of generation 0 with different MD5s, which are clearly different objects.
+ */
 static bool is_older(const struct scan_file *a, const struct scan_file *b)
 {
     const char *a_md5 = scan_object_md5(a), *b_md5 = scan_object_md5(b);
@@ -93,7 +97,8 @@ static bool is_known(const struct scan_group *store, const struct scan_file *old
 {
     for (size_t i = 0; i < store->files.count && info_is_visible(&store->record); i++) {
         const struct scan_file *file = &store->files.items[i];
-        /* Whatever has corrupted a file may have changed its time. */
+        /* A quarantined file is compared by its MD5 too, because whatever has corrupted it may have
+         * changed its time. */
         bool is_intact_twin = old->is_in_old_quarantine && file->generation == old->generation &&
                               *scan_object_md5(old) &&
                               !strcmp(scan_object_md5(file), scan_object_md5(old));
@@ -104,8 +109,9 @@ static bool is_known(const struct scan_group *store, const struct scan_file *old
     return false;
 }
 
-/* Returns true if `ours` lacks a header that `theirs` has. It ignores the checksum, on which
- * replicas need not agree. */
+/* Returns true if `ours`, the header lines in the store, lack a header that the old file has in
+ * `theirs`. Only names are compared. The checksum is ignored, because replicas need not agree on
+ * it. */
 static bool lacks_header(const char *ours, const char *theirs)
 {
     for (const char *end; (end = strchr(theirs, '\n')); theirs = end + 1) {
@@ -118,9 +124,13 @@ static bool lacks_header(const char *ours, const char *theirs)
 
 struct header_search {
     const struct scan_file *old;
-    bool are_safe;
+    bool are_safe; /* Whether the old file's headers are not needed. */
 };
 
+/*
+ * Sets `are_safe` if this file of the store has all the old file's headers, belongs to a later
+ * object, or cannot be compared.
+ */
 static void search_headers(void *arg, const struct scan_file *file)
 {
     struct header_search *search = arg;
@@ -156,7 +166,8 @@ static enum status compare_headers(struct comparison *comparison, const struct s
     return st;
 }
 
-/* Makes the first `len` bytes of `path` the last location. */
+/* Makes the first `len` bytes of `path` the last of `locations`, unless they are already. That is
+ * the location of the file that compare_object() gets next. */
 static enum status enter_location(struct comparison *comparison, const char *path, size_t len)
 {
     struct location location = {0};
@@ -174,8 +185,8 @@ static enum status enter_location(struct comparison *comparison, const char *pat
     return ST_OK;
 }
 
-/* Returns true if the index has certainly known the file, so that clients have made every
- * difference. */
+/* Returns true if today's index has certainly known the file (unbroken.h). Any difference from the
+ * store was then made by a client, and is no loss. The span of the last location is cached. */
 static bool index_has_known(struct comparison *comparison, const struct scan_file *file)
 {
     if (!file->created)
@@ -187,7 +198,8 @@ static bool index_has_known(struct comparison *comparison, const struct scan_fil
     return unbroken_covers(comparison->span, file);
 }
 
-/* Records a file of the last location, unless the store has that object or a newer one. */
+/* Adds a file of the last location to `unknown` if the store lacks its object, or some of its
+ * headers or properties. */
 static enum status compare_object(struct comparison *comparison, const struct key *key,
                                   struct scan_file *file)
 {
@@ -211,6 +223,10 @@ static enum status compare_object(struct comparison *comparison, const struct ke
     if (st || !is_needed)
         return st;
 
+    /*
+     * If the index has known the file, a client has changed or deleted the object since. Without
+     * hooks, changed objects are left out, but absent ones are still reported.
+     */
     if (index_has_known(comparison, file)) {
         bool is_obsolete =
             hooks ? hooks->is_obsolete(hooks->arg, home, file, is_absent) : !is_absent;
@@ -220,6 +236,7 @@ static enum status compare_object(struct comparison *comparison, const struct ke
     return scan_add(comparison->unknown, SCAN_FILE, key, location, file);
 }
 
+/* Handles a file whose path names no object. A file in lost+found may still be one. */
 static enum status note_stray(struct comparison *comparison, const char *path)
 {
     if (strstr(path, "/lost+found/"))
@@ -303,18 +320,21 @@ bool old_disk_is_locked(const char *dir, const char *relative)
 }
 
 /* Returns true if a volume server has locked the directory. The new disk usually has the old one's
- * path, and comparing it with itself would prove nothing. */
+ * path, and comparing it with itself would prove nothing. The user's argument may be a single disk,
+ * so its parent is checked too. */
 static bool is_in_use(const FTSENT *dir)
 {
     return old_disk_is_locked(dir->fts_path, ".") ||
            (dir->fts_level == FTS_ROOTLEVEL && old_disk_is_locked(dir->fts_path, ".."));
 }
 
+/* Returns whether the entry is directly inside a volume's hidden directory. */
 static bool is_in_state_directory(const FTSENT *entry)
 {
     return entry->fts_level > 1 && !strcmp(entry->fts_parent->fts_name, ".larder");
 }
 
+/* Handles one entry of the tree. Of ".larder", only the quarantine is entered. */
 static enum status visit(struct comparison *comparison, FTS *tree, FTSENT *entry)
 {
     if (is_in_state_directory(entry) && strcmp(entry->fts_name, "quarantine") != 0) {
@@ -346,6 +366,7 @@ static enum status visit(struct comparison *comparison, FTS *tree, FTSENT *entry
     }
 }
 
+/* Compares all files below one of the user's directories. Fails if it has no old volume. */
 static enum status walk(struct comparison *comparison, char *dir)
 {
     FTS *tree = fts_open((char *[]){dir, NULL}, FTS_LOGICAL, NULL);
@@ -383,7 +404,8 @@ static enum status walk(struct comparison *comparison, char *dir)
 
 /* --- The report --- */
 
-/* Returns false for a duplicate, or a file that has been overwritten. */
+/* Returns false if file `i` has been overwritten by another in the list, or if an earlier entry is
+ * the same replica or fragment. */
 static bool is_worth_naming(const struct scan_list *files, size_t i)
 {
     const struct scan_file *file = &files->items[i];
@@ -405,6 +427,10 @@ enum status old_disk_find_version(struct scan_reader *reader, const struct key *
     uint64_t generation = version_key_object(&object, sidecar).generation;
     enum status st = ST_OK;
     scan_group_clear(group);
+
+    /*
+     * The version is under its version key, or else it is the null version, under the object's key.
+     */
     if (generation)
         st = scan_lookup(reader, scan_home_key(&space, &object, generation, NAMING_VERSION), group);
     if (!st && !group->files.count)
@@ -423,6 +449,11 @@ static bool is_replaced_sidecar(struct comparison *comparison, struct scan_reade
     struct scan_group *found = &comparison->group;
     struct key object;
     struct version_id id = version_key_object(&object, &group->key);
+
+    /*
+     * The sidecar still matters if its version exists, on an old disk or in the store. Generation 0
+     * in the store proves nothing, because it may be a later object.
+     */
     if (id.kind != VERSION_SIDECAR ||
         old_disk_find_version(unknown, &group->key, found) != ST_NOT_FOUND)
         return false;
@@ -467,6 +498,7 @@ static void report_file(const struct old_disks *disks, const struct key *home,
     disks->report(disks->arg, home, &finding);
 }
 
+/* Reports an old settings file if the store's newer settings lack some of its content. */
 static enum status report_settings(const struct old_disks *disks, struct comparison *comparison,
                                    const struct scan_file *file)
 {
@@ -479,6 +511,10 @@ static enum status report_settings(const struct old_disks *disks, struct compari
     return buf_ok(&why) ? ST_OK : ST_NO_MEMORY;
 }
 
+/*
+ * Returns whether a revival (revive.h) could bring this file's version back. That excludes
+ * settings, a sidecar that the store has, and a version whose old files are all in quarantine.
+ */
 static bool may_return(const struct scan_group *store, const struct scan_group *old,
                        const struct scan_file *file)
 {
@@ -492,6 +528,7 @@ static bool may_return(const struct scan_group *store, const struct scan_group *
     return false;
 }
 
+/* Prints a sidecar's properties and its version's ID, so that the user can set them again. */
 static enum status explain_sidecar(struct comparison *comparison, struct scan_reader *unknown,
                                    const struct key *sidecar, const struct scan_file *file)
 {

@@ -9,6 +9,7 @@
 #include "common/base/hashes/block_digest.h"
 #include "common/base/json.h"
 
+/* Appends the former path from the note that has the file's ID and this suffix, if there is one. */
 static void read_note(const char *disk, const char *name, const char *suffix, struct buf *former)
 {
     SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
@@ -42,9 +43,11 @@ static bool is_deleted(const char *disk, const char *name, const struct buf *for
 
 bool old_quarantine_identify(const char *disk, const char *name, struct buf *former)
 {
+    /* The name of a replica contains '%', whereas those of notes and marks do not. */
     if (!strchr(name, '%'))
         return false;
 
+    /* The note ends in ".untold" until a master has been told, and then in ".reason". */
     read_note(disk, name, ".reason", former);
     if (!former->len)
         read_note(disk, name, ".untold", former);

@@ -23,6 +23,10 @@ static struct json *read_old(const struct key *key, const struct scan_file *old)
     return json_parse(buf_text(&text), text.len, NULL);
 }
 
+/*
+ * Adds the name of an old setting to `why` if the store lacks it or has another value. The mark of
+ * a bucket that is being deleted is internal, and is ignored.
+ */
 static void compare_member(void *arg, const char *name, const struct json *value)
 {
     struct difference *difference = arg;
@@ -36,7 +40,8 @@ static void compare_member(void *arg, const char *name, const struct json *value
     key_encode(difference->why, name, strlen(name));
 }
 
-/* The access keys are encrypted, but begin with the number of the settings that they replaced. */
+/* Returns whether the store's access keys are the old ones, or were derived directly from them. The
+ * access keys are encrypted, but begin with the number of the settings that they replaced. */
 static bool inherits_accounts(const struct json *current, const struct json *former)
 {
     const char *text = string_member(current, "accounts");

@@ -1,4 +1,5 @@
-/* Reads a sidecar's properties from its file, to compare or print them. See old_sidecar.h. */
+/* Reads a sidecar's properties from its file, to compare or print them. See old_sidecar.h. The
+ * properties are header lines. "Ours" are the store's, and "theirs" are the old disk's. */
 #include "tools/larder/recovery/old_sidecar.h"
 
 #include <fcntl.h>
@@ -35,7 +36,8 @@ void old_sidecar_name(struct buf *out, const struct key *home)
     buf_adds(out, " (tags, lock and ACL)");
 }
 
-/* Reads the stored headers, or the content if the properties did not fit among those. */
+/* Reads the properties of a sidecar on an old disk, and returns false if that fails. They come from
+ * the stored headers if those are as long as the file, and otherwise from the file's content. */
 static bool read_properties(struct buf *lines, const struct key *sidecar, struct scan_file file)
 {
     SCOPED_BUF name = BUF_INIT, path = BUF_INIT;
@@ -51,7 +53,8 @@ static bool read_properties(struct buf *lines, const struct key *sidecar, struct
     return !durable_read(AT_FDCWD, buf_text(&path), lines);
 }
 
-/* Returns true if `theirs` has the property, and `ours` lacks it or has another value. */
+/* Returns true if `theirs` has the property, and `ours` lacks it or has another value. The
+ * placeholder for lost tags does not count as a value. */
 static bool lacks_value(const char *ours, const char *theirs, const char *name)
 {
     size_t our_len, len;
@@ -69,6 +72,10 @@ bool old_sidecar_lacks_access(const char *ours, const char *theirs)
            lacks_value(theirs, ours, PROPERTY_ACL);
 }
 
+/*
+ * Returns true if the old lock is stronger in any respect, or if either lock is malformed. The
+ * retention modes are declared from weakest to strongest.
+ */
 static bool has_weaker_lock(const char *our_lines, const char *their_lines)
 {
     struct object_lock ours, theirs;
@@ -102,6 +109,10 @@ bool old_sidecar_is_needed(struct http_fetcher *fetcher, const struct inventory 
     if (old->md5[0] && !strcmp(old->md5, store->record.md5))
         return false;
 
+    /*
+     * The content of a quarantined file is corrupt, so only its headers can be used. If either side
+     * cannot be read, the old sidecar counts as needed.
+     */
     SCOPED_BUF ours = BUF_INIT, theirs = BUF_INIT;
     if (old->is_in_old_quarantine && old->headers[0])
         buf_adds(&theirs, old->headers);

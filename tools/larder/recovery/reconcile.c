@@ -79,6 +79,8 @@ struct reconciler {
 
     struct buf batch; /* The unsent records, as comma-separated JSON objects. */
     uint64_t counts[RESOLVE_CHANGES];
+    /* These add up the results of resolve(), for the summary and the exit status. `hidden` counts
+     * `may_hide_newer`, and `unreadable` counts `lacks_fragments`. */
     uint64_t corrupt, conflicts, quarantined, lost, may_be_old, hidden, unreadable, unproven;
     uint64_t stranded;   /* The objects that only a lost disk may have. */
     bool has_dropped;    /* Whether name_dropped() has printed a key. */
@@ -303,6 +305,8 @@ enum status reconcile_begin(struct reconciler **created, const struct reconcile_
     size_t asked = 0;
     while (asked < reconciler->count && !st)
         st = stop_writes(reconciler->targets[asked++].client);
+
+    /* If another reconciliation has the first target, this one has stopped nothing. */
     if (st == ST_CONFLICT && asked == 1) {
         reconcile_end(reconciler);
         return st;
@@ -407,6 +411,10 @@ static enum status add_record(void *arg, const struct history_entry *entry)
  * index's MD5 were applied to a later object, the volume servers would quarantine that object.
  */
 
+/*
+ * Returns whether all files are of generation 0, and lack attributes although their volumes would
+ * have stored them.
+ */
 static bool are_copies(const struct inventory *inventory, const struct scan_list *files)
 {
     for (size_t i = 0; i < files->count; i++) {
@@ -545,7 +553,8 @@ static enum status visit(void *arg, struct version_records records, struct scan_
                            history_find(&group->key, records), group);
     enum status st = history_add(&reconciler->history, group, &records, &resolution);
 
-    /* An object's key is visited even if the object never had a null version. */
+    /* Count each version in one row of the summary. An object's key is visited even if the object
+     * never had a null version. history_add() counts lost keys, and sidecars that may be old. */
     bool exists = resolution.change != RESOLVE_SAME || history_find(&group->key, records);
     if (!st && resolution.quarantined)
         count_quarantined(reconciler, group);

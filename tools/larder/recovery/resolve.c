@@ -12,6 +12,10 @@
  * When in doubt, the code keeps information rather than dropping it. The janitor corrects a record
  * that lists a nonexistent file. By contrast, an omitted location loses a replica, and an omitted
  * tombstone can bring a deleted object back.
+ *
+ * Throughout this file, `known` is the key's record in the earlier index, and `chosen` is the file
+ * that has won the vote on the content. A generation other than 0 is the Unix time of its write in
+ * milliseconds, which is why some functions compare it with a file's time.
  */
 #include "tools/larder/recovery/resolve.h"
 
@@ -129,6 +133,7 @@ static int compare_files(const void *a, const void *b, void *arg)
 
 /* --- Empty objects --- */
 
+/* Returns whether the key is the marker of a bucket or of a multipart upload. */
 static bool is_marker_key(const struct key *key)
 {
     static const char buckets[] = KEY_INTERNAL "b/", uploads[] = KEY_UPLOADS "/";
@@ -146,6 +151,7 @@ static bool is_empty_object(const struct resolver *resolver, const struct scan_f
     if (is_marker_key(&group->key))
         return true;
 
+    /* No file of the generation may have content, or an attribute that says it should. */
     for (size_t i = 0; i < group->files.count; i++) {
         const struct scan_file *other = &group->files.items[i];
         if (other->generation == file->generation && (other->size || other->expected))
@@ -263,6 +269,7 @@ static bool is_known(const struct resolver *resolver, const struct version *vers
     if (generation == 0 && has_other_content(version, resolver->known->md5))
         return false;
 
+    /* If the key has started again, generation 0 is the earlier one only if some replica is old. */
     for (size_t i = 0; i < version->count && resolver->recreated && generation == 0; i++)
         if (!is_newer(&version->files[i], resolver->options.index_ms))
             return true;
@@ -293,6 +300,7 @@ static bool was_passed(const struct record *known, uint64_t generation)
                      (info_is_visible(known) && generation < known->generation));
 }
 
+/* Returns whether a record has garbage of this generation. */
 static bool was_garbage(const struct record *known, uint64_t generation)
 {
     for (size_t i = 0; i < known->garbage.count; i++)
@@ -405,7 +413,7 @@ static uint64_t md5_pending_since(const struct version *version)
         const struct scan_file *file = &version->files[i];
         if (file->has_expected && file->expected >= LATE_MD5_SIZE_MIN && !file->md5[0] &&
             !label_is_fragment(file->label))
-            return file->created ? file->created : 1;
+            return file->created ? file->created : 1; /* A time of 0 would mean "not pending". */
     }
     return 0;
 }
@@ -427,6 +435,10 @@ static enum naming choose_naming(const struct resolver *resolver, const struct v
     if (mkv_names + larder_names)
         return mkv_names > larder_names ? NAMING_MKV : NAMING_LARDER;
 
+    /*
+     * No replica was counted. Only a fragment of generation 0 leaves the naming open, so take the
+     * earlier index's naming, or else the one that its replicas would have had.
+     */
     if (chosen->generation || !label_is_fragment(chosen->label))
         return chosen->naming;
     if (info_is_visible(known) && !known->generation)
@@ -454,7 +466,9 @@ static const struct scan_file *apply_version(const struct resolver *resolver,
         known = NULL;
 
     bool is_unlinked = known && known->state == KEY_UNLINKED;
-    /* An UNLINK would have marked a replica, so the same content may have been stored again. */
+    /* Report an object of generation 0 that only the earlier index shows as unlinked, if all its
+     * files have their attributes. An UNLINK would have marked a replica, so the same content may
+     * have been stored again. */
     resolution->may_hide_newer = is_unlinked && chosen->generation == 0;
     for (size_t i = 0; i < version->count; i++) {
         const struct scan_file *file = &version->files[i];
@@ -475,6 +489,7 @@ static const struct scan_file *apply_version(const struct resolver *resolver,
     for (size_t i = 0; i < version->count; i++)
         resolution->reread &= is_newer(&version->files[i], resolver->options.index_ms);
 
+    /* The earlier index supplies the MD5 if the chosen file has none. */
     const char *md5 = scan_object_md5(chosen)[0] || !known ? scan_object_md5(chosen) : known->md5;
     if (naming_is_marker(record->naming) || chosen->is_empty_object)
         md5 = MD5_OF_EMPTY; /* The file may have no attributes. */
@@ -554,6 +569,9 @@ static enum status assign_forms(const struct resolver *resolver, const struct ve
     if (!st && resolution->lacks_fragments)
         st = list_quarantined(&resolver->group->quarantined, &resolution->record);
 
+    /*
+     * The other generations become garbage. If this version is unreadable, only obsolete ones do.
+     */
     for (size_t i = 0; i < files->count && !st; i++) {
         const struct scan_file *file = &files->items[i];
         if (file->generation != chosen->generation &&
@@ -600,6 +618,8 @@ static void set_absent(const struct resolver *resolver, struct record *record)
     if (!record->has_tombstone && record->garbage.count && info_is_visible(resolver->known)) {
         record->has_tombstone = true;
         record->tombstone = resolver->known->generation;
+
+        /* A tombstone one generation lower leaves the earlier index's version uncovered. */
         if (record->tombstone && may_be_elsewhere(resolver))
             record->tombstone--;
     }
@@ -666,8 +686,8 @@ static void remember_loss(struct resolution *resolution)
 }
 
 /* Adds the quarantined files that were deleted or replaced to the garbage. Their volumes would
- * otherwise never get a DELETE, and a later rebuild would take the files for a lost object. A
- * needed file against which only the times speak stays, and is reported as uncertain. */
+ * otherwise never get a DELETE, and a later rebuild would take the files for a lost object. If only
+ * the times suggest that a needed file was replaced, it stays, and is reported as uncertain. */
 static enum status retire_quarantined(const struct scan_group *group, struct record *record)
 {
     enum status st = ST_OK;
@@ -773,6 +793,7 @@ static enum status keep_excluded(const struct resolver *resolver, const struct k
             st = record_add_garbage(record, copy->generation, copy->naming, garbage_file(copy));
     }
 
+    /* This loop covers the `holders` first, and then the `maybes`. */
     for (size_t i = 0; i < known->holder_count + known->maybe_count && !st; i++) {
         const char *location =
             i < known->holder_count ? known->holders[i] : known->maybes[i - known->holder_count];
@@ -803,7 +824,8 @@ static bool may_be_newest(const struct resolver *resolver, const struct scan_fil
     if (!content_is_intact(file) || is_deleted(resolver->group, file->generation))
         return false;
 
-    /* The higher generation may be a deleted object, on an older copy of a disk. */
+    /* A lower generation may be the latest if its file was written later. The higher generation is
+     * then a deleted object, on an older copy of a disk. */
     if (chosen && file->generation <= chosen->generation)
         return file->generation < chosen->generation && file->md5[0] &&
                file->modified > chosen->modified && file->modified > chosen->generation;
@@ -842,13 +864,16 @@ static bool deletion_has_ended(const struct resolver *resolver)
     const struct scan_group *group = resolver->group;
     if (resolver->options.is_takeover || info_is_visible(known) || group->tombstones.count)
         return false;
+
+    /* A scanned disk that had a tombstone shows that the tombstones were removed. */
     for (size_t i = 0; i < known->holder_count; i++) {
         const struct inventory_volume *volume =
             inventory_find(resolver->options.inventory, known->holders[i]);
         if (volume && !volume->unswept && !is_excluded(resolver, known->holders[i]))
             return group->files.count == 0;
     }
-    /* A deletion that had only begun would have written tombstones, if any volume can hold one. */
+    /* A deletion that had only begun would have written tombstones since, if any volume can store
+     * one. Their absence then shows the same. */
     for (size_t i = 0; !known->holder_count && i < resolver->volume_count; i++)
         if (inventory_volume(resolver->options.inventory, i)->is_larder)
             return group->files.count == 0;
@@ -868,8 +893,8 @@ static bool may_have_succeeded(const struct resolver *resolver, const struct gar
            (!info_is_visible(record) || file->generation > record->generation);
 }
 
-/* Takes the files off the garbage list that only a clock or a missing file speaks against. The
- * audit leaves them alone too, because they are older than the recovery. */
+/* Takes files off the garbage list if the only evidence against them is a clock or a missing file.
+ * The audit leaves them alone too, because they are older than the recovery. */
 static void spare_files(const struct resolver *resolver, const struct scan_file *chosen,
                         struct resolution *resolution)
 {
@@ -882,6 +907,7 @@ static void spare_files(const struct resolver *resolver, const struct scan_file 
         }
     }
 
+    /* The remaining cases concern files that the scan could not see. */
     if (!known || !may_be_elsewhere(resolver))
         return;
     for (size_t i = 0; i < known->garbage.count; i++) {
@@ -896,6 +922,9 @@ static void spare_files(const struct resolver *resolver, const struct scan_file 
         resolution->may_hide_newer = true;
     }
 
+    /*
+     * Keep the earlier index's version, if neither a tombstone nor a higher generation replaces it.
+     */
     if (info_is_visible(known) && resolution->change != RESOLVE_KEPT &&
         !is_deleted(group, known->generation) &&
         (!chosen || chosen->generation < known->generation))
@@ -956,9 +985,12 @@ static bool was_lost(const struct resolver *resolver)
     const struct record *known = resolver->known;
     if (known->loss_acknowledged)
         return true;
+
+    /* Every bad file must have been missing, and none corrupt. This does not apply to sidecars. */
     if (!record_is_lost(known) || known->bad.corrupt || key_is_sidecar(&resolver->group->key))
         return false;
 
+    /* At least one of the files must belong on a volume that the store still has. */
     for (size_t i = 0; i < known->location_count; i++)
         if (inventory_find(resolver->options.inventory, known->locations[i]))
             return true;
@@ -1001,6 +1033,8 @@ static enum status merge_known(const struct resolver *resolver, const struct sca
     }
 
     resolution->presumed_deleted = is_unexplained;
+
+    /* An operator's acknowledgement stays while the same version is lost. */
     if (known->loss_acknowledged && record->generation == known->generation &&
         record_is_lost(record))
         record->loss_acknowledged = record->suspect = true;
@@ -1066,7 +1100,7 @@ static enum status record_loss(const struct resolver *resolver, const struct sca
              i++)
             if (list->items[i].generation == record->generation)
                 st = record_add_file(record, replica_at(list->items[i].location));
-    } else { /* It may have been changed before it vanished. */
+    } else { /* It may have been changed before it vanished, so it gets a new generation. */
         record->generation = known->generation + 1;
         record->naming = NAMING_LARDER;
         st = record_copy_files(record, known);
@@ -1119,6 +1153,8 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
         st = assign_forms(resolver, &version, chosen, resolution);
     else
         st = assign_files(resolver, &group->files, chosen, resolution);
+
+    /* If the chosen generation had been deleted or overwritten, the key has started again. */
     if (chosen && was_passed(known, chosen->generation)) {
         forget_earlier_tombstone(&group->tombstones, record);
         resolution->may_be_old = !is_dated_later(resolver, chosen->generation);

@@ -103,6 +103,10 @@ static enum status inherit_manifest(struct record *record, const struct record *
     return record_set_manifest(record, manifest);
 }
 
+/*
+ * Gives the record a manifest for each code. The candidates are the earlier index's manifest and
+ * those of the winner's fragments, and the one with the most support wins.
+ */
 static enum status choose_manifests(const struct version *version, const struct scan_file *chosen,
                                     const struct record *known, struct record *record)
 {
@@ -136,6 +140,8 @@ static enum verdict judge_replica(const struct scan_file *file, const struct sca
 {
     if (!content_is_intact(file))
         return CORRUPT;
+
+    /* Only generation 0 can have several objects, so a later replica that differs is corrupt. */
     if (!content_matches(file, chosen))
         return file->generation ? CORRUPT : OTHER_OBJECT;
     return record->manifest_count && file->size != record->manifests[0].size ? CORRUPT : GOOD;
@@ -151,6 +157,7 @@ static enum verdict judge_fragment(const struct scan_file *file, const struct sc
     if (file->has_manifest && (!manifest || !content_matches(file, chosen)))
         return OTHER_OBJECT;
 
+    /* Without any manifest for its code, only the fragment's size can tell anything. */
     if (!manifest) {
         bool has_other_size = content_is_shown(chosen) &&
                               file->size != label_file_size(file->label, scan_object_size(chosen));
@@ -161,6 +168,7 @@ static enum verdict judge_fragment(const struct scan_file *file, const struct sc
         (file->md5[0] && strcmp(file->md5, record_file_md5(record, file->label)) != 0))
         return CORRUPT;
 
+    /* A fragment without its manifest is good if the earlier index lists it for the same object. */
     bool is_vouched_for =
         !file->is_unsealed && was_listed(known, file) && strcmp(known->md5, record->md5) == 0;
     return file->has_manifest || is_vouched_for ? GOOD : UNPROVEN;
@@ -208,7 +216,7 @@ enum status resolve_forms_assign(const struct version *version, const struct sca
 {
     struct record *record = &resolution->record;
     size_t volumes[RECORD_REPLICAS_MAX] = {0};
-    uint64_t usable = 0;
+    uint64_t usable = 0; /* The bits of the files that are good, or that the store can restore. */
     enum status st = choose_manifests(version, chosen, known, record);
 
     for (size_t i = 0; i < version->count && !st; i++) {
@@ -219,6 +227,7 @@ enum status resolve_forms_assign(const struct version *version, const struct sca
         resolution->corrupt += verdict == CORRUPT;
         resolution->unproven += verdict == UNPROVEN;
 
+        /* Each file is spared, becomes garbage, or is listed in the record. */
         if (verdict == OTHER_OBJECT && may_be_newer(file, chosen)) {
             resolution->may_hide_newer = true;
         } else if (verdict == OTHER_OBJECT || record->location_count == RECORD_REPLICAS_MAX ||
@@ -252,6 +261,8 @@ enum status resolve_forms_keep(struct record *record, const struct record *known
     const struct object_file file = record_file(known, i);
     if (record_has_file(record, file))
         return ST_OK;
+
+    /* A fragment of another object is of no use. */
     if (record->location_count == RECORD_REPLICAS_MAX ||
         (label_is_fragment(file.label) && strcmp(known->md5, record->md5) != 0))
         return record_add_garbage(record, known->generation, known->naming, file);

@@ -260,6 +260,7 @@ static size_t write_entry(unsigned char entry[ENTRY_MAX], const struct key *key,
     return len + TAIL;
 }
 
+/* Returns how many bytes of a struct scan_file are stored. The manifest is its last member. */
 static size_t stored_size(bool has_manifest)
 {
     return has_manifest ? sizeof(struct scan_file) : offsetof(struct scan_file, manifest);
@@ -315,6 +316,11 @@ enum status scan_add_record(struct scan *scan, const struct key *key, const stru
     struct version_parts parts;
     SCOPED_BUF value = BUF_INIT;
     (void)version_key_split(key->bytes, key->len, &parts);
+
+    /*
+     * A record's entry has the round in place of the generation, and IS_NULL_KEY in place of
+     * NAMING.
+     */
     size_t len = write_entry(entry, key, RECORD, scan->round, 0, parts.id.kind == VERSION_NULL,
                              REPLICA_LABEL);
 
@@ -397,6 +403,7 @@ static enum status read_record(const struct scan_reader *reader, const char *tai
         return ST_OK;
 
     size_t work_len = len - value_len - 1;
+    /* tail[13] is IS_NULL_KEY; see scan.h. */
     return record_decode(tail[13] ? &group->null_record : &group->record, value_len ? value : NULL,
                          value_len, work_len ? value + value_len + 1 : NULL, work_len);
 }
@@ -459,6 +466,10 @@ static enum status read_group(const struct scan_reader *reader, struct scan_grou
     group->store_labels = reader->scan->labels;
 
     for (; !(st = current_entry(reader, &entry, &len)); ldb_iter_next(reader->iter)) {
+        /*
+         * An object's GROUP is also a prefix of the GROUPs of its history keys, which end the group
+         * too.
+         */
         if (len <= prefix_len || memcmp(entry, prefix, prefix_len) != 0 ||
             (unsigned char)entry[prefix_len] == HISTORY)
             return ST_OK;
@@ -478,6 +489,7 @@ static enum status read_key(const char *entry, size_t len, struct key *key)
     if (len == key_len + 1 + TAIL)
         return ST_OK;
 
+    /* Build a history key for the object, and then overwrite its tail with the stored one. */
     if (len != key_len + 2 + VERSION_TAIL + TAIL ||
         version_key(key, key, (struct version_id){VERSION_NULL, 0}))
         return ST_CORRUPT;

@@ -19,7 +19,7 @@ struct stored_settings {
     const struct inventory *inventory;
     struct http_fetcher *fetcher;
     struct scan_reader *reader;
-    /* The last question to stored_settings_may_lock() was about the settings in `group`. */
+    /* These cache the last result of stored_settings_may_lock(), and that bucket's files. */
     struct scan_group group;
     bool may_lock;
 };
@@ -109,6 +109,8 @@ bool stored_settings_may_lock(struct stored_settings *settings, const struct key
     struct key name;
     const char *bucket = key->bytes + 1;
     size_t len = strcspn(bucket, "/");
+
+    /* No bucket can have such a long name. */
     if (len > KEY_BUCKET_MAX)
         return false;
 

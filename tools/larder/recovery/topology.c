@@ -74,6 +74,7 @@ static const char *fetch_report(struct topology *topology, struct http_fetcher *
     if (http_fetch_status(fetcher) != 200)
         return body;
 
+    /* Only a report from the leader of the expected shard and store counts. */
     struct json *json = json_parse(body, len, NULL);
     bool matches = shard_report_read(report, json) && report->map->number &&
                    report->map->self == topology->map->shards[i].name &&
@@ -129,7 +130,8 @@ static enum status fetch_reports(struct topology *topology, const struct buf *he
         if (!report->map)
             continue;
 
-        /* Compare the shard's incarnations, and adopt whatever is newer in its report. */
+        /* A shard is stale if it runs an index that has been replaced; see next_incarnation().
+         * Adopt whatever is newer in its report. */
         const struct shard *itself = shard_map_find(report->map, shard->name);
         report->stale |= itself && itself->incarnation < shard->incarnation;
         if (itself && itself->incarnation > shard->incarnation)
@@ -211,6 +213,8 @@ enum status topology_check(const struct topology *topology, const struct owner_l
     const struct shard_map *map = topology->map;
     if (!list->count)
         return ST_OK;
+
+    /* The comparison of the counts adds 1 for the first exception. */
     if (map && list->number && list->number <= map->number + (list->count == map->count))
         return ST_OK;
     if (!map && list->count == 1 && !owner_has_left(list, 1))
@@ -294,6 +298,10 @@ enum status topology_announce(struct topology *topology)
     uint64_t until = loop_now_ms() + ANNOUNCE_MS;
     self->incarnation = next_incarnation(topology);
 
+    /*
+     * Repeat the heartbeats until all shards have acknowledged the new index. `awaited` is one that
+     * has not, or 0.
+     */
     while (!st) {
         st = send_heartbeats(topology, self);
         if (st)

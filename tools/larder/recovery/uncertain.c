@@ -47,6 +47,11 @@ static uint64_t fetch_recovery_time(struct client *client)
     enum status st;
     SCOPED_JSON *json = client_get_json(client, "/?list&limit=1&lineage", &st);
     const struct json *shards = json_member(json, "lineage");
+
+    /*
+     * The result is at least 1, because 0 means that it has not been fetched. An empty lineage
+     * counts as a failure.
+     */
     int64_t last = json_count(shards) ? 1 : INT64_MAX;
     for (size_t i = 0; i < json_count(shards); i++) {
         int64_t created = json_int(json_member(json_item(shards, i), "created"), 0);

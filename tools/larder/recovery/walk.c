@@ -398,6 +398,8 @@ static enum status add_quarantined(const struct walker *walker, const struct jso
         }
 
         listing_item_of_quarantine(entry, &item);
+
+        /* Describe the file as it was when it was intact (struct scan_file). */
         if (item.has_expected || naming_is_marker(file.naming))
             item.size = item.expected;
         describe_file(&file, &item, headers);
@@ -411,6 +413,7 @@ static enum status add_quarantined(const struct walker *walker, const struct jso
     return st;
 }
 
+/* Adds the current location's tombstones and quarantined files to the scan. */
 static enum status walk_metadata(struct walker *walker)
 {
     const struct location *location = &walker->walk->locations[walker->location];
@@ -511,6 +514,7 @@ static enum status walk_locations(struct walk *walk, unsigned threads)
     if (!workers)
         return ST_NO_MEMORY;
 
+    /* The second pool gets one item per thread, and each takes directories until none is left. */
     for (size_t i = 0; i < walk->location_count; i++)
         walk->start_count += walk->starts[i].count;
     workers = workers_new(threads, &walking);

@@ -16,6 +16,7 @@
 #include "tools/larder/api/volume.h"
 #include "tools/larder/recovery/old_disk.h"
 
+/* Adds a volume or a disk that cannot be used to `skipped`. */
 static enum status skip(struct live_disks *disks, const char *location, bool is_given_up)
 {
     struct option_list *list = &disks->skipped;
@@ -31,7 +32,8 @@ static enum status skip(struct live_disks *disks, const char *location, bool is_
     return copy ? ST_OK : ST_NO_MEMORY;
 }
 
-/* Other machines use the same paths, so a directory counts only if it has the disk's identity. */
+/* Adds the disk to `local` if it is in the volume directory `dir` of this machine. Other machines
+ * use the same paths, so a directory counts only if it has the disk's identity. */
 static enum status add_if_local(struct live_disks *disks, struct live_disk *disk, const char *dir,
                                 const struct disk_health *health)
 {
@@ -56,6 +58,7 @@ static enum status add_if_local(struct live_disks *disks, struct live_disk *disk
     return ST_OK;
 }
 
+/* Sorts each of the volume's disks into `skipped`, `local` or `remote_ids`. */
 static enum status add_volume(struct live_disks *disks, struct http_fetcher *fetcher,
                               const struct listed_volume *volume)
 {
@@ -129,6 +132,8 @@ void live_disks_free(struct live_disks *disks)
 uint64_t live_disk_space(const struct live_disk *disk)
 {
     struct statvfs fs;
+
+    /* Only root and the owner of the disk's directory can create files as that owner. */
     bool may_write = disk->accepts_files && (!geteuid() || geteuid() == disk->stat.st_uid);
     if (!may_write || fstatvfs(disk->fd, &fs))
         return 0;

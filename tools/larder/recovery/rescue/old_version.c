@@ -12,6 +12,7 @@
 #include "tools/larder/recovery/old_disk.h"
 #include "tools/larder/recovery/rescue/rescued_file.h"
 
+/* What the old files of one version have shown so far. `rec` is the record that is being built. */
 struct survey {
     const struct key *home;
     struct record *rec;
@@ -28,7 +29,8 @@ static int read_file(struct rescued_file *file, const struct survey *survey, int
     return rescued_file_read(file, dir);
 }
 
-/* Returns why the file cannot be trusted, or NULL. Completes its MD5 if that was pending. */
+/* Returns why the file cannot be trusted, or NULL. It also sets `file->md5` for a delete marker,
+ * and for a file that has only a matching block digest. `expected` points to that member. */
 static const char *verify(const struct key *home, struct scan_file *file,
                           const struct rescued_file *source)
 {
@@ -52,6 +54,7 @@ static const char *verify(const struct key *home, struct scan_file *file,
     return NULL;
 }
 
+/* Adds a verified file to the survey. Returns why that is not possible, or NULL. */
 static const char *add_intact(struct survey *survey, const struct scan_file *file)
 {
     struct record *rec = survey->rec;
@@ -91,6 +94,7 @@ static const char *examine(struct survey *survey, struct scan_file file)
         return strerror(error);
     }
 
+    /* Read the attributes through the descriptor, so that they are those of the file just read. */
     SCOPED_BUF headers = BUF_INIT;
     char path[32];
     (void)snprintf(path, sizeof path, "/proc/self/fd/%d", source.source);
@@ -116,6 +120,10 @@ static bool has_free_paths(const struct survey *survey, const struct live_disk *
     return is_free;
 }
 
+/*
+ * Lists the files in the record at the first local disk that can accept them. Nothing is copied
+ * yet. Returns why that is not possible, or NULL.
+ */
 static const char *place(const struct survey *survey, const struct live_disks *live, uint64_t size)
 {
     for (size_t n = 0; n < live->count; n++) {
@@ -150,6 +158,7 @@ const char *old_version_describe(struct revival_part *part, const struct scan_gr
     part->rec.generation = newest->generation;
     part->rec.naming = newest->naming;
 
+    /* A flawed file matters only if the other files are not enough to read the object. */
     const char *why = "these disks have too few of its fragments. Give all old disks at once";
     for (size_t i = 0; i < group->files.count; i++) {
         const struct scan_file *file = &group->files.items[i];

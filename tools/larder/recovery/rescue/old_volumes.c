@@ -22,16 +22,23 @@ enum { DEPTH_MAX = 8 }; /* This finds "var/lib/larder/volume/sv00/aa/bb" on an o
 struct search {
     struct old_volumes *old;
     const struct live_disks *live;
+    /* Whether an old volume was found, whether a directory was skipped because a running server
+     * uses it, and whether an error has ended the search. */
     bool is_found, has_live, is_refused;
-    int error;
+    int error; /* The errno of the last directory that could not be read, or 0. */
 };
 
+/* Returns whether the directory could be the "aa" or the "bb" of a replica's path. */
 static bool is_branch(const FTSENT *dir)
 {
     return dir->fts_level > 0 && dir->fts_namelen == 2 &&
            strspn(dir->fts_name, "0123456789abcdef") == 2;
 }
 
+/*
+ * Returns whether the directory is one of the store's local disks, or a volume server has locked
+ * it.
+ */
 static bool is_live(const struct live_disks *live, const FTSENT *dir)
 {
     for (size_t i = 0; i < live->count; i++)
@@ -42,6 +49,7 @@ static bool is_live(const struct live_disks *live, const FTSENT *dir)
            (dir->fts_level == FTS_ROOTLEVEL && old_disk_is_locked(dir->fts_path, ".."));
 }
 
+/* Returns whether the directory is an index that a running master has locked. */
 static bool is_open_index(const FTSENT *dir)
 {
     char path[PATH_MAX];
@@ -56,8 +64,9 @@ static bool is_open_index(const FTSENT *dir)
     return is_held;
 }
 
-/* A disk that is in use shows no lock if a WebDAV server serves it, or if it is a subvolume of a
- * server in a container. Comparing it with the store would compare it with itself. */
+/* Sets `doubt` if the store may be using the volume although it is not locked. A disk that is in
+ * use shows no lock if a WebDAV server serves it, or if it is a subvolume of a server in a
+ * container. Comparing it with the store would compare it with itself. */
 static void check_identity(struct search *search, int volume)
 {
     SCOPED_BUF id = BUF_INIT;
@@ -111,7 +120,8 @@ static void add_volume(struct search *search, FTSENT *dir, const char *path)
     search->is_refused = true;
 }
 
-/* Returns true if the directory is worth entering. A copy of a volume may lack ".larder". */
+/* Records what the directory shows, and returns true if it is worth entering. A volume is
+ * recognized by ".larder", or by "aa/bb" because a copy of a volume may lack ".larder". */
 static bool visit(struct search *search, FTSENT *dir)
 {
     if (is_branch(dir) && is_branch(dir->fts_parent)) {
@@ -123,6 +133,7 @@ static bool visit(struct search *search, FTSENT *dir)
         for (FTSENT *above = dir; above->fts_level >= FTS_ROOTLEVEL; above = above->fts_parent)
             above->fts_pointer = search;
     } else {
+        /* The "aa" directories of a volume that has been found need no search. */
         bool is_known = is_branch(dir) && dir->fts_parent->fts_number;
         return dir->fts_level < DEPTH_MAX && !is_known;
     }

@@ -28,7 +28,11 @@
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
-enum { TRIES = 5, MARGIN_MS = 500, REQUEST_MS = 60000 };
+enum {
+    TRIES = 5,
+    MARGIN_MS = 500, /* The files must have their names this long before the master's lock ends. */
+    REQUEST_MS = 60000
+};
 
 struct job {
     struct rescue *rescue;
@@ -51,6 +55,7 @@ struct job {
 static const char *judge(const struct record *rec, const struct rescued_file *file,
                          struct label label, struct arrival *seen)
 {
+    /* A replica is its own object. A fragment's manifest replaces this size and MD5. */
     struct manifest manifest = {.size = (uint64_t)file->stat.st_size};
     memcpy(manifest.md5, file->md5, sizeof manifest.md5);
     if (label_is_fragment(label)) {
@@ -63,6 +68,7 @@ static const char *judge(const struct record *rec, const struct rescued_file *fi
             return "the fragment is corrupt";
     }
 
+    /* If the record has no MD5, the file must agree with those that were found before it. */
     const char *expected = rec->md5[0] ? rec->md5 : seen->md5;
     if (*expected && strcmp(expected, manifest.md5) != 0)
         return "the file is corrupt, or holds an earlier object with this key";
@@ -109,7 +115,8 @@ static bool find_file(struct job *job, const char *volume, struct label label)
 /* --- Step 2 --- */
 
 /* Returns false if the disk has another file at the path of file `i`, unless the record shows that
- * file to be a corrupt one of this version. Any other file may be an object's only copy. */
+ * file to be a corrupt one of this version. Any other file may be an object's only copy. This also
+ * sets the file's `replaces` for this disk. */
 static bool may_use_path(struct job *job, const struct live_disk *disk, size_t i)
 {
     const struct record *rec = &job->info.record;
@@ -127,7 +134,8 @@ static bool may_use_path(struct job *job, const struct live_disk *disk, size_t i
             record_has_file(rec, (struct object_file){disk->location, job->labels[i]}));
 }
 
-/* Prefers a disk on which the object belongs, so that the repair need not move it. */
+/* Returns the position at which choose_disk() starts. It prefers a disk on which the object
+ * belongs, so that the repair need not move it. */
 static size_t preferred_disk(const struct job *job)
 {
     const struct live_disks *live = &job->rescue->live;
@@ -135,7 +143,7 @@ static size_t preferred_disk(const struct job *job)
         for (size_t n = 0; n < live->count; n++)
             if (!strcmp(job->info.wanted[i], live->local[n].location))
                 return n;
-    return job->rescue->files; /* This spreads the other objects. */
+    return job->rescue->files; /* This growing count spreads the other objects over the disks. */
 }
 
 /* Returns a disk that can accept the files, or NULL. */
@@ -210,7 +218,8 @@ static bool is_still_wanted(const struct job *job)
     return is_wanted;
 }
 
-/* Returns 0 or an errno. ECANCELED means that the reason has been printed. */
+/* Copies the files to the disk, announces them, and gives them their names. Returns 0 or an errno.
+ * ECANCELED means that the reason has been printed. */
 static int deliver(struct job *job, const struct live_disk *disk)
 {
     int error = 0;
@@ -263,7 +272,9 @@ static bool deliver_patiently(struct job *job)
         if (!job->rescue->dry_run)
             error = deliver(job, disk);
         if ((error == ETIMEDOUT || error == ENOENT) && tries < TRIES) {
-            interrupt_sleep(ARRIVAL_MS); /* Waiting for the last lock would use up the next. */
+            /* Let the previous lock end first. A deadline counts from the start of its request, so
+             * a request that had to wait for the lock would leave no time for the files. */
+            interrupt_sleep(ARRIVAL_MS);
             continue;
         }
 
@@ -275,7 +286,8 @@ static bool deliver_patiently(struct job *job)
     }
 }
 
-/* Delivers any files that have been found, and empties the job for the next form. */
+/* Delivers any files that have been found, and empties the job for the next form. Returns whether
+ * files were delivered. */
 static bool finish_form(struct job *job)
 {
     bool is_delivered = false;

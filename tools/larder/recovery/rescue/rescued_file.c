@@ -53,6 +53,7 @@ static int open_parent(const struct rescued_file *file, int dir, bool creates)
     return fd;
 }
 
+/* Reads the source at an offset. If the source is a stub, its bytes come from the shared file. */
 static ssize_t read_chunk(const struct rescued_file *file, char chunk[CHUNK], off_t at)
 {
     if (file->shared < 0)
@@ -88,6 +89,8 @@ static int transfer(const struct rescued_file *file, int to, char hex[MD5_HEX + 
 int rescued_file_read(struct rescued_file *file, int dir)
 {
     const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC;
+
+    /* `source` holds the file's directory until the file itself is open. */
     replace_fd(&file->source, open_parent(file, dir, false));
     if (file->source >= 0)
         replace_fd(&file->source, openat(file->source, name_of(file), flags));
@@ -129,7 +132,8 @@ static int copy_attributes(int from, int to, bool is_unlinked)
     return 0;
 }
 
-/* Creates the directories and the empty copy. setfsuid() affects only the calling thread. */
+/* Creates the directories and the empty copy as the owner of the disk's directory. setfsuid()
+ * affects only the calling thread. */
 static int create_copy(struct rescued_file *file, const struct live_disk *disk)
 {
     gid_t gid = (gid_t)setfsgid(disk->stat.st_gid);

@@ -23,13 +23,15 @@ struct reviver {
     const struct rescue *rescue;
     struct client *client;
     struct revive_choice *choice;
+    /* A second reader of the unknown files, and the result of its latest lookup. */
     struct scan_reader *lookup;
     struct scan_group looked_up;
     /* The remaining members describe the current object. */
     struct key object;
-    bool is_named;
+    bool is_named; /* Whether the user has given its key. */
+    /* What has become of its newest unknown version. */
     enum { NEWEST_AWAITED, NEWEST_IN_STORE, NEWEST_SKIPPED } newest;
-    struct scan_group null; /* It has files until it is the null version's turn. */
+    struct scan_group null; /* The null version, which waits here until it is its turn. */
 };
 
 static void say_skipped(const struct key *home, const char *why)
@@ -87,7 +89,7 @@ static enum status offer(struct reviver *reviver, const struct key *home,
     enum status st = post(reviver, revival);
 
     switch (st ? 0 : client_status(reviver->client)) {
-    case 200:
+    case 200: /* The index already has it. */
         say_if_public(reviver, home);
         return ST_OK;
     case 204:
@@ -125,7 +127,8 @@ static const char *add_sidecar(struct reviver *reviver, struct revival *revival)
     if (!group->files.count)
         return NULL;
 
-    /* An earlier object with generation 0 may have left it. */
+    /* Ignore a sidecar that is older than its version. An earlier object with generation 0 may have
+     * left it. */
     if (!revival->generation &&
         old_disk_newest(&group->files)->modified < revival->version.meta.time_ms)
         return NULL;
@@ -137,7 +140,8 @@ static const char *add_sidecar(struct reviver *reviver, struct revival *revival)
     return "it would lose its tags, lock and ACL, which the line above is about";
 }
 
-/* Returns why the group's version or sidecar cannot return, or NULL. */
+/* Fills in the revival of the group's version or sidecar. Returns why it cannot be brought back, or
+ * NULL. */
 static const char *describe(struct reviver *reviver, const struct scan_group *group,
                             struct revival *revival)
 {
@@ -159,6 +163,7 @@ static const char *describe(struct reviver *reviver, const struct scan_group *gr
     return add_sidecar(reviver, revival);
 }
 
+/* Revives one version or sidecar. ST_CONDITION stands for a skipped one, which is no failure. */
 static enum status revive_group(struct reviver *reviver, const struct scan_group *group)
 {
     struct revival revival = {.dry_run = reviver->rescue->dry_run};
@@ -177,7 +182,8 @@ static enum status revive_group(struct reviver *reviver, const struct scan_group
     return st == ST_CONDITION ? ST_OK : st;
 }
 
-/* Revives the waiting null version, unless a version with this generation must precede it. */
+/* Revives the waiting null version, unless a version with this generation is newer and must precede
+ * it. With generation 0, the null version waits no longer. */
 static enum status revive_null(struct reviver *reviver, uint64_t generation)
 {
     const struct scan_list *files = &reviver->null.files;
@@ -216,6 +222,7 @@ static enum status visit(struct reviver *reviver, const struct scan_group *group
     if (st || !(reviver->choice->all || reviver->is_named))
         return st;
 
+    /* The null version is only put aside, for revive_null(). */
     if (id.kind == VERSION_NONE)
         return scan_lookup(reviver->lookup, &object, &reviver->null);
 

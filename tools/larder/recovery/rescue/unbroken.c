@@ -23,18 +23,30 @@ uint64_t unbroken_since(const struct json *lineage, const struct owner *owner)
     uint64_t sequence = json_unsigned(lineage, "sequence");
     uint64_t created = json_unsigned(lineage, "created");
     uint64_t reconciled = json_unsigned(lineage, "reconciled");
+
+    /*
+     * The index must belong to the owner's store, know its creation time, and not await
+     * reconciliation.
+     */
     if (strcmp(string_member(lineage, "store"), owner->store) != 0 || !created ||
         json_bool(json_member(lineage, "restored"), true))
         return UINT64_MAX;
 
+    /* The index must have come at least as far in the owner's epoch as the volume has recorded. */
     bool is_current = !strcmp(string_member(lineage, "epoch"), owner->epoch.id);
     uint64_t reached = is_current ? sequence : json_unsigned(lineage, "reached");
     if (!reached || reached < owner->epoch.number)
         return UINT64_MAX;
 
+    /*
+     * If the index has been replaced since the owner was saved, the owner belongs to an earlier
+     * one.
+     */
     bool was_replaced = sequence >= SEQUENCE_AFTER_BREAK;
     if (was_replaced && owner->epoch.number < SEQUENCE_AFTER_BREAK)
         return UINT64_MAX;
+
+    /* After a break, the history begins with the latest recovery, plus a margin for the clocks. */
     if (!was_replaced && !reconciled)
         return created;
     return (created > reconciled ? created : reconciled) + SKEW_MS;
@@ -92,6 +104,7 @@ struct unbroken_span unbroken_find(struct client *client, const char *volume)
     if (!dir)
         return span;
 
+    /* `shards` starts at 1 only to enter the loop, and becomes 0 after a failure. */
     size_t owners = 0, shards = 1;
     for (const struct dirent *entry; shards && (entry = readdir(dir));) {
         if (!owner_shard_of_file(entry->d_name))
