@@ -76,6 +76,10 @@ bool account_options_permissions(const struct option_list *words, unsigned *perm
     return true;
 }
 
+/*
+ * Sets the account's policies or groups, as `detail` says, to a list with commas. Without any
+ * names, the account stays unchanged.
+ */
 static bool parse_names(const struct option_list *names, enum account_detail detail,
                         struct account_text *account, struct buf *why)
 {
@@ -108,7 +112,8 @@ bool account_options_groups(const struct option_list *names, struct account_text
     return parse_names(names, DETAIL_GROUPS, account, why);
 }
 
-/* Returns why the prefix is invalid, or NULL. */
+/* Appends a space and the prefix in its stored form, such as "/photos/". Returns why the prefix is
+ * invalid, or NULL. */
 static const char *add_prefix(const char *text, bool is_bucket, struct buf *out)
 {
     bool is_url = strncasecmp(text, S3_SCHEME, strlen(S3_SCHEME)) == 0;
@@ -125,6 +130,7 @@ static const char *add_prefix(const char *text, bool is_bucket, struct buf *out)
     if (is_bucket && strpbrk(path, " ;"))
         return "separate buckets with commas";
 
+    /* Two bytes of the key are reserved for the slashes that may be added. */
     char bytes[KEY_MAX];
     long len = key_decode(bytes, KEY_MAX - 2, path, strlen(path));
     if (len < 0 || memchr(bytes, 0, (size_t)len))
@@ -157,6 +163,7 @@ static const char *read_secret(const char *path, struct buf *content)
 {
     if (strcmp(path, "-") != 0) {
         enum status st = durable_read(AT_FDCWD, path, content);
+        /* ST_CORRUPT means that the file is too large. The check of its content reports that. */
         return st && st != ST_CORRUPT ? file_advice_unreadable(path, errno) : NULL;
     }
 

@@ -148,7 +148,8 @@ bool accounts_apply(struct client *client, const struct account_change *change,
                     struct accounts_call *call, struct account_text *stored, struct buf *why)
 {
     /* An addition may be repeated only if its secret key was generated. Otherwise, an identical
-     * account might have existed before this request. */
+     * account might have existed before this request. For an addition, `force` lets the repeated
+     * request succeed. */
     bool adds = change->action == ACCOUNT_ADD, is_unique = adds && change->generated;
     struct account_request request = {.action = change->action,
                                       .wanted = *change->wanted,
@@ -190,6 +191,7 @@ struct json *accounts_change_policy(struct client *client, enum account_action a
     buf_addf(&request.name, POLICY_ENTRY "%s", name);
     account_text_set(&request.wanted, DETAIL_DOCUMENT, document);
 
+    /* Keep the dialect of a stored policy. A policy that does not exist counts as built in here. */
     const struct json *old = accounts_find_policy(list, name);
     if (!json_bool(json_member(old, "builtin"), true))
         account_text_set(&request.wanted, DETAIL_DIALECT, json_text(json_member(old, "dialect")));

@@ -30,9 +30,11 @@ struct batch {
     struct progress *progress; /* NULL unless standard error is a terminal. */
     uint64_t total_items, total_bytes;
     bool listing_failed;
-    _Atomic uint64_t results[BATCH_STORE_ERROR + 1];
+    _Atomic uint64_t results[BATCH_STORE_ERROR + 1]; /* The number of items with each result. */
     _Atomic uint64_t bytes; /* The total size of the items with the result BATCH_DONE. */
     atomic_uint errors_in_a_row;
+    /* `aborted` stops the operation. `met_existing_key` is set if the master has refused to
+     * overwrite an object. */
     atomic_bool aborted, met_existing_key;
 };
 
@@ -72,6 +74,7 @@ bool batch_add(struct batch *batch, const struct listed_object *object, const ch
 
 bool batch_omit(struct batch *batch, enum batch_result result, const char *path, const char *why)
 {
+    /* The pass that only counts reports nothing, because the second pass meets the file again. */
     if (batch->workers) {
         output_file_error(result == BATCH_SKIPPED ? "skipped" : "could not store", path, why);
         batch->results[result]++;
@@ -155,7 +158,8 @@ static bool job_connect(struct batch_job *job)
     return false;
 }
 
-/* Returns whether the item failed after a signal, in which case the failure is not counted. */
+/* Returns whether the item failed after a signal, in which case the failure is not counted. The two
+ * failures are the last values of the enum. */
 static bool is_interrupted(enum batch_result result)
 {
     return result >= BATCH_FAILED && interrupt_seen();
@@ -201,6 +205,10 @@ enum batch_result batch_fail(const struct batch_job *job, const char *action, co
     return fail(action, &job->object->key, why);
 }
 
+/*
+ * Classifies a failed request. A missing response, a refused access key and an unavailable store
+ * are likely to affect the other items too.
+ */
 static enum batch_result failure_of(enum status st, int http)
 {
     return st || http == 401 || http == 403 || http > 500 ? BATCH_STORE_ERROR : BATCH_FAILED;
@@ -373,6 +381,11 @@ int batch_run(const struct batch_plan *plan)
 
     uint64_t failed = batch.results[BATCH_FAILED] + batch.results[BATCH_STORE_ERROR];
     bool flushed = output_flush();
+
+    /*
+     * A successful batch prints its summary only on a terminal. Any other prints it if an item was
+     * done or has failed.
+     */
     bool ok = flushed && listed && !failed && should_continue(&batch);
     bool has_results = failed || batch.results[BATCH_DONE];
     if (ok ? output_is_terminal() : has_results)

@@ -413,6 +413,10 @@ static enum status follow_redirect(struct client *client, bool redirected, uint6
     return interrupt_seen() ? ST_CLOSED : ST_OK;
 }
 
+/*
+ * Returns the shard that sent the last response, or 0. The header has the shard's number, and then
+ * the version of the shard list.
+ */
 static unsigned long shard_of_response(const struct client *client)
 {
     const char *header = client_header(client, HEADER_SHARD);
@@ -548,6 +552,8 @@ bool client_should_retry(const struct client *client, enum status st, unsigned *
     int http = st ? status_http(st) : client_status(client);
     bool transient = http == 307 || http == 409 || http == 502 || http == 503;
     bool expired = client->down_since && loop_now_ms() - client->down_since >= GIVE_UP_MS;
+
+    /* Waiting cannot help if every master is unreachable because of a wrong configuration. */
     bool misconfigured = st == ST_UNAVAILABLE;
     for (size_t i = 0; i < client->count; i++)
         misconfigured = misconfigured && http_fault_is_misconfiguration(client->failures[i].fault);
@@ -607,7 +613,7 @@ void client_find_leader(struct client *client)
 {
     SCOPED_BUF url = BUF_INIT;
     uint64_t until = loop_now_ms() + ELECTION_MS;
-    bool lost = false;
+    bool lost = false; /* Whether a leader was named, but did not respond. */
     for (;;) {
         enum status st = fetch_leader_url(client, &url);
         bool expects_leader = url.len || lost;
@@ -760,6 +766,10 @@ static const char *advice_for(enum http_fault fault)
     return ". Check the address in -m URL or LARDER_MASTER, and the master's log";
 }
 
+/*
+ * Appends why each master has failed, and advice. A master that has rejected this client is
+ * `running`, so the user is not told to start it.
+ */
 static void explain_no_master(const struct client *client, struct buf *out)
 {
     const char *advice = "";

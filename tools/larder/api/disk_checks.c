@@ -10,10 +10,10 @@
 #include "tools/larder/terminal/interrupt.h"
 
 enum {
-    CHECK_PAUSE_MS = 200, /* The pause between polls of the volumes. */
-    CHECK_MS = 1000,      /* A master checks each volume twice in this time. */
-    CHECK_WAIT_MS = 30 * 1000,
-    READ_WAIT_MS = 60 * 1000 /* A sleeping disk that hangs is down after half of this time. */
+    CHECK_PAUSE_MS = 200,      /* The pause between polls of the volumes. */
+    CHECK_MS = 1000,           /* A master checks each volume twice in this time. */
+    CHECK_WAIT_MS = 30 * 1000, /* After this time, only the reads of the disks are awaited. */
+    READ_WAIT_MS = 60 * 1000   /* A sleeping disk that hangs is down after half of this time. */
 };
 
 /* Returns true if the volume has failed exactly one check. A volume is slow after one failed check,

@@ -184,6 +184,7 @@ static enum status parse_info(const struct json *json, struct info *info)
     record->suspect = json_bool(json_member(json, "suspect"), false);
     record->loss_acknowledged = json_bool(json_member(json, "loss_acknowledged"), false);
     info->is_unreadable = json_bool(json_member(json, "unreadable"), false);
+    /* The master sends "available" only for a key that it counts as under-replicated. */
     info->under_replicated = json_int(json_member(json, "available"), -1) >= 0;
     info->available = json_unsigned(json, "available");
     info->awaits_conversion = json_bool(json_member(json, "awaits_conversion"), false);
@@ -361,7 +362,8 @@ enum status keylist_next(struct keylist *list, struct info *info)
     list->index++;
     info_free(info);
     enum status st = parse_info(record, info);
-    bool is_restored = *list->query != 0; /* A restored index cannot change. */
+    /* Do not wait for an MD5 in a restored index, which cannot change. */
+    bool is_restored = *list->query != 0;
     if (st)
         client_explain(list->client, st, "parse a record in the list of keys", NULL);
     else if (record_awaits_md5(&info->record) && !is_restored)

@@ -55,6 +55,8 @@ static void add_query(const struct object_list *list, const char *start, struct 
 
     url_put_uint(path, "limit", 1000);
     url_put_flag(path, "start=");
+
+    /* parse_unlinked() has encoded only some bytes of `start`, so encode it fully. */
     if (list->unlinked && !key_from_path(&key, start, strlen(start)))
         key_encode(path, key.bytes, key.len);
     else

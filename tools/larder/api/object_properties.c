@@ -56,7 +56,8 @@ static enum fetched fetch_one(struct client *client, const struct key *key,
     return result;
 }
 
-/* For the key "/BUCKET/", S3 would use the tags of the bucket. */
+/* Returns whether the key is that of an object in a bucket. The key "/BUCKET/" is not, because S3
+ * would use the tags of the bucket for it. */
 static bool has_properties(const struct key *key)
 {
     return !key_is_internal(key->bytes, key->len) && settings_is_in_bucket(key);

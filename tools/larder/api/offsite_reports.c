@@ -18,6 +18,7 @@ static enum status send_request(struct client *client, const char *method, const
         .method = method, .repeatable = true, .timeout_ms = RESPONSE_MS};
     enum status st = ST_NO_MEMORY;
 
+    /* Retry temporary failures, unless no master responds at all. */
     for (unsigned tries = 0; buf_ok(path);) {
         st = client_send(client, &spec, path->data);
         if (st == ST_UNAVAILABLE || !client_should_retry(client, st, &tries))

@@ -23,9 +23,9 @@ static void host_in_address(const struct listed_volume *volume, char host[ADDRES
     (void)snprintf(host, ADDRESS_HOST_SIZE, "%s", valid ? address.host : text);
 }
 
-/* A volume's zone is its host name by default, and the index remembers zones. Returns true if all
- * volumes that have reported their host name use that default, and if `zone` consists of exactly
- * the volumes at `host`. */
+/* Returns whether `zone` can serve as the name of the machine at `host`. A volume's zone is its
+ * host name by default, and the index remembers zones. So this is true if all volumes that have
+ * reported their host name use that default, and `zone` has exactly the volumes at `host`. */
 static bool zone_names_machine(const struct volume_list *volumes, const char *zone,
                                const char *host)
 {
@@ -255,6 +255,8 @@ void report_describe_fit(struct buf *out, const struct store_status *status,
 bool report_is_coded(const struct store_status *status)
 {
     const struct status_erasure *erasure = &status->erasure;
+
+    /* A code has the form K+M. */
     return erasure->stored_codes.count || strchr(erasure->code, '+');
 }
 
@@ -340,7 +342,8 @@ void report_describe_low_space(struct buf *out, const struct volume_list *volume
 
 /* --- Other sentences --- */
 
-/* An effect of a newer release is also read as HEALTH_ALL, and is shown as it was sent. */
+/* This uses the text and not the parsed effect, because an effect that only a newer release knows
+ * is parsed as HEALTH_ALL too. Such an effect is shown as it was sent. */
 const char *report_refused(const struct status_problem *problem)
 {
     return strcmp(problem->refuses_text, "all") == 0 ? "reads and writes" : problem->refuses_text;
@@ -363,7 +366,8 @@ void report_describe_encryption(struct buf *out, const struct volume_list *volum
             (void)add_to_list(out, listed++, &volumes->items[i]);
 }
 
-/* A foreign volume without an explanation is a member whose disk was wiped or is not mounted. */
+/* The advice is only for a volume that may never have belonged to the store. A foreign volume
+ * without an explanation in `why` is a member whose disk was wiped or is not mounted. */
 void report_describe_removal(struct buf *out, const struct listed_volume *volume)
 {
     if (volume->now.state == VOLUME_FOREIGN && !volume->displaced && !volume->stale && *volume->why)
@@ -390,6 +394,7 @@ void report_describe_count(struct buf *out, const struct store_status *status)
 
 void report_describe_shard_move(struct buf *out, const struct status_move *move, const char *noun)
 {
+    /* One of `joins` and `leaves` is the shard's number, and the other is 0. */
     progress_counts(out,
                     move->joins ? "shard # is joining: # of about # "
                                 : "shard # is leaving: # of about # ",

@@ -26,7 +26,8 @@ void restore_walk_begin(struct restore_walk *walk, const struct restore *restore
         .has_history = *position != 0};
 }
 
-/* A key whose markers have just been removed may be listed as the latest a second time. */
+/* Reads the newest version of the next key. A key whose markers have just been removed may be
+ * listed as the latest a second time, so the previous key is skipped. */
 static enum status next_with_versions(struct restore_walk *walk, struct listed_object *newest)
 {
     enum status st = walk->versioning == BUCKET_UNVERSIONED ? ST_NOT_FOUND : ST_OK;
@@ -85,6 +86,7 @@ bool restore_walk_end(struct restore_walk *walk, enum status st, struct buf *why
 
 /* --- Restoring keys --- */
 
+/* An entry without a version is an unlinked key, which always has to be restored. */
 bool restore_concerns(const struct listed_object *newest, uint64_t at_ms)
 {
     return !newest->version.kind || (at_ms ? newest->time_ms > at_ms : newest->marker);
@@ -119,7 +121,8 @@ static bool restore_one(struct restore *restore, const struct listed_object *new
     return result != UNDO_FAILED;
 }
 
-/* A position may have passed through a browser, and becomes part of a query. */
+/* Returns whether the text is a position exactly as restore_step() writes it. A position may have
+ * passed through a browser, and becomes part of a query. */
 static bool is_position(const char *text)
 {
     struct key key;

@@ -60,8 +60,9 @@ static enum presence failure_of(const struct client *client, enum status st)
     return !st && (client_status(client) == 401 || client_status(client) == 403) ? DENIED : FAILED;
 }
 
-/* The record reveals an unlinked key, and needs no volume. However, only an ordinary read is open
- * to a download-only access key, and fails if the master cannot be sure that the key is absent. */
+/* Finds out whether the store has the key. It first asks for the record, which reveals an unlinked
+ * key and needs no volume. It then tries an ordinary read. Only that is open to a download-only
+ * access key, and only that fails if the master cannot be sure that the key is absent. */
 static enum presence find_key(struct client *client, const struct key *key, enum status *st)
 {
     SCOPED_INFO info = {0};
@@ -111,7 +112,9 @@ static enum presence find_permission(struct client *client, const struct key *ke
     return !*st && client_status(client) == 405 ? PRESENT : failure_of(client, *st);
 }
 
-/* Decides for an access key that may not read the literal key, by what it may write. */
+/* Decides for an access key that may not read the literal key, by what it may write. If it may not
+ * write the literal key, the URL means the bucket. If it may write only that key, the URL is
+ * literal. If it may write both, the meaning is unknown. */
 static enum s3_url_meaning decide_unread(struct client *client, const char *url,
                                          const struct key *literal, enum status *st)
 {
@@ -165,6 +168,7 @@ enum s3_url_meaning s3_url_resolve(struct client *client, const char *url, enum 
     if (use == S3_URL_FOLDER && bytes[len] != '/')
         bytes[++len] = '/';
 
+    /* If the literal name is no valid key, the URL can only mean the bucket. */
     enum s3_url_meaning meaning = S3_URL_BUCKET;
     if (!key_from_bytes(&literal, bytes, (size_t)len + 1))
         meaning = decide(client, url, &literal, use);
@@ -220,7 +224,8 @@ static void find_missing_bucket(struct client *client, const char *url, struct b
         buf_clear(name);
 }
 
-/* Asks the store again, because the exit status does not show whether anything was stored. */
+/* Tells the user if the bucket `name`, which was missing, exists now. It asks the store again,
+ * because the exit status does not show whether anything was stored. */
 static void note_new_bucket(struct client *client, const struct buf *name)
 {
     SCOPED_BUF note = BUF_INIT;
@@ -267,6 +272,7 @@ static int resolve_all(const struct s3_url_plan *plan, char *const *args, int co
 static const char *find_destination(const struct s3_url_plan *plan, char *const *args,
                                     const struct buf *texts, int count)
 {
+    /* The destination is the last argument, or the one before it if the last is a local path. */
     int i = count - 1 - (plan->last == S3_URL_PATH);
     if (!plan->stores || i < 0)
         return NULL;

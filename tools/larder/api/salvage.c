@@ -38,6 +38,10 @@ static void fail_to_write(struct salvage *salvage)
     salvage->failed = true;
 }
 
+/*
+ * Returns whether the last response has the object's size and the ETag of the first response. The
+ * first call remembers that ETag.
+ */
 static bool is_same_object(struct salvage *salvage)
 {
     const char *etag = client_header(salvage->download->client, "ETag");
@@ -68,6 +72,7 @@ static bool copy_range(struct salvage *salvage, uint64_t offset, uint64_t length
         download->version.kind ? versions_query(download->version, version_query) : "?relay";
     enum status st = client_key_send(download->client, &spec, download->key, query);
 
+    /* These failures mean that the range is unreadable. Any other ends the salvage. */
     int http = client_status(download->client);
     if (st == ST_PEER || (!st && (http == 500 || http == 503)))
         return false;
@@ -87,7 +92,8 @@ static bool copy_range(struct salvage *salvage, uint64_t offset, uint64_t length
     return !salvage->failed;
 }
 
-/* Copies the bytes from `offset` on, and returns the offset of the first unreadable one. */
+/* Copies the bytes from `offset` on, and returns the offset of the first unreadable one, or the
+ * size. The range is halved after each failure, until a single byte has failed. */
 static uint64_t copy_readable(struct salvage *salvage, uint64_t offset)
 {
     for (uint64_t length = RANGE_MAX; length && offset < salvage->object.size;) {

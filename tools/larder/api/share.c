@@ -99,8 +99,8 @@ static bool begin_url(struct share *share, const char *endpoint, char host[ADDRE
     return true;
 }
 
-/* Browsers and curl remove "." and ".." from a path, unless the slashes next to them are encoded.
- */
+/* Appends the key as a URL's path. The slashes next to "." and ".." are encoded, because browsers
+ * and curl would otherwise remove those components. */
 static void add_path(struct buf *path, const struct key *key)
 {
     const char *name = key->bytes + 1;
@@ -149,6 +149,8 @@ static bool make_url(struct share *share, const char *endpoint, bool is_open)
 static bool share_as(struct share *share, const struct account_report *account)
 {
     bool is_open = !account->has_name && account->admin;
+
+    /* The endpoint ends up NULL if the master is too old to report one, and "" if it has none. */
     const char *endpoint = share->endpoint ? share->endpoint : getenv("LARDER_S3_ENDPOINT");
     if (!endpoint || !*endpoint)
         endpoint = account->has_s3 ? account->s3 : NULL;
@@ -178,6 +180,10 @@ bool share_make(struct share *share)
     int http = st ? 0 : client_status(share->client);
     if (http == 404)
         return refuse(share, ": the master is too old for this. Upgrade it");
+
+    /*
+     * Without an access key, a refusal continues too, so that share_as() explains what is needed.
+     */
     bool lacks_access_key = !share->access_key && (http == 401 || http == 403);
     if (http != 200 && !lacks_access_key)
         return fail(share, st);

@@ -50,8 +50,9 @@ bool versions_find(struct client *client, const struct key *key, struct version_
     return true;
 }
 
-/* A longer key whose next byte is 1 may be listed before or among the wanted key's versions, so it
- * does not end them. */
+/* The index separates a key from its versions with the byte 1 (version.h). A longer key whose next
+ * byte is 1 may therefore be listed before or among the wanted key's versions, and does not end
+ * them. */
 bool versions_is_past(size_t len, const struct key *listed)
 {
     return listed->len > len && listed->bytes[len] != '\1';
@@ -84,6 +85,10 @@ void versions_end(struct version_list *list)
     buf_free(&list->key);
 }
 
+/*
+ * object_list_next() also returns ST_PEER for a response that is no list of versions. The HTTP
+ * status of that response is then the reason.
+ */
 void versions_why_unlisted(const struct client *client, enum status st, struct buf *why)
 {
     if (st == ST_PEER && client_status(client) == 200)

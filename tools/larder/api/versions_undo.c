@@ -1,4 +1,5 @@
-/* Makes an earlier version of one object current again; see versions.h. */
+/* Makes an earlier version of one object current again; see versions.h. A step that only reads or
+ * checks returns UNDO_DONE if the undo may continue. */
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -51,6 +52,10 @@ static enum undo_result fail_to_list(struct undo *undo, enum status st)
 
 /* --- Choosing the version --- */
 
+/*
+ * Returns whether this is the version to bring back. By default, that is the newest object that is
+ * not current. In a folder, a current object is accepted too, so that it stays as it is.
+ */
 static bool is_wanted(const struct undo *undo, const struct listed_object *entry, bool is_newest)
 {
     if (undo->version.kind)
@@ -91,7 +96,8 @@ static enum status read_versions(const struct undo *undo, struct plan *plan)
 
 /* --- Recognizing the copy that an earlier restore has made --- */
 
-/* The parts of a version that a copy keeps. `headers` does not depend on their order. */
+/* The parts of a version that a copy keeps. `headers` is a sum of their hashes, so it does not
+ * depend on their order. */
 struct likeness {
     char md5[MD5_HEX + 1];
     uint64_t headers;
@@ -112,7 +118,7 @@ static bool add_to_md5(void *md5, const char *data, size_t len)
     return true;
 }
 
-/* An object whose MD5 is not in the index has to be read. */
+/* Fills in `likeness`. A HEAD request is enough, unless the index lacks the object's MD5. */
 static enum undo_result read_likeness(struct undo *undo, const struct listed_object *version,
                                       struct likeness *likeness)
 {
@@ -262,7 +268,8 @@ static enum undo_result copy_version(struct undo *undo, const struct plan *plan)
     return UNDO_DONE;
 }
 
-/* A repeated request finds no unlinked object, so it cannot replace another client's object. */
+/* Copies the unlinked object onto its own key. The request may be retried, because a repeated one
+ * finds no unlinked object, and so cannot replace another client's object. */
 enum undo_result versions_undo_unlink(struct undo *undo)
 {
     const struct http_call_spec spec = {
@@ -327,6 +334,10 @@ static enum undo_result undo_without_version(struct undo *undo, const struct pla
     return UNDO_REFUSED;
 }
 
+/*
+ * Makes the wanted version's content current. Removing the delete markers is enough if the newest
+ * object is the `same`: the wanted version itself, or with `at_ms`, an identical copy of it.
+ */
 static enum undo_result bring_back(struct undo *undo, const struct plan *plan)
 {
     bool same = !plan->above.version.kind;

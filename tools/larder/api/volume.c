@@ -259,6 +259,7 @@ static void parse_attributes(const struct json *entry, struct listing_item *item
     item->unreadable = json_bool(json_member(entry, "unreadable"), false);
     item->created = json_unsigned(entry, "created");
 
+    /* A server that lists headers sends "time". If it then omits "headers", the file has none. */
     bool with_headers = json_member(entry, "time");
     item->headers = json_text(json_member(entry, "headers"));
     if (with_headers && !item->headers && !item->unreadable)

@@ -66,16 +66,18 @@ static bool matches(const struct search *search, const char *machine,
     return is_on_machine && (!search->dir || is_directory_of(volume, search->dir));
 }
 
-/* A master does not know the directory of a volume that has not responded since the master started.
- * Another machine may have the same directory, so its volume must not be mistaken for that one. */
+/* Returns whether the volume might be the one that a bare DIR means. A master does not know the
+ * directory of a volume that has not responded since the master started. Another machine may have
+ * the same directory, and its volume must not be chosen by mistake. */
 static bool may_match(const struct search *search, const struct listed_volume *volume)
 {
     return !search->machine && !*volume->dir &&
            (volume_offline(volume->now.state) || volume->now.state == VOLUME_UNKNOWN);
 }
 
-/* Two machines can have the same host name, or share an address. The volumes of one machine must
- * therefore agree in both. */
+/* Adds the volume to the choice if it matches. A second match is ambiguous if a directory was
+ * given, or if it is on another machine. Two machines can have the same host name, or share an
+ * address, so the volumes of one machine must agree in both. */
 static void collect(void *arg, const char *machine, bool first UNUSED,
                     const struct listed_volume *volume)
 {
@@ -168,6 +170,7 @@ static void disambiguate(struct chosen_volume *item, const struct volume_list *v
                        disk);
 }
 
+/* Sets `entry` and `is_disk` for an item whose `name` is the address that the user has typed. */
 static void describe_address(struct chosen_volume *item, const struct volume_list *volumes)
 {
     char volume[VOLUME_NAME_MAX + 1];

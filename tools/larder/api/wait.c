@@ -116,6 +116,8 @@ static void update_shard_state(const struct store_status *status, const struct w
     for (size_t i = 0; i < count; i++)
         if (!round_ended && before->rounds && before->shard_rounds[i] < state->shard_rounds[i])
             state->shard_rounds[i] = before->shard_rounds[i];
+
+    /* The first poll sets `rounds` to 1, so that 0 means that there are no earlier counts. */
     state->rounds = before->rounds + (round_ended || !before->rounds);
 
     if (state->moving && !before->moving)
@@ -319,12 +321,12 @@ struct rounds {
     uint64_t target;
     /* The count of settled keys when `target` was set, and the longest queue so far. */
     uint64_t settled, peak;
-    uint64_t until_ms;
+    uint64_t until_ms; /* The deadline of wait_until_idle(). */
 };
 
 /* Returns whether the master has completed a round that began during the wait. That takes two
- * rounds, because the current one began earlier. The count starts over if the master restarts, or
- * while keys and their work are moving between shards. */
+ * rounds, because the current one began earlier. The first call sets the target. It is set again if
+ * the master restarts, or while keys and their work are moving between shards. */
 static bool has_full_round(struct rounds *rounds, const struct wait_state *state)
 {
     if (!rounds->target || state->moving || state->rounds + 2 < rounds->target) {
@@ -382,6 +384,10 @@ enum wait_result wait_until_repaired(struct client *client, uint64_t stall_limit
     return WAIT_STUCK;
 }
 
+/*
+ * Returns 1 until a full round has ended, and then 0. The two callbacks below also return only 1 or
+ * 0.
+ */
 static int64_t round_left(void *arg, const struct wait_state *state, struct progress *progress)
 {
     return left_in_queue(arg, state, progress) == INT64_MAX;

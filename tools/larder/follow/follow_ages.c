@@ -13,7 +13,8 @@
 
 struct difference {
     uint64_t hash; /* Of the name. */
-    time_t copied; /* 0 if the target lacks the object. */
+    time_t copied; /* When the target stored the object, or 0 if it lacks the object. */
+    /* `is_outdated` is set if the source's object is older than its copy. */
     bool is_outdated, is_withheld;
 };
 

@@ -68,6 +68,7 @@ bool history_has_spent(const struct history *history, size_t deletions)
     return strstr(buf_text(&history->spent_deletions), word) != NULL;
 }
 
+/* Marks this run's --allow-empty and --allow-deletions as used; see history_spend(). */
 static void mark_spent(struct history *history)
 {
     history->is_empty_spent |= history->allow_empty;
@@ -107,6 +108,7 @@ static int open_directory(char *path)
  * directory. A local directory need not exist yet. */
 static void add_canonical_target(struct buf *out, const char *target)
 {
+    /* In rclone's syntax, a colon before any slash ends the name of a remote. */
     bool is_local = target[strcspn(target, ":/")] != ':';
     for (const char *at = target; *at; at += strspn(at, "/")) {
         size_t len = strcspn(at, "/");
@@ -268,6 +270,10 @@ void history_close(struct history *history)
 
 /* --- Checks --- */
 
+/*
+ * Returns the source's lineage, or NULL. With an `epoch`, each shard also reports how far it had
+ * come in that earlier epoch.
+ */
 static struct json *fetch(const struct history *history, const char *epoch, bool is_quiet)
 {
     SCOPED_BUF path = BUF_INIT;
@@ -310,6 +316,8 @@ static bool judge_shard(const struct history *history, const struct json *before
 {
     const char *epoch = string_member(before, "epoch");
     int64_t reached = json_int(json_member(now, "sequence"), -1);
+
+    /* If a new epoch has begun, ask how far the shard had come in the one that was seen before. */
     if (*epoch && !same_text(before, now, "epoch")) {
         SCOPED_JSON *response = fetch(history, epoch, is_quiet);
         const struct json *shard = find_same_shard(response, before);
@@ -332,9 +340,10 @@ static bool is_restored(const struct json *response)
     return false;
 }
 
-/* Judges the step from the last lineage to that in `response`. If this machine and the master have
- * both restarted, they may have returned from one snapshot, and the file with them. Sets
- * *continues if there is no other reason for doubt. */
+/* Judges the step from the last lineage to that in `response`, and returns false if the master
+ * cannot be asked. Sets *continues if the new lineage continues the last one. The verdict can be
+ * HISTORY_UNKNOWN even then: if this machine and the master have both restarted, they may have
+ * returned from one snapshot, and the file with them. */
 static bool judge(const struct history *history, const struct json *response, bool is_quiet,
                   enum history_verdict *verdict, bool *continues)
 {
@@ -378,9 +387,13 @@ bool history_check(struct history *history, bool is_quiet)
         log_event(
             LOG_WARN, "follow",
             "event=history_broken why=\"SOURCE was replaced, restored, rebuilt or taken over\"");
+
+    /* `is_continued` holds only while every doubtful step so far has continued the lineage. */
     if (step != HISTORY_UNBROKEN)
         history->is_continued =
             continues && (history->verdict == HISTORY_UNBROKEN || history->is_continued);
+
+    /* The verdicts are declared from best to worst, and the worst one stays. */
     if (step > history->verdict)
         history->verdict = step;
     history->has_changed |= step != HISTORY_UNBROKEN && history->checked_ms;

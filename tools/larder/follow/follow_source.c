@@ -69,6 +69,7 @@ static bool survey_objects(struct client *client, const struct buf *prefix,
         const char *name = object.key.bytes + prefix->len;
         enum source_key kind = source_classify(prefix, name, object.size);
         count += kind == SOURCE_KEY_PLAIN || kind == SOURCE_KEY_ENCODED;
+        /* rclone spells an encoded name differently, so such a name is assumed to be listed. */
         common += kind == SOURCE_KEY_ENCODED || extras_source_has(listed, name);
         survey->outside_keys += kind == SOURCE_KEY_OUTSIDE;
 
@@ -82,6 +83,7 @@ static bool survey_objects(struct client *client, const struct buf *prefix,
         }
     }
 
+    /* The listings disagree if they share less than half of either one. */
     survey->disagrees = 2 * common < count || 2 * common < listed->source_count;
     object_list_free(&list);
     return st == ST_NOT_FOUND;

@@ -73,6 +73,10 @@ static struct json *describe(const char *role, const char *remote, struct buf *f
     return NULL;
 }
 
+/*
+ * Returns whether the remote has buckets, is not a wrapper around another remote, and has a path
+ * that rclone spells literally.
+ */
 static bool is_s3_path(const struct json *remote)
 {
     const struct json *features = json_member(remote, "Features");
@@ -138,6 +142,7 @@ static bool is_encoded_character(const char *at, size_t len)
     return false;
 }
 
+/* Returns false if the name has a component "", "." or "..". */
 static bool has_valid_components(const char *name)
 {
     for (;; name++) {
@@ -150,8 +155,9 @@ static bool has_valid_components(const char *name)
     }
 }
 
-/* Returns whether the name has a U+201B that quotes nothing. rclone reads that character as its own
- * quote, and would then ask for a different key. */
+/* Returns whether the name has a U+201B that is followed neither by another nor by a full-width
+ * slash. rclone reads that character as its own quote, and would then ask for a different key. Each
+ * of these characters takes three bytes. */
 static bool has_stray_quote(const char *name)
 {
     for (const char *at = name; (at = strstr(at, "\u201B")); at += 6)
@@ -260,6 +266,7 @@ static void on_timed_line(void *arg, const char *line)
 bool rclone_list_times(const char *remote, rclone_timed *each, void *arg)
 {
     SCOPED_BUF line = BUF_INIT;
+    /* In rclone's syntax, a colon before any slash ends the name of a remote. */
     bool is_local = remote[strcspn(remote, ":/")] != ':';
     struct timed_listing listing = {
         .directory = is_local ? remote : NULL, .each = each, .arg = arg};
@@ -303,6 +310,11 @@ static void on_logged_line(void *arg, const char *line)
         output_error("rclone cannot compare SOURCE and TARGET: %s", line);
 }
 
+/*
+ * Calls `each` for every object that a copy would transfer. rclone compares MD5s if `by_md5` is
+ * set, and otherwise times. Its log arrives through a pipe, so its complaint about seeking is
+ * noise.
+ */
 static bool list_differences(const struct rclone_remotes *remotes, bool by_md5, rclone_listed *each,
                              void *arg)
 {
@@ -347,6 +359,7 @@ static bool run_on_names(const struct rclone_remotes *remotes, const struct buf 
     return true;
 }
 
+/* Appends "NAME=REMOTE" in quotes, and doubles any quote in the remote. */
 static void add_upstream(struct buf *option, const char *name, const char *remote)
 {
     buf_addf(option, "\"%s=", name);
@@ -456,6 +469,7 @@ static bool copy_with_staging(struct rclone_remotes *remotes, const struct buf *
         if (!find_present(remotes->target, run, &present))
             return false;
 
+        /* If the target has all the names, both lists have the same length, and no file is new. */
         if (present.len != run.names_len)
             good &= rclone_run(&run, RCLONE_WORDS("copy", "--metadata",
                                                   "--no-unicode-normalization", "--ignore-existing",

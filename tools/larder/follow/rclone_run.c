@@ -77,7 +77,8 @@ static uint64_t bytes_moved(pid_t pid)
     return bytes;
 }
 
-/* Prints an error and returns true if a whole period has passed without progress. */
+/* Prints an error and returns true if a whole period has passed without progress. Otherwise, it
+ * starts the next period once the current one is over. */
 static bool has_stalled(struct activity *progress, pid_t pid)
 {
     if (!progress->period_ms || loop_now_ms() - progress->checked_ms < progress->period_ms)
@@ -116,6 +117,7 @@ static bool read_output(const struct rclone_run *run, int pipe_end)
     return len > 0;
 }
 
+/* Asks the caller, at most once per ASK_MS, whether a run that changes the target may continue. */
 static bool may_continue(const struct rclone_run *run, uint64_t *asked_ms)
 {
     if (!run->changes || loop_now_ms() - *asked_ms < ASK_MS)
@@ -270,7 +272,7 @@ bool rclone_run(struct rclone_run *run, const char *const *words)
     counted.output = &line;
     counted.on_line = count_change;
     counted.arg = run->changes->counts;
-    counted.noise = "seek log file";
+    counted.noise = "seek log file"; /* The log goes to a pipe, in which rclone cannot seek. */
     bool good = execute(&counted, words);
     run->found_no_directory = counted.found_no_directory;
     return good;

@@ -107,6 +107,7 @@ static void add_versions_query(struct buf *query, const struct s3_listing *listi
     if (page->version_token && *page->version_token)
         url_put_text(query, "version-id-marker", page->version_token);
 
+    /* An encoded token already has its escapes, but writes a space as '+'. */
     buf_adds(query, page->token ? "&key-marker=" : "");
     for (const char *at = page->token; at && *at; at++) {
         if (page->is_encoded && *at == '%')
@@ -310,7 +311,8 @@ static void copy_hidden_objects(struct import_job *job, struct workers *workers)
         import->counts[COUNT_ERRORS] += !import_is_stopping(import);
 }
 
-/* Returns whether the source's bucket can be listed. On a terminal, it also adds up the sizes. */
+/* Returns whether the source's bucket can be listed, and passes check_permissions(). On a terminal,
+ * it also adds up the sizes. */
 static bool survey(struct import_job *job, uint64_t *bytes)
 {
     struct s3_listing listing = {.remote = &job->source, .bucket = job->bucket};
@@ -407,6 +409,7 @@ static void compare_listings(struct import_job *job, struct workers *workers)
     s3_listing_free(&copies);
 }
 
+/* Returns how many objects so far were written in larder, or exist only there. */
 static uint64_t count_own_objects(const struct import *import)
 {
     return import->counts[COUNT_KEPT] + import->counts[COUNT_ONLY_IN_LARDER];

@@ -1,4 +1,11 @@
-/* Reads and compares the descriptions of objects, and computes stamps; see description.h. */
+/*
+ * Reads and compares the descriptions of objects, and computes stamps; see description.h.
+ *
+ * The "original" is the source's object, and the "copy" is larder's. A stamp is stored with the
+ * copy, and has two halves. The first is a digest of the original, and shows whether that has
+ * changed since the import. The second is a digest of the source's URL and of the copy's tags and
+ * lock, and shows whether the copy has changed.
+ */
 #include "tools/larder/import/description.h"
 
 #include <ctype.h>
@@ -74,6 +81,8 @@ bool property_is_readable(struct remote *remote, const char *bucket, const char 
     if (remote->http == 403)
         return remote_reject(remote, "its access key may not read the object's tags or lock. Use "
                                      "an access key that may");
+
+    /* Any other definite refusal means that the object has no such property. */
     return remote->http && !remote_failed_temporarily(remote);
 }
 
@@ -129,7 +138,8 @@ static bool read_tags(struct description *object, struct remote *remote)
 }
 
 /* Returns whether the object in the last response may have tags. A missing count proves nothing
- * after a HEAD, because some stores count tags only in the response to a GET. */
+ * after a HEAD, because some stores other than MinIO and larder count tags only in the response to
+ * a GET. */
 static bool may_have_tags(const struct remote *remote, bool was_get)
 {
     const char *count = remote_header(remote, "x-amz-tagging-count");
@@ -138,6 +148,10 @@ static bool may_have_tags(const struct remote *remote, bool was_get)
     return !was_get && remote->endpoint.is_source && !remote->endpoint.is_minio;
 }
 
+/*
+ * Reads the object's tags. A definite refusal means that there are none, unless the last response
+ * has counted some.
+ */
 static bool fetch_tags(struct description *object, struct remote *remote, const char *bucket,
                        const char *key)
 {

@@ -20,6 +20,7 @@ static uint64_t digest_xml(const struct xml *element)
     return digest_text(sum, element->name);
 }
 
+/* Adds the digest of a named JSON value to the uint64_t at `total`. */
 static void digest_json(void *total, const char *name, const struct json *value)
 {
     if (!strcmp(name, "Sid")) /* MinIO leaves out an empty one. */

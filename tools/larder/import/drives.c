@@ -19,7 +19,7 @@ enum { FORMAT_MAX = 1024 * 1024 };
 struct drives {
     char *const *dirs;
     size_t count;
-    struct json *formats[];
+    struct json *formats[]; /* Each drive's FORMAT_FILE. */
 };
 
 /* --- Identifying the drives --- */
@@ -74,6 +74,7 @@ void drives_free(struct drives *drives)
     free(drives);
 }
 
+/* Returns whether one of the drives in `arg` has this ID. */
 static bool includes(const void *arg, const char *id)
 {
     const struct drives *drives = arg;
@@ -187,6 +188,10 @@ static const char *next_subdirectory(DIR *dir)
     }
 }
 
+/*
+ * Visits the hidden keys in and below `path`. `is_hidden` is set if a directory above it is an
+ * object.
+ */
 static bool search_directory(struct search *search, bool is_hidden)
 {
     if (interrupt_seen())

@@ -25,6 +25,10 @@ void import_print(const struct import_job *job, const char *what, const char *ke
     say("%s %s%s\n", what, name_of(&name, job, key), more);
 }
 
+/*
+ * Besides reporting the error, this gives up the import if larder is too old, if a store cannot be
+ * reached, or after OUTAGES_MAX outages in a row.
+ */
 bool import_fail(struct import_job *job, const char *action, const char *key,
                  const struct remote *remote)
 {

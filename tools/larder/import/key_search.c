@@ -28,7 +28,10 @@ enum {
     DRIVES_MAX = 256,
     UNLISTED_BYTES_MAX = 32 * 1024 * 1024
 };
+/* A key is LISTED if an S3 listing has it, and FOUND if the search has. */
 enum { LISTED = 1, FOUND = 2, MARKS = LISTED | FOUND };
+/* Each step is one request. FORMATS finds the drives, and TOP_LEVEL shows which of them have
+ * anything in the bucket. */
 enum step { FORMATS, TOP_LEVEL, OBJECTS, BACKSLASHES, STEPS };
 
 /* The pattern of each step. The pattern for OBJECTS misses any path with a backslash, so
@@ -76,7 +79,8 @@ void key_search_free(struct key_search *search)
 
 /* --- Keys --- */
 
-/* Adds marks to a key, and returns those that it had. */
+/* Adds marks to a key, and returns those that it had. With no marks, it only looks the key up. If
+ * the table is too full for a new key, it sets `is_too_large` instead. */
 static unsigned mark(struct key_search *search, const char *key, unsigned marks)
 {
     uint64_t hash;
@@ -145,6 +149,10 @@ static bool add_drive(struct key_search *search, const char *path, const char *t
     return drive->path != NULL;
 }
 
+/*
+ * Records a file that the search has found in the bucket. If it is an object's metadata, its key is
+ * FOUND. Returns false if memory runs out.
+ */
 static bool add_match(struct key_search *search, struct drive *drive, char *key)
 {
     search->has_matches[search->step] = drive->has_matches[search->step] = true;
@@ -159,6 +167,7 @@ static bool add_match(struct key_search *search, struct drive *drive, char *key)
     return buf_ok(&search->unlisted);
 }
 
+/* Handles one file of the ZIP archive in the response. Returns false to end the download. */
 static bool add_file(void *arg, const char *name, const char *start, size_t len)
 {
     struct key_search *search = arg;
@@ -183,6 +192,9 @@ static bool add_file(void *arg, const char *name, const char *start, size_t len)
         }
     }
 
+    /*
+     * In the first step, each format file introduces a drive. A report of an error fails the step.
+     */
     if (search->step == FORMATS && remove_suffix(path, FORMAT_FILE))
         return add_drive(search, path, start, len);
     return !remove_suffix(path, "-err.txt");
@@ -237,6 +249,7 @@ static bool run_step(struct key_search *search)
 
 /* --- Searching --- */
 
+/* Returns whether the drive with this ID counts, by the rule at the top of this file. */
 static bool was_searched(const void *arg, const char *id)
 {
     const struct key_search *search = arg;

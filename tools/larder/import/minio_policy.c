@@ -90,6 +90,9 @@ bool policy_matches(const struct json *patterns, const char *text)
     return false;
 }
 
+/*
+ * Compares the texts before the first wildcards. If one text is shorter, a wildcard must follow it.
+ */
 bool patterns_may_overlap(const char *first, const char *second)
 {
     size_t a = strcspn(first, "*?"), b = strcspn(second, "*?");
@@ -102,6 +105,7 @@ bool minio_is_for_everyone(const struct json *statement)
     return policy_matches(json_is_map(principal) ? json_member(principal, "AWS") : principal, "");
 }
 
+/* On MinIO, naming s3:GetObjectVersion also names s3:GetObject. */
 static bool lists_action(const struct json *patterns, const char *name)
 {
     return policy_matches(patterns, name) ||
@@ -133,5 +137,7 @@ bool minio_holds_without_key(const char *comparison, const char *key, const stru
             strstr(comparison, "Like") ? policy_matches(values, "") : json_has_text(values, "");
         return matches_empty != negated;
     }
+
+    /* Without any value, "ForAllValues:" holds and other tests fail. A negation reverses that. */
     return (strstr(comparison, "ForAllValues:") != NULL) != negated;
 }

@@ -39,6 +39,7 @@ typedef struct remote *attempt(struct import_job *job, struct pair *pair);
 
 /* --- Examining --- */
 
+/* Sets pair->relation. Like every step, it returns NULL or the remote that has failed. */
 static struct remote *relate(struct pair *pair)
 {
     const struct description *original = &pair->original, *copy = &pair->copy;
@@ -67,6 +68,11 @@ static struct remote *relate(struct pair *pair)
 static struct remote *examine(struct import_job *job, struct pair *pair, bool will_store)
 {
     const char *key = pair->entry->key;
+
+    /*
+     * Only the first attempt takes shortcuts. If a copy exists after all, its conditional PUT
+     * fails.
+     */
     bool is_optimistic = will_store && !pair->is_retry;
 
     bool assumes_no_copy = is_optimistic && job->was_empty;
@@ -169,6 +175,10 @@ static bool in_place_update(struct import_job *job, const char *key, struct desc
 
 /* --- Copying and checking --- */
 
+/*
+ * Returns the headers that make a request fail if the copy has changed or appeared since it was
+ * examined. `more` is added only if the copy exists.
+ */
 static const char *conditions_for(const struct description *copy, const char *more,
                                   char lines[CONDITIONS_SIZE])
 {
@@ -343,6 +353,10 @@ static struct remote *try_check_original(struct import_job *job, struct pair *pa
     return NULL;
 }
 
+/*
+ * Handles a key that only larder lists. With `deletes`, the copy is deleted if it is an unchanged
+ * import and the source no longer has the original.
+ */
 static struct remote *try_check_copy(struct import_job *job, struct pair *pair)
 {
     char lines[CONDITIONS_SIZE];
@@ -400,6 +414,10 @@ static void persist(struct import_job *job, const struct page_entry *entry, atte
             return;
         }
 
+        /*
+         * Retry after a lost race, after lifting the quota, or after a temporary failure of larder.
+         * remote_send() has already retried the source's temporary failures.
+         */
         bool lost_race = failed->http == 412 || failed->http == 409 || failed->http == 404;
         bool is_over_quota = xml_has_text(failed->error, "Code", "QuotaExceeded");
         bool should_retry = tries < RACES_MAX && lost_race;

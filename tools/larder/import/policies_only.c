@@ -52,7 +52,7 @@ static void correct_policy(struct import_job *job, struct buf *original, const s
 
     if (import_digest(present) == import_digest(&wanted)) {
         import->counts[COUNT_UNCHANGED]++;
-        if (!may_replace) /* A second run reports the same differences from MinIO. */
+        if (!may_replace) /* The translation above was silent, so report its differences now. */
             (void)import_translate_policy(job, original, true);
     } else if (may_replace) {
         replace_policy(job, &wanted, present);

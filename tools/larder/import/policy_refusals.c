@@ -9,6 +9,7 @@
 #include "common/base/json.h"
 #include "tools/larder/import/minio_policy.h"
 
+/* What a request acts on, and so which resources of a statement can apply to it. */
 enum scope { OBJECTS, BUCKET };
 
 /* A request for which MinIO checks one action, and larder also checks another. */
@@ -23,6 +24,8 @@ struct review {
     const struct json **statements;
     size_t count;
     bool is_of_user;
+    /* Whether a condition tests tags, or tests the version ID. `tests_absent` is set if a request
+     * that lacks a tested value may be allowed by MinIO, but refused by larder. */
     bool tests_tags, tests_version, tests_absent;
     const struct json *current; /* The statement whose conditions are being read. */
     const char *comparison;
@@ -88,6 +91,10 @@ static bool may_lack(const struct review *review, struct need need, const char *
     for (size_t i = 0; i < review->count; i++) {
         const struct json *statement = review->statements[i];
         const char *resource;
+
+        /*
+         * A Deny matters if it governs larder's action, unless it refuses the request on MinIO too.
+         */
         if (!is_allow(statement)) {
             is_denied |=
                 need.on_larder &&
@@ -112,11 +119,19 @@ static bool may_lack(const struct review *review, struct need need, const char *
     return is_allowed && is_denied;
 }
 
+/*
+ * Returns whether MinIO may allow the action on anything. A need without `on_larder` is never
+ * granted, so may_lack() then only looks for an Allow.
+ */
 static bool may_allow(const struct review *review, const char *action, enum scope scope)
 {
     return may_lack(review, (struct need){action, NULL, scope, scope}, "*");
 }
 
+/*
+ * Returns whether larder may refuse requests for ACLs and some other settings, for which MinIO
+ * checks only the actions for the bucket's policy.
+ */
 static bool may_lack_acls(const struct review *review)
 {
     static const struct need needs[] = {
@@ -138,6 +153,7 @@ static bool may_lack_acls(const struct review *review)
     return false;
 }
 
+/* Returns whether larder may refuse a request that sets a lock in one of the locked buckets. */
 static bool may_lack_locks(const struct review *review, const char *locked_buckets)
 {
     static const struct need needs[] = {
@@ -160,7 +176,8 @@ static bool may_lack_locks(const struct review *review, const char *locked_bucke
     return false;
 }
 
-/* Returns whether a statement of a user takes `action` away, but leaves `other`. */
+/* Returns whether a statement of a user takes `action` away, but leaves `other`. A Deny does that
+ * by covering only `action`, and an Allow with a NotAction by covering only `other`. */
 static bool separates(const struct review *review, const char *action, const char *other)
 {
     for (size_t i = 0; i < review->count; i++) {
@@ -174,7 +191,8 @@ static bool separates(const struct review *review, const char *action, const cha
     return false;
 }
 
-/* Returns whether the translation drops an action for versions that has an effect on MinIO. */
+/* Returns whether the translation drops an action for versions that has an effect on MinIO. It
+ * drops one from an Allow that does not also name the action that MinIO checks. */
 static bool drops(const struct review *review, const struct minio_action *action)
 {
     for (size_t i = 0; i < review->count; i++)
@@ -228,6 +246,10 @@ static void review_condition(void *arg, const char *key, const struct json *valu
     if (!review->is_of_user || !matches_one_of(strict_keys, key) || strchr(name, ':'))
         return;
 
+    /*
+     * Find the condition's result for a request that lacks the key, on AWS and on MinIO. A
+     * difference matters if MinIO's result is the more lenient one.
+     */
     bool is_null = !strcmp(name, "Null");
     bool on_aws =
         is_null ? policy_is_true(values) : strstr(name, "Not") || strstr(name, "IfExists");

@@ -68,6 +68,8 @@ struct statement {
     const struct json *json;
     bool deny;
     bool is_void; /* It has no effect on MinIO, or has been left out. */
+    /* The first four say what the conditions test. `has_odd_resource` is set if the resources
+     * cannot be translated. */
     bool tests_address, tests_sender, tests_tags, tests_copy_source, has_odd_resource;
     uint64_t actions;       /* One bit for each of the translated statement's actions. */
     const char *unknown;    /* Something that cannot be translated, or NULL. */
@@ -92,6 +94,7 @@ static bool is_tag(const char *key)
     return !strncmp(key, TAG_KEY, strlen(TAG_KEY));
 }
 
+/* Returns whether an item has a variable that is not among `unset_variables`. */
 static bool has_odd_variable(const struct json *items)
 {
     for (size_t i = 0; policy_item(items, i); i++)
@@ -101,8 +104,14 @@ static bool has_odd_variable(const struct json *items)
     return false;
 }
 
-/* Sets the actions of the translated statement. An Allow gains no action for versions that it did
- * not name, because `mc anonymous set none` would leave that action behind. */
+/*
+ * Sets the actions of the translated statement. `own` says that the statement covers an action, and
+ * `also` that it covers the action that MinIO checks for such a request. A Deny needs either, and
+ * an Allow needs both, except that MinIO accepts s3:ListBucketVersions by itself.
+ *
+ * An Allow gains no action for versions that it did not name, because `mc anonymous set none` would
+ * leave that action behind.
+ */
 static void read_actions(struct statement *statement)
 {
     for (size_t i = 0; i < minio_action_count; i++) {
@@ -115,6 +124,10 @@ static void read_actions(struct statement *statement)
     }
 }
 
+/*
+ * Adds a condition. A statement can have each pair of operator and key only once, so a second one
+ * makes it untranslatable, unless this file has generated both.
+ */
 static void add_condition(struct statement *statement, struct condition condition)
 {
     for (const struct condition *at = statement->conditions;
@@ -150,12 +163,14 @@ static void read_condition(void *arg, const char *key, const struct json *values
     } else if ((!has_default && !matches_one_of(other_keys, key)) || has_odd_variable(values)) {
         statement->unknown = key;
     } else if (has_default && !strcmp(name, "Null")) {
+        /* On MinIO, such a key is never null. The test is either always or never true. */
         statement->is_void |= policy_is_true(values);
     } else {
         const char *tag = strstr(key, TAG_KEY);
         struct condition condition = {.key = tag ? tag : key, .values = values};
         bool on_minio = minio_holds_without_key(statement->comparison, key, values);
 
+        /* If MinIO passes a request that lacks the key and AWS does not, add "IfExists". */
         bool on_aws = strstr(name, "Not") || strstr(name, "IfExists");
         (void)snprintf(condition.comparison, sizeof condition.comparison, "%s%s", name,
                        on_minio && !on_aws ? "IfExists" : "");
@@ -194,6 +209,7 @@ static void read_statement(struct statement *statement, size_t index,
     statement->is_void = !statement->actions;
     json_each(json_member(json, "Condition"), read_conditions, statement);
 
+    /* A statement needs exactly one of Resource and NotResource. */
     statement->has_odd_resource =
         has_odd_variable(json_member(json, "Resource")) ||
         has_odd_variable(json_member(json, "NotResource")) ||
@@ -212,6 +228,7 @@ static void read_statement(struct statement *statement, size_t index,
     statement->is_void |= statement->unknown && !statement->deny;
 }
 
+/* Returns whether `deny` is a Deny that may apply to a request which `allow` grants. */
 static bool limits(const struct statement *deny, const struct statement *allow)
 {
     const char *denied, *allowed;
@@ -284,6 +301,9 @@ static void put_conditions(struct buf *out, struct statement *statement, const c
     json_close_object(out);
 }
 
+/*
+ * Writes a statement, unless it has no actions. `tag_prefix` completes its condition keys for tags.
+ */
 static void put_statement(struct buf *out, struct statement *statement, const char *tag_prefix)
 {
     const struct json *json = statement->json;
@@ -359,6 +379,7 @@ static void put_statements(struct statement *all, size_t count, bool trusts_sour
         if (at->is_void)
             continue;
 
+        /* An Allow also depends on the client's address if a Deny that limits it does. */
         for (const struct statement *deny = all; deny < all + count; deny++)
             needs_address |= deny->tests_address && limits(deny, at);
         if (!at->deny && needs_address && !trusts_source_ip) {
@@ -393,6 +414,7 @@ bool policy_translate(const struct buf *text, bool trusts_source_ip, struct poli
 {
     SCOPED_JSON *json = json_parse(buf_text(text), text->len, NULL);
     const struct json *list = json_member(json, "Statement");
+    /* A single statement need not be in a list. */
     size_t count = json_is_list(list) ? json_count(list) : json_is_map(list);
     struct statement *all = json_is_map(json) ? calloc(count + 1, sizeof *all) : NULL;
     if (!all)

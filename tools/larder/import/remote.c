@@ -190,7 +190,7 @@ static bool send_once(struct remote *remote, const struct remote_request *reques
     return false;
 }
 
-/* Returns true if an error names another region than the one in the signature. */
+/* If an error names another region than the one in the signature, adopts it and returns true. */
 static bool learn_region(struct remote *remote)
 {
     const char *region = xml_text(remote->error, "Region");

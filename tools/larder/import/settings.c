@@ -19,13 +19,13 @@ enum treatment {
     PERMANENT,  /* It cannot be removed. */
     PROTECTIVE, /* Removing it could make objects public, so the import never does. */
     GUARDED,    /* It can expose or delete objects, so a bucket that is in use does not get it. */
-    LATE,
-    UNSUPPORTED
+    LATE,       /* It could refuse the import's own writes, so it is set after the objects. */
+    UNSUPPORTED /* It is not copied, but only reported. */
 };
 
 struct setting {
     const char *query, *title;
-    const char *root; /* The root element, or NULL for JSON. */
+    const char *root; /* The root element, or NULL for the policy, which is the only JSON. */
     enum treatment treatment;
     /* Appends the source's document without what larder would refuse. May be NULL. */
     void (*adapt)(struct import_job *job, const struct xml *root, struct buf *out);
@@ -200,6 +200,7 @@ static bool fetch(struct import_job *job, struct remote *remote, const struct se
 
 /* --- Copying --- */
 
+/* Returns whether the document is a policy that has a Deny. */
 static bool denies(const struct setting *setting, const struct buf *document)
 {
     return !setting->root && strstr(buf_text(document), "\"Deny\"");
@@ -262,6 +263,10 @@ static bool note(struct import_job *job, const struct setting *setting)
     return true;
 }
 
+/*
+ * Gives larder's bucket the source's setting, or reports why it does not. Returns false only after
+ * an error.
+ */
 static bool apply(struct import_job *job, const struct setting *setting, const struct buf *wanted,
                   const struct buf *present)
 {
@@ -334,10 +339,16 @@ static bool copy_setting(struct import_job *job, const struct setting *setting,
                          enum import_phase phase)
 {
     SCOPED_BUF wanted = BUF_INIT, present = BUF_INIT;
+
+    /*
+     * The phase of an XML setting is known in advance, but that of the policy depends on its text.
+     */
     if (setting->root && phase_of(setting, &wanted) != phase)
         return true;
 
     bool is_read = fetch(job, &job->source, setting, &wanted);
+
+    /* larder's setting is withdrawn only if the source is known to have none. */
     bool is_known = wanted.len || is_supported(&job->source, setting);
     if (phase_of(setting, &wanted) != phase && (is_read || job->source.http == 403))
         return true; /* The policy belongs to the other phase. */

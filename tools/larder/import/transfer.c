@@ -30,13 +30,14 @@ struct transfer {
     const struct transfer_order *order;
     struct remote *source;
     bool has_source_failed;
-    uint64_t offset; /* The number of bytes that have been fetched. */
-    const char *unsent;
+    uint64_t offset;    /* The number of bytes that have been fetched. */
+    const char *unsent; /* The bytes that the PUT takes next: a piece, or `framing`. */
     size_t unsent_len;
-    uint32_t crc;
-    char framing[64];
+    uint32_t crc;     /* The CRC32C of the bytes so far, for the trailer. */
+    char framing[64]; /* The aws-chunked text before or after the object's bytes. */
     /* `part_ends` has the offset at which each part ends. It is NULL if the parts are not known. */
     uint64_t *part_ends, parts, part;
+    /* The ETag of a multipart upload is the MD5 of its parts' MD5s. */
     struct md5 *of_part, *of_digests;
 };
 
@@ -103,6 +104,8 @@ static bool find_parts(struct transfer *transfer)
 
     free(transfer->part_ends);
     transfer->part_ends = NULL;
+
+    /* If the source has merely refused, the object is copied without verification. */
     return transfer->source->http && !remote_failed_temporarily(transfer->source);
 }
 
@@ -256,6 +259,7 @@ static bool put(struct transfer *transfer, const char *conditions)
     } else if (size) {
         buf_addf(&lines, "x-amz-trailer: " TRAILER "\nx-amz-decoded-content-length: %" PRIu64 "\n",
                  size);
+        /* This call of frame_end() only measures the end. supply() writes it with the real CRC. */
         size_t end_len = frame_end(transfer);
         transfer->unsent_len = frame_start(transfer);
         request.length = transfer->unsent_len + size + end_len;

@@ -46,6 +46,8 @@
 
 struct run {
     struct client *client;
+    /* The run is incomplete if an entry was not fully carried over, and stops at a request without
+     * a verdict. `has_conflict` is set by report_conflict(). */
     bool is_dry_run, is_incomplete, has_stopped, has_conflict;
     bool tests_addresses; /* A policy has the condition key aws:SourceIp. */
     bool is_measuring;    /* This is a silent dry run. */
@@ -82,7 +84,8 @@ static void stop(struct run *run, const char *why)
     run->has_stopped = true;
 }
 
-/* Sends a request. If the master refuses it, the reason is appended to `why`. */
+/* Sends a request, and returns whether it succeeded. If the master refuses it, the reason is
+ * appended to `why`. Any other failure stops the run. */
 static bool send_request(struct step *step, const char *query, const struct buf *body,
                          struct buf *why)
 {
@@ -122,6 +125,10 @@ static void put_document(struct buf *body, const char *document)
     json_put_text(body, "dialect", DIALECT_MINIO);
 }
 
+/*
+ * Asks the master whether it can enforce the policy, even in a dry run. It also notes in the run
+ * whether the policy tests aws:SourceIp.
+ */
 static bool is_enforceable(struct step *step, const struct buf *document, struct buf *why)
 {
     struct buf body = BUF_INIT;
@@ -144,7 +151,8 @@ static void begin_addition(struct buf *body, const char *name)
     json_put_text(body, "access_key", name);
 }
 
-/* Frees `body`. */
+/* Sends the request that begin_addition() began, unless this is a dry run, and counts the account.
+ * `exists` says that the store has it already. Frees `body`. */
 static bool finish_addition(struct step *step, struct buf *body, bool exists)
 {
     if (step->run->is_measuring && !exists) {
@@ -169,6 +177,7 @@ static bool refuse(struct step *step, const char *why)
     return false;
 }
 
+/* Returns whether a stored policy has MinIO's dialect, and the same content as `document`. */
 static bool has_document(const struct json *stored, const char *document)
 {
     return strcmp(string_member(stored, "dialect"), DIALECT_MINIO) == 0 &&
@@ -226,7 +235,8 @@ static bool may_deny(const char *document)
     return strcasestr(document, "\"Deny\"");
 }
 
-/* Returns whether a token gets more while the store lacks this policy. */
+/* Returns whether a token gets more while the store lacks this policy, because the policy has a
+ * Deny, or replaces a built-in one. */
 static bool restricts(const char *name, const char *document)
 {
     return builtin_policy(name) || may_deny(document);
@@ -285,7 +295,9 @@ static void prefer_earlier_copy(struct step *step, const struct json *policy, co
     buf_adds(&step->stored_name, buf_text(&name));
 }
 
-/* After report_conflict(), a stored policy is identical, built in, or a placeholder. */
+/* Imports one policy. After report_conflict(), a stored policy is identical, built in, or a
+ * placeholder. If the policy restricts(), reserve_name() has stored a placeholder, which is then
+ * replaced. */
 static bool import_policy(struct step *step, const struct json *policy)
 {
     char alias[POLICY_ALIAS_SIZE];
@@ -341,8 +353,9 @@ static bool change_group(struct step *step, const struct group_change *change, s
     return send_request(step, GROUP_QUERY, &body, why);
 }
 
-/* Creates a group without members. It is no error if the store cannot have the group, because the
- * members then get its policies. `why` may already have a reason for that. */
+/* Creates a group without members, and returns whether it did. It is no error if the store cannot
+ * have the group, because the members then get its policies. If `why` already has a reason against
+ * the group, that is only reported. */
 static bool add_group(struct step *step, const char *status, struct name_set *policies,
                       struct buf *why)
 {
@@ -430,8 +443,9 @@ static struct name_set split_groups(const struct step *step, const struct name_s
     return kept;
 }
 
-/* The user must equal MinIO's in everything else. All its other policies are then in MinIO's
- * dialect too, so it keeps that dialect's stricter checks. */
+/* Removes the current user from these groups. The user must equal MinIO's in everything else. All
+ * its other policies are then in MinIO's dialect too, so it keeps that dialect's stricter checks.
+ */
 static bool end_memberships(struct step *step, const struct name_set *leaving)
 {
     for (size_t i = 0; i < leaving->count; i++) {
@@ -511,8 +525,9 @@ static bool check_credentials(struct step *step, const struct json *entry)
     return !fault;
 }
 
-/* Adds what all accounts have to `body`, and frees it. `has_same_rights` refers to `stored`, which
- * may be NULL. Only the master can compare the secret keys, so a dry run does not. */
+/* Adds the secret key and the status to `body`, sends it, and frees it. `stored` is the store's
+ * account of that name, or NULL, and `has_same_rights` says whether its rights equal MinIO's. Only
+ * the master can compare the secret keys, so a dry run does not. */
 static bool store_account(struct step *step, const struct json *entry, struct buf *body,
                           const struct json *stored, bool has_same_rights)
 {
@@ -521,6 +536,7 @@ static bool store_account(struct step *step, const struct json *entry, struct bu
     json_put_text(body, "secret_key", string_member(entry, "secretKey"));
     json_put_text(body, "status", is_enabled ? STATUS_ENABLED : STATUS_DISABLED);
 
+    /* The master lists a status only for an account that is disabled. */
     const char *difference = NULL, *option = "--import-secret -";
     if (stored && is_enabled != !json_member(stored, "status")) {
         difference = is_enabled ? "is disabled" : "is still enabled";
@@ -588,6 +604,11 @@ static bool import_user(struct step *step, const struct json *user)
     if (!check_groups(step))
         return false;
 
+    /*
+     * An existing user is the same if it has the wanted grants, or has copies that it can exchange
+     * for memberships. It is then added again with its old grants, so that the master compares the
+     * secret key.
+     */
     bool is_user = json_member(stored, "policies");
     bool moves = is_user && wanted.groups.count && has_copies(step, &kept);
     bool is_same = moves || (is_user && grants_equal(&kept, &wanted));
@@ -898,6 +919,7 @@ bool import_users(struct client *client, const char *path, bool is_dry_run,
         json_each(run.file.parts[EXPORT_POLICIES], reserve_name, &run);
 
     if (ok) {
+        /* These three parts attach policies to names. */
         for (size_t part = EXPORT_USER_POLICIES; part <= EXPORT_EXTERNAL_POLICIES; part++)
             json_each(run.file.parts[part], report_external, &run);
         import_parts(&run);

@@ -77,6 +77,7 @@ void users_canonical_add(struct buf *out, const struct json *value)
     bool is_single = !is_map && elements.count && buf_equal(forms, &forms[elements.count - 1]);
     if (!is_single)
         buf_addc(out, is_map ? '{' : '[');
+    /* Of equal forms, the last is written. The array ends with an extra, empty one. */
     for (size_t i = 0; i < elements.count; i++) {
         if (!buf_equal(&forms[i], &forms[i + 1]))
             buf_adds(out, buf_text(&forms[i]));

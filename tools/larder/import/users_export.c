@@ -183,8 +183,9 @@ static bool is_external(const struct json *entry)
     return json_count(json_member(entry, "groups")) > 0;
 }
 
-/* MinIO writes the start of the year 1 or 1970 for "never". An expiry that is recorded only in the
- * claims is refused rather than lost. */
+/* Sets *ms to the expiry, or to 0 for "never", for which MinIO writes the start of the year 1 or
+ * 1970. Returns false if the time is invalid. An expiry that is recorded only in the claims is
+ * refused too, rather than lost. */
 static bool read_expiry(const struct json *entry, uint64_t *ms)
 {
     const struct json *time = json_member(entry, "expiration");

@@ -89,6 +89,8 @@ struct grants grants_of_user(const struct users_export *file, const char *user,
     SCOPED_BUF names = BUF_INIT;
     struct joining joining = {.file = file, .user = user};
     json_each(groups, join, &joining);
+
+    /* A user who is in too many groups joins none, and gets all their policies as its own. */
     if (joining.groups.has_overflowed) {
         joining.groups.count = 0;
         groups = NULL;

@@ -13,8 +13,9 @@
 
 enum fetch_result { FETCHED, FETCH_DENIED, FETCH_TOO_OLD, FETCH_FAILED };
 
-/* Fetches the named document of a bucket. A document that cannot be parsed is a failure, because
- * rewriting it would lose its rules. */
+/* Fetches the named document of a bucket. A setting that is not configured counts as FETCHED, and
+ * leaves `document` empty. A document that cannot be parsed is a failure, because rewriting it
+ * would lose its rules. */
 static enum fetch_result fetch(struct client *client, const char *bucket, const char *name,
                                struct bucket_document *document, struct buf *why)
 {
@@ -159,6 +160,10 @@ static bool check_rules(const struct change *change, enum bucket_field field,
     return is_clear;
 }
 
+/*
+ * Reads the field's value into `present`. Returns false if that fails, or if the field is to be
+ * turned on and a rule would defeat that.
+ */
 static bool check_field(const struct change *change, enum bucket_field field,
                         struct bucket_values *present)
 {
@@ -249,6 +254,7 @@ static void report_field(const struct change *change, enum bucket_field field,
 
 /* --- Closing a bucket --- */
 
+/* Returns whether the ACL gives a group, such as all users, any permission other than READ. */
 static bool grants_group_more_than_read(const struct xml *acl)
 {
     const struct xml *grant = xml_child(xml_child(acl, "AccessControlList"), "Grant");
@@ -271,10 +277,15 @@ static bool ignore_public_acls(const struct change *change, const struct xml *bl
                                change->why);
 }
 
-/* Turns off public ACLs with the public access block, if the bucket uses ACLs. The block is not set
- * if the bucket's ACL lets everyone upload, because it would end those uploads too, or if that ACL
- * cannot be read. confirm_private() then reports the ACL. Any other bucket gets no block either, so
- * that single objects can be shared later. Sets *objects_remain if their ACLs still apply. */
+/*
+ * Turns off public ACLs with the public access block, if the bucket uses ACLs. Returns false if a
+ * request fails. In these cases, it sets *objects_remain instead, because ACLs still apply:
+ *
+ * - The bucket's ACL lets everyone upload, and the block would end those uploads too.
+ *   confirm_private() then reports the ACL.
+ * - The access key may not read that ACL or the block.
+ * - The bucket has not turned ACLs on. Without a block, single objects can be shared later.
+ */
 static bool close_acls(const struct change *change, struct buf *notes, bool *objects_remain)
 {
     struct client *client = change->client;
@@ -394,6 +405,7 @@ static bool apply_field(const struct change *change, enum bucket_field field)
             buf_addf(&notes, " %s", bucket_document_others(&document, field));
     }
 
+    /* Report the field as changed, unless this call has added a reason to `unmet`. */
     if (stored && change->unmet->len == unmet_before) {
         add_rules(&notes, change, field, &document, RULES_BESIDE);
         report_field(change, field, &notes);

@@ -20,6 +20,7 @@
 
 enum { DESCRIBED_MAX = 10 };
 
+/* The S3 query parameter and the XML root element of the document that holds each field. */
 static const struct {
     const char *name, *root;
 } places[BUCKET_FIELDS] = {[BUCKET_QUOTA] = {"quota", "BucketQuota"},
@@ -166,6 +167,7 @@ static void add_own_rule(struct buf *out, const char *origins)
     buf_adds(out, "<AllowedHeader>*</AllowedHeader><ExposeHeader>ETag</ExposeHeader></CORSRule>");
 }
 
+/* Appends the rule with only those of its origins that are in `origins`. */
 static void add_narrowed(struct buf *out, const struct xml *rule, const char *origins)
 {
     buf_adds(out, "<CORSRule>");
@@ -204,6 +206,7 @@ static void origin_rules_describe(struct buf *out, const struct xml *cors,
     for (const struct xml *rule = xml_child(cors, "CORSRule"); rule; rule = xml_next(rule)) {
         position++;
 
+        /* A rule that is not plain is never changed. It is in the way only if CORS is to be off. */
         bool is_described = selection != RULES_REPLACED && !is_plain(rule) &&
                             (selection == RULES_BESIDE || !*origins);
         bool loses_origins = selection == RULES_REPLACED && is_plain(rule) && !is_own(rule) &&
@@ -263,6 +266,9 @@ void bucket_document_read(const struct bucket_document *document, enum bucket_fi
         values->public_downloads = public_policy_read(document->policy);
 }
 
+/*
+ * Returns whether there is a notification rule of ours, or if `is_own` is false, of another client.
+ */
 static bool has_notification(const struct bucket_document *document, bool is_own)
 {
     const struct xml *rule = first_rule(document);
@@ -271,8 +277,9 @@ static bool has_notification(const struct bucket_document *document, bool is_own
     return rule != NULL;
 }
 
-/* A rewrite is needed if a client has edited one of our notification rules, or if downloads are to
- * be turned off and the policy opens only a part of the bucket. */
+/* A rewrite is needed if there is any notification rule of ours, because a client may have edited
+ * it. It is also needed if downloads are to be turned off and the policy opens only a part of the
+ * bucket. */
 bool bucket_document_needs_rewrite(const struct bucket_document *document, enum bucket_field field,
                                    const struct bucket_values *wanted)
 {
@@ -295,6 +302,7 @@ bool bucket_document_heeds_acls(const struct xml *ownership, const struct xml *b
 
 bool bucket_document_uses_acls(const struct xml *ownership, const struct xml *acl)
 {
+    /* Look for a grant to someone other than the owner. */
     const char *owner = xml_text(xml_child(acl, "Owner"), "ID");
     const struct xml *grant = xml_child(xml_child(acl, "AccessControlList"), "Grant");
     while (grant && owner && xml_has_text(xml_child(grant, "Grantee"), "ID", owner))
@@ -308,6 +316,8 @@ static void describe_notifications(struct buf *out, const struct bucket_document
                                    enum rule_selection selection, const char *targets)
 {
     size_t position = 0;
+
+    /* Other clients' rules are never replaced, and are in the way only of turning the field off. */
     if (selection == RULES_REPLACED || (selection == RULES_IN_THE_WAY && *targets))
         return;
 

@@ -84,6 +84,7 @@ bool bucket_route_is_too_old(int http, const struct xml *root)
     return http == 501 || (http == 404 && !root);
 }
 
+/* S3 reports a missing setting either with a 404 of its own, or with an empty document. */
 bool bucket_route_is_unset(int http, const struct xml *root)
 {
     if (http == 404)

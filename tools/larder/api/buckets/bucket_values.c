@@ -51,7 +51,7 @@ static const char *parse_period(const char *text, unsigned *days, unsigned *year
 {
     uint64_t number;
     if (!decimal_next(&text, &number))
-        number = UINT64_MAX;
+        number = UINT64_MAX; /* The check of the range below refuses this. */
 
     while (text_space(text))
         text += text_space(text);
@@ -86,6 +86,7 @@ static const char *parse_retention(const char *text, struct bucket_values *value
     size_t len = 0;
     while (isalpha((unsigned char)text[len]))
         len++;
+    /* The mode is 0 for governance, which is the default, 1 for compliance, and -1 if invalid. */
     int mode = len ? text_choice("governance|compliance", text, len) : 0;
 
     /* Skip the mode, if there is one, and the separators after it. */
@@ -260,6 +261,7 @@ static void add_size(struct buf *out, uint64_t bytes)
     buf_addf(out, "%" PRIu64 " %s", bytes, !unit && bytes == 1 ? "byte" : units[unit]);
 }
 
+/* Appends a period. One of `days` and `years` is 0. */
 static void add_period(struct buf *out, unsigned days, unsigned years)
 {
     buf_addf(out, "%u %s%s", days + years, years ? "year" : "day", days + years == 1 ? "" : "s");

@@ -32,9 +32,9 @@ const char *buckets_versioning_name(enum bucket_versioning state)
 /* Collects the buckets of all pages. */
 struct listing {
     struct client *client;
-    const char *only; /* The one bucket that is wanted, or NULL. */
-    struct buf items; /* An array of struct bucket_summary. */
-    char last[KEY_BUCKET_MAX + 1];
+    const char *only;              /* The one bucket that is wanted, or NULL. */
+    struct buf items;              /* An array of struct bucket_summary. */
+    char last[KEY_BUCKET_MAX + 1]; /* The name after which the next page begins. */
     struct buf *why;
 };
 
@@ -241,6 +241,8 @@ bool buckets_exists(struct client *client, const char *name, bool *exists, struc
     struct listing listing = {.client = client, .only = name, .why = why};
     buf_clear(why);
     bool listed = list_names(&listing);
+
+    /* A 404 comes from a master that is too old to list buckets, and counts as an empty list. */
     if (listed || client_status(client) == 404)
         listed = check_memory(&listing);
 

@@ -91,6 +91,7 @@ static bool stays(const struct xml *rule, enum bucket_field field)
     return !is_plain(rule, field);
 }
 
+/* Returns whether a rule that stays has this ID. */
 static bool is_taken(const struct xml *lifecycle, enum bucket_field field, const char *id)
 {
     for (const struct xml *rule = xml_child(lifecycle, "Rule"); rule; rule = xml_next(rule))
@@ -189,9 +190,9 @@ static bool is_beside(const struct xml *rule, enum bucket_field field)
     return xml_child(rule, "NoncurrentVersionExpiration") != NULL;
 }
 
-/* Returns whether a rule would delete objects sooner than after `days`. A rule with a filter does
- * not count, because it is an exception to the bucket's expiry. A rule without days deletes at any
- * age. */
+/* Returns whether a rule would delete objects sooner than after `days`, or at all if `days` is 0. A
+ * rule with a filter does not count, because it is an exception to the bucket's expiry. A rule that
+ * has a date instead of days deletes at any age. */
 static bool is_in_the_way(const struct xml *rule, enum bucket_field field, unsigned days)
 {
     return is_beside(rule, field) && selects_all(rule) && (!days || days_of(rule, field) < days);

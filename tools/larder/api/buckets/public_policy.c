@@ -48,6 +48,7 @@ static bool is_star(const char *text)
     return !strcmp(text, "*");
 }
 
+/* Counts the matching principals in the member `name`, which may list them directly or by type. */
 static size_t count_principals(const struct json *statement, const char *name,
                                bool (*matches)(const char *text))
 {
@@ -67,8 +68,8 @@ static bool allows_everyone(const struct json *statement)
 }
 
 struct conditions {
-    size_t count, on_prefix;
-    const char *comparison;
+    size_t count, on_prefix; /* The number of all conditions, and of those on s3:prefix. */
+    const char *comparison;  /* The operator whose keys are being counted. */
 };
 
 /* Counts one key of a condition. It skips the test for an anonymous principal, which `larder
@@ -123,6 +124,7 @@ static bool covers_all_downloads(const struct json *statement)
            !conditions_of(statement).count;
 }
 
+/* Returns whether a statement lets everyone download every object, without conditions. */
 static bool opens(const struct json *statement)
 {
     return allows_everyone(statement) && covers_all_downloads(statement);
@@ -187,6 +189,10 @@ static bool is_editable(const struct json *statement)
                count_principals(statement, "Principal", is_any);
 }
 
+/*
+ * Returns whether an editable statement also allows actions that remain when public downloads are
+ * turned off, such as uploads.
+ */
 static bool stays_public(const struct json *statement)
 {
     return is_editable(statement) && count_matches(statement, "Action", is_reading_or_location) <
@@ -202,6 +208,7 @@ static action_test *closed_actions(const struct json *policy)
     return has_statement(policy, stays_public) ? is_reading : is_reading_or_location;
 }
 
+/* Returns how many of the statement's actions are removed when public downloads are turned off. */
 static size_t count_closed(const struct json *statement, action_test *is_closed)
 {
     return is_editable(statement) ? count_matches(statement, "Action", is_closed) : 0;
@@ -327,6 +334,9 @@ static void describe(struct buf *out, const struct json *statement, size_t posit
     buf_adds(out, conditions_of(statement).count ? ", under conditions.\n" : ".\n");
 }
 
+/*
+ * Returns whether a statement affects public access in a way that "on" or "off" does not express.
+ */
 static bool is_beside(const struct json *statement)
 {
     bool only_opens = opens(statement) && count_matches(statement, "Action", is_reading) &&

@@ -96,6 +96,7 @@ static bool is_default_acl(const struct xml *root)
            xml_has_text(xml_child(grant, "Grantee"), "ID", owner);
 }
 
+/* Fills in one setting. It is no failure if the setting is not configured, or is `denied`. */
 static bool fetch_one(struct client *client, const char *bucket, struct shown_setting *setting,
                       struct buf *why)
 {
@@ -104,6 +105,8 @@ static bool fetch_one(struct client *client, const char *bucket, struct shown_se
     enum status st = bucket_route_get(client, bucket, setting->name, &root);
     int http = st ? 0 : client_status(client);
     bool unset = bucket_route_is_unset(http, root);
+
+    /* A master may be too old for just these two settings, and still serve the others. */
     bool too_new = bucket_route_is_too_old(http, root) &&
                    (!strcmp(setting->name, "quota") || !strcmp(setting->name, "notification"));
     setting->denied = bucket_route_is_denied(http, root) || too_new;

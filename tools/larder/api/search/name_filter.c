@@ -88,6 +88,7 @@ static uint32_t take_literal(const uint32_t **at)
 /* Reads a class, a range or one character of a set, and returns whether that includes `c`. */
 static bool take_member(const uint32_t **at, uint32_t c)
 {
+    /* Names are folded to lower case, so [:upper:] has to match lower-case letters. */
     static const struct {
         const uint32_t *name;
         bool (*has)(ucs4_t c);
