@@ -14,8 +14,8 @@ struct json;
 struct accounts_call {
     const char *query;      /* A parameter, or NULL. */
     const struct buf *body; /* The body of a POST, or NULL for a GET. */
-    bool is_repeatable;
-    bool retries; /* A failure that may be temporary is retried. */
+    bool is_repeatable;     /* It is harmless to send the request again if its response is lost. */
+    bool retries;           /* A failure that may be temporary is retried. */
     /* The result: no master has responded, or the store cannot handle the request at present. */
     bool was_unavailable;
 };

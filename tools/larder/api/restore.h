@@ -34,7 +34,9 @@ struct restore_walk {
     struct object_list list;
     uint64_t at_ms;
     enum bucket_versioning versioning;
-    struct key last;
+    struct key last; /* The previous key of the listing of versions. */
+    /* Whether the folder has any key, and any that has a version ID, is deleted or is unlinked. A
+     * walk that continues an earlier one assumes the latter. */
     bool has_keys, has_history;
 };
 

@@ -39,7 +39,7 @@ struct listing_item {
     bool unreadable; /* The server cannot open the file, so its MD5 and state are unknown. */
     bool has_expected;
     uint64_t size;
-    uint64_t expected;
+    uint64_t expected; /* The size according to the file's attribute, if `has_expected` is set. */
     /* The object's creation time in Unix milliseconds. If the server does not report one, this is
      * the file's modification time. */
     uint64_t created;

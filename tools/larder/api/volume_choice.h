@@ -22,8 +22,8 @@ struct volume_list;
 
 struct chosen_volume {
     char name[VOLUME_NAME_MAX + 1];
-    const struct listed_volume
-        *entry;   /* The volume in the master's list, or NULL if it is not there. */
+    /* The volume in the master's list, or NULL if it is not there. */
+    const struct listed_volume *entry;
     bool is_disk; /* `name` is only one disk of `entry`. */
 };
 

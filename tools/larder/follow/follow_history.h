@@ -40,13 +40,14 @@ struct history {
     struct buf store;           /* The ID of the store that was copied, if it was ever known. */
 
     struct client *client;
-    struct buf request;
+    struct buf request;  /* The path and query that fetch the lineage. */
     struct json *last;   /* The last response, or the content of the file, or NULL. */
     uint64_t checked_ms; /* When a check last succeeded, or 0. */
+    /* The file's directory and name, and the text that was last loaded or saved. */
     struct buf directory, name, saved;
     struct buf boot;   /* The kernel's boot ID. */
     bool has_rebooted; /* `last` is from before this boot. */
-    bool cannot_save;
+    bool cannot_save;  /* The last attempt to write the file has failed. */
 };
 
 /* Loads what is remembered about the copy of `prefix` in `target`. `history` must be zeroed, except

@@ -1,10 +1,9 @@
 /*
  * Reads and compares the descriptions of objects, and computes stamps; see description.h.
  *
- * The "original" is the source's object, and the "copy" is larder's. A stamp is stored with the
- * copy, and has two halves. The first is a digest of the original, and shows whether that has
- * changed since the import. The second is a digest of the source's URL and of the copy's tags and
- * lock, and shows whether the copy has changed.
+ * A stamp is stored with the copy, and has two halves. The first is a digest of the original, and
+ * shows whether that has changed since the import. The second is a digest of the source's URL and
+ * of the copy's tags and lock, and shows whether the copy has changed.
  */
 #include "tools/larder/import/description.h"
 

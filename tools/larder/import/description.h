@@ -1,4 +1,5 @@
-/* Describes an object in a form that is the same for the source and for larder. */
+/* Describes an object in a form that is the same for the source and for larder. The "original" is
+ * the source's object, and the "copy" is larder's. */
 #ifndef LARDER_TOOLS_IMPORT_DESCRIPTION_H
 #define LARDER_TOOLS_IMPORT_DESCRIPTION_H
 

@@ -31,6 +31,7 @@ enum import_count {
 
 struct import {
     unsigned jobs;
+    /* These are the command's options. */
     bool is_dry_run, overwrites, replaces_settings, deletes, ignores_etags, leaves_locked;
     bool is_policies_only;
     bool trusts_source_ip; /* larder sees the same client addresses as the source did. */

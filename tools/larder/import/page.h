@@ -22,6 +22,7 @@ struct page {
     const struct xml *next;    /* The next entry, or NULL. */
     const char *token;         /* Continues the listing, or is NULL on the last page. */
     const char *version_token; /* In a list of versions, `token` is a key, and this its version. */
+    /* Whether the keys are percent-encoded, and whether this is a list of versions. */
     bool is_encoded, has_versions;
 };
 

@@ -25,7 +25,8 @@ bool import_lift_quota(struct import_job *job);
 /* Reads the bucket's policy into `out`, which stays empty if the bucket has none. Returns false for
  * a missing bucket, for a store that has no policies, and if the request fails. */
 bool import_fetch_policy(struct import_job *job, struct remote *remote, struct buf *out);
-/* Replaces a policy of MinIO with its translation. Returns false after an error. */
+/* Replaces a policy of MinIO with its translation. If `reports` is set, it also reports how that
+ * differs from MinIO. Returns false after an error. */
 bool import_translate_policy(struct import_job *job, struct buf *policy, bool reports);
 
 #endif

@@ -9,7 +9,7 @@
 struct name_set {
     const char *names[POLICIES_ATTACHED_MAX];
     size_t count;
-    bool has_overflowed;
+    bool has_overflowed; /* A name did not fit, and was left out. */
 };
 
 void name_set_add(struct name_set *set, const char *name);

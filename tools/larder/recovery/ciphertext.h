@@ -10,11 +10,11 @@
 
 struct ciphertext {
     char *const *paths;
-    int count, opened;
-    FILE *file;
-    bool failed; /* An error has been printed. */
-    char *fragments[UINT8_MAX + 1];
-    char fields[STORED_HEADERS_MAX + 1];
+    int count, opened; /* The number of `paths`, and of those that have been opened so far. */
+    FILE *file;        /* The file that is being read, or NULL. */
+    bool failed;       /* An error has been printed. */
+    char *fragments[UINT8_MAX + 1];      /* The path of each fragment, by its number. */
+    char fields[STORED_HEADERS_MAX + 1]; /* The memory for ciphertext_label(). */
 };
 
 /* If the files are named like fragments, this picks the data fragments in their order. It prints an
@@ -23,7 +23,7 @@ bool ciphertext_open(struct ciphertext *input, char *const *paths, int count) MU
 void ciphertext_close(struct ciphertext *input);
 /* Returns less than `len` only at the end of the last file, or after a failure. */
 size_t ciphertext_read(struct ciphertext *input, unsigned char *to, size_t len);
-/* Returns the label in the files' attributes, or NULL. */
+/* Returns the encryption label in the files' attributes, or NULL. */
 const char *ciphertext_label(struct ciphertext *input);
 
 /* Sets `name` to each name that a suffix of the path could stand for, until `fits` accepts it. */

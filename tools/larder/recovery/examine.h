@@ -68,7 +68,7 @@ struct findings {
     /* The number of replicas without attributes, which a scrub can restore from the record. */
     unsigned without_attributes;
     bool at_alternate;    /* Whether the examined record is under the alternate key. */
-    bool unreadable;      /* Whether the record has a version whose intact files cannot give it. */
+    bool unreadable;      /* Whether the version has too few intact files to be read. */
     bool is_acknowledged; /* Whether that loss is acknowledged. */
     enum naming naming;   /* The naming scheme of that version's files. */
     bool has_fragments;   /* Whether the record lists any. */
@@ -116,7 +116,7 @@ bool examiner_report(struct examiner *examiner, const struct key *key,
 
 /* Sends a REBALANCE request, which makes the master replace the key's missing and corrupt replicas.
  * Returns false if the request fails. Also returns false, without sending it, if the only findings
- * are extra files and tombstones. */
+ * are extra files, tombstones and lost labels. */
 bool examiner_repair(struct examiner *examiner, const struct key *key,
                      const struct findings *findings) MUST_CHECK;
 

@@ -42,7 +42,7 @@ struct inventory_volume {
     char identity[IDENTITY_SIZE + 1];
     /* Set by inventory_probe() if the server is a larder-volume, and not a plain WebDAV server. */
     bool is_larder;
-    bool has_owner; /* It also has a disk that a master has used. */
+    bool has_owner; /* Set by inventory_probe() if a master has used one of its disks. */
     /* The zone and weight, from the master, the old index or the member list. inventory_probe()
      * also applies the volume's own options. */
     struct zoning zoning;

@@ -18,7 +18,7 @@ static inline uint16_t *label_set_numbers(struct label_set *set, struct code cod
     return &set->numbers[code.data][code.parity];
 }
 
-/* Adds all fragments of a code. NO_CODE has none. */
+/* Adds all fragments of a code, which are bits 1 to K+M. NO_CODE has none. */
 static inline void label_set_add_code(struct label_set *set, struct code code)
 {
     *label_set_numbers(set, code) = (uint16_t)((2U << code_fragments(code)) - 2);

@@ -37,7 +37,8 @@ enum status metadata_find(struct metadata *metadata, const struct key *key,
 enum status metadata_put_json(struct metadata *metadata, const struct key *key,
                               const struct record *record, struct buf *out) MUST_CHECK;
 
-/* Returns last_time_ms() for the objects so far. */
+/* Returns the last time that the store has certainly reached, judging by the objects so far, in
+ * Unix milliseconds. Returns 0 if no object had a plausible time. */
 uint64_t metadata_last_time_ms(const struct metadata *metadata);
 /* These two accept NULL. They tell whether any object has lost its metadata, and print which. */
 bool metadata_any_lost(const struct metadata *metadata);

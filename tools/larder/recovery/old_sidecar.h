@@ -12,7 +12,8 @@ struct key;
 struct scan_file;
 struct scan_group;
 
-/* Returns true if the header lines `ours` lack the tags of `theirs`, or have another ACL. */
+/* Returns true if the store's header lines, `ours`, lack the tags of the old disk's, `theirs`, or
+ * have another ACL. */
 bool old_sidecar_lacks_access(const char *ours, const char *theirs);
 
 /* Returns true unless the store's sidecar has the tags and the ACL of `old`, and a lock that is no

@@ -9,7 +9,7 @@
 
 struct named_key {
     struct key key;
-    bool is_found;
+    bool is_found; /* Set by revive_run() if an unknown object has this key. */
 };
 
 /* The objects that the user wants back. */

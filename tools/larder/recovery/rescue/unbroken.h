@@ -28,6 +28,7 @@ uint64_t unbroken_since(const struct json *lineage, const struct owner *owner);
 /* Returns an empty span if anything is missing or fails. */
 struct unbroken_span unbroken_find(struct client *client, const char *volume);
 
+/* Returns whether a master wrote the file within the span. */
 bool unbroken_covers(struct unbroken_span span, const struct scan_file *file);
 
 #endif
