@@ -232,7 +232,7 @@ static const struct config defaults = {
     .session_ttl_ms = 3000,
     .log_retain_bytes = 256ULL << 20,
     .access_log_bytes = 512ULL << 20,
-    .log_level = 1,
+    .log_level = 1, /* "info" */
 };
 
 static bool usage_error(const char *text)
@@ -401,6 +401,8 @@ static bool read_wake_hours(struct config *config)
     return !why;
 }
 
+/* Checks the options that all shards must share, and derives the members that depend on them.
+ * config_adopt() calls this again after it has changed those options. */
 static bool finish_settings(struct config *config)
 {
     config->overwrite = overwrite == OPTION_ON;

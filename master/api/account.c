@@ -22,6 +22,9 @@
 #include "master/context.h"
 #include "master/http/client_address.h"
 
+/* Returns whether the sender may perform `action` on the keys that start with `prefix`. Policies
+ * are asked only about a prefix that begins with "/BUCKET/". An account with policies may do
+ * nothing with a shorter prefix. */
 static bool may(const struct access *sender, enum action action, const char *prefix)
 {
     struct access access = *sender;
@@ -80,7 +83,8 @@ static bool names_prefix(const struct account *account, const char *prefix)
 }
 
 /* Adds each prefix for which `owner` has permissions to the strings in `out`. `owner` is either the
- * sender itself or the anonymous account. */
+ * sender itself or the anonymous account. A prefix of the anonymous account is left out if the
+ * sender names it too, or may not download from it. */
 static void add_prefixes(struct buf *out, const struct access *sender, const struct account *owner)
 {
     const struct account *account = sender->account;
@@ -92,6 +96,8 @@ static void add_prefixes(struct buf *out, const struct access *sender, const str
     }
 }
 
+/* Parses `text`, which may be NULL, into `address`. Returns whether it names a host that is neither
+ * a loopback address nor a wildcard. */
 static bool names_other_than_loopback(struct address *address, const char *text)
 {
     return text && !address_parse(address, text, strlen(text), ADDRESS_PATH) &&
@@ -136,6 +142,8 @@ static const char *s3_public_url(char url[ADDRESS_URL_SIZE], const struct config
     return config->s3_url ? config->s3_url : url;
 }
 
+/* Responds with the description of `account`, including its permissions for `prefix`. `account` is
+ * NULL if the request may do everything, such as one that is signed with the cluster secret. */
 static void describe(const struct master *master, struct http_request *req,
                      const struct account *account, const char *prefix)
 {
@@ -192,7 +200,8 @@ struct inquiry {
 };
 
 /* Checks the request's signature, and responds with the account's description. Takes over
- * `inquiry`. `retry` is for accounts_catch_up(), and may be NULL. */
+ * `inquiry`. If this master's index may still lack the account, `retry` is called later instead
+ * (accounts_catch_up()). It is NULL for the second and last attempt. */
 static void respond(struct inquiry *inquiry, void (*retry)(void *inquiry))
 {
     struct worker *worker = inquiry->worker;

@@ -84,6 +84,8 @@ void edit_request_start(struct worker *worker, struct http_request *req, const s
     op.rebalance = &request->rebalance;
     op.result = &request->version;
 
+    /* supported.c has already refused a versionId that is invalid, or that this request cannot act
+     * on. Only a deletion or an unlink passes it on to the edit. */
     bool is_valid = input_version(req, "versionId", &op.version);
     bool accepts_version = flow == &delete_flow || flow == &unlink_flow;
     /* Without versioning, versionId=null merely names the current object. */

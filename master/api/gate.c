@@ -183,6 +183,7 @@ static bool is_read(const struct http_request *req)
     return method == HTTP_GET || method == HTTP_HEAD;
 }
 
+/* Returns the read slot (read_slots.h) whose changes the request must wait for. */
 static unsigned slot_of(const struct http_request *req, enum gate_scope scope)
 {
     const struct http_head *head = http_request_head(req);
@@ -248,16 +249,16 @@ static void refuse(const struct gate *gate, enum status st, const char *why)
         gate->done(gate->arg, false);
 }
 
-/* A known problem with etcd is the more useful explanation, so it takes precedence over
- * `otherwise`. */
+/* Refuses the request with the known problem of etcd as its explanation, or with `otherwise` if
+ * there is no such problem. */
 static void refuse_lagging(const struct gate *gate, enum status st, const char *otherwise)
 {
     char error[ETCD_PROBLEM_MAX];
     refuse(gate, st, etcd_problem(error) ? error : otherwise);
 }
 
-/* Serves the read. The sequence number is taken first, so the data is at least as new as the header
- * says. */
+/* Serves the read, or calls `done` if the caller only wanted to wait. The sequence number is taken
+ * first, so the data is at least as new as the header says. */
 static void read_now(const struct gate *gate)
 {
     const struct master *master = gate->worker->master;
@@ -312,10 +313,10 @@ static void wait_for(const struct gate *read, uint64_t min_sequence, bool stale)
         read_index_pass(cluster, &gate->wait, min_sequence);
 }
 
-/* ?avoid reports a missing replica, and only the leader can record that. Returns whether the read
- * was redirected there. An /admin/ route is not, because after a stale check of the account, the
- * ticket would open the leader's current data. Nor is a listing, because a leader before 1.6.0
- * would ignore the ?prefix for which it was authorized. */
+/* Redirects a read with ?avoid to the leader, and returns whether it did. That parameter reports a
+ * missing replica, which only the leader can record. An /admin/ route is not redirected, because
+ * after a stale check of the account, the ticket would open the leader's current data. Nor is a
+ * listing, because a leader before 1.6.0 would ignore the ?prefix for which it was authorized. */
 static bool redirect_report(struct worker *worker, struct http_request *req)
 {
     const struct http_head *head = http_request_head(req);
@@ -353,6 +354,7 @@ static void pass_read(const struct gate *gate)
         return;
     }
 
+    /* A caller with `done` redirects the read later, in gate_resume_eager(). */
     if (!gate->done) {
         if (redirect_report(gate->worker, req))
             return;
@@ -416,7 +418,8 @@ static void pass_local(struct gate *gate)
 
 /* Serves, redirects or refuses a write, without waiting for an election. A redirect to the leader
  * carries a ticket, which the leader does not question. A follower must therefore authorize a write
- * itself, with settings that are up to date. */
+ * itself, with settings that are up to date. So if `done` is set, which means that the write has
+ * yet to be authorized, a follower waits for its index as it does for a read. */
 static void pass_write(const struct gate *gate)
 {
     struct master *master = gate->worker->master;
@@ -455,6 +458,7 @@ static void write_released(void *arg, enum status st)
     free(gate);
 }
 
+/* Holds a write until a leader can accept it. A leader whose lease is valid serves it at once. */
 static void hold_write(const struct gate *write)
 {
     struct cluster *cluster = write->worker->master->cluster;

@@ -40,6 +40,8 @@
 #include "master/volumes/gatherers.h"
 #include "master/volumes/volumes.h"
 
+/* AVOID_MAX is the size of the buffer for ?avoid=. No confirmation starts once a request is older
+ * than CONFIRMING_MAX_MS. */
 enum { AVOID_MAX = 2048, CONFIRMING_MAX_MS = 30000 };
 
 /* A snapshot of a live key's record and of the state of its replicas. */
@@ -69,6 +71,8 @@ static bool is_avoided(const struct found *found, const struct replica_status *r
  * its own timeout. */
 static const struct replica_status *choose_replica(struct worker *worker, const struct found *found)
 {
+    /* The first pass considers the responsive replicas, and the second those that may be
+     * stalled. */
     for (int late = 0; late < 2; late++) {
         const struct replica_status *usable[RECORD_REPLICAS_MAX];
         size_t count = 0;
@@ -87,6 +91,7 @@ static const struct replica_status *choose_replica(struct worker *worker, const 
     return NULL;
 }
 
+/* Returns one bit for each file whose location is listed in `avoid`. */
 static uint64_t avoided_files(const struct found *found)
 {
     uint64_t files = 0;
@@ -95,9 +100,10 @@ static uint64_t avoided_files(const struct found *found)
     return files;
 }
 
-/* Returns the fragments to whose servers the client may be sent. An avoided one is the last resort,
- * because the client may only have missed a replica there. That ends the redirects: a server that
- * is already avoided responds with its own error. */
+/* Returns one bit for each fragment to whose server the client may be sent, to have the object
+ * gathered. An avoided server is the last resort, because the client may only have missed a replica
+ * there. The redirects cannot loop, because a server that finds itself in ?avoid responds with its
+ * own error. */
 static uint64_t find_gatherers(struct volumes *volumes, const struct found *found)
 {
     const struct record *rec = found->coded;
@@ -133,6 +139,8 @@ static void redirect(struct http_request *req, enum status st, const struct buf 
     http_reply(req, 302, NULL, 0);
 }
 
+/* Responds for a key that has no visible object. The client is redirected if the key has moved to
+ * another shard, or if there is a --fallback and the index can be trusted to lack the key. */
 static void reply_missing(struct worker *worker, struct http_request *req, const struct key *key)
 {
     const char *fallback = worker->master->config->fallback_url;
@@ -209,6 +217,7 @@ static const char *why_unavailable(const struct found *found)
                : "all volumes that have a replica of this object are down. Try again later";
 }
 
+/* Redirects the client to a replica, or otherwise to a server that gathers the fragments. */
 static void reply_found(struct worker *worker, struct http_request *req, const struct key *key,
                         const struct found *found)
 {
@@ -350,6 +359,8 @@ static enum status read_coded(struct index *index, const struct key *key, struct
     return st;
 }
 
+/* Chooses the replicas that may serve a live key, and then responds or starts a confirmation.
+ * `checked` and `replicas` are as for serve(). */
 static void serve_live(struct worker *worker, struct http_request *req, const struct key *key,
                        struct found *found, const struct record *checked, uint64_t replicas)
 {
@@ -363,11 +374,13 @@ static void serve_live(struct worker *worker, struct http_request *req, const st
     if (avoided_files(found))
         (void)flag_start(worker, key, FLAG_SUSPECT, NULL, NULL);
 
+    /* A confirmation says nothing about a record that has changed since. */
     bool changed = checked && !has_same_replicas(checked, &found->view);
     bool must_confirm = changed && trust_must_confirm(worker->master);
     uint64_t doubtful = checked && !changed ? 0 : doubtful_replicas(worker->master, key, found);
     found->allowed = (changed ? UINT64_MAX : replicas) & ~doubtful;
 
+    /* If only doubtful replicas are available, their volumes must confirm them first. */
     if (doubtful && !choose_replica(worker, found)) {
         found->allowed = doubtful;
         must_confirm = choose_replica(worker, found) != NULL;
@@ -417,6 +430,7 @@ struct pending_get {
     struct record rec; /* the key's record when the confirmation began */
 };
 
+/* Returns whether the key has lost its object, or has other files, since the confirmation began. */
 static bool has_changed(const struct pending_get *get)
 {
     struct record_view view;
@@ -428,6 +442,8 @@ static bool has_changed(const struct pending_get *get)
            (!st && (view.state != KEY_LIVE || !has_same_replicas(&get->rec, &view)));
 }
 
+/* Continues after a confirmation. If the index is trusted, and the confirmation may have failed
+ * only because the key changed meanwhile, the request starts over. */
 static void confirmed(void *arg, enum status st, uint64_t replicas)
 {
     struct pending_get *get = arg;

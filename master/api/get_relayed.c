@@ -20,6 +20,7 @@
 #include "master/objects/stored.h"
 #include "master/shards/route.h"
 
+/* Returns the version that ?versionId names, or VERSION_NONE if it is missing or invalid. */
 static struct version_id version_of(const struct http_request *req)
 {
     struct version_id id;
@@ -54,11 +55,14 @@ static enum status refuse_encrypted(void *arg, const struct stored *object,
     return http_request_method(req) == HTTP_HEAD ? ST_OK : ST_NEEDS_KEY;
 }
 
+/* The native API accepts no encryption key. */
 static const struct client_key *no_key(void *arg UNUSED)
 {
     return NULL;
 }
 
+/* Adds the object's version, MD5 and stored headers to the response. larder's internal headers and
+ * the properties (properties.h) are left out. */
 static void add_headers(void *arg, const struct stored *object, char *lines, int status)
 {
     struct http_request *req = ((struct relayed_get *)arg)->req;
@@ -82,6 +86,7 @@ static void finished(void *arg, enum status st, const struct stored *object)
         edit_request_add_version(
             get->req, (struct version_result){.id = stored_version(object), .is_marker = true});
 
+    /* get_start() redirects the client to --fallback if the key is missing. */
     if (st == ST_NOT_FOUND && !object->version.kind && get->worker->master->config->fallback_url[0])
         route_by_key(get->worker, get->req, &get->key, get_start);
     else if (st == ST_UNAVAILABLE)

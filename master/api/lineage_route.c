@@ -45,6 +45,8 @@ static void respond(struct http_request *req, struct buf *items)
     buf_free(items);
 }
 
+/* Joins the items of all shards into one response. A shard of an older release sends no item, and
+ * the array is then left empty. */
 static void shards_responded(void *req, const struct shard_responses *responses)
 {
     if (!responses) {
@@ -70,10 +72,13 @@ static void shards_responded(void *req, const struct shard_responses *responses)
     respond(req, &items);
 }
 
+/* A read of this shard's lineage, which runs on the thread pool. */
 struct reading {
     struct master *master;
     struct http_request *req;
     struct pool_job job;
+    /* The earlier epoch that the query names, or "". If `had_epoch` is set, `reached` is its last
+     * sequence number. */
     char epoch[IDENTITY_SIZE + 1];
     struct lineage lineage;
     uint64_t reached;

@@ -69,6 +69,7 @@ static enum status parse(struct list *list)
     if (!st && !input_number(list->req, "limit", &list->limit))
         st = ST_BAD_REQUEST;
 
+    /* With ?own, only this shard's keys are listed. A master that merges a page adds ?rows. */
     list->wanted = http_request_has(list->req, "unlinked") ? KEY_UNLINKED : KEY_LIVE;
     list->pager.local = http_request_has(list->req, "own");
     list->pager.merge.expected = list->limit ? list->limit : MERGED_PIECE;
@@ -105,7 +106,7 @@ void list_start(struct worker *worker, struct http_request *req)
 /* --- On the thread pool --- */
 
 /* Appends a key to the current piece. If the piece is full, saves the key as the start of the next
- * piece, and returns false. */
+ * piece, and returns false. `piece_is_full` applies only to a listing without a limit. */
 static bool add_key(struct list *list, const char *key, size_t len, bool piece_is_full)
 {
     bool is_full =
@@ -150,6 +151,8 @@ static enum status list_read(void *arg)
 
 /* --- On the event loop --- */
 
+/* Writes the path and query with which each shard is asked for its part, and discards what a local
+ * read has added to the current piece. */
 static void prepare_merge(void *arg, struct buf *path)
 {
     struct list *list = arg;
@@ -224,6 +227,7 @@ static void list_piece_sent(void *arg, bool alive)
         return;
     }
 
+    /* The next piece starts at `next`. The buffers are swapped so that their memory is reused. */
     struct buf start = list->next;
     list->next = list->start;
     list->start = start;

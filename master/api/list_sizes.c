@@ -7,7 +7,7 @@
  * - GET /PREFIX?list&versions does the same for all versions and delete markers. With ?acls, it
  *   also marks those that have the default ACL.
  * - GET /admin/catalog and /admin/versions return the local shard's part of such a page, encoded as
- * rows (merge.h). Another master requests it in order to merge the parts from all shards.
+ *   rows (merge.h). Another master requests it in order to merge the parts from all shards.
  */
 #include <stdlib.h>
 
@@ -22,15 +22,16 @@
 #include "master/http/input.h"
 #include "master/objects/catalog.h"
 
+/* A page has at most LIMIT_MAX entries for a client, and ROWS_MAX for another master. */
 enum { LIMIT_MAX = 1000, ROWS_MAX = 10000, LOOKUPS_AT_ONCE = 32 };
 
 struct list {
     struct worker *worker;
     struct http_request *req;
-    bool rows;
+    bool rows; /* Another master wants the page as rows instead of JSON. */
     struct catalog page;
-    struct window acls;
-    bool has_default_acl[LIMIT_MAX];
+    struct window acls;              /* The lookups for ?acls. */
+    bool has_default_acl[LIMIT_MAX]; /* One flag for each of the page's entries. */
 };
 
 static void add_object(struct buf *out, const struct catalog_entry *entry, bool has_default_acl)
@@ -94,6 +95,7 @@ static void send_page(void *arg, enum status st)
     free(list);
 }
 
+/* Starts the lookup of entry `i` if it is an object. Returns false if it starts none. */
 static bool find_acl(void *arg, size_t i)
 {
     struct list *list = arg;
@@ -118,7 +120,8 @@ static void acls_examined(void *arg, enum status st UNUSED)
     send_page(arg, ST_OK);
 }
 
-/* Looks up each version, because a sidecar can override the metadata that the page was made of. */
+/* Finds out which of the page's versions have the default ACL, and then sends the page. Each
+ * version is looked up, because a sidecar can override the metadata that the page was made of. */
 static void examine_acls(void *arg, enum status st)
 {
     struct list *list = arg;

@@ -26,6 +26,8 @@ static bool is_between_servers(const struct http_request *req)
         if (text_begins_with(head->path, head->path_len, paths[i]))
             return true;
 
+    /* These two routes serve operators too. An operator's request for the shards has a query, and
+     * only a volume server that adds itself sends its identity. */
     if (text_begins_with(head->path, head->path_len, ROUTE_SHARDS))
         return !head->query_len;
     if (text_begins_with(head->path, head->path_len, ROUTE_ADD_VOLUME))
@@ -41,6 +43,7 @@ static bool is_maintenance(const struct http_head *head)
            text_begins_with(head->path, head->path_len, ROUTE_FINDINGS);
 }
 
+/* Returns the name of the operation on a key or a prefix, or NULL if it has none. */
 static const char *name_key_operation(const struct http_request *req)
 {
     const struct http_head *head = http_request_head(req);
@@ -127,12 +130,15 @@ static bool proves_bucket(const struct master *master, const struct http_request
                           const struct http_head *head, int status)
 {
     size_t len;
+
+    /* A redirect to a replica has Key-Volumes, and a redirect to --fallback does not. */
     if (status == 302)
         return !*master->config->fallback_url || http_reply_find_header(req, "Key-Volumes", &len);
     return status < 300 && (head->method == HTTP_PUT || head->method == HTTP_DELETE ||
                             http_reply_find_header(req, "ETag", &len));
 }
 
+/* Counts the request for `larder top`. Its bucket is the first folder of its key. */
 static void count_request(const struct master *master, const struct http_request *req,
                           const struct http_head *head, const struct http_trace *trace)
 {

@@ -67,6 +67,7 @@ static const char *advice_to_unsigned(const struct http_head *head)
     return NULL;
 }
 
+/* Responds with an error. A denied anonymous request is asked to authenticate instead. */
 static void refuse(const struct permit *permit, enum status st, const char *why)
 {
     struct http_request *req = permit->req;
@@ -107,12 +108,14 @@ static void finish_bucket_check(struct bucket_check *check, enum status st)
     free(check);
 }
 
+/* The bucket exists if the listing has found a key. */
 static void listed(void *arg, enum status st)
 {
     struct bucket_check *check = arg;
     finish_bucket_check(check, st || check->page.next.len ? st : ST_DENIED);
 }
 
+/* A bucket without a marker may still have keys, so it is listed next. */
 static void marker_checked(void *arg, enum status st)
 {
     struct bucket_check *check = arg;
@@ -157,13 +160,15 @@ static struct version_id named_version(const struct http_request *req)
     return (struct version_id){0};
 }
 
+/* Returns whether the request is a PUT with a valid ?from=, and then sets `source` to that key. */
 static bool is_copy(const struct permit *permit, struct key *source)
 {
     return http_request_method(permit->req) == HTTP_PUT &&
            http_request_head(permit->req)->query_len && input_key(permit->req, "from", source);
 }
 
-/* The router prefers "unlinked" to "list", and only the handler of "list" heeds "versions". */
+/* Returns whether the request will be served as a listing of versions. The router prefers
+ * "unlinked" to "list", and only the handler of "list" heeds "versions". */
 static bool lists_versions(const struct http_request *req)
 {
     return http_request_has(req, "versions") && http_request_has(req, "list") &&
@@ -216,6 +221,8 @@ static void permit_free(struct permit *permit)
     free(permit);
 }
 
+/* Continues after an access decision. It ends by serving or refusing the request, and freeing the
+ * permit. */
 static void decided(void *arg, enum status st, const char *why)
 {
     struct permit *permit = arg;
@@ -256,6 +263,8 @@ static size_t bucket_that_must_exist(const struct permit *permit)
     return access_policies_allow(&creation) ? 0 : creation.len;
 }
 
+/* Continues after the decision about the request's own key, and checks that the bucket exists if
+ * the account may not create it. */
 static void key_decided(void *arg, enum status st, const char *why)
 {
     struct permit *permit = arg;
@@ -283,6 +292,7 @@ static bool confirm(struct permit *permit, bool passed)
     return false;
 }
 
+/* Asks for the access decision, now that the index is up to date. */
 static void index_current(void *arg, bool passed)
 {
     struct permit *permit = arg;
@@ -332,7 +342,9 @@ static void check_again(void *permit)
     free(permit);
 }
 
-/* Returns true if a copy of `start` will be checked once the index has caught up. */
+/* Postpones a request whose signature check has failed with `st`, if this master's index may only
+ * lack its account so far. Returns true if a copy of `start` will be checked once the index has
+ * caught up. A request is postponed at most once. */
 static bool check_later(const struct permit *start, enum status st)
 {
     if (!st || !start->may_wait)
@@ -351,6 +363,7 @@ static bool check_later(const struct permit *start, enum status st)
     return false;
 }
 
+/* Records the sender's name, and whether it may write, for the access log. */
 static void note_sender(struct http_request *req, const struct account *account)
 {
     char *user = http_request_trace(req)->user;
@@ -360,7 +373,9 @@ static void note_sender(struct http_request *req, const struct account *account)
     http_request_trace(req)->may_write = *name && account_permissions(account) & RIGHT_WRITE;
 }
 
-/* Call this once the request's signature or ticket has been checked. */
+/* Records for the access log whether the request comes from the holder of a ticket, or from a
+ * server with the cluster secret. Call this once the request's signature or ticket has been
+ * checked. */
 static void note_ticket_holder(struct http_request *req)
 {
     struct http_trace *trace = http_request_trace(req);
@@ -414,8 +429,9 @@ static bool authenticate(struct permit *permit)
     return false;
 }
 
-/* Returns the ticket's holder if that is a console session that has also signed the request. Such
- * an account is not stored, so it cannot be looked up by its name. */
+/* Returns the ticket's holder if that is a console session that has also signed the request, and
+ * otherwise account_nobody(). Such a session is not stored, so it cannot be looked up by its
+ * name. */
 static struct account *find_signing_holder(const struct permit *permit, const char *name)
 {
     const struct signature_context context = {.now_ms = loop_wall_ms()};
@@ -505,7 +521,8 @@ static bool reports_offsite_copy(const struct permit *permit)
            !http_request_has(permit->req, "forget");
 }
 
-/* This master may not know yet that the account has been removed. It must find out before it shows
+/* Returns whether an admin request must wait for the index, so that its account can be confirmed.
+ * This master may not know yet that the account has been removed. It must find out before it shows
  * current data, or redirects the request with a ticket, which the leader does not question. */
 static bool needs_confirmation(const struct permit *permit)
 {
@@ -542,6 +559,8 @@ static void pass_admin(struct permit *start)
     gate_await_eager(permit->worker, permit->req, GATE_STORE, admin_current, permit);
 }
 
+/* Authenticates a request, and checks the permission that it needs. The caller keeps `permit`,
+ * because a step that has to wait makes a copy. */
 static void check_account(struct permit *permit)
 {
     if (!authenticate(permit))
@@ -553,6 +572,8 @@ static void check_account(struct permit *permit)
         return;
     }
 
+    /* The remaining requests are for admin routes. The access key of an off-site copy may use
+     * ROUTE_OFFSITE without the admin permission. */
     bool is_offsite_copy =
         has_path(permit, ROUTE_OFFSITE) && account_is_offsite_key(permit->account);
     if (permit->permission == PERMIT_METRICS && !account_may_read_metrics(permit->account))

@@ -72,6 +72,9 @@ static bool is_list(const char *name)
 enum status put_read_headers(struct buf *lines, const struct http_head *head)
 {
     enum status st = ST_OK;
+
+    /* The first STORED_HTTP names are the standard HTTP headers. If a header is repeated, the
+     * values of a list are joined, and otherwise the first value counts. */
     for (size_t i = 0; i < STORED_HTTP && !st; i++) {
         const char *name = stored_headers[i];
         SCOPED_BUF value = BUF_INIT;
@@ -121,6 +124,7 @@ static void put_request_free(struct put_request *put)
     free(put);
 }
 
+/* Passes a piece of the body to the sink, and hashes the bytes that the sink has accepted. */
 static size_t body_data(void *arg, const char *data, size_t len)
 {
     struct put_request *put = arg;
@@ -177,6 +181,7 @@ static void body_resume(struct http_source *source)
     http_request_resume_body(((struct put_request *)source)->req);
 }
 
+/* Responds to the request. If this happens within the sink, body_data() frees the struct. */
 static void put_done(void *arg, enum status st, const char *why, const char *md5)
 {
     struct put_request *put = arg;

@@ -13,6 +13,8 @@
 #include "master/objects/settings_change.h"
 #include "master/shards/settings_copies.h"
 
+/* Responds with the result of a change. An error is sent as JSON, so that the other shard can pass
+ * its code and message on. */
 static void changed(void *req, enum status st, const struct setting_error *error)
 {
     SCOPED_BUF text = BUF_INIT;
@@ -30,11 +32,14 @@ static void changed(void *req, enum status st, const struct setting_error *error
     http_text_reply(req, status_http(st), HTTP_TEXT_JSON, &text);
 }
 
+/* What has been read from the members of the request's JSON object. */
 struct members {
     struct settings_change change;
     bool unknown; /* A member is not a setting of this release. */
 };
 
+/* Reads one member. It is a setting's document, the mark of a conditional change, or "number",
+ * which change_read() reads itself. Any other member makes the change invalid. */
 static void read_member(void *arg, const char *name, const struct json *value)
 {
     struct members *members = arg;
@@ -52,6 +57,7 @@ static void read_member(void *arg, const char *name, const struct json *value)
         members->unknown |= strcmp(name, "number") != 0;
 }
 
+/* Applies the change in a request's body. The bucket's name follows ROUTE_SETTINGS in the path. */
 static void change_read(struct worker *worker, struct http_request *req, enum status st,
                         const struct buf *text, int context UNUSED)
 {

@@ -39,6 +39,8 @@ struct rpc {
     struct buf text; /* the stored headers of a PUT, or the response body of a GET */
 };
 
+/* Responds with `text`, or with the usual text of `st` if that is NULL. HEADER_RESULT names the
+ * exact status, because several share one HTTP status. */
 static void reply(struct http_request *req, enum status st, const char *text)
 {
     if (!text)
@@ -47,6 +49,7 @@ static void reply(struct http_request *req, enum status st, const char *text)
     http_reply(req, status_http(st), text, strlen(text));
 }
 
+/* Responds, or redirects the request if the key has moved to another shard, and frees `rpc`. */
 static void rpc_end(void *arg, enum status st, const char *text, const char *md5 UNUSED)
 {
     struct rpc *rpc = arg;
@@ -114,6 +117,8 @@ static void read_fresh(struct rpc *rpc)
         read_index_pass(cluster, &rpc->wait, 0);
 }
 
+/* Responds to a PUT or a DELETE. If the edit has created or destroyed a version, the body describes
+ * that version (shard_client.h). */
 static void edited(void *arg, enum status st, const char *why, const char *md5 UNUSED)
 {
     const struct rpc *rpc = arg;

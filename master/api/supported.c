@@ -18,6 +18,8 @@
 #include "master/api/api.h"
 #include "master/http/input.h"
 
+/* The parameters with which S3 asks for something other than the object. `names` is an allow list
+ * (allow_list.h), in which a space follows each name. */
 static const struct {
     const char *names, *why;
 } s3_features[] = {
@@ -27,6 +29,8 @@ static const struct {
      "S3 subresources such as ACLs and tags are not supported on this port"},
 };
 
+/* Responds with an error, and returns false. Every check below returns false if it has refused the
+ * request. */
 static bool refuse(struct http_request *req, enum status st, const char *why)
 {
     http_reply_status(req, st, why);
@@ -64,7 +68,9 @@ static bool check_s3_features(struct http_request *req)
     return true;
 }
 
-/* Every request accepts versionId=null, which some clients add for a bucket without versioning. */
+/* Checks that a versionId is valid, and that the request can act on a version. Every request
+ * accepts versionId=null, whose generation is 0, because some clients add it for a bucket without
+ * versioning. */
 static bool check_version(struct http_request *req)
 {
     enum http_method method = http_request_method(req);
@@ -97,6 +103,7 @@ static bool is_aws_chunked(const struct http_request *req)
            (encoding && strcasestr(encoding, "aws-chunked"));
 }
 
+/* Checks the headers of a write. */
 static bool check_headers(struct http_request *req)
 {
     const struct http_head *head = http_request_head(req);

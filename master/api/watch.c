@@ -48,8 +48,8 @@
 #include "master/shards/merged_watch.h"
 
 enum watch_kind {
-    WATCH_STORE,
-    WATCH_LOCAL,
+    WATCH_STORE, /* A client's watch of all shards. */
+    WATCH_LOCAL, /* A client's watch with ?own, which covers only this shard. */
     /* A feed for a merged watch. It does not count against --max-watchers, because the merged watch
      * is already counted by the master that serves it. admit() applies a separate limit to
      * feeds. */
@@ -65,8 +65,8 @@ struct watch {
     struct buf text;  /* The piece that is being built or sent. */
     struct buf event; /* Scratch space for the event in a feed's row. */
     struct loop_timer *timer;
-    /* True if the timer is set to resume reading after other connections have run. False if it is
-     * set for a heartbeat. */
+    /* True if the timer is set to resume reading, after other connections have run or to check a
+     * held event again. False if it is set for a heartbeat. */
     bool yields;
     bool last; /* True if the response ends after the current piece. */
     /* The last event that was held back because its MD5 may be pending. */
@@ -74,6 +74,7 @@ struct watch {
         uint64_t sequence;
         struct key key;
         bool waiting; /* The watch is stopped in front of the event. */
+        /* When the event was first held back, and when the last heartbeat was due since then. */
         uint64_t since_ms, heartbeat_ms;
     } held;
 };
@@ -99,6 +100,9 @@ static enum status parse(struct watch *watch, struct watch_id *since)
     /* key_query() returns -1 if the parameter is absent, and -2 if it is invalid. */
     if ((last || n != -1) && (n == -2 || !watch_id_parse(since, last ? last : text)))
         return ST_BAD_REQUEST;
+
+    /* `last` is the highest shard number in the ID, so it is 0 if the client has sent no
+     * position. */
     if (since->last)
         watch->watcher.seen = since->positions[0].seen;
 
@@ -138,8 +142,9 @@ static void send_text(struct watch *watch)
         watch_finish(watch, false);
 }
 
-/* Appends a row to a feed. If `event` is NULL, the row means that the shard has left the store and
- * no more events will follow. */
+/* Appends a row to a feed. The row has the watch's position, and either a `mark` of keys that moved
+ * between shards, or an `event`, or neither. If `event` is NULL, the row means that the shard has
+ * left the store and no more events will follow. */
 static void add_row(struct watch *watch, const char *mark, size_t mark_len, const char *event)
 {
     char seen[24];
@@ -243,7 +248,8 @@ void watch_feed(struct worker *worker, struct http_request *req)
 
 /* --- Sending events --- */
 
-/* Appends an event without its closing brace, so that a merged watch can add its own sequence. */
+/* Appends an event without its closing brace, so that a merged watch can add its own sequence.
+ * `numbered` includes this shard's sequence number. */
 static void add_event(struct buf *out, const struct changes_item *item, bool numbered)
 {
     buf_addf(out, "event: %s\ndata: ", changes_event_text(item->event));
@@ -294,6 +300,8 @@ static bool keep_holding(struct watch *watch)
     return true;
 }
 
+/* Adds an event from the ring to the current piece. Returns false to stop reading, because the
+ * event is held back or the piece is full. */
 static bool add_item(void *arg, const struct changes_item *item)
 {
     struct watch *watch = arg;
@@ -328,6 +336,7 @@ static bool has_left(struct shards *shards)
     return left;
 }
 
+/* Reads the next events, and then sends them, ends the watch, or waits for more. */
 static void watch_pump(struct watch *watch)
 {
     struct changes *changes = watch->worker->master->changes;
@@ -342,6 +351,8 @@ static void watch_pump(struct watch *watch)
      * below is then certain to see its last event. */
     bool left = feeds && has_left(watch->worker->master->shards);
     enum status st = changes_read(changes, &watch->watcher, add_item, watch, &more);
+
+    /* The next read must begin with the held event. */
     if (watch->held.waiting) {
         watch->watcher.seen = watch->held.sequence - 1;
         more = true;

@@ -62,13 +62,13 @@ struct copy_job {
     struct copy_spec spec;
     struct buf path;
     bool *stored;
-    size_t next_source;
+    size_t next_source;       /* The number of sources that call_source() has tried. */
     struct http_call *call;   /* The HEAD or GET in progress, or NULL. */
     struct replicate *rep;    /* The PUTs in progress, or NULL. */
     struct buf type, headers; /* The object's Content-Type and stored headers, from the source. */
     struct buf pending;       /* Bytes that replicate_data() has not accepted yet. */
-    size_t pending_used;
-    bool source_ended;
+    size_t pending_used; /* The bytes at the start of `pending` that have been accepted since. */
+    bool source_ended;   /* The GET is complete, although bytes may still be pending. */
     /* Whether `type` and `headers` come from the index, and whether the targets have refused them.
      */
     bool index_headers, index_headers_refused;
@@ -100,6 +100,7 @@ static void copy_finish(struct copy_job *job, enum status st, uint64_t bytes)
 
 /* --- Copying through the master --- */
 
+/* Returns the source that call_source() has tried last. */
 static const char *source(const struct copy_job *job)
 {
     return job->spec.sources[job->next_source - 1];
@@ -127,6 +128,8 @@ static enum status call_source(struct copy_job *job)
     return job->call ? ST_OK : ST_NO_MEMORY;
 }
 
+/* Discards the current attempt, and copies from the next source through the master. If no source is
+ * left, the job ends with the error of the last one. */
 static void copy_from_next(struct copy_job *job)
 {
     replicate_free(job->rep);
@@ -142,6 +145,7 @@ static void copy_from_next(struct copy_job *job)
         copy_finish(job, st, 0);
 }
 
+/* Passes on the pending bytes, and continues with the source once they have all been accepted. */
 static void copy_resume(void *arg)
 {
     struct copy_job *job = arg;
@@ -169,7 +173,8 @@ static bool targets_verify(const struct copy_spec *spec)
     return check;
 }
 
-/* Returns false if a target might drop the object's label. replicate.c skips such a target. */
+/* Returns false if the object is encrypted, and a target might drop its encryption label
+ * (STORED_ENCRYPTED). replicate.c skips such a target. */
 static bool targets_keep_label(const struct copy_spec *spec)
 {
     for (size_t i = 0; i < spec->target_count; i++)
@@ -212,7 +217,7 @@ static bool lacks_index_header(const struct copy_job *job, const struct http_cal
     return lacks;
 }
 
-/* Returns true if the source has the original label, which the index has lost. */
+/* Returns true if the source has the original encryption label, which the index has lost. */
 static bool source_has_missing_label(const struct copy_job *job)
 {
     const char *label = http_call_header(job->call, STORED_ENCRYPTED);
@@ -232,8 +237,10 @@ static bool source_has_missing_headers(const struct copy_job *job)
     return lines.len > 0;
 }
 
-/* Chooses the headers of the new replicas. If the source's attributes are lost or corrupt, they
- * come from the index, because a rebuild would believe a replica that has an MD5 but no lock. */
+/* Chooses the headers of the new replicas. They normally come from the source. If the source's
+ * attributes are lost or corrupt, they come from the index, because a rebuild would believe a
+ * replica that has an MD5 but no lock. The source's headers are used even then if the index has
+ * lost more than the source, or if the targets have refused those of the index. */
 static void take_headers(struct copy_job *job)
 {
     const char *type = http_call_header(job->call, "Content-Type");
@@ -251,7 +258,8 @@ static void take_headers(struct copy_job *job)
         http_call_each_header(job->call, stored_headers_collect, &job->headers);
     }
 
-    /* The new replica gets an MD5, after which nothing else would show that it is ciphertext. */
+    /* Keep the mark of a source that seems encrypted but has lost its label (lost_label.h). The new
+     * replica gets an MD5, after which nothing else would show that it is ciphertext. */
     if (http_call_header(job->call, HEADER_LOST_LABEL) && !job->spec.md5[0] &&
         !stored_headers_find(buf_text(&job->headers), STORED_ENCRYPTED, &(size_t){0}))
         buf_adds(&job->headers, LOST_LABEL_LINE);
@@ -291,6 +299,7 @@ static bool start_replicas(struct copy_job *job)
     return job->rep != NULL;
 }
 
+/* Passes bytes from the source on to the targets. Returns false to abort the GET. */
 static bool copy_arrived(void *arg, const char *data, size_t len)
 {
     struct copy_job *job = arg;
@@ -310,7 +319,8 @@ static bool copy_arrived(void *arg, const char *data, size_t len)
     return buf_ok(&job->pending);
 }
 
-/* A crash can leave an empty file, so one is copied only if an MD5 or the index can confirm it. */
+/* Returns whether an empty response is the real object. A crash can leave an empty file, so one is
+ * copied only if an MD5 or the index can confirm it. */
 static bool may_be_empty(const struct copy_job *job)
 {
     const char *md5 = http_call_header(job->call, "Content-MD5");
@@ -364,7 +374,9 @@ static void copy_replicated(void *arg, enum status st)
         return;
     }
 
-    /* If the targets cannot store the headers either, their replicas are as good as the source. */
+    /* If the targets cannot store the index's headers, read the same source again and use its
+     * headers. The new replicas are then as good as the source. That is not allowed for an
+     * encrypted object, which must keep its label. */
     if (st == ST_NOT_IMPLEMENTED && job->index_headers && !meta_is_encrypted(job->spec.meta)) {
         job->index_headers_refused = true;
         job->next_source--;
@@ -379,6 +391,7 @@ static void copy_replicated(void *arg, enum status st)
 
 /* --- Copying directly between volumes --- */
 
+/* Ends the job if any target has fetched the object, and otherwise copies it through the master. */
 static void copy_fetched(void *arg, const struct fanout_response *responses, size_t count)
 {
     struct copy_job *job = arg;
@@ -443,7 +456,8 @@ static void source_checked(void *arg, struct http_call *call, enum status st)
         copy_from_next(job);
 }
 
-/* A fetch gives the new replicas the source's headers, so those are checked first. */
+/* Starts a direct fetch. A fetch gives the new replicas the source's headers, so if the index has
+ * any headers, a HEAD first checks that the source has them too. */
 static enum status check_source(struct copy_job *job)
 {
     if (!job->spec.meta || !lacks_index_header(job, NULL))

@@ -27,6 +27,8 @@ enum status evidence_ask(struct worker *worker, const char *request, const char 
     return fanout_start(worker, request, method, key, items, count, timeout_ms, done, arg);
 }
 
+/* Returns whether a fragment is sealed, which means that it has its manifest. The manifest must
+ * match the file's code, MD5 and length, and the record's manifest if there is one. */
 static bool has_valid_seal(const struct record *rec, struct label label,
                            const struct fanout_response *response)
 {
@@ -57,6 +59,8 @@ enum evidence evidence_of(const struct record *rec, struct label label,
 bool evidence_confirms(const struct record *rec, size_t i, enum evidence found)
 {
     struct label label = rec->labels[i];
+
+    /* enum evidence is ordered from the weakest to the strongest. */
     return found >= EVIDENCE_PLAUSIBLE && !(rec->bad.corrupt & file_bit(i)) &&
            (!label_is_fragment(label) || record_manifest(rec, label.code));
 }

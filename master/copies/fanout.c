@@ -25,6 +25,7 @@
 #include "master/volumes/volume_request.h"
 #include "master/volumes/volumes.h"
 
+/* How often a fanout checks whether its volumes still respond to health checks. */
 enum { WATCH_MS = 250 };
 
 /* The request for one item. */
@@ -142,6 +143,7 @@ static void on_timer(void *arg)
         finish(fanout);
 }
 
+/* Returns whether the request may share a batch (http_batch.h) with others to the same volume. */
 static bool may_be_batched(struct worker *worker, const char *method, const char *location)
 {
     if (strcmp(method, "HEAD") == 0)

@@ -82,6 +82,8 @@ void fragment_call_cancel(struct fragment_call *call)
 
 bool fragment_headers_fit(const struct meta *meta, struct code code)
 {
+    /* MANIFEST_TEXT has space for the MD5s of FRAGMENTS_MAX fragments, and this code may need
+     * fewer. INDEXED_LABEL does not count, because only the index stores it. */
     size_t len = strlen(meta->headers), lines = 0, omitted;
     size_t manifest = MANIFEST_TEXT - (FRAGMENTS_MAX - code_fragments(code)) * (1 + MD5_HEX);
     for (size_t i = 0; i < len; i++)
@@ -117,6 +119,7 @@ static void fail(struct fragment_call *call, enum fragment_outcome outcome, enum
     finish(call, &(struct fragment_result){.outcome = outcome, .st = st, .why = why});
 }
 
+/* Fails the call with the outcome that the response's HTTP status stands for. */
 static void refused(struct fragment_call *call, int status, const char *body)
 {
     static const struct {
@@ -155,6 +158,7 @@ static bool read_md5(const struct fragment_call *call, const struct http_call *h
     if (call->task == FRAGMENT_PROVE)
         return status == 200 && gather_proof_parse(body, len, md5);
 
+    /* A seal changes no data, so the expected MD5 stands in for one from the response. */
     const char *text =
         call->task == FRAGMENT_SEAL ? call->expected : http_call_header(http, "Content-MD5");
     return (status == 201 || status == 204) && text && !md5_parse(text, md5);
@@ -169,6 +173,7 @@ static void responded(struct fragment_call *call, const struct http_call *http)
     int status = http_call_status(http);
     bool has_md5 = read_md5(call, http, result.md5);
 
+    /* A server that has stored an encrypted object's label repeats it in its response. */
     if (has_md5 && call->expected[0] && strcmp(result.md5, call->expected) != 0)
         refused(call, status_http(ST_DIGEST), "");
     else if (has_md5 && call->stores_label && !http_call_header(http, STORED_ENCRYPTED))
@@ -209,6 +214,7 @@ static void watch_volume(void *arg)
 
 /* --- The request --- */
 
+/* Here and below, `number` is the number of a fragment, or 0 for a replica. */
 static struct label label_of(const struct fragment_call_spec *spec, unsigned number)
 {
     return number ? (struct label){spec->manifest->code, (uint8_t)number} : REPLICA_LABEL;
@@ -247,6 +253,7 @@ static void add_path(struct buf *out, const struct fragment_call_spec *spec, uns
         out->failed = true;
 }
 
+/* Appends the query that tells a server from which sources to gather, and what to produce. */
 static void add_plan(struct buf *url, const struct fragment_call_spec *spec, enum gather_goal goal)
 {
     struct gather_plan plan = {
@@ -273,6 +280,8 @@ static const struct fragment_source *source_to_copy(const struct fragment_call_s
     return NULL;
 }
 
+/* Adds the headers that name the URL to pull, and the MD5 of the file there. That MD5 is "-" for a
+ * new parity fragment, because it is not known yet. */
 static void add_source(struct buf *lines, const struct fragment_call_spec *spec)
 {
     const struct fragment_source *source = source_to_copy(spec);
@@ -292,6 +301,7 @@ static void add_source(struct buf *lines, const struct fragment_call_spec *spec)
     lines->failed |= !buf_ok(&url);
 }
 
+/* Adds the range of the replica's bytes that make up a data fragment. */
 static void add_range(struct buf *lines, const struct fragment_call_spec *spec)
 {
     const struct manifest *manifest = spec->manifest;
@@ -338,6 +348,7 @@ static void add_headers(struct buf *lines, const struct fragment_call_spec *spec
     add_attributes(lines, spec);
 }
 
+/* Starts the request, and leaves `call->http` NULL if that fails. */
 static void send_request(struct fragment_call *call, const struct fragment_call_spec *spec)
 {
     SCOPED_BUF path = BUF_INIT, lines = BUF_INIT;
@@ -370,6 +381,8 @@ static void send_request(struct fragment_call *call, const struct fragment_call_
 static enum status check_spec(const struct fragment_call_spec *spec)
 {
     assert(spec->number <= code_fragments(spec->manifest->code));
+
+    /* Exactly the tasks that concern the entire object have no fragment number. */
     assert(!spec->number == (spec->task == FRAGMENT_PROVE || spec->task == FRAGMENT_DECODE));
     assert(makes_unsealed_fragment(spec) ? !spec->unlinked : md5_of(spec, spec->number)[0]);
 

@@ -10,16 +10,18 @@
 
 /* --- Choosing locations --- */
 
+/* The state of fragment_layout_choose(). */
 struct choice {
     struct volumes *volumes;
     struct code code;
     const struct record *rec;
-    uint64_t may_stay;
+    uint64_t may_stay; /* The record's files that may stay where they are. */
     struct spread spread;
     uint64_t taken;    /* The positions in `spread.chosen` that have been given a fragment. */
     uint64_t assigned; /* Bit N is set if fragment N has been given a location. */
 };
 
+/* Returns those of `files` that are at the location. */
 static uint64_t files_at(const struct record *rec, uint64_t files, const char *location)
 {
     uint64_t found = 0;
@@ -55,6 +57,7 @@ static enum spread_fit has_or_accepts_fragment(const void *arg, const struct ran
     return accepts_missing_fragment(choice, location) ? SPREAD_LAST_RESORT : SPREAD_UNFIT;
 }
 
+/* Chooses one location for each fragment of the code, and forgets all earlier assignments. */
 static void choose(struct choice *choice, const struct ranked *ranked, size_t count)
 {
     choice->spread = (struct spread){
@@ -65,6 +68,8 @@ static void choose(struct choice *choice, const struct ranked *ranked, size_t co
 
 /* --- Assigning fragments to the locations --- */
 
+/* Gives fragment `number` the location at `position` in `spread.chosen`. Returns false if either is
+ * already assigned. */
 static bool assign(struct choice *choice, size_t position, unsigned number)
 {
     if (choice->taken & file_bit(position) || choice->assigned & file_bit(number))
@@ -86,6 +91,7 @@ static uint64_t keep_in_place(struct choice *choice)
     for (size_t at = 0; at < count; at++)
         held[at] = files_at(rec, choice->may_stay, choice->spread.chosen[at]->location);
 
+    /* In each round, the locations that hold exactly `options` fragments choose. */
     for (int options = 1; options <= FRAGMENTS_MAX; options++)
         for (size_t at = 0; at < count; at++)
             for (size_t i = 0; i < rec->location_count; i++) {

@@ -23,6 +23,7 @@ enum { SLICE = HASHER_RING / 4, SLICES_PER_JOB = 32, SPARE_RINGS = 8 };
  * each other. Every ring is mapped in that size, but pages take memory only once they are used. */
 enum { LARGE_RING = 2 * HASHER_RING, LARGE_UPLOAD = 4 * 1024 * 1024, FEW_HASHERS = 8 };
 
+/* The number of hashers that exist in this process. */
 static atomic_uint hasher_count;
 
 struct hasher {
@@ -57,6 +58,8 @@ static char *take_ring(void)
     return malloc(LARGE_RING);
 }
 
+/* Keeps a ring as a spare, or frees a ring if all slots are taken. Each exchange may displace
+ * another ring, which then moves on to the next slot. */
 static void return_ring(char *ring)
 {
     for (size_t i = 0; i < SPARE_RINGS && ring; i++)
@@ -98,7 +101,8 @@ static void hash_slices(void *arg)
     }
 }
 
-/* The number of jobs is limited by the number of uploads that the master has admitted. */
+/* Starts a job if none is running and a slice is ready. The pool's queue limit does not apply,
+ * because the number of jobs is limited by the number of uploads that the master has admitted. */
 static void start_job(struct hasher *hasher)
 {
     if (hasher->working || !next_slice(hasher))

@@ -139,13 +139,15 @@ static bool lists_good_replica(const struct record *rec, const struct ranked *lo
     return record_file_bit(rec, replica_at(location->location)) & ~record_bad_bits(rec);
 }
 
+/* Returns whether the location would need a new replica, but has too little free space for it. */
 static bool lacks_space(const struct place_copies *job, const struct ranked *location)
 {
     return job->has_meta && !lists_good_replica(job->rec, location) &&
            volumes_lack_space(job->volumes, location->location, job->meta.stored_size);
 }
 
-/* A disk without space cannot replace a bad replica, so another location takes its place. */
+/* Lets a location be chosen if it has a good replica that counts, or can store a new one. A disk
+ * without space cannot replace a bad replica, so another location takes its place. */
 static enum spread_fit has_or_accepts_replica(const void *arg, const struct ranked *location)
 {
     const struct place_copies *job = arg;
@@ -237,6 +239,7 @@ static enum status check_replicas(struct place_copies *job)
                         place_copies_checked, job);
 }
 
+/* Rebuilds `rec->bad` from the locations. A replica that this job has just stored is not bad. */
 static void update_bad_replicas(struct place_copies *job)
 {
     struct record *rec = job->rec;
@@ -330,8 +333,9 @@ static enum status save_intent(struct place_copies *job)
 
 /* --- Updating the record --- */
 
-/* Fragments give way only to replicas that satisfy the removal rule (surplus.h), which would
- * otherwise take them back. */
+/* Returns whether the location has a confirmed replica that allows other files to be dropped. If
+ * the record has fragments, its volume must also accept deletes. Fragments give way only to
+ * replicas that satisfy the removal rule (surplus.h), which would otherwise take them back. */
 static bool is_safe(const struct place_copies *job, const struct candidate *loc)
 {
     return (loc->stored || loc->seen) &&
@@ -410,6 +414,7 @@ static enum status update_record(struct place_copies *job)
         place_result_resolves_doubts(job->volumes, rec, ALL_FILES, confirmed_files(job)))
         rec->since = loop_wall_ms();
 
+    /* Note the disks that lacked space for this object, and how much they need. */
     for (size_t i = 0; i < job->ranked_count && under_replicated; i++)
         if (lacks_space(job, &job->ranked[i]))
             volumes_await_space(job->volumes, job->ranked[i].location, job->meta.stored_size);
@@ -444,6 +449,8 @@ static size_t list_salvage(const struct place_copies *job, struct fragment_sourc
 
     if (!job->has_meta || !gather_describe_replicas(job->rec->md5, job->meta.stored_size, manifest))
         return 0;
+
+    /* A single replica can be salvaged only if it is large enough to have block checksums. */
     return count > 1 || job->meta.stored_size > CHECKSUMS_ABOVE ? count : 0;
 }
 
@@ -475,6 +482,9 @@ static void start_over(struct place_copies *job)
         place_copies_finish(job, st);
 }
 
+/* Decides on the next step after the HEADs. If no good replica was found, the remaining replicas
+ * are checked too. Otherwise the intent is saved if there are targets, or the record is updated if
+ * there are none. */
 static void place_copies_checked(void *arg, const struct fanout_response *responses,
                                  size_t count UNUSED)
 {
@@ -497,6 +507,7 @@ static void place_copies_checked(void *arg, const struct fanout_response *respon
         return;
     }
 
+    /* This is the result if no branch below applies, because nothing can be read or written. */
     enum status st = has_quarantined(job) && can_salvage(job) ? ST_UNAVAILABLE : ST_NOT_FOUND;
     if (checks_again) {
         job->check_all = true;
@@ -571,14 +582,17 @@ static enum status copy_instead(struct place_copies *job, enum status st)
 
 static enum status salvage(struct place_copies *job);
 
+/* Continues after an attempt to salvage. After a failure, the next vote follows, or otherwise a
+ * plain copy. */
 static void salvaged(void *arg, const struct fragment_result *result)
 {
     struct place_copies *job = arg;
-    const bool stored[PLACEMENT_BEST_MAX] = {true};
+    const bool stored[PLACEMENT_BEST_MAX] = {true}; /* Only the first target is written. */
     enum status st = fragment_lacks_blocks(result) ? ST_CORRUPT : result->st;
     job->missed_source |= fragment_missed_source(result);
     job->vote = fragment_next_vote(result, job->vote);
 
+    /* If the salvage has failed but `st` is ST_OK afterwards, another attempt has started. */
     if (st)
         st = job->vote ? salvage(job) : copy_instead(job, st);
     if (st)
@@ -587,6 +601,8 @@ static void salvaged(void *arg, const struct fragment_result *result)
         place_copies_copied(job, ST_OK, stored, job->meta.stored_size);
 }
 
+/* Has the first target assemble the object from the intact blocks of the corrupt replicas. A vote
+ * needs at least two of them. */
 static enum status salvage(struct place_copies *job)
 {
     struct fragment_source sources[RECORD_REPLICAS_MAX];
@@ -641,6 +657,7 @@ static void place_copies_copied(void *arg, enum status st, const bool *stored, u
     if (job->presumed)
         job->presumed->checked = job->presumed->seen = true;
 
+    /* `stored` has one element for each target, in the order of `locations`. */
     for (size_t i = 0; i < job->count; i++) {
         struct candidate *loc = &job->locations[i];
         loc->stored = loc->target && *stored;
@@ -691,6 +708,7 @@ static void place_copies_free(struct place_copies *job)
 /* Calls the caller back and frees the job. Unlocking the key is up to the caller. */
 static void place_copies_finish(struct place_copies *job, enum status st)
 {
+    /* A salvage that could not read all its sources does not prove that the object is corrupt. */
     if (st == ST_CORRUPT && job->missed_source)
         st = ST_PEER_TIMEOUT;
     if (st && !record_is_acknowledged_loss(job->rec))

@@ -30,9 +30,10 @@
 
 enum { TIMEOUT_MS = 5000 };
 
-/* The ways to obtain a fragment, in the order in which they are tried. SALVAGE combines the intact
- * blocks of all fragments, including corrupt ones and the fragment itself. If that fails, it is
- * repeated with votes (gather_plan.h). */
+/* The ways to obtain a fragment, in the order in which they are tried. COPY copies a confirmed file
+ * of the same fragment, and COPY_DOUBTFUL a doubtful one. COMPUTE derives it from the other
+ * fragments. SALVAGE combines the intact blocks of all fragments, including corrupt ones and the
+ * fragment itself. If that fails, it is repeated with votes (gather_plan.h). */
 enum method { COPY, COMPUTE, COPY_DOUBTFUL, SALVAGE, METHODS };
 
 struct place_fragments {
@@ -41,6 +42,8 @@ struct place_fragments {
     const char *request;
     const struct key *key;
     struct record *rec;
+    /* Sets of files: those that were sent a HEAD, those whose response proved anything, those on
+     * which readers can rely (evidence_confirms()), and those that do not exist. */
     uint64_t asked, answered, confirmed, absent;
     /* Fragments that report the right MD5, but are unsealed or were reported as corrupt. They are
      * used as sources only as a last resort. That is safe, because a new fragment is stored only if
@@ -48,14 +51,14 @@ struct place_fragments {
     uint64_t doubtful;
     uint64_t quarantined; /* Files in quarantine, whose intact blocks can be salvaged. */
     bool learned_md5; /* The record got its MD5 from a fragment, and that is not committed yet. */
-    struct code code;
+    struct code code; /* The code of the form that is being completed. */
     struct fragment_layout layout;
     size_t target;      /* The index of the current item of `layout.targets`. */
     enum method method; /* The next method to try for that target. */
     bool missed_source; /* A salvage has lacked a source, and may succeed later. */
     unsigned vote;      /* The number of the vote, while SALVAGE is repeated. */
     enum status error;  /* Why the last failed attempt failed. */
-    size_t stored;
+    size_t stored;      /* The number of files written, whose total size is `bytes`. */
     uint64_t bytes;
     struct meta meta; /* The object's metadata, if `has_meta` is set. */
     struct buf meta_text;
@@ -170,6 +173,7 @@ static struct object_file target_file(const struct place_fragments *job, size_t 
     return (struct object_file){job->layout.targets[i].location, job->layout.targets[i].label};
 }
 
+/* Adds a fragment that has just been stored to the record, and counts it as confirmed. */
 static enum status add_stored(struct place_fragments *job, struct object_file file)
 {
     struct record *rec = job->rec;
@@ -193,11 +197,14 @@ static enum status add_stored(struct place_fragments *job, struct object_file fi
     return ST_OK;
 }
 
+/* Returns the files that have at least some intact blocks. */
 static uint64_t files_with_blocks(const struct place_fragments *job)
 {
     return job->confirmed | job->doubtful | job->quarantined;
 }
 
+/* Records the result of one attempt, and starts the next. Success also ends the attempts for this
+ * target. */
 static void restored(void *arg, const struct fragment_result *result)
 {
     struct place_fragments *job = arg;
@@ -205,6 +212,7 @@ static void restored(void *arg, const struct fragment_result *result)
     if (!st)
         st = add_stored(job, target_file(job, job->target));
 
+    /* restore_next() has already advanced `method` past the method that has just ended. */
     bool has_salvaged = job->method == SALVAGE + 1;
     job->missed_source |= has_salvaged && fragment_missed_source(result);
     bool is_beyond_salvage = has_salvaged && !job->missed_source && fragment_lacks_blocks(result);
@@ -359,6 +367,7 @@ static enum status learn_manifest(struct place_fragments *job,
     return record_set_manifest(rec, manifest);
 }
 
+/* Enters the response to the HEAD of file `i` in the job's sets of files, and in `rec->bad`. */
 static enum status apply_response(struct place_fragments *job, size_t i,
                                   const struct fanout_response *response)
 {
@@ -425,6 +434,7 @@ static struct form_state choose_form(const struct place_fragments *job, uint64_t
     if (config->converts && form.complete)
         return form;
 
+    /* Fall back to ever less reliable sets of files, until one of them has a readable form. */
     form = forms_best(job->volumes, FILES_OF(rec), lasting, config->replicas);
     if (!form.readable)
         form = forms_best(job->volumes, FILES_OF(rec), job->confirmed, config->replicas);
@@ -504,8 +514,10 @@ enum status place_fragments_start(struct worker *worker, const char *request, co
     return st;
 }
 
-/* This test avoids useless repairs. In a store with exactly K+M volumes, the loss of one volume
- * flags every coded key, but there is nowhere to put the missing fragments. */
+/* A repair is useful if the record has several forms, if a fragment can be written now, or if the
+ * form is complete, so that only the flags and surplus files remain to be dealt with. In a store
+ * with exactly K+M volumes, by contrast, the loss of one volume flags every coded key, but there is
+ * nowhere to put the missing fragments. */
 bool place_fragments_would_help(struct worker *worker, const struct key *key,
                                 const struct record *rec)
 {

@@ -137,7 +137,8 @@ static void forget_removed(struct purge *purge)
             record_drop_holder(rec, rec->maybes[i]);
 }
 
-/* Adds the garbage that is due to the targets: either the surplus files, or all others. */
+/* Adds the garbage that is due to the targets: either the surplus files (surplus.h), or all others.
+ * A careful purge skips the volumes that have come up only recently. */
 static enum status add_due(struct purge *purge, bool surplus)
 {
     struct volumes *volumes = purge->worker->master->volumes;
@@ -167,6 +168,7 @@ static enum status erase(struct purge *purge)
     return send_deletes(purge, NULL, purge_erased);
 }
 
+/* Keeps only the targets that may be removed, and continues with erase(). */
 static void surplus_checked(void *arg, uint64_t removable)
 {
     struct purge *purge = arg;
@@ -181,6 +183,8 @@ static void surplus_checked(void *arg, uint64_t removable)
         purge_fail(purge, st);
 }
 
+/* Starts the purge. A careful purge first finds out which of the surplus files may be removed. Any
+ * other purge leaves those files alone. */
 static enum status check_surplus(struct purge *purge)
 {
     forget_removed(purge);

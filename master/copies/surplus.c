@@ -39,12 +39,14 @@ struct surplus {
     struct record *rec;
     const struct replica_file *files;
     size_t count;
-    /* These three sets and `unknown` have a bit for each of the record's files. */
+    /* These three sets and `unknown` have a bit for each of the record's files. `asked` are the
+     * files of the current requests, `claimed` those whose disks accepted deletes when the check
+     * began, and `confirmed` those on which readers can rely (evidence_confirms()). */
     uint64_t asked, claimed, confirmed;
     uint64_t unknown;       /* The file may still exist, but its volume has not confirmed that. */
     struct form_state safe; /* See best_safe_form(). */
-    uint64_t removable;
-    bool has_unverified;
+    uint64_t removable;     /* A bit for each of the surplus `files`. */
+    bool has_unverified;    /* A recorded fragment has lost its attributes. */
     surplus_done *done;
     void *arg;
 };
@@ -182,6 +184,9 @@ static enum evidence evidence_needed(const struct surplus *job, const struct rep
                                                                  : EVIDENCE_PROVEN;
 }
 
+/* Decides for each surplus file whether it is removable, is taken back, or stays as it is. A file
+ * is removable if it is absent. A file that is not this object is removable too, but only if
+ * fragments are involved and the object is safely readable without it. */
 static void files_checked(void *arg, const struct fanout_response *responses, size_t count)
 {
     struct surplus *job = arg;
@@ -196,6 +201,9 @@ static void files_checked(void *arg, const struct fanout_response *responses, si
 
         bool is_coded = label_is_fragment(file->label) || record_has_fragments(rec);
         enum evidence found = examine(job, file->label, &responses[i]);
+
+        /* An object that is readable needs a file back only if fragments are involved
+         * (surplus.h). */
         bool is_needed = is_readable ? is_coded && found == EVIDENCE_PROVEN
                                      : found >= evidence_needed(job, file);
 
@@ -239,6 +247,8 @@ static struct form_state best_safe_form(const struct surplus *job)
                       job->worker->master->config->replicas);
 }
 
+/* Chooses the surplus files that may be removed without examining them. That normally takes a
+ * complete form. For a file that could never be taken back, a readable form is enough. */
 static void choose_removable(struct surplus *job)
 {
     job->safe = best_safe_form(job);
