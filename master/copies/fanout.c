@@ -143,7 +143,7 @@ static void on_timer(void *arg)
         finish(fanout);
 }
 
-/* Returns whether the request may share a batch (http_batch.h) with others to the same volume. */
+/* Returns whether the request may share a batch (http_batch.c) with others to the same volume. */
 static bool may_be_batched(struct worker *worker, const char *method, const char *location)
 {
     if (strcmp(method, "HEAD") == 0)

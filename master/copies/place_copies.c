@@ -414,7 +414,7 @@ static enum status update_record(struct place_copies *job)
         place_result_resolves_doubts(job->volumes, rec, ALL_FILES, confirmed_files(job)))
         rec->since = loop_wall_ms();
 
-    /* Note the disks that lacked space for this object, and how much they need. */
+    /* Let the health summary name the disks for whose space this repair is waiting. */
     for (size_t i = 0; i < job->ranked_count && under_replicated; i++)
         if (lacks_space(job, &job->ranked[i]))
             volumes_await_space(job->volumes, job->ranked[i].location, job->meta.stored_size);
