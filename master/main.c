@@ -34,6 +34,7 @@
 #include "master/config.h"
 #include "master/server.h"
 
+/* READY_MS is the longest wait for the store to become ready at startup. */
 enum { EXIT_USAGE = 2, READY_MS = 5000 };
 
 /* Raises the limit on open files, because each client and each transfer needs a descriptor. */

@@ -8,6 +8,7 @@
 #include "master/index/index_prefetch.h"
 #include "master/objects/stored.h"
 
+/* A decision that waits for its object. `access` points to the keys in `object` and `copy`. */
 struct lookup {
     struct worker *worker;
     struct access access;
@@ -39,10 +40,10 @@ static bool may_be_missing(struct worker *worker, const struct access *access,
            index_should_prefetch(worker->master->index, &lookup) || stored_exists(worker, &key);
 }
 
-/* If the lookup fails in a bucket without settings, a request that needs an ACL is denied. Objects
- * there rarely have an ACL, and a sender without permissions should not learn about the store's
- * health. An account's policy, however, may well have allowed the request if the tags were known.
- */
+/* Decides again, now that the object has been looked up. If the lookup fails in a bucket without
+ * settings, a request that needs an ACL is denied. Objects there rarely have an ACL, and a sender
+ * without permissions should not learn about the store's health. An account's policy, however, may
+ * well have allowed the request if the tags were known. */
 static void object_found(void *arg, enum status st)
 {
     struct lookup *lookup = arg;
@@ -56,6 +57,8 @@ static void object_found(void *arg, enum status st)
     bool has_settings = bucket_settings_of(master, access->key, access->len)->number;
     bool reports_failure =
         has_settings || decision == ACCESS_ALLOWED || decision == ACCESS_OUTSIDE_POLICY;
+
+    /* A missing object is reported as such only to a sender that may list it. */
     if (st && st != ST_NOT_FOUND && reports_failure)
         lookup->done(lookup->arg, st, NULL);
     else if (st == ST_NOT_FOUND && decision == ACCESS_NOT_GRANTED &&

@@ -25,6 +25,8 @@
 bool cors_is_named(const struct config *config, const char *origin)
 {
     char normal[ORIGIN_SIZE];
+
+    /* origin_normalize() returns NULL on success. */
     return !origin_normalize(origin, normal) && options_list_has(&config->cors, normal);
 }
 

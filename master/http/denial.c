@@ -14,6 +14,8 @@
     " permission is limited to other buckets or prefixes" ADVICE("--bucket LIST")
 #define TEXTS(verb, name) NOWHERE(verb, name), ELSEWHERE(verb, name)
 
+/* Each permission has two messages: `nowhere` if the access key lacks it altogether, and
+ * `elsewhere` if the access key has it only for other keys. */
 static const struct {
     unsigned right;
     const char *nowhere, *elsewhere;

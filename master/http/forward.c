@@ -44,6 +44,7 @@ static void fail(struct forward *forward, enum status st, const char *why)
     forward->endpoint->failed(forward->arg, st, why);
 }
 
+/* Accepts the next piece of the client's body, but only once the previous piece has been sent. */
 static size_t body_received(void *arg, const char *data, size_t len)
 {
     struct forward *forward = arg;
@@ -113,6 +114,8 @@ void forward_lost(struct forward *forward, const char *what)
     forward_give_up(forward, what, is_read ? "try again" : status_text(ST_OUTCOME_UNKNOWN));
 }
 
+/* Ends the forwarding, unless the request certainly did not arrive and can still be repeated. In
+ * that case, the timer calls send_again(). */
 static void call_done(void *arg, struct http_call *call, enum status st)
 {
     struct forward *forward = arg;
@@ -200,8 +203,8 @@ static struct http_call *start_call(struct forward *forward)
     return http_call_start(forward->worker->client, &spec);
 }
 
-/* If this master has become the leader, it forwards the request to itself, because it has already
- * begun to read the body. */
+/* Sends the request to the current leader, or waits until there is one. If this master has become
+ * the leader, it forwards the request to itself, because it has already begun to read the body. */
 static void send_again(struct forward *forward)
 {
     if (!forward_find_leader(forward)) {
@@ -221,7 +224,8 @@ static void send_again(struct forward *forward)
         fail(forward, ST_NO_MEMORY, NULL);
 }
 
-/* Runs every WATCH_MS, so that a frozen destination is detected long before STALL_MS has passed. */
+/* Runs every WATCH_MS, so that a frozen destination is detected long before STALL_MS has passed. If
+ * no call is in progress, it retries the request instead. */
 static void check_destination(void *arg)
 {
     struct forward *forward = arg;

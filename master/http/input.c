@@ -40,6 +40,8 @@ bool input_number(const struct http_request *req, const char *name, uint64_t *nu
     size_t len;
     const char *query = http_request_query(req, &len);
     long n = key_query(query, len, name, text, sizeof text);
+
+    /* key_query() returns -1 for a missing parameter, and -2 for an invalid one. */
     return n == 0 || n == -1 || (n > 0 && input_is_number(text, number));
 }
 
@@ -63,6 +65,7 @@ bool input_key(const struct http_request *req, const char *name, struct key *key
     const char *query = http_request_query(req, &len);
     long n = key_query(query, len, name, text + 1, KEY_CAPACITY);
 
+    /* The value follows a '/' in `text`. That '/' is skipped if the value has its own. */
     size_t skip = text[1] == '/';
     return n > 0 && !key_from_bytes(key, text + skip, (size_t)n + 1 - skip) &&
            !key_is_admin(key->bytes, key->len);

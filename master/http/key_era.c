@@ -13,7 +13,8 @@ void key_era_note(const struct worker *worker, struct http_request *req)
     http_request_trace(req)->key_era = worker->master->key_era;
 }
 
-/* Only the parameter before the holder and the proof counts. The client chose the earlier ones. */
+/* A ticket ends the query with three parameters: the era, the holder and the proof. Only the third
+ * parameter from the end is therefore read, because the client chose all earlier ones. */
 uint64_t key_era_of_ticket(const char *query, size_t len)
 {
     const char *proof = len ? memrchr(query, '&', len) : NULL;

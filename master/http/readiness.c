@@ -30,8 +30,10 @@ static bool volumes_lack_only_space(const struct master *master)
     return working >= master->config->min_replicas;
 }
 
-/* `larder server` confirms its root key and its buckets only while writes are accepted, so that is
- * still pending after a full store has been restarted. */
+/* Returns whether a lack of space is the only reason why writes are refused.
+ * PROBLEM_CODE_NOT_PROVISIONED is tolerated too. `larder server` confirms its root key and its
+ * buckets only while writes are accepted, so that is still pending after a full store has been
+ * restarted. */
 static bool is_only_full(const struct master *master, const struct health *health)
 {
     bool full = false;

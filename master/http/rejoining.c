@@ -57,7 +57,11 @@ struct rejoining {
     size_t machines;   /* The machines running or gone when `fails_for_others` was last false. */
 };
 
-static _Atomic enum replica_risk last_risk = RISK_UNKNOWN;
+/* The probe reads these variables from any thread. */
+static _Atomic enum replica_risk last_risk = RISK_UNKNOWN; /* The result of the last search. */
+/* `has_passed` is true once a search has found no risk since the start. `is_absent` is true while
+ * this master has been unable to serve for STAND_IN_MS. `stands_in` is explained in rejoining.h.
+ * `was_warned` is the result of is_warned() at the last tick. */
 static atomic_bool has_passed, is_absent, stands_in, was_warned;
 /* `reports_for_others` is true while this follower searches for risks on behalf of machines that
  * are gone. `fails_for_others` is true if such a search has made it fail the probe. Only the
@@ -78,6 +82,7 @@ static const char crowding_text[] =
     "rejoining: recent uploads could be stored on only one machine. Free space or add a disk on "
     "each machine that is full. The probe passes some seconds after the last such upload";
 
+/* Returns whether the leader warns that an upload is about to be at risk (crowding.h). */
 static bool is_warned(const struct master *master)
 {
     return crowding_is_warned() || crowding_warns(master, cluster_address(master->cluster));
@@ -90,6 +95,7 @@ static bool is_on_this_machine(const struct cluster *cluster, const char *addres
     return address_same_host(cluster_address(cluster), address);
 }
 
+/* Returns true if this machine runs members of etcd, but none of them is healthy. */
 static bool awaits_own_etcd(struct cluster *cluster)
 {
     struct cluster_etcd member;
@@ -125,6 +131,8 @@ static bool awaits_own_volume(const struct master *master)
     return is_known ? has_volume && !works : health_has_roster();
 }
 
+/* Returns what this machine is still waiting for, apart from the replicas, or NULL. Once the probe
+ * has passed, these parts are no longer checked. */
 static const char *missing_part(const struct master *master)
 {
     if (has_passed)
@@ -223,11 +231,14 @@ static bool is_one_of_two_reporters(struct cluster *cluster)
     return running > 2 && earlier < 2;
 }
 
+/* Returns which risks to search for. A machine that has rejoined searches only for its own, unless
+ * it reports for machines that are gone. */
 static enum risk_scope current_scope(void)
 {
     return last_risk == RISK_NONE && !reports_for_others ? RISKS_OWN : RISKS_ALL;
 }
 
+/* Records the result of a search. The result is ignored if the scope has changed meanwhile. */
 static void searched(enum risk_scope scope, enum replica_risk risk)
 {
     if (scope != current_scope() || risk == RISK_UNKNOWN || risk == last_risk)
@@ -242,6 +253,7 @@ static void searched(enum risk_scope scope, enum replica_risk risk)
     last_risk = risk;
 }
 
+/* Decides whether this follower must search on behalf of machines that are gone. */
 static void track_gone_machines(struct rejoining *job, bool leads)
 {
     const struct master *master = job->timed.worker->master;
@@ -296,6 +308,7 @@ static void stand_back(struct rejoining *job)
     stands_in = false;
 }
 
+/* If the other master passes the probe, the leader stands back. Otherwise it asks the next one. */
 static void peer_responded(void *arg, struct http_call *call, enum status st)
 {
     struct rejoining *job = arg;
@@ -308,6 +321,7 @@ static void peer_responded(void *arg, struct http_call *call, enum status st)
     }
 }
 
+/* Probes the next running master, to find out whether the leader must stand in. */
 static void ask_next_peer(struct rejoining *job)
 {
     struct cluster *cluster = job->timed.worker->master->cluster;
@@ -315,6 +329,8 @@ static void ask_next_peer(struct rejoining *job)
     if (job->call || loop_now_ms() - job->asked_ms < ASK_EVERY_MS)
         return;
 
+    /* A round is complete, and no master has passed. The leader stands in if that round began late
+     * enough. */
     if (!cluster_running_master(cluster, job->peer, &peer)) {
         stands_in =
             job->round_ms >= job->alone_ms + STAND_IN_MS && job->round_ms >= job->led_ms + LEAD_MS;

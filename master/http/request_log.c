@@ -24,7 +24,8 @@ void request_log_count(const struct http_trace *trace, const struct http_head *h
     traffic_count(request, (uint64_t)time(NULL) * 1000);
 }
 
-/* Some responses call a disabled or expired access key unknown, but the log tells them apart. */
+/* Adds the access key that a refused request has named, and conceals it if it is unknown. Some
+ * responses call a disabled or expired access key unknown, but the log tells them apart. */
 static void describe_claim(struct credentials *credentials, const struct http_trace *trace,
                            struct access_entry *entry, char claim[CLAIM_SIZE])
 {
@@ -66,8 +67,9 @@ struct access_entry request_log_begin(struct http_request *req)
                                  .bytes = reads ? trace->sent : trace->received};
 }
 
-/* A deletion that fails on the server's side may still have taken effect. But a master without a
- * leader fails before it checks permissions, so only a sender that may write makes it a change. */
+/* A request counts as a change if it has succeeded. A deletion also does if it fails on the
+ * server's side, because it may still have taken effect. But a master without a leader fails before
+ * it checks permissions, so that applies only if the sender may write. */
 enum access_stream request_log_stream(const struct master *master, const struct access_entry *entry,
                                       bool deletes)
 {

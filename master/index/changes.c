@@ -36,16 +36,17 @@ struct changes {
 
     pthread_mutex_t lock; /* Protects all the members below. */
     struct event **ring;
-    size_t capacity, first, count; /* The ring's dimensions, counted in events. */
-    size_t used_bytes, limit;      /* The current and maximum total size of the events. */
-    uint64_t oldest, newest;
-    uint64_t last_removal;   /* See changes_last_removal(). */
-    uint64_t objects, bytes; /* The counters for changes_sizes(). */
-    struct changes_watcher *waiting;
+    size_t capacity, first, count;   /* The ring's dimensions, counted in events. */
+    size_t used_bytes, limit;        /* The current and maximum total size of the events. */
+    uint64_t oldest, newest;         /* See changes_range(). */
+    uint64_t last_removal;           /* See changes_last_removal(). */
+    uint64_t objects, bytes;         /* The counters for changes_sizes(). */
+    struct changes_watcher *waiting; /* A doubly linked list. */
     unsigned watchers;
     bool stopped;
 };
 
+/* The names of the events, in the order of enum changes_event. */
 static const char *const texts[] = {"put",  "overwrite", "delete", "unlink",
                                     "mark", "hashed",    "reset"};
 
@@ -78,6 +79,7 @@ static size_t size_of(const struct event *event)
     return sizeof *event + event->item.key_len;
 }
 
+/* Returns the ring's event number `n`, where 0 is the oldest. */
 static struct event *event_at(const struct changes *changes, size_t n)
 {
     return changes->ring[(changes->first + n) % changes->capacity];
@@ -144,6 +146,8 @@ static bool decode(struct event *event, const char *value, size_t len)
         return false;
 
     *(char *)mempcpy(text, value, len) = '\0';
+
+    /* The size and the MD5 are optional. `end` becomes the position after the last part found. */
     int parts = sscanf(text, "%9[a-z]%n %" SCNu64 "%n %32[0-9a-f]%n", word, &end, &event->item.size,
                        &end, event->md5, &end);
     if (parts < 1 || (size_t)end != len || (parts == 3 && strlen(event->md5) != MD5_HEX))

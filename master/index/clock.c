@@ -9,8 +9,8 @@
 #include "master/context.h"
 
 enum {
-    TOLERANCE_MS = 3600 * 1000,
-    DRIFT_MS = CLOCK_TICK_MS / 100,
+    TOLERANCE_MS = 3600 * 1000,     /* Two clocks disagree if they are further apart than this. */
+    DRIFT_MS = CLOCK_TICK_MS / 100, /* The most that the trusted time is adjusted in one tick. */
     /* After a crash, objects may be dated this much later than the saved reading. */
     UNSAVED_MS = 4 * CLOCK_TICK_MS
 };
@@ -21,7 +21,8 @@ uint64_t clock_boot_ms(void)
     return nanoseconds_now(CLOCK_BOOTTIME) / 1000000;
 }
 
-/* Returns 0 for the offset 0, which stands for an unknown time. */
+/* Converts an offset to Unix milliseconds. The offset 0 stands for an unknown time, and yields
+ * 0. */
 static uint64_t time_of(uint64_t offset)
 {
     return offset ? clock_boot_ms() + offset : 0;
@@ -37,7 +38,8 @@ struct clock_reading clock_read(const struct master *master)
     return (struct clock_reading){time_of(master->clock.trusted), loop_wall_ms()};
 }
 
-/* Returns the time on the volume servers if it contradicts `time_ms`, and otherwise `time_ms`. */
+/* Returns the time on the volume servers if it is more than TOLERANCE_MS before `time_ms`, and
+ * otherwise `time_ms`. */
 static uint64_t limit_by_volumes(const struct master *master, uint64_t time_ms)
 {
     uint64_t volumes_ms = time_of(master->clock.volumes);
@@ -76,6 +78,8 @@ enum clock_state clock_state(const struct master *master)
 uint64_t clock_retention_start_ms(const struct master *master)
 {
     enum clock_state state = clock_state(master);
+
+    /* `downtime_ms` is not 0 from the start until the system clock has been accepted once. */
     bool downtime_is_unknown = state == CLOCK_BEHIND && master->clock.downtime_ms;
     return state == CLOCK_UNSET || downtime_is_unknown ? 0 : clock_latest_ms(master);
 }
@@ -97,6 +101,9 @@ void clock_tick(struct master *master)
     bool is_ahead = now.system_ms > now.trusted_ms;
     uint64_t gap = is_ahead ? now.system_ms - now.trusted_ms : now.trusted_ms - now.system_ms;
     uint64_t downtime_ms = master->clock.downtime_ms;
+
+    /* After a start, the system clock is accepted once, if it is ahead by a plausible downtime, or
+     * is behind by no more than one step. Otherwise the trusted time can only drift. */
     bool is_downtime = is_ahead ? gap < downtime_ms : downtime_ms && gap <= DRIFT_MS;
     uint64_t step = gap < DRIFT_MS ? gap : DRIFT_MS;
 
@@ -108,7 +115,8 @@ void clock_tick(struct master *master)
 
 void clock_start(struct master *master, struct clock_reading saved)
 {
-    /* If the system clock was ahead before the restart, its lead must not pass for downtime. */
+    /* If the system clock was ahead before the restart, its lead must not pass for downtime. Only a
+     * jump of less than half that lead is then accepted. */
     uint64_t lead = saved.system_ms > saved.trusted_ms ? saved.system_ms - saved.trusted_ms : 0;
     bool was_ahead = lead > TOLERANCE_MS && lead / 2 < DOWNTIME_MAX_MS;
     bool is_behind = loop_wall_ms() < saved.trusted_ms;

@@ -89,7 +89,8 @@ static void add_number(struct index_change *change, const char *prefix, const ch
     add_text(change, prefix, name, text);
 }
 
-/* One record that may be outdated is enough to refuse the change. */
+/* Gives the change the term in which `rec` was read. INDEX_NO_TERM is never overwritten, because
+ * one record that may be outdated is enough to refuse the change. */
 static void take_term(struct index_change *change, const struct record *rec)
 {
     if (change->term != INDEX_NO_TERM)
@@ -163,6 +164,8 @@ void index_change_offsite(struct index_change *change, const char *copies)
 void index_change_shards(struct index_change *change, const char *map)
 {
     add_text(change, SHARD_MAP_ENTRY, "", map);
+
+    /* INDEX_LAST speeds up scans after many keys have moved to another shard (index_keys.h). */
     add_text(change, INDEX_LAST, "", "");
 }
 
@@ -178,6 +181,9 @@ void index_change_epoch(struct index *index, struct index_change *change,
                         const char id[IDENTITY_SIZE + 1])
 {
     (void)pthread_mutex_lock(&index->lock);
+
+    /* Record the last change of the previous epoch. If there was none, the store owns its volumes
+     * from now on. */
     if (index->epoch[0])
         add_number(change, INDEX_EPOCHS, index->epoch, index->sequence);
     else
@@ -256,7 +262,8 @@ static bool apply_internal(struct index *index, const struct entry_op *op)
     return false;
 }
 
-/* Records the name that follows `prefix`, if the operation's key starts with it. */
+/* Adds a bucket's name to `index->buckets` if the operation's key is `prefix` followed by a
+ * name. */
 static void note_bucket(struct index *index, const struct entry_op *op, const char *prefix)
 {
     size_t skip = strlen(prefix);
@@ -280,6 +287,8 @@ void index_fill_batch(struct index *index, const char *ops, size_t len)
                 continue;
         }
 
+        /* If the operation is the first to use a format that earlier releases cannot read, the
+         * index's ID gets a suffix that keeps them away. */
         unsigned new_marks = entry_op_marks(&op) & ~index->format_marks;
         if (new_marks) {
             index->format_marks |= new_marks;
@@ -289,6 +298,9 @@ void index_fill_batch(struct index *index, const char *ops, size_t len)
         note_bucket(index, &op, is_key ? KEY_SETTINGS : INDEX_BUCKET);
         if (is_key && op.value && index->key_filter)
             key_filter_add(index->key_filter, op.key, op.key_len);
+
+        /* A history key that has only work is in the filter too, because it may still have
+         * files. */
         if (op.value && index->key_filter && op.key_len > strlen(INDEX_WORK KEY_HISTORY) &&
             !memcmp(op.key, INDEX_WORK KEY_HISTORY, strlen(INDEX_WORK KEY_HISTORY)))
             key_filter_add(index->key_filter, op.key + strlen(INDEX_WORK),
@@ -357,7 +369,8 @@ static void notify_shards(struct index *index)
     index->shards_changed = !accepted;
 }
 
-/* Calls options.buckets for each bucket that the last write concerned, or once for `all`. */
+/* Calls options.buckets for each bucket that the last write concerned. It is called once for all
+ * buckets instead if `all` is set, or if an earlier call has failed. */
 static void notify_buckets(struct index *index, bool all)
 {
     const struct index_options *options = &index->options;
@@ -491,6 +504,8 @@ enum status index_write_changes(struct index *index, bool sync, uint64_t sequenc
         changes_reset(changes, sequence);
     else if (changes)
         changes_publish(changes, sequence);
+
+    /* After a failure, the flag stays set, so that the next write repeats these notifications. */
     index->reopened = index->reopened && st;
     return st;
 }
@@ -591,7 +606,8 @@ static enum status commit_locally(struct index *index, const struct index_change
     return st;
 }
 
-/* Removes the changes that may not use the reserve from the group, and returns them. */
+/* Removes the changes that may not use the reserve from the group, and returns them. If the reserve
+ * itself is almost used up, that is all of them. */
 static struct index_change *take_refused(struct index *index, struct index_change **group,
                                          uint32_t *count)
 {
@@ -627,6 +643,8 @@ static enum status skip_numbers(struct index *index, uint64_t term)
     return ST_OK;
 }
 
+/* Commits a group, and posts the result to each of its changes. If the disk is nearly full, only
+ * the changes that may use the reserve are committed. */
 static void commit_group(struct index *index, struct index_change *group, uint64_t term,
                          uint32_t count)
 {
@@ -683,6 +701,8 @@ static void wake_committer(void *arg)
     (void)pthread_cond_signal(&index->queued);
 }
 
+/* Adds a change to the queue. The committer waits LATER_MS for further changes unless one is
+ * urgent. */
 static void enqueue(struct index *index, struct index_change *change, bool is_urgent)
 {
     if (change->refusal || !buf_ok(&change->ops)) {
@@ -758,7 +778,8 @@ static const char *advice_for(enum status st)
            "larder-recovery(7)";
 }
 
-/* LevelDB may report a file that it cannot read as corrupt, so the directory is examined first. */
+/* Logs why the index cannot be opened. LevelDB may report a file that it cannot read as corrupt, so
+ * the directory is examined first. */
 static void log_open_failure(enum status st, const char *path, const char *error)
 {
     SCOPED_BUF cause = BUF_INIT, remedy = BUF_INIT;

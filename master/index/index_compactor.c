@@ -151,6 +151,8 @@ static bool urge_window(struct index *index, const char *prefix, char *const key
 
     (void)pthread_rwlock_rdlock(&index->db_lock);
     bool needed = index->db && is_mostly_deleted(index->db, buf_text(&from), buf_text(&to));
+
+    /* ldb_urge_compaction() needs a key that was never stored, so a NUL is appended to each. */
     for (size_t i = 0; needed && i < WINDOW; i++) {
         buf_clear(&missing);
         buf_addf(&missing, "%s%s", prefix, keys[i]);
@@ -173,6 +175,8 @@ static bool rest(struct thread *thread, unsigned ms)
     return stopping;
 }
 
+/* Compacts the entries under `prefix`, window by window. Each window overlaps half of the previous
+ * one, and the last is moved back so that it ends with the last sample. */
 static void compact_windows(struct index_compactor *compactor, const char *prefix)
 {
     const struct samples *samples = &compactor->taken;
@@ -209,7 +213,8 @@ static void compact(struct index_compactor *compactor)
 
 /* --- The thread --- */
 
-/* A compaction keeps the entries that a snapshot can see. */
+/* Returns whether any snapshot exists. A compaction is then postponed, because it would keep the
+ * entries that a snapshot can see. */
 static bool has_snapshots(struct index *index)
 {
     (void)pthread_mutex_lock(&index->snapshots_lock);

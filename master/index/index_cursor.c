@@ -72,6 +72,7 @@ static void copy_entries(struct index_cursor *cursor, struct ldb_iter *iter)
     }
 }
 
+/* Reads a page that starts at `cursor->next`, and sets `next` for the following page. */
 static void fill_page(struct index_cursor *cursor, struct ldb_iter *iter)
 {
     ldb_iter_seek(iter, buf_text(&cursor->next), cursor->next.len);
@@ -170,6 +171,7 @@ bool index_cursor_seek(struct index_cursor *cursor, const struct buf *key)
 {
     for (bool skips = false; !cursor->key || is_before(cursor->key, cursor->key_len, key);
          skips = true) {
+        /* If the next page would start before `key`, let it start at `key` instead. */
         if (index_cursor_reads(cursor) &&
             is_before(buf_text(&cursor->next), cursor->next.len, key)) {
             buf_clear(&cursor->next);

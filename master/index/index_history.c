@@ -16,7 +16,8 @@ enum status index_version_before(struct index *index, const struct key *key, uin
     struct version_parts parts;
     bool found = false;
 
-    /* Of the keys of one generation, that of a delete marker sorts first. */
+    /* Newer versions sort first, so the search starts at `generation` - 1. Of the keys of one
+     * generation, that of a delete marker sorts first. */
     if (generation < 2 || !index_may_have_history(index, key) ||
         version_key(&first, key, (struct version_id){VERSION_MARKER, generation - 1}))
         return ST_NOT_FOUND;

@@ -78,7 +78,8 @@ static bool load_text(struct index *index, const char *key, struct buf *text, en
     return false;
 }
 
-/* Reads a number as load_text() reads text. Returns 0 if the entry does not exist. */
+/* Reads a number as load_text() reads text. Returns 0 if the entry does not exist. Callers tell
+ * that from a stored 0 by `text`, which is then empty. */
 static uint64_t load_number(struct index *index, const char *key, struct buf *text, enum status *st)
 {
     return load_text(index, key, text, st) ? strtoull(buf_text(text), NULL, 10) : 0;
@@ -175,6 +176,8 @@ static enum status load_identity(struct index *index, struct buf *text)
         index_put_number(index, INDEX_BORN, index->born_ms);
     }
 
+    /* The ID may be followed by format marks (format_marks.h). An entry that has only marks counts
+     * as having no ID yet. */
     bool exists = load_text(index, INDEX_ID, text, &st);
     size_t len = strcspn(buf_text(text), " ");
     const char *end = buf_text(text) + len;

@@ -173,6 +173,8 @@ enum status index_skip_in_log(struct index *index, uint64_t term, uint64_t last)
     if (count <= UINT32_MAX)
         return index_commit_to_log(index, &skip, term, (uint32_t)count);
 
+    /* An entry's count has only 32 bits, so a longer skip sets the sequence number with an
+     * operation (entry_long_skip()). */
     char text[24];
     (void)snprintf(text, sizeof text, "%" PRIu64, last);
     entry_add_op(&skip.ops, INDEX_SEQUENCE, "", 0, text, strlen(text));

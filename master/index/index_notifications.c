@@ -40,6 +40,7 @@ static void add_op(struct index_change *change, const char *target, uint64_t num
 void index_change_add_notification(struct index_change *change, const char *target,
                                    const struct buf *value)
 {
+    /* The number 0 is a placeholder, which index_number_notifications() replaces. */
     add_op(change, target, 0, buf_text(value), value->len);
     change->ops.failed |= !buf_ok(value);
     if (++change->notifications > INDEX_NOTIFICATIONS_PER_CHANGE)

@@ -9,7 +9,7 @@
 
 #include "master/index/index_state.h"
 
-/* The view comes from the cache, so it has only replicas. */
+/* Fills in a record from a view. The view comes from the cache, so it has no fragments. */
 static enum status copy_view(struct record *rec, const struct record_view *view)
 {
     rec->state = view->state;
@@ -19,6 +19,7 @@ static enum status copy_view(struct record *rec, const struct record_view *view)
     return record_set_replicas(rec, view->locations, view->location_count);
 }
 
+/* Fills in a view that points into `rec`. */
 static void view_record(struct record_view *view, const struct record *rec)
 {
     view->state = rec->state;

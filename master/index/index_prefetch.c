@@ -41,6 +41,8 @@ static bool reads_work(const struct index *index, const struct index_lookup *loo
            (lookup->kind == INDEX_LOOKUP_REDIRECT && index_may_be_suspect(index, lookup->key));
 }
 
+/* Returns whether the request reads the key's metadata. An edit does so if the store has versions
+ * or quotas. */
 static bool reads_metadata(const struct index *index, const struct index_lookup *lookup)
 {
     return lookup->kind == INDEX_LOOKUP_OBJECT || lookup->kind == INDEX_LOOKUP_CONDITION ||
@@ -82,8 +84,8 @@ struct prefetch {
     void *arg;
 };
 
-/* The callers of this kind of lookup do not cache the record themselves. Without this, a bucket's
- * marker would be prefetched for every request. */
+/* Adds the record to the record cache, which the callers of INDEX_LOOKUP_RECORD do not do
+ * themselves. Without this, a bucket's marker would be prefetched for every request. */
 static void cache_record(struct index *index, const struct key *key)
 {
     SCOPED_BUF text = BUF_INIT;
@@ -100,6 +102,8 @@ static void load_version(struct index *index, const struct key *key, struct vers
         (void)index_load_entry(index, INDEX_META, &version);
 }
 
+/* Reads the entries that the request will need, so that LevelDB caches them. This runs on the
+ * pool. */
 static void load(void *arg)
 {
     const struct prefetch *prefetch = arg;
@@ -122,6 +126,8 @@ static void load(void *arg)
 
     if (lookup->version.kind)
         load_version(index, lookup->key, lookup->version);
+
+    /* UINT64_MAX selects the newest of the key's noncurrent versions. */
     if ((!exists || with_work) && reads_history(index, lookup)) {
         if (index_version_before(index, lookup->key, UINT64_MAX, &newest) == ST_OK)
             load_version(index, lookup->key, newest);

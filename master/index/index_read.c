@@ -93,6 +93,7 @@ bool index_load_entry(struct index *index, const char *prefix, const struct key 
     return !st;
 }
 
+/* Works like read_entry(), but also logs a failure. */
 static enum status get(struct index *index, const char *prefix, const struct key *key, bool once,
                        struct buf *out)
 {
@@ -178,6 +179,8 @@ enum status index_get_view(struct index *index, const struct key *key, struct bu
         return ST_NOT_FOUND;
 
     buf_clear(text);
+
+    /* If the record cache can keep the record, LevelDB's block cache need not. */
     enum status st = get(index, "", key, index->record_cache != NULL, text);
     if (st)
         return st;

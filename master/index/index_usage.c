@@ -31,6 +31,8 @@ static struct usage_bytes bytes_of(const char *key, size_t len, int64_t size)
 
 /* --- Following changes --- */
 
+/* Returns whether the key's bucket has been counted or is being counted, so that its changes
+ * matter. */
 static bool is_followed(struct ledger *ledger, const char *key, size_t len)
 {
     char bucket[KEY_BUCKET_MAX + 1];
@@ -83,6 +85,8 @@ static int by_entry_and_order(const void *left, const void *right)
     return order ? order : (a->order > b->order) - (a->order < b->order);
 }
 
+/* Enters the difference between an entry's new size and its stored size in the ledger. If the
+ * stored size cannot be read, all buckets must be counted again. */
 static void apply_size(struct index *index, const struct staged_size *staged)
 {
     const char *key = staged->entry + strlen(INDEX_META);
@@ -125,7 +129,8 @@ struct count {
     struct usage_bytes found;
 };
 
-/* minikeyvalue deletes a record without its metadata, so the record is looked up too. */
+/* Adds the size in the metadata at the cursor, if the key also has a record. minikeyvalue deletes a
+ * record without its metadata. */
 static void count_entry(struct count *count, const struct index_cursor *meta,
                         struct index_cursor *records)
 {

@@ -80,6 +80,8 @@ void key_filter_free(struct key_filter *key_filter)
     free(key_filter);
 }
 
+/* Returns the key's block. The multiplication scales the upper half of the hash to the number of
+ * blocks. */
 static struct block *block_of(const struct part *part, uint64_t hash)
 {
     return &part->blocks[(hash >> 32) * part->count >> 32];
@@ -108,7 +110,7 @@ static bool part_lacks(const struct part *part, uint64_t hash)
     return missing != 0;
 }
 
-/* Returns how many sixteenths of the part's bits are set afterwards. */
+/* Sets the key's bits. Returns how many sixteenths of the part's bits are set afterwards. */
 static uint64_t part_add(struct part *part, uint64_t hash)
 {
     struct block *block = block_of(part, hash);
@@ -124,6 +126,8 @@ static uint64_t part_add(struct part *part, uint64_t hash)
     return 16 * set / (part->count * WORDS * 64);
 }
 
+/* Adds a key to the small part until that is full, and then to the large part. The filter is
+ * disabled once the large part is full too. */
 static void add(struct key_filter *key_filter, const char *key, size_t len)
 {
     if (key_filter_is_disabled(key_filter))

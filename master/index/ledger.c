@@ -15,7 +15,7 @@ struct ledger {
     pthread_mutex_t lock; /* Protects `list`, and is held to change `count`. */
     struct usage *list;
     _Atomic size_t count;
-    atomic_bool uncounted;
+    atomic_bool uncounted; /* See ledger_take_uncounted(). */
 };
 
 bool ledger_is_part(const char *key, size_t len)
@@ -25,6 +25,8 @@ bool ledger_is_part(const char *key, size_t len)
 
 bool ledger_bucket_of(const char *key, size_t len, char bucket[KEY_BUCKET_MAX + 1])
 {
+    /* A part or a version counts for the bucket of its object. Sidecars and all other internal keys
+     * count for no bucket. */
     struct version_parts object = {.key = key, .len = len};
     if (ledger_is_part(key, len)) {
         object.key += strlen(LEDGER_PARTS);

@@ -56,10 +56,10 @@ enum {
 };
 
 struct entry {
-    uint64_t stamp;
-    uint32_t next; /* The handle of the next entry in the bucket. */
-    uint32_t hash; /* The upper half of the key's hash. */
-    uint16_t size; /* The size of the entire entry, in bytes. */
+    uint64_t stamp; /* See struct record_cache_ticket. */
+    uint32_t next;  /* The handle of the next entry in the bucket. */
+    uint32_t hash;  /* The upper half of the key's hash. */
+    uint16_t size;  /* The size of the entire entry, in bytes. */
     uint16_t key_len;
     uint8_t location_count : 7;
     bool has_meta : 1;
@@ -127,6 +127,7 @@ static struct entry *entry_of(const struct shard *shard, uint32_t handle)
     return (struct entry *)(void *)(shard->memory + (size_t)(handle - 1) * UNIT);
 }
 
+/* Returns the link that holds the handle of the key's entry, or the 0 that ends its bucket. */
 static uint32_t *find(const struct record_cache *cache, const struct shard *shard, uint32_t hash,
                       const char *key, size_t len)
 {
@@ -184,6 +185,7 @@ static bool advance_gap(const struct record_cache *cache, struct shard *shard, b
     return moves;
 }
 
+/* Widens the gap until the draft fits, and stores the draft at the start of the gap. */
 static void insert(const struct record_cache *cache, const struct lookup *lookup,
                    union draft *draft)
 {
@@ -208,7 +210,8 @@ static void insert(const struct record_cache *cache, const struct lookup *lookup
 
 /* --- Encoding entries --- */
 
-/* Appends the metadata at `at` if the entry can afford it. Returns the end of the entry. */
+/* Appends the metadata at `at`, unless the entry would become too large (see ENTRY_MAX). Returns
+ * the end of the entry. */
 static char *write_meta(const struct record_cache *cache, union draft *draft, char *at,
                         const struct meta *meta)
 {
@@ -259,7 +262,7 @@ static bool write_entry(const struct record_cache *cache, union draft *draft, co
     return true;
 }
 
-/* Returns the position of the metadata, if there is any. */
+/* Fills in `view` from an entry. Returns the position of the metadata, or NULL if there is none. */
 static const char *read_entry(const struct entry *entry, const struct intern *locations,
                               struct record_view *view)
 {
@@ -290,7 +293,8 @@ static const char *read_entry(const struct entry *entry, const struct intern *lo
     return entry->has_meta ? at + entry->location_count * sizeof(uint16_t) : NULL;
 }
 
-/* Returns false if memory runs out. */
+/* Reads the metadata at `at`, and copies its headers to `text`. Returns false if memory runs
+ * out. */
 static bool read_meta(const char *at, struct buf *text, struct meta *meta)
 {
     memcpy(&meta->stored_size, at, sizeof meta->stored_size);
@@ -362,6 +366,8 @@ void record_cache_put_object(struct record_cache *cache, const struct key *key,
     struct lookup lookup = lock_and_find(cache, key->bytes, key->len);
     if (!lookup.shard->changing && lookup.shard->changed <= ticket->time) {
         struct entry *old = *lookup.link ? entry_of(lookup.shard, *lookup.link) : NULL;
+
+        /* An existing entry is replaced only if the new one adds the metadata. */
         if (old && (old->has_meta || !draft.entry.has_meta)) {
             old->stamp = ticket->stamp;
         } else {

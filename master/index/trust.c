@@ -73,7 +73,8 @@ static const struct {
     [TRUST_RESTORED] = {READ | LIST | ASSUME, RESTORED_CAUSE, RESTORED_ADVICE},
 };
 
-/* `larder server` has no --db, and giving up one of its machines can end failover. */
+/* This advice replaces the usual one under `larder server`, which has no --db, and where giving up
+ * a machine can end failover. */
 #define SERVER_INDEX_ADVICE                                                                        \
     "Start all machines of the store, with all their disks mounted. If every index is lost, see "  \
     "larder-recovery(7)"
@@ -92,6 +93,7 @@ enum trust_state trust_voted(const struct master *master)
     return state == TRUST_UNCONFIRMED && master->trust.written ? TRUST_FULL : state;
 }
 
+/* Returns the state that the stored mark leads to. */
 static enum trust_state marked(const struct master *master)
 {
     /* This flag is read first, because it is cleared only after the mark has been set. */
@@ -160,7 +162,8 @@ bool trust_is_accepted(const struct master *master)
     return master->trust.accepted;
 }
 
-/* An empty index has no roster, but only `larder server` gives --credentials-role. */
+/* The advice depends on whether `larder server` runs this master. The roster cannot show that,
+ * because an empty index has none. But only `larder server` gives --credentials-role. */
 const char *trust_explain(const struct master *master, enum trust_state state, const char **advice)
 {
     bool is_supervised = master->config->credentials_role != SOURCE_SEPARATE;

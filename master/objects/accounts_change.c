@@ -1,6 +1,10 @@
 /*
  * Changes the stored access keys. A change reads the table, edits it, and stores it unless another
  * change has come first.
+ *
+ * The table's size is limited to ACCOUNTS_TABLE_MAX. A change that does not make the accounts need
+ * more space, such as a revocation, may use a *reserve* beyond that limit (account_space.h).
+ * Releases up to 1.5.0 have no reserve, and refuse such a table.
  */
 #include "master/objects/accounts_change.h"
 
@@ -53,6 +57,8 @@ static void finish(struct accounts_change *change, enum status st, const char *w
     account_table_free(&table);
 }
 
+/* Handles the result of storing the table. If another change came first, this one starts over after
+ * a random delay. */
 static void changed(void *arg, enum status st, const struct setting_error *error)
 {
     struct accounts_change *change = arg;
@@ -102,8 +108,9 @@ static enum status read_table(const struct accounts_change *change, struct store
     return ST_OK;
 }
 
-/* Remembered removals always give way to accounts, whether a request or a file has added those.
- * The reserve is used only if the accounts alone need it, because earlier releases have none. */
+/* Encrypts the table and starts to store it, on condition that the stored table still has the
+ * number `base`. If space is short, the table first forgets the removals that it remembers. The
+ * reserve is used only if the accounts alone need it, because earlier releases have none. */
 static enum status store(struct accounts_change *change, uint64_t base, bool may_use_reserve,
                          struct buf *why)
 {
@@ -127,7 +134,8 @@ static enum status store(struct accounts_change *change, uint64_t base, bool may
                            change);
 }
 
-/* A shard without a reserve would refuse this table and all later ones, and so miss revocations. */
+/* Refuses the change if any shard is too old to have a reserve. That shard would refuse this table
+ * and all later ones, and so miss revocations. */
 static enum status check_shards_have_reserve(const struct accounts_change *change, struct buf *why)
 {
     unsigned shard = old_servers_shard_without(change->worker->master, ABILITY_KEY_RESERVE);
@@ -147,8 +155,9 @@ static void confirmed(void *arg, enum status st)
     finish(arg, st, st ? NOT_ON_ALL_SHARDS : NULL);
 }
 
-/* Ends a change that had no effect. It may repeat a revocation that a shard without a reserve has
- * refused, and that no heartbeat can deliver either. */
+/* Ends a change that had no effect. If the table uses the reserve, it is first sent to all shards
+ * again. The change may repeat a revocation that a shard without a reserve has refused, and that no
+ * heartbeat can deliver either. */
 static void confirm(struct accounts_change *change)
 {
     if (!is_over_limit(&change->table)) {
@@ -161,6 +170,7 @@ static void confirm(struct accounts_change *change)
         finish(change, st, NULL);
 }
 
+/* Makes one attempt at the change: reads the table, edits it, and starts to store it. */
 static void attempt(void *arg)
 {
     struct accounts_change *change = arg;
@@ -191,7 +201,8 @@ static void attempt(void *arg)
     bool must_store = change->table.changed || stored.needs_reencryption;
     if (!st && must_store)
         st = store(change, stored.number, may_use_reserve, &why);
-    if (st == ST_TOO_LARGE && !change->is_full) { /* A removal must succeed even so. */
+    /* Try once more with a `size_limit` on the table, so that removals still succeed. */
+    if (st == ST_TOO_LARGE && !change->is_full) {
         change->is_full = true;
         loop_timer_set(change->timer, 0);
     } else if (st) {

@@ -95,6 +95,7 @@ static bool repeats_key(const struct catalog *page)
     return page->entries[page->count - 2].len == len && !memcmp(name - len - 1, name, len);
 }
 
+/* Parses the end of a row's value, which is "ETAG" or "ETAG ALGORITHM TYPE". */
 static void read_etag_and_checksum(struct catalog_entry *entry, const char *text)
 {
     const char *algorithm = strchrnul(text, ' ');
@@ -106,6 +107,7 @@ static void read_etag_and_checksum(struct catalog_entry *entry, const char *text
     }
 }
 
+/* Adds a row from a shard to the page. Returns false if the page is full. */
 static bool add_merged_row(void *arg, const struct entry_op *row)
 {
     struct catalog *page = arg;
@@ -172,6 +174,7 @@ static void object_found(void *arg, size_t i, const struct stored *object)
     catalog_describe(&page->entries[i], &object->meta, object->rec.md5);
 }
 
+/* Starts to look up entry `i` if its MD5 may be pending. Returns false if it starts no lookup. */
 static bool find_md5(void *arg, size_t i)
 {
     struct catalog *page = arg;

@@ -26,13 +26,13 @@ static const char letters[] = {
 struct range {
     const char *prefix; /* The text that precedes the object's key. */
     struct index_cursor keys, metas;
-    bool has_key;
+    bool has_key; /* `keys` is at an entry, so the range has not ended. */
 };
 
 /* A version or a folder that has been read, but is not on the page yet. */
 struct row {
     struct catalog_entry entry;
-    size_t len;
+    size_t len; /* The length of `position`. That of the key alone is `entry.len`. */
     char position[KEY_CAPACITY + SUFFIX];
 };
 
@@ -97,7 +97,8 @@ struct catalog_entry *catalog_add_version(struct catalog *page, const char *posi
 
 /* --- Reading records --- */
 
-/* Opens the range at `start`, for the keys that begin with the first `len` bytes of `prefix`. */
+/* Opens the range at `start`, for the keys that begin with the first `len` bytes of `prefix`.
+ * `start` may be NULL. `expected` is for index_cursor_expect(), or 0. */
 static void range_begin(struct scan *scan, struct range *range, const char *prefix, size_t len,
                         const struct buf *start, size_t expected)
 {
@@ -133,6 +134,8 @@ static void range_end(struct scan *scan, struct range *range)
         scan->st = keys ? keys : metas;
 }
 
+/* Appends a waiting row for a key or a folder. Returns NULL if the name is too long, or if memory
+ * runs out. */
 static struct row *add_row(struct scan *scan, const char *key, size_t len, enum catalog_kind kind)
 {
     if (len > KEY_CAPACITY)
@@ -158,7 +161,9 @@ static void add_version(struct scan *scan, struct range *range, const struct ver
     entry->generation = view->generation;
     entry->version = version_id_of(view->generation, view->naming);
     entry->marker = naming_is_marker(view->naming);
-    entry->latest = entry->marker || !*range->prefix; /* pass_row() corrects this. */
+    /* Only a current object or a delete marker can be the latest version. pass_row() clears the
+     * flag unless the row is the first of its key. */
+    entry->latest = entry->marker || !*range->prefix;
     write_suffix(row->position + row->len, entry);
     row->len += SUFFIX;
 
@@ -173,6 +178,8 @@ static bool read_record(struct scan *scan, struct range *range, struct version_p
                         struct record_view *view)
 {
     struct index_cursor *cursor = &range->keys;
+
+    /* The range with a prefix must supply only history keys, and the other range none. */
     if (version_key_split(cursor->key, cursor->key_len, parts) != (*range->prefix != 0) ||
         parts->id.kind == VERSION_SIDECAR || parts->len < scan->page->prefix.len)
         return false;
@@ -218,6 +225,8 @@ static void read_earlier(struct scan *scan, size_t len, bool history)
     struct range range = {.prefix = history ? KEY_HISTORY : ""};
     struct index_cursor *cursor = &range.keys;
     size_t skip = strlen(range.prefix);
+
+    /* In the history, the prefix includes the \x01 that follows the key. */
     range_begin(scan, &range, start->data, len + history, NULL, 1);
 
     while (range.has_key && !scan->st &&
@@ -260,6 +269,7 @@ static bool pass_row(struct scan *scan, const struct row *row)
         key_order(row->position, row->len, buf_text(&page->start), page->start.len) < 0)
         return true;
 
+    /* If the page is full, the row's complete position becomes the start of the next page. */
     size_t len = page->count == page->limit ? row->len : row->entry.len;
     struct catalog_entry *entry = catalog_add_entry(page, row->position, len, folder);
     if (entry) {

@@ -39,6 +39,9 @@
 
 enum { TIMEOUT_MS = 5000 };
 
+/* The requests for one location, in order. They list the directory that a newer version's fragments
+ * would have, that of a newer replica, and that of the file itself. HEAD_CURRENT replaces them if
+ * the server cannot list directories. */
 enum step { LIST_FRAGMENTS, LIST_NEWER, LIST_CURRENT, HEAD_CURRENT };
 
 /* What the check has found at one replica's location. */
@@ -137,6 +140,8 @@ static bool is_other_object(const struct record *rec, const struct json *entry, 
     return md5 && *md5 && *rec->md5 && strcmp(md5, rec->md5) != 0;
 }
 
+/* Examines one entry of a listed directory. It sets `changed` if the entry shows that the object
+ * was replaced or unlinked, and sets the finding if the entry is the file itself. */
 static void read_entry(struct confirmation *check, const struct json *entry)
 {
     const struct stored *object = &check->object;
@@ -188,6 +193,8 @@ static bool in_same_directory(const struct buf *a, const struct buf *b)
     return len == directory_len(b) && !memcmp(a->data, b->data, len);
 }
 
+/* Returns whether an item in a disk's list of tombstones deletes the object. It overwrites
+ * `check->path`. */
 static bool covers_object(struct confirmation *check, const struct json *tombstone)
 {
     const char *path = json_text(json_member(tombstone, "path"));
@@ -222,6 +229,8 @@ static void tombstones_done(void *arg, struct http_call *call, enum status st)
     check_tombstones(check);
 }
 
+/* Reads the tombstones of the next disk that lacks its replica. If none is left, or if they could
+ * not change the result, it ends the check. */
 static void check_tombstones(struct confirmation *check)
 {
     const struct http_call_spec spec = {
@@ -274,6 +283,7 @@ static void check_next_replica(struct confirmation *check)
         return;
     }
 
+    /* stored_next_file() has added the chosen file's bit to `tried`. */
     check->finding = &check->findings[__builtin_ctzll(check->tried ^ before)];
     check->has_lower_null = false;
     send_step(check, check->must_confirm ? LIST_FRAGMENTS : LIST_NEWER);
@@ -325,6 +335,8 @@ static void head_done(void *arg, struct http_call *call, enum status st)
     check_next_replica(check);
 }
 
+/* Sends the request for a step. A listing is skipped if its directory is that of the file itself,
+ * which is listed last anyway. */
 static void send_step(struct confirmation *check, enum step step)
 {
     if (step == LIST_FRAGMENTS && in_same_directory(&check->fragment, &check->file_path))
@@ -366,6 +378,8 @@ static void begin(void *arg)
         check_next_replica(check);
 }
 
+/* Computes the keys and the paths with which listed files are compared. The current time stands for
+ * the generation of a newer version. */
 static enum status name_files(struct confirmation *check)
 {
     const struct key *key = &check->object.key;

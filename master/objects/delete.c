@@ -75,6 +75,7 @@ static struct record *record_at(struct edit *edit, size_t i, const struct key **
     return &version->rec;
 }
 
+/* Purges the next record that has a tombstone, or continues with delete_purged() after the last. */
 static void purge_next(void *arg)
 {
     struct deletion *deletion = arg;
@@ -130,6 +131,9 @@ static void delete_finished(void *arg, enum status st UNUSED)
 {
     struct edit *edit = arg;
     const struct key *key;
+
+    /* Find the first record whose deletion no volume has recorded. `rec` becomes NULL if there is
+     * none. */
     const struct record *rec = &edit->rec;
     for (size_t i = 1; rec && !failed_write_lacks_tombstone(edit, rec); i++)
         rec = record_at(edit, i, &key);

@@ -27,7 +27,7 @@ static void end_item(struct batch_item *item, enum status st, const char *why)
     item->batch->each(item->batch->arg, item, st, why);
 }
 
-/* Calls `done` even if the edit cannot start. */
+/* Submits the edit of one item. Calls `done` even if the edit cannot start. */
 static void submit_eager(struct delete_batch *batch, struct batch_item *item, edit_done *done)
 {
     struct edit_operation op = item->op;
@@ -56,6 +56,7 @@ static void ended_alone(void *arg, enum status st, const char *why, const char *
         loop_post(batch->worker->loop, &batch->message);
 }
 
+/* Starts the next round after PAUSE_MS. Returns false if there is no memory for the timer. */
 static bool start_pause(struct delete_batch *batch)
 {
     if (!batch->pause)
@@ -98,13 +99,16 @@ static void unlocked(void *arg, enum status st UNUSED, const char *why UNUSED,
     continue_round(batch);
 }
 
-/* The holder does not end with ST_OK, because that would count as a write (trust.h). */
+/* Ends one use of the shared lock. After the last, it ends the *holder*, which is the edit that has
+ * the lock. The holder does not end with ST_OK, because that would count as a write (trust.h). */
 static void stop_sharing(struct delete_batch *batch)
 {
     if (!--batch->sharing)
         edit_end(batch->holder, ST_CONDITION, "");
 }
 
+/* ST_CONFLICT means that the edit has declined to share the lock, so continue_round() runs it
+ * again. */
 static void ended_together(void *arg, enum status st, const char *why, const char *md5 UNUSED)
 {
     struct batch_item *item = arg;
@@ -118,6 +122,8 @@ static void share_lock(void *arg)
     struct edit *holder = arg;
     struct delete_batch *batch = holder->op.arg;
     batch->holder = holder;
+
+    /* The extra count keeps the lock until all edits have been submitted. */
     batch->sharing = batch->end - batch->next + 1;
     for (size_t i = batch->next; i < batch->end; i++)
         submit_eager(batch, &batch->items[i], ended_together);

@@ -62,7 +62,8 @@ static void edit_heads_done(void *arg, const struct fanout_response *responses, 
 static void edit_begin(struct edit *edit, enum status st);
 static void unlock(struct edit *edit);
 
-/* Returns true if edit_try() will be called once the key's entries are in the cache. */
+/* Starts a prefetch if the index is slow. Returns true if edit_try() will be called once the key's
+ * entries are in the cache. */
 static bool prefetch(struct edit *edit)
 {
     const struct edit_operation *op = &edit->op;
@@ -202,6 +203,8 @@ static struct edit *change_flow(struct edit *edit, const struct edit_flow *flow)
     return changed;
 }
 
+/* Continues with the conditions if the quota admits the edit. An edit that must wait for space
+ * releases its key meanwhile. */
 static void edit_check_quota(struct edit *edit)
 {
     SCOPED_BUF why = BUF_INIT;
@@ -218,6 +221,8 @@ static void edit_check_quota(struct edit *edit)
         edit_end(edit, st, why.len && buf_ok(&why) ? why.data : NULL);
 }
 
+/* Continues once the record has been read with the result `st`. It lets versioning replace the
+ * flow, and runs the flow's `check`. */
 static void edit_check(struct edit *edit, enum status st)
 {
     const struct edit_flow *flow = edit->flow;
@@ -272,7 +277,7 @@ static void await_last_commit(struct edit *edit)
     loop_timer_set(edit->timer, 1);
 }
 
-/* If this returns false, the edit has ended or will try again. */
+/* Locks the key. If this returns false, the edit has ended or will try again. */
 static bool take_lock(struct edit *edit)
 {
     struct master *master = edit->worker->master;
@@ -329,6 +334,8 @@ static void edit_lock(struct edit *edit)
         late_md5_wait_eager(edit->worker, &edit->key, md5_awaited, edit);
         return;
     }
+
+    /* The MD5 is still pending after the wait. Only a rebalance can continue without it. */
     if (!st && needs_md5(edit) && !edit->op.rebalance) {
         edit_end(edit, ST_UNAVAILABLE,
                  "the condition needs the object's MD5, which cannot be computed now. Try again "
@@ -367,11 +374,13 @@ static const struct record *subject_record(const struct edit *edit)
     return edit->named ? &edit->named->rec : &edit->rec;
 }
 
+/* Returns whether a list of ETags is "*". `tags` may be NULL. */
 static bool is_any(const char *tags)
 {
     return tags && tags[strspn(tags, " \t")] == '*';
 }
 
+/* Adds a condition that the volumes must evaluate. The index alone decides about "*". */
 static void add_condition(struct edit *edit, const char *name, const char *value)
 {
     if (!value || is_any(value))
@@ -409,6 +418,8 @@ static enum status send_heads(struct edit *edit)
                         HEAD_TIMEOUT_MS, edit_heads_done, edit);
 }
 
+/* Returns whether the ETag that the index gives the object is among `tags`. NULL matches nothing,
+ * and "*" matches everything. `weak` selects the weak comparison. */
 static bool index_has_tag(const struct edit *edit, const char *tags, bool weak)
 {
     const struct record *rec = subject_record(edit);
@@ -429,6 +440,7 @@ static bool index_has_tag(const struct edit *edit, const char *tags, bool weak)
     return record_has_fragments(rec) && conditions_match(tags, etag, weak);
 }
 
+/* Returns ST_OK if the index shows that the object has this size. */
 static enum status check_size(struct edit *edit, uint64_t size)
 {
     SCOPED_BUF text = BUF_INIT;
@@ -445,6 +457,8 @@ static enum status check_size(struct edit *edit, uint64_t size)
     return ST_CONDITION;
 }
 
+/* Evaluates the conditions as far as the index allows, and sends the remaining ones to the volumes.
+ * An If-Match may also carry a size that the object must have (size_tag_split()). */
 static void edit_check_conditions(struct edit *edit)
 {
     const struct record *rec = subject_record(edit);
@@ -463,6 +477,8 @@ static void edit_check_conditions(struct edit *edit)
         st = check_size(edit, size);
 
     if (!st && exists) {
+        /* If-Unmodified-Since counts only without If-Match. The volumes get an If-Match only if the
+         * index's ETag does not match already. */
         bool is_coded = record_has_fragments(rec);
         bool unmatched = match && !index_has_tag(edit, match, false);
         if (!match)
@@ -508,6 +524,8 @@ static void edit_heads_done(void *arg, const struct fanout_response *responses, 
 {
     struct edit *edit = arg;
     const char *header = edit->conditions.data;
+
+    /* There are one or two conditions, and each has the same number of responses. */
     size_t headers = strlen(header) + 1 < edit->conditions.len ? 2 : 1;
     enum status st = ST_OK;
     for (size_t i = 0; i < headers && !st; i++) {
@@ -529,6 +547,8 @@ static void edit_begin(struct edit *edit, enum status st)
 
 /* --- Functions for the flows --- */
 
+/* Adds the edit's event for webhooks to its commit, and clears the event so that no later commit
+ * repeats it. */
 static void add_notification(struct edit *edit, const struct meta *meta)
 {
     struct object_event what = {edit->notification, &edit->key, edit->result.id, meta,
@@ -646,7 +666,8 @@ static void forget_named(struct edit *edit)
     edit->named = NULL;
 }
 
-/* Returns the number of unfinished edits that have yielded, among those whose keys hash alike. */
+/* Returns the counter of the unfinished edits that have yielded this key (edit_yield()). Keys that
+ * hash to the same slot share a counter. */
 static atomic_uint *yield_count(const struct key *key)
 {
     enum { SLOTS = 4096 };

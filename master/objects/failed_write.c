@@ -56,6 +56,9 @@ bool failed_write_outranks(const struct record *rec)
 {
     for (size_t i = 0; i < rec->garbage.count; i++) {
         const struct garbage_entry *file = &rec->garbage.list[i];
+
+        /* If the record has a version, only a later generation outranks it. Otherwise any file
+         * does, unless a volume stores a tombstone that covers it. */
         if (rec->location_count ? file->generation > rec->generation
                                 : !is_entombed(rec, file) || !rec->holder_count)
             return true;
@@ -119,6 +122,8 @@ static void tombstone_recorded(void *arg, enum status st)
         finish(settling, st, NULL);
 }
 
+/* Commits a record that has a new tombstone, and then purges it, which writes the tombstone to the
+ * volumes. */
 static void store_tombstone(struct settling *settling, const struct key *key, struct record *rec)
 {
     settling->key = key;
@@ -126,6 +131,7 @@ static void store_tombstone(struct settling *settling, const struct key *key, st
     edit_commit(settling->edit, false, tombstone_recorded);
 }
 
+/* Deals with the remaining files, all of which belong to the null version (step 4 above). */
 static void settle_null(struct settling *settling)
 {
     struct edit *edit = settling->edit;
@@ -173,6 +179,8 @@ static void version_locked(void *arg, enum status st)
     next_version(settling);
 }
 
+/* Chooses the next version that has files left, drops those files from `failed`, and locks that
+ * version. If only files of the null version remain, it continues with settle_null(). */
 static void next_version(struct settling *settling)
 {
     struct record *failed = &settling->failed;
@@ -223,6 +231,10 @@ static bool is_failed(const struct settling *settling, const struct garbage_entr
         return file->generation != edit->rec.generation;
     if (!settling->has_null)
         return !is_entombed(&edit->rec, file);
+
+    /* The key has a null version. The file matters if a rebuild would prefer it to that version,
+     * and the edit concerns either the null version or a current version that is older than the
+     * file. */
     return file->generation > settling->null_generation &&
            (named == VERSION_NULL ||
             (named == VERSION_NONE && file->generation > edit->rec.generation));

@@ -67,6 +67,8 @@ void put_move(struct put *put, enum put_state to)
     put->state = to;
 }
 
+/* Returns whether the PUT copies the key's current object onto itself, although that object has
+ * changed since it was looked up. */
 static bool undoes_change(const struct put *put)
 {
     const struct stored *original = put->op.original;
@@ -75,7 +77,8 @@ static bool undoes_change(const struct put *put)
            !stored_is_current(original, &put->edit.rec);
 }
 
-/* If this fails, the PUT keeps the headers from the previous call. */
+/* Sets the headers to store: `headers`, the bucket's default retention, and the tags if they fit.
+ * If this fails, the PUT keeps the headers from the previous call. */
 enum status put_set_headers(struct put *put, const char *headers)
 {
     const struct edit *edit = &put->edit;
@@ -118,6 +121,8 @@ bool put_is_too_large(const struct put *put, uint64_t stored_size)
     return meta_client_size(&meta) > limit;
 }
 
+/* Checks the operation. This runs again when a PUT locks its key after a pause (put_yield.c), and
+ * then keeps the settings that it chose the first time. */
 static enum status put_check(void *arg)
 {
     struct put *put = arg;
@@ -177,6 +182,8 @@ void put_begin(void *arg)
     put_save_intent(put, st);
 }
 
+/* Ends the PUT. While the key is being yielded or locked again, a step is in progress that still
+ * uses the PUT. The error is then held back until that step has ended. */
 void put_end(struct put *put, enum status st)
 {
     /* Clients retry after a 503, but not after a 507. A refused join is first tried again on other

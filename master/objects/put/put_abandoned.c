@@ -23,6 +23,7 @@ static struct version_id abandoned_id(const struct put *put, size_t i)
     return matters ? id : (struct version_id){VERSION_NONE, 0};
 }
 
+/* Asks for the abandoned versions to be locked together with the key's history. */
 enum status put_want_abandoned(struct put *put)
 {
     enum status st = ST_OK;
@@ -32,6 +33,8 @@ enum status put_want_abandoned(struct put *put)
     return st;
 }
 
+/* Gives the abandoned versions their tombstones in memory, for the commit that publishes the
+ * object. */
 enum status put_entomb_abandoned(struct put *put)
 {
     enum status st = ST_OK;

@@ -28,6 +28,7 @@ static void release_ended(void *arg, enum status st UNUSED)
     free(job);
 }
 
+/* Makes the intent's entries due at once. Returns whether it has found any. */
 static bool clear_due_time(struct release *job)
 {
     const struct garbage_list *garbage = &job->entry.rec.garbage;

@@ -85,9 +85,10 @@ static void put_copy_staged(void *arg, enum status st)
         put->reader->read(put->reader, &sink, put);
 }
 
-/* Generation 0 cannot be used if any files of the hidden object are left. Leftover files of
- * generation 0 may have the names that the new files need. Leftover files of a higher generation
- * would look like the newer object to a rebuild of the index. */
+/* Commits the intent for generation 0, if only the staged files remain as garbage. Generation 0
+ * cannot be used if any files of the hidden object are left. Leftover files of generation 0 may
+ * have the names that the new files need. Leftover files of a higher generation would look like the
+ * newer object to a rebuild of the index. */
 static void put_hidden_purged(void *arg)
 {
     struct put *put = arg;
@@ -118,6 +119,8 @@ static void put_hidden_dropped(void *arg, enum status st)
     }
 }
 
+/* Describes the staged object in `put->staged`, so that a reader can fetch it. It also turns the
+ * operation into an ordinary upload of those bytes. */
 static enum status describe_staged(struct put *put)
 {
     enum status st = ST_OK;
@@ -169,6 +172,7 @@ bool put_should_stage(const struct put *put)
         sidecar_occupies_generation_0(put->edit.worker->master, &put->edit.key))
         return false;
 
+    /* Another PUT that has yielded the key shows as an intent that is not due yet. */
     for (size_t i = 0; i < rec->garbage.count; i++) {
         const struct garbage_entry *copy = &rec->garbage.list[i];
         if (copy->generation > rec->generation && copy->due > loop_wall_ms())

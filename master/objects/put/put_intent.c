@@ -33,6 +33,9 @@ enum status put_next_generation(const struct put *put, uint64_t now_ms, uint64_t
     return ST_OK;
 }
 
+/* Rates a location for a new replica. A full volume is a last resort for a file that may use the
+ * reserve, and so is a slow volume for any file. A join needs a larder-volume that has all the
+ * parts. */
 static enum spread_fit can_store(const void *arg, const struct ranked *volume)
 {
     const struct put *put = arg;
@@ -117,7 +120,8 @@ enum status put_choose_candidates(struct put *put)
     bool lacks_second_zone = false;
     if (master->cluster)
         lacks_second_zone = !use_second_zone(&spread);
-    /* After this error, complete.c sends the parts through the master. */
+    /* After this error, complete.c sends the parts through the master. That does not apply to a PUT
+     * that was overtaken, and that copies its own files (`part`). */
     if (lacks_second_zone && put->op.joins_parts && !put->part.len)
         return ST_UNAVAILABLE;
 
@@ -151,6 +155,7 @@ enum status put_add_intent(struct put *put, uint64_t generation)
     return st;
 }
 
+/* Chooses the generation and commits the intent. If `st` is an error, it ends the PUT instead. */
 void put_save_intent(struct put *put, enum status st)
 {
     struct record *rec = &put->edit.rec;
@@ -169,8 +174,8 @@ void put_save_intent(struct put *put, enum status st)
         edit_commit(&put->edit, false, put_intent_saved);
 }
 
-/* Sets the due time of the intent's entries. Returns how many entries still had the previous due
- * time. */
+/* Sets the due time of the intent's entries, which are identified by their generation and their
+ * previous due time. Returns how many it has found. */
 size_t put_set_due(struct put *put, uint64_t due)
 {
     const struct garbage_list *garbage = &put->edit.rec.garbage;

@@ -4,7 +4,9 @@
 #include "master/context.h"
 #include "master/objects/put/put_state.h"
 
-/* --protect refuses only a marker that would destroy the current object. */
+/* Checks whether the marker may be stored. The object of an unlinked key can be deleted, but cannot
+ * be unlinked again. --protect refuses only a marker that would destroy the current object, which
+ * happens if both are null versions. */
 static enum status marker_check(struct put *put)
 {
     const struct edit *edit = &put->edit;

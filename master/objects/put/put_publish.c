@@ -106,7 +106,7 @@ static enum status update_record(struct put *put)
     return st;
 }
 
-/* Watchers are notified only if the marker hides an object. */
+/* Commits a delete marker. Watchers are notified only if the marker hides an object. */
 static void publish_marker(struct put *put, const struct meta *meta, bool was_live)
 {
     enum status st = history_file_marker(&put->edit, meta);
@@ -141,8 +141,9 @@ static bool displaces_object(const struct put *put)
     return put->edit.rec.location_count > 0;
 }
 
-/* The check for a deletion mark and the commit are in one callback. A DeleteBucket therefore either
- * stops this PUT or finds its object (settings_spread()). */
+/* Commits the new record, unless the bucket is being deleted. The check for a deletion mark and the
+ * commit are in one callback. A DeleteBucket therefore either stops this PUT or finds its object
+ * (settings_spread()). */
 void put_publish(struct put *put)
 {
     const struct key *key = &put->edit.key;
@@ -183,7 +184,8 @@ void put_publish(struct put *put)
         edit_publish(&put->edit, was_live ? CHANGES_OVERWRITE : CHANGES_PUT, &meta, put_committed);
 }
 
-/* The files' names and headers were chosen for the settings at the start of the PUT. */
+/* Returns ST_BUSY if the bucket's versioning or object lock has changed. The files' names and
+ * headers were chosen for the settings at the start of the PUT. */
 static enum status check_mode(struct put *put)
 {
     struct history_mode mode;
@@ -211,7 +213,9 @@ static void put_history_locked(void *arg, enum status st)
         put_publish(put);
 }
 
-/* With --min-replicas 1, the operator has accepted uploads that depend on one machine. */
+/* Decides whether the object may be published, or must wait because only one machine has stored it
+ * (crowding.h). With --min-replicas 1, the operator has accepted uploads that depend on one
+ * machine. */
 static enum crowding_verdict judge_crowding(struct put *put)
 {
     const struct master *master = put->edit.worker->master;
@@ -222,6 +226,8 @@ static enum crowding_verdict judge_crowding(struct put *put)
     return crowding_judge(master, &put->crowded, stored, list_stored(put, stored));
 }
 
+/* Locks the history keys for the final commit. If the object must wait, a timer calls this function
+ * again. */
 static void publish_unless_crowded(void *arg)
 {
     struct put *put = arg;
@@ -297,7 +303,8 @@ static void put_committed(void *arg, enum status st)
         put_purge_abandoned(put);
 }
 
-/* Tags that only the index has would not survive a rebuild, so they are also put in a sidecar. */
+/* Ends a PUT whose object is stored. Tags that only the index has would not survive a rebuild, so
+ * they are first put in a sidecar. */
 void put_succeeded(struct put *put)
 {
     if (put->large_tags && !key_is_internal(put->edit.key.bytes, put->edit.key.len))

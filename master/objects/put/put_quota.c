@@ -35,7 +35,7 @@ struct standing {
     uint64_t freed; /* The size of the object that the write destroys. */
 };
 
-/* Returns false if no quota limits the edit. */
+/* Resets `standing`, and sets its settings and quota. Returns false if no quota limits the edit. */
 static bool find_quota(const struct edit *edit, struct standing *standing)
 {
     const struct master *master = edit->worker->master;
@@ -52,8 +52,8 @@ static bool find_quota(const struct edit *edit, struct standing *standing)
     return standing->quota > 0;
 }
 
-/* Returns false if the usage is not known. `*added_ms` then stays 0 unless the ledger has the
- * bucket. */
+/* Sets `used` and `unsettled`, and returns false if the usage is not known. `*added_ms` is when the
+ * bucket joined the ledger, or 0 if the ledger lacks it. */
 static bool find_usage(const struct master *master, struct standing *standing, uint64_t *added_ms)
 {
     struct usage usage;
@@ -67,7 +67,9 @@ static bool find_usage(const struct master *master, struct standing *standing, u
     return usage.state == USAGE_KNOWN;
 }
 
-/* A part replaces the earlier one of its number, whether or not the bucket has versioning. */
+/* Returns the size of the object that the write would destroy, or 0 if that object stays as a
+ * version. A part replaces the earlier one of its number, whether or not the bucket has
+ * versioning. */
 static uint64_t size_freed(const struct edit *edit, enum versioning versioning)
 {
     const struct record *rec = &edit->rec;
@@ -87,7 +89,8 @@ static uint64_t space_left(const struct standing *standing, uint64_t ignored)
     return (standing->quota > used ? standing->quota - used : 0) + standing->freed;
 }
 
-/* The old object's size is read only if the write would not fit otherwise. */
+/* Returns whether `size` bytes fit into the quota. If they would not fit otherwise, it reads the
+ * old object's size into `standing->freed`. */
 static bool fits(const struct edit *edit, struct standing *standing, uint64_t size)
 {
     if (size > space_left(standing, 0))
@@ -134,7 +137,8 @@ static bool may_wait(struct quota_check *check, uint64_t ms, bool extend)
     return loop_now_ms() < check->until_ms;
 }
 
-/* Waiting for the first count lets a new quota on a small bucket take effect at once. */
+/* Returns whether the write should wait for the bucket's first count. That lets a new quota on a
+ * small bucket take effect at once. */
 static bool awaits_count(struct quota_check *check, uint64_t added_ms)
 {
     bool is_recent = !added_ms || loop_now_ms() < added_ms + COUNT_MS;
@@ -143,6 +147,8 @@ static bool awaits_count(struct quota_check *check, uint64_t added_ms)
     return may_wait(check, COUNT_MS, false);
 }
 
+/* Returns whether a write that does not fit should wait, because it would fit without the unsettled
+ * bytes. The wait is extended each time that those bytes fall. */
 static bool awaits_space(struct quota_check *check, const struct standing *standing, uint64_t size)
 {
     bool extend = !check->unsettled || standing->unsettled < check->unsettled;
@@ -180,6 +186,9 @@ static enum status reserve_growth(struct edit *edit, const struct standing *stan
     return ST_BUSY;
 }
 
+/* Compares the write with the bucket's usage. If the usage stays unknown, the write is admitted. A
+ * body of unknown length is admitted if one byte fits, and quota_still_fits() checks it as it
+ * arrives. */
 static enum status admit_by_usage(struct edit *edit, struct standing *standing, int64_t length,
                                   struct buf *why)
 {
@@ -209,6 +218,9 @@ enum status quota_admit(struct edit *edit, struct buf *why)
 {
     struct quota_check *check = &edit->quota;
     struct standing standing;
+
+    /* The edit has been admitted before. If it has unlocked its key since, it reserves its space
+     * again, whatever the limit. */
     if (check->allowed) {
         if (check->growth && !check->held.bytes && find_quota(edit, &standing))
             (void)reserve(edit, &standing, check->growth, UINT64_MAX);

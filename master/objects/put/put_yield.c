@@ -34,6 +34,7 @@ enum {
     RELOCK_MS = 60000 /* the time that a yielded PUT's intent allows for locking the key again */
 };
 
+/* Returns a number that grows whenever the source makes progress. */
 static uint64_t progress(const struct put *put)
 {
     return put->received + (put->op.arrived ? *put->op.arrived : 0);
@@ -108,6 +109,9 @@ void put_relocked(struct put *put)
     }
 
     uint64_t next = 0;
+
+    /* The PUT was overtaken if its own generation is no longer the highest. The time 0 keeps the
+     * clock out of that comparison. */
     enum status st = put_next_generation(put, 0, &next);
     put_move(put, next > put->generation + 1 ? PUT_OVERTAKEN : PUT_WRITING);
     if (!put->failure)

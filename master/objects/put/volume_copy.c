@@ -175,6 +175,8 @@ static struct http_call *send_request(const struct volume_copy_spec *spec, const
     return volume_request(spec->worker, location, path, &request);
 }
 
+/* Returns whether a volume's response to a copy means that the source is missing, too short,
+ * corrupt or unreachable. */
 static bool is_fault_of_source(int http)
 {
     return http == 404 || http == 416 || http == 422 || http == 502 || http == 504;
