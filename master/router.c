@@ -43,7 +43,8 @@
 #include "master/shards/route.h"
 #include "master/shards/shard_requests.h"
 
-/* Sets of methods. HEAD is handled like GET, and the HTTP server leaves out the body. */
+/* Sets of methods. HEAD is handled like GET, and the HTTP server leaves out the body. A route for
+ * POST accepts PUT too. */
 enum {
     GET = 1 << HTTP_GET | 1 << HTTP_HEAD,
     PUT = 1 << HTTP_PUT,
@@ -106,7 +107,7 @@ static void refuse_method(struct worker *worker UNUSED, struct http_request *req
                       "'curl -L -T FILE URL', GET to read it, and DELETE to delete it");
 }
 
-/* Unlike that of a missing key, this 404 has a body. */
+/* Responds to an unknown path under /admin/. Unlike that of a missing key, this 404 has a body. */
 static void refuse_path(struct worker *worker UNUSED, struct http_request *req)
 {
     static const char text[] =
@@ -117,7 +118,7 @@ static void refuse_path(struct worker *worker UNUSED, struct http_request *req)
     http_reply(req, 404, text, sizeof text - 1);
 }
 
-/* The allow list of an /admin/ route that changes something. */
+/* The allow list of an /admin/ route that changes something. allow_list.h explains its syntax. */
 #define ON_ADMIN(more) .parameters = ANY_PARAMETERS "own? " more
 
 /* The first route that matches is used. The routes for keys come first because they are the hot
@@ -243,6 +244,8 @@ static const struct route *find_admin_route(const struct http_head *head)
     return found;
 }
 
+/* Returns the first route for the request's method and query. The loop ends at the latest at the
+ * route that matches every key. */
 static const struct route *find_key_route(const struct http_request *req)
 {
     const struct http_head *head = http_request_head(req);
@@ -326,13 +329,15 @@ static bool needs_no_leader(const struct route *route)
     return route->start == admin_confirm_clock || route->start == oidc_redeem_code;
 }
 
+/* Returns whether this master handles the request at once, however old its index is. */
 static bool stays_here(const struct http_request *req, const struct route *route)
 {
     return needs_no_leader(route) ||
            (has_method(http_request_head(req), GET) && is_local(req, route));
 }
 
-/* A leader holds another shard's write like a client's, until it is sure that it still leads. */
+/* Passes the request through the gate (api/gate.c) if this master is in a cluster, and then
+ * dispatches it. */
 static void pass_gate(struct worker *worker, struct http_request *req, const struct route *route)
 {
     if (!worker->master->cluster || needs_no_leader(route)) {
@@ -340,6 +345,8 @@ static void pass_gate(struct worker *worker, struct http_request *req, const str
         return;
     }
 
+    /* A leader holds another shard's write like a client's, until it is sure that it still
+     * leads. */
     bool for_client = route->start == shard_rpc_handle &&
                       !has_method(http_request_head(req), GET) && master_may_write(worker->master);
     enum gate_scope scope = route->permission == PERMIT_DOWNLOAD ? GATE_OBJECT : GATE_STORE;

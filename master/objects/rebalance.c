@@ -92,8 +92,8 @@ static void rebalance_placed(void *arg, enum status st, size_t replicas, uint64_
         edit_commit(edit, false, rebalance_committed);
 }
 
-/* Counts only readable, intact replicas, because a replica on a volume that is down stays in the
- * record until --down-after has passed. */
+/* Returns whether the object lacks a complete form. Only readable, intact files count, because a
+ * replica on a volume that is down stays in the record until --down-after has passed. */
 static bool is_under_replicated(const struct edit *edit)
 {
     const struct master *master = edit->worker->master;
@@ -103,6 +103,7 @@ static bool is_under_replicated(const struct edit *edit)
                 .complete;
 }
 
+/* If the object still awaits conversion, reports why, and whether another rebalance may succeed. */
 static void report_conversion(const struct rebalance *rebalance)
 {
     const struct edit *edit = &rebalance->edit;
@@ -112,7 +113,9 @@ static void report_conversion(const struct rebalance *rebalance)
 
     edit->op.rebalance->unconverted =
         outcome ? rebalance->conversion.why : "the object changed meanwhile";
-    /* A new volume is unreachable until the other volume servers have learned of it. */
+    /* The outcomes are ordered by seriousness, and those up to CONVERSION_YIELDED are no failures.
+     * CONVERSION_UNREACHABLE may be temporary, because a new volume is unreachable until the other
+     * volume servers have learned of it. */
     edit->op.rebalance->may_retry = outcome <= CONVERSION_YIELDED ||
                                     outcome == CONVERSION_REFUSED ||
                                     outcome == CONVERSION_UNREACHABLE;

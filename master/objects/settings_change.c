@@ -47,7 +47,7 @@ struct changing {
     void (*step)(struct changing *changing); /* What the timer runs next. */
     enum status st;                          /* The result of the PUT. */
     bool only_advances;                      /* The PUT changes nothing except the number. */
-    struct edit_flow flow;
+    struct edit_flow flow; /* put_flow, with check() and add_copy() from this file. */
     struct put_operation put;
     uint64_t base;    /* The number of the settings from which `value` was made. */
     struct buf value; /* The new stored form, or the body for another shard. */
@@ -146,6 +146,8 @@ static bool always_advances(const struct settings_change *change,
 
 /* --- The PUT --- */
 
+/* Checks the size and the content of the new settings. A change that clears the settings or
+ * concerns the deletion mark gets extra space, and skips the checks of the individual settings. */
 static enum status validate(struct changing *changing, const struct bucket_settings *before)
 {
     struct setting_error *error = &changing->error;
@@ -264,8 +266,9 @@ static void spread_ended(void *arg, enum status st)
 
 static void route(struct changing *changing);
 
-/* A change without effect is spread too, because it may repeat one that was not. After an
- * overtaken change, spreading tells the sender the current number. */
+/* Continues after the PUT, and sends the settings to the other shards. A change without effect is
+ * spread too, because it may repeat one that was not. After an overtaken change, spreading tells
+ * the sender the current number. */
 static void spread(struct changing *changing)
 {
     enum status st = changing->st;
@@ -287,6 +290,9 @@ static void spread(struct changing *changing)
 static void stored(void *arg, enum status st, const char *why, const char *md5 UNUSED)
 {
     struct changing *changing = arg;
+
+    /* A failure to merely advance the number is ignored. ST_EXISTS stands for a change without
+     * effect. */
     if (changing->only_advances && st && st != ST_WRONG_SHARD && st != ST_CONFLICT)
         st = ST_EXISTS;
     if (why && st != ST_EXISTS && !changing->error.why[0])
@@ -320,6 +326,8 @@ static void passed_on(void *arg, struct http_call *call, enum status st)
     (void)setting_refuse(&changing->error, string_member(json, "code"), "%s",
                          string_member(json, "message"));
 
+    /* A 400 without a code comes from an earlier release that does not know a member of the
+     * change. */
     if (status == 400 && !changing->error.code[0] && changing->change.is_conditional &&
         changing->change.may_drop_condition) {
         changing->change.is_conditional = false;
@@ -395,8 +403,9 @@ static bool is_trivial(const struct settings_change *change, const struct bucket
            settings_change_is_void(change, known);
 }
 
-/* Removing settings from a bucket that has none succeeds even while a shard is down. Otherwise the
- * shard that stores the settings decides, because only it knows about failed writes. */
+/* Stores the change here, or passes it on to the shard that stores the settings. Removing settings
+ * from a bucket that has none succeeds even while a shard is down. Otherwise the shard that stores
+ * the settings decides, because only it knows about failed writes. */
 static void route(struct changing *changing)
 {
     struct shards *shards = changing->worker->master->shards;

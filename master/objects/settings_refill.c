@@ -46,8 +46,8 @@ static void refilled(void *arg, enum status st)
         loop_timer_set(refill->timed.timer, st ? TICK_MS : 0);
 }
 
-/* If the volumes have lost the newest object, the index's copy is newer than the one that was read.
- * It then keeps its content. */
+/* Stores the settings that were read as the index's copy. If the volumes have lost the newest
+ * object, the index's copy is newer than the one that was read, and then keeps its content. */
 static enum status adopt(struct settings_refill *refill)
 {
     const struct bucket_settings *known =
@@ -96,6 +96,8 @@ static void found(void *arg, enum status st)
         refilled(refill, ST_NO_MEMORY);
 }
 
+/* Starts to refill the next outdated bucket after the previous one. At the end of the list, the
+ * next tick starts from the beginning. */
 static void tick(void *arg)
 {
     struct settings_refill *refill = arg;

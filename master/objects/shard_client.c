@@ -34,10 +34,10 @@ struct shard_request {
     struct worker *worker;
     struct key key;
     struct buf path, lines;
-    const char *fields[2];
+    const char *fields[2]; /* The call's headers, which are `lines` and a NULL. */
     struct http_call_spec spec;
     struct loop_message message;
-    unsigned shard, hops;
+    unsigned shard, hops; /* The shard that was asked first, and the redirects since then. */
     shard_client_done *done;
     void *arg;
 };
@@ -78,6 +78,8 @@ static void responded(void *arg, struct http_call *call, enum status st)
 {
     struct shard_request *request = arg;
     size_t len;
+
+    /* The first response must prove that it comes from the shard that was asked. */
     bool from_shard = !st && (request->hops || shards_response_version(call, request->shard));
     const char *result = from_shard ? http_call_header(call, HEADER_RESULT) : NULL;
     for (size_t i = 0; result && i < sizeof status_names / sizeof status_names[0]; i++)
@@ -104,7 +106,8 @@ static void responded(void *arg, struct http_call *call, enum status st)
         finish(request, ST_NO_MEMORY, NULL);
 }
 
-/* If the key has moved to this shard meanwhile, the master sends the request to itself. */
+/* Sends the request to the key's shard. `shard` is 0 if the key has moved to this shard meanwhile,
+ * and the master then sends the request to itself. */
 static void located(void *arg, enum status st, unsigned shard)
 {
     struct shard_request *request = arg;

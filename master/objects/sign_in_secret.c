@@ -15,11 +15,11 @@ enum { CHECK_MS = 500 };
 struct sign_in_secret_job {
     struct timed_job timed;
     struct accounts_change change;
-    enum status logged;
+    enum status logged; /* The result of the last attempt, so that an error is logged only once. */
 };
 
-/* The first import of a credentials file follows other rules (account_merge.h), so it must come
- * before any change. */
+/* Returns whether the first import of a credentials file is still to come. It follows other rules
+ * (account_merge.h), so it must precede any change. */
 static bool awaits_import(const struct master *master, const struct account_table *table)
 {
     return master->config->credentials_role != SOURCE_SEPARATE && !table->revision;
@@ -36,7 +36,8 @@ enum status sign_in_secret_replace(void *arg, struct account_table *table, struc
         return ST_CONDITION;
     }
 
-    /* A provisional table keeps its revision, so that a newer mirror can still replace it. */
+    /* A provisional table keeps its revision, so that a newer mirror can still replace it. The
+     * commit raises the revision by one, so it is first set back to the horizon. */
     table->follows_mirror = account_table_is_provisional(table) && table->revision;
     if (table->follows_mirror)
         table->revision = table->horizon;

@@ -51,9 +51,9 @@ enum { TIMEOUT_MS = 5000, VERSION_READS = 5 };
 struct lookup {
     struct worker *worker;
     struct stored *object; /* NULL if the caller only asks whether the object exists */
-    uint64_t tried;
-    struct label label; /* That of the file which is being asked. */
-    bool lacks_meta;
+    uint64_t tried;        /* For stored_next_file(). */
+    struct label label;    /* That of the file which is being asked. */
+    bool lacks_meta;       /* The index has the record, but no metadata. */
     struct meta_votes votes;
     size_t responses;       /* The number of volumes that have said whether they have the file. */
     size_t with_attributes; /* The number of votes from files that have their attributes. */
@@ -116,11 +116,15 @@ static enum status read_record_at(struct index *index, struct stored *object, st
     return wanted && object->rec.state == stored_state(object) ? st : ST_NOT_FOUND;
 }
 
-/* A record may move between its two possible keys while they are read, so each is read again. To be
- * missed, it would have to move between every two reads, and each move takes a commit. */
+/* Reads the named version, alternately from the object's key and from its version key. A record may
+ * move between the two while they are read, so each is read several times. To be missed, it would
+ * have to move between every two reads, and each move takes a commit. */
 static enum status read_version(const struct master *master, struct stored *object)
 {
     enum status st = ST_NOT_FOUND;
+
+    /* A version that is not found may still exist while the key's history arrives from another
+     * shard. */
     bool complete = shards_has_history(master->shards, &object->key);
     for (int i = 0; i < VERSION_READS && st == ST_NOT_FOUND; i++)
         st = read_record_at(master->index, object, object->version, i % 2);
@@ -136,6 +140,8 @@ static enum status read_marker(struct index *index, struct stored *object)
     if (!st || st == ST_NOT_FOUND)
         st = read_record_at(index, object, (struct version_id){VERSION_NULL, 0}, true);
 
+    /* The null version's key does not show its generation, so it is compared with the newest of the
+     * others. */
     if (newest.kind &&
         (st == ST_NOT_FOUND || (has_record(st) && object->rec.generation < newest.generation)))
         st = read_record_at(index, object, newest, true);
@@ -252,7 +258,8 @@ bool stored_matches_response(const struct stored *object, const struct http_call
     return matches_upload(object, call, is_md5);
 }
 
-/* Ends a lookup. If another shard has described the object, it has already applied the sidecar. */
+/* Ends a lookup, after applying the object's sidecar. If another shard has described the object,
+ * that shard has applied the sidecar already. */
 static void report(struct worker *worker, struct stored *object, enum status st,
                    void (*found)(void *arg, enum status st), void *arg)
 {
@@ -427,7 +434,8 @@ static void add_vote(struct lookup *lookup, const struct http_call *call)
 }
 
 /* Puts a legal hold on a version whose lock the replicas may have lost. Returns ST_UNAVAILABLE if
- * it is too early to tell. */
+ * it is too early to tell, because the bucket's settings are unknown or a replica has not
+ * responded. */
 static enum status protect(struct lookup *lookup)
 {
     struct stored *object = lookup->object;
@@ -476,7 +484,8 @@ static enum status mark_lost_tags(struct lookup *lookup)
     return meta_mark_tags_lost(&object->meta, &object->text);
 }
 
-/* The result is saved only if no replica that did not respond is likely to know better. */
+/* Derives the metadata from the responses, and ends the lookup. The result is saved only if no
+ * replica that did not respond is likely to know better. */
 static void count_votes(struct lookup *lookup)
 {
     struct stored *object = lookup->object;
@@ -509,7 +518,9 @@ static void head_done(void *arg, struct http_call *call, enum status st)
     head_next_replica(lookup);
 }
 
-/* An empty object that has lost its attributes must not keep its bucket from being listed. */
+/* Returns whether a listing may show the object as empty, because all its files are empty or
+ * missing. An empty object that has lost its attributes must not keep its bucket from being
+ * listed. */
 static bool may_list_as_empty(const struct lookup *lookup)
 {
     const struct stored *object = lookup->object;
@@ -564,6 +575,8 @@ static void confirmed(void *arg, enum status st, uint64_t replicas UNUSED)
         finish(lookup, st);
 }
 
+/* Looks the key up in the index, and asks another shard or the volumes if that does not suffice.
+ * `object` is NULL if the caller only asks whether the object exists. */
 static void find_now(struct worker *worker, const struct key *key, struct stored *object,
                      void (*found)(void *arg, enum status st), void *arg)
 {

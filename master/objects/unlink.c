@@ -52,7 +52,8 @@ static void unlink_begin(void *edit)
     failed_write_settle_eager(edit, unlink_settled);
 }
 
-/* Versioning may have replaced the flow, so only the struct edit is available. */
+/* Handles a key without a visible object. If the key is already unlinked, its replicas are marked
+ * again. Versioning may have replaced the flow, so only the struct edit is available. */
 static void unlink_missing(void *arg)
 {
     struct edit *edit = arg;
@@ -88,8 +89,9 @@ static void unlink_recorded(void *arg, enum status st)
         edit_end(edit, st, NULL);
 }
 
-/* A replica cannot be marked if it is on a WebDAV volume, if its file is gone (404), or if its disk
- * has no extended attributes (501). */
+/* Ends the edit, which fails if no replica was marked although one could be. A replica cannot be
+ * marked if it is on a WebDAV volume, if its file is gone (404), or if its disk has no extended
+ * attributes (501). */
 static void unlink_marked(void *arg, const struct fanout_response *responses, size_t count)
 {
     struct edit *edit = arg;

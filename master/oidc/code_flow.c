@@ -16,7 +16,8 @@ static void add_field(struct buf *form, const char *name, const char *value)
     key_encode(form, value, strlen(value));
 }
 
-/* RFC 6749, section 2.3.1, encodes both parts once more than Basic authentication does. */
+/* Appends the header for Basic authentication. RFC 6749, section 2.3.1, requires that both parts
+ * are percent-encoded first. */
 static void add_basic(struct buf *header, const char *client_id, const char *secret)
 {
     SCOPED_BUF pair = BUF_INIT;

@@ -13,6 +13,8 @@ void discovery_add_url(struct buf *url, const struct oidc_options *options)
     buf_adds(url, OIDC_DISCOVERY);
 }
 
+/* Copies the URL in the member `name`. Returns false, and explains that in `why`, if the options do
+ * not allow the URL, or if a required one is missing. */
 static bool read_url(char to[OIDC_URL_SIZE], const struct json *document, const char *name,
                      bool is_required, const struct oidc_options *options, struct buf *why)
 {
@@ -63,6 +65,9 @@ void discovery_add_authorization_url(struct buf *url, const struct discovery *di
 {
     const char *claim = oidc_options_claim(options);
     SCOPED_BUF scopes = BUF_INIT;
+
+    /* Without --oidc-scopes, request the usual scopes, and the one with the claim's name if the
+     * issuer offers it. */
     buf_adds(&scopes, options->scopes.count ? "openid" : "openid profile email");
     if (!options->scopes.count && discovery->offers_claim && strcmp(claim, "email") != 0)
         buf_addf(&scopes, " %s", claim);

@@ -114,6 +114,8 @@ static void check(struct exchange *exchange)
         token_check_claims(token, exchange->options, exchange->code ? exchange->code->nonce : NULL,
                            now_ms, &exchange->why);
 
+    /* After the checks, a follower lets its index catch up, as it does for an unknown access
+     * key. */
     if (!exchange->audience)
         fail(exchange, EXCHANGE_INVALID, "");
     else if (!token_check_expiry(token, now_ms, &exchange->why))
@@ -137,6 +139,8 @@ static void verify(void *arg)
     exchange->issuer = string_member(exchange->parsed.claims, "iss");
     if (is_known &&
         !oidc_options_name_issuer(exchange->options, discovery.issuer, exchange->issuer)) {
+        /* Extra issuers are mentioned if there are any, and the main issuer, whose `id` is "", has
+         * checked a workload's token. */
         bool mentions_extras =
             exchange->options->next && !*exchange->options->id && !exchange->code;
         buf_addf(&exchange->why, "its issuer ('iss') is not %s%s", discovery.issuer,

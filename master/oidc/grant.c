@@ -19,6 +19,8 @@ struct claimed {
     char missing[POLICY_NAME_MAX + 1];
 };
 
+/* Adds the policy that one value of the claim names, if the policy exists and may be claimed. The
+ * count stops at one above POLICIES_ATTACHED_MAX, which shows that there are too many. */
 static void claim_policy(struct claimed *claimed, const struct exchange *exchange, const char *name)
 {
     char alias[POLICY_ALIAS_SIZE];
@@ -42,9 +44,10 @@ static void claim_policy(struct claimed *claimed, const struct exchange *exchang
     }
 }
 
-/* Splits each value at its commas only if any policy may be claimed, because MinIO's users list
- * several policies in one string. Otherwise, a group may have commas in its name, and a part of
- * such a name must not count. */
+/* Adds the policies that a claim names, which is either a string or a list of strings. Splits each
+ * value at its commas only if any policy may be claimed, because MinIO's users list several
+ * policies in one string. Otherwise, a group may have commas in its name, and a part of such a name
+ * must not count. */
 static void claim_policies(struct claimed *claimed, const struct exchange *exchange,
                            const struct json *claim)
 {
@@ -77,6 +80,7 @@ static enum exchange_result refuse(struct exchange *exchange, enum exchange_resu
  * name has come from the claim. */
 static const char *granting_option(const struct oidc_options *options, const char *mapped)
 {
+    /* Only an extra issuer has an `id`. */
     if (*options->id)
         return "--oidc-extra-issuer";
     if (!mapped)
@@ -86,6 +90,8 @@ static const char *granting_option(const struct oidc_options *options, const cha
     return "--oidc-subject";
 }
 
+/* Explains why a valid token gets no policy. `listed` is a missing policy that --oidc-policies
+ * lists, or "". */
 static enum exchange_result refuse_without_policy(struct exchange *exchange, bool has_claim,
                                                   const char *listed)
 {
@@ -118,7 +124,8 @@ static enum exchange_result refuse_without_policy(struct exchange *exchange, boo
     return EXCHANGE_REFUSED;
 }
 
-/* As on MinIO, a workload gets a role's policies only if it asks for that role. */
+/* Returns false, and explains that, if the request does not name the role of the token's client. As
+ * on MinIO, a workload gets a role's policies only if it asks for that role. */
 static bool check_role(struct exchange *exchange)
 {
     char arn[ROLE_ARN_SIZE];
@@ -141,7 +148,8 @@ static const char *name_in(const struct json *claims)
     return *name ? name : string_member(claims, "email");
 }
 
-/* The claims get only the space that the token has left, so they never make a sign-in fail. */
+/* Rewrites the session's description with the claims that its policies use. The claims get only the
+ * space that the token has left, so they never make a sign-in fail. */
 static void add_claims(struct buf *description, const struct exchange *exchange,
                        const struct account *identity, struct web_description parts)
 {

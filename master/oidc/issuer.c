@@ -17,8 +17,8 @@ enum {
     PAUSE_MS = 5000, /* The shortest time between two fetches. */
     REFRESH_MS = 5 * 60 * 1000,
     OUTDATED_MS = 24 * 3600 * 1000,
-    WAITING_MAX = 256,
-    CODES_MAX = 8
+    WAITING_MAX = 256, /* The fetches that may be queued. */
+    CODES_MAX = 8      /* The requests for the console's sign-ins that may be queued. */
 };
 
 struct issuer {
@@ -26,13 +26,13 @@ struct issuer {
     const struct oidc_options *options;
     struct issuer *next; /* The issuer of `options->next`. */
     struct issuer_client key_client, code_client;
-    struct issuer_wait regular;
+    struct issuer_wait regular; /* The background job's own fetch. */
     /* The lock protects the remaining members. Only the thread of `key_client` changes them. */
     pthread_rwlock_t lock;
     struct discovery discovery;
     struct json *keys;
     uint64_t fetched_ms, tried_ms; /* These come from clock_boot_ms(), and are 0 at first. */
-    struct buf problem;
+    struct buf problem;            /* Why the last fetch has failed, or empty. */
 };
 
 void issuer_clean_text(struct buf *text)
@@ -40,6 +40,8 @@ void issuer_clean_text(struct buf *text)
     for (size_t i = 0, len; i < text->len; i += len) {
         unsigned char *at = (unsigned char *)text->data + i;
         len = text_utf8(at, text->len - i);
+
+        /* These are the control characters (C0, DEL and C1), and U+FFFE and U+FFFF. */
         bool is_control = *at < ' ' || *at == 0x7f || (len == 2 && at[0] == 0xc2 && at[1] < 0xa0);
         bool is_noncharacter = len == 3 && at[0] == 0xef && at[1] == 0xbf && at[2] >= 0xbe;
         if (!len || is_control || is_noncharacter || *at == '"') {
@@ -74,6 +76,8 @@ static struct json *fetch(struct issuer *issuer, struct discovery *discovery, st
     return NULL;
 }
 
+/* Fetches the keys and updates the cache, on the thread of `key_client`. After a failure, the
+ * previous keys stay. */
 static void run_refresh(void *arg)
 {
     struct issuer *issuer = ((struct issuer_wait *)arg)->issuer;
@@ -159,6 +163,7 @@ static void warn_of_spaces(const char *option, const struct option_list *values)
                       option, values->items[i]);
 }
 
+/* Creates the issuer for `options`, and those for all extra issuers that are linked to it. */
 static struct issuer *new_issuers(struct worker *worker, const struct oidc_options *options)
 {
     struct issuer *issuer = timed_job_new(sizeof *issuer, worker, tick, 0);

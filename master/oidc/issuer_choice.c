@@ -35,7 +35,7 @@ bool role_is_of_client(const char *role, const char *client_id, char arn[ROLE_AR
 }
 
 /* Rates how well an issuer fits the token. The role counts most, then the issuer's URL, and then
- * the audience. */
+ * the audience. An exact match of the URL breaks a tie. */
 static unsigned fitness(struct issuer *first, const struct oidc_options *options,
                         const struct token *token, const char *role)
 {

@@ -86,7 +86,8 @@ struct json *issuer_client_call(struct issuer_client *client, struct issuer_requ
                                    request->authorization, NULL};
     SCOPED_BUF body = BUF_INIT;
 
-    /* A code must not be lost on an idle connection that the issuer is just closing. */
+    /* Each request gets a new connection, because a code must not be lost on an idle connection
+     * that the issuer is just closing. A GET skips the first header. */
     const struct http_call_spec spec = {.method = form ? "POST" : "GET",
                                         .url = request->url,
                                         .headers = form ? headers : headers + 1,

@@ -32,6 +32,7 @@ static const struct algorithm {
                   {"ES256", "EC", "P-256"}, {"ES384", "EC", "P-384"}, {"ES512", "EC", "P-521"}};
 enum { ALGORITHMS = sizeof algorithms / sizeof *algorithms };
 
+/* libjose's function that verifies a signature, once load_library() has found it. */
 static __typeof__(&jose_jws_ver) verify;
 static jose_cfg_t *quiet; /* Without this configuration, libjose prints its errors. */
 
@@ -40,6 +41,7 @@ static void ignore_error(void *arg UNUSED, const char *file UNUSED, int line UNU
 {
 }
 
+/* Looks up a function of the library, with the type that its header declares. */
 #define FIND(library, name) ((__typeof__(&(name)))dlsym(library, #name))
 
 static bool load_library(void)
@@ -88,6 +90,7 @@ static bool lacks_or_has(const struct json *key, const char *name, const char *v
     return json_is_absent(json_member(key, name)) || json_has_text(json_member(key, name), value);
 }
 
+/* Returns whether a key of the issuer (RFC 7517) may verify signatures of this algorithm. */
 static bool suits(const struct json *key, const struct algorithm *algorithm)
 {
     if (strcmp(string_member(key, "kty"), algorithm->key_type) != 0)
@@ -102,6 +105,8 @@ static bool suits(const struct json *key, const struct algorithm *algorithm)
 bool jws_has_usable_key(const struct json *key_set)
 {
     const struct json *keys = json_member(key_set, "keys");
+
+    /* Try every pair of a key and an algorithm. */
     for (size_t i = 0; i < json_count(keys) * ALGORITHMS; i++)
         if (suits(json_item(keys, i / ALGORITHMS), &algorithms[i % ALGORITHMS]))
             return true;

@@ -8,6 +8,7 @@
 #include "master/buckets/claim_text.h"
 #include "master/buckets/policy.h"
 
+/* Returns whether any of the identity's policies uses the claim. */
 static bool uses(const struct account *identity, enum claim claim)
 {
     for (size_t i = 0; account_policy(identity, i); i++)
@@ -37,7 +38,8 @@ static const char *text_of(const struct json *value)
     return json_text(value) ? json_text(value) : "";
 }
 
-/* The groups that the policies name come first, because the last ones may not fit. */
+/* Appends the groups in `list`, each followed by a NUL. Those that the policies name come first,
+ * because the last ones may not fit. */
 static void add_groups(struct buf *values, const struct account *identity, const struct json *list)
 {
     SCOPED_BUF others = BUF_INIT;

@@ -7,9 +7,12 @@
 #include "common/base/text.h"
 #include "common/format/iso_time.h"
 
-/* Other types, such as that of a logout token, do not stand for a sign-in. */
+/* The accepted values of the header's "typ". Other types, such as that of a logout token, do not
+ * stand for a sign-in. */
 #define TYPES "JWT|JOSE|at+jwt|application/jwt|application/at+jwt"
 
+/* A token's start may be AHEAD_MAX_S in the future. The other two constants limit the lengths of
+ * the claims in an error message. */
 enum { AHEAD_MAX_S = 300, VALUE_SHOWN = 500, NAMES_SHOWN = 200 };
 #define TIME_MAX_S 253402300799.0 /* The end of the year 9999. */
 
@@ -55,7 +58,8 @@ static struct json *decode_object(const char *part)
     return NULL;
 }
 
-/* A header may also offer a key, or the URL of one. Such members are never read. */
+/* Checks the algorithm and the type. A header may also offer a key, or the URL of one, but such
+ * members are never read. */
 static bool check_header(struct token *token, struct buf *why)
 {
     const struct json *type = json_member(token->header, "typ");
@@ -133,6 +137,7 @@ bool token_check_expiry(const struct token *token, uint64_t now_ms, struct buf *
     return true;
 }
 
+/* Checks that the token's times are present, and that it is already valid. */
 static bool check_start(const struct token *token, uint64_t now_ms, struct buf *why)
 {
     const struct json *not_before = json_member(token->claims, "nbf");
@@ -147,8 +152,9 @@ static bool check_start(const struct token *token, uint64_t now_ms, struct buf *
     return true;
 }
 
-/* The advice names the client instead of the token's audience, which many applications may share.
- */
+/* Appends advice on how to accept the token. It names the client instead of the token's audience,
+ * which many applications may share. An extra issuer, which has an `id`, takes its options without
+ * the prefix "--oidc-". */
 static void advise_party(struct buf *why, const struct oidc_options *options, const char *party,
                          bool has_client)
 {
@@ -164,14 +170,18 @@ static void advise_party(struct buf *why, const struct oidc_options *options, co
                  prefix, options->client_id);
 }
 
-/* Some issuers add the console's client to the audiences of other clients' tokens. Such a token
- * names the other client in `azp`, and is accepted only for a further audience or a party. */
+/* A token is accepted if it was issued to the configured client. A workload's token is also
+ * accepted for a further audience (--oidc-audience) or a party (--oidc-party). Some issuers add the
+ * console's client to the audiences of other clients' tokens. Such a token names the other client
+ * in `azp`, and so does not count as issued to the configured client. */
 const char *token_find_audience(const struct token *token, const struct oidc_options *options,
                                 bool is_console, struct buf *why)
 {
     const struct json *audiences = json_member(token->claims, "aud");
     const char *client = options->client_id, *party = string_member(token->claims, "azp");
     bool has_client = client && json_has_text(audiences, client);
+
+    /* Without `azp`, a sign-in to the console must have no other audience. */
     bool is_for_client = has_client && (json_member(token->claims, "azp")
                                             ? !strcmp(party, client)
                                             : !is_console || json_count(audiences) <= 1);

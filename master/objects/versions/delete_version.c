@@ -16,7 +16,8 @@
 #include "master/objects/versions/history_change.h"
 #include "master/objects/versions/sidecar.h"
 
-/* With --protect, an object must be hidden before it can be destroyed. A noncurrent version is. */
+/* With --protect, an object must be hidden before it can be destroyed. A noncurrent version counts
+ * as hidden, so only the current one is refused. */
 static enum status check_protection(void *arg)
 {
     const struct edit *edit = arg;
@@ -44,6 +45,8 @@ static void destroy(void *arg, enum status st)
                                            .is_marker = naming_is_marker(edit->named->rec.naming)};
     edit->notification = NOTIFY_DELETE;
 
+    /* Watchers get an event only if the key has lost its object, or another version has become
+     * current. */
     if (had_object && !edit->rec.location_count)
         edit_publish(edit, CHANGES_DELETE, NULL, delete_recorded);
     else if (edit->rec.location_count && (!had_object || edit->rec.generation != generation))

@@ -89,6 +89,8 @@ enum status history_mode(struct edit *edit, struct history_mode *mode)
     enum status st = ST_OK;
     if (naming_is_null(edit->rec.naming))
         st = settings->number ? generation_before(edit, UINT64_MAX, &newest) : ST_NOT_FOUND;
+
+    /* ST_OK here means that the key has versions, and ST_NOT_FOUND that it has none. */
     if (!st)
         mode->versioning = VERSIONING_SUSPENDED;
     return st == ST_NOT_FOUND ? ST_OK : st;
@@ -130,6 +132,8 @@ static uint64_t generation_from(uint64_t lowest, uint64_t now_ms)
 
 bool history_could_repeat(uint64_t generation, uint64_t now_ms)
 {
+    /* generation_from() yields the present time plus a multiple of STRIDE_MS, so only the distance
+     * modulo STRIDE_MS matters. */
     return now_ms && generation >= now_ms && (generation - now_ms) % STRIDE_MS < BURST_MS;
 }
 
@@ -162,6 +166,8 @@ enum status history_next_generation(const struct edit *edit, enum naming naming,
     return st;
 }
 
+/* Sets edit->named to the version that the operation names, which is stored either under the key
+ * itself or under its version key. */
 static enum status find_named(struct edit *edit)
 {
     const struct record *rec = &edit->rec;
@@ -196,7 +202,8 @@ static enum status check_identity(const struct edit *edit, const struct key *key
     return meta.time_ms == seen->time_ms ? ST_OK : ST_CONDITION;
 }
 
-/* Every change of a property gives the version's sidecar (sidecar.h) a higher generation. */
+/* Every change of a property gives the version's sidecar (sidecar.h) a higher generation. The stamp
+ * is that generation plus 2, or 1 if there is no sidecar. */
 enum status history_properties_stamp(struct index *index, const struct key *key,
                                      uint64_t generation, uint64_t *stamp)
 {
@@ -224,7 +231,9 @@ static enum status check_properties(const struct edit *edit)
     return stamp == seen->properties_stamp ? ST_OK : ST_CONDITION;
 }
 
-/* An object under a version key is noncurrent. The null version may have been replaced since. */
+/* Returns ST_CONDITION unless all versions in `seen->newer` are still noncurrent objects. An object
+ * is noncurrent if it is under a version key. The null version may have been replaced by a delete
+ * marker since. */
 static enum status check_newer(const struct edit *edit)
 {
     const struct version_seen *seen = edit->op.seen;
@@ -251,6 +260,7 @@ static enum status check_none_older(const struct edit *edit)
     return ST_CONDITION;
 }
 
+/* Checks that what a background job saw (struct version_seen) is still true. */
 static enum status check_seen(const struct edit *edit)
 {
     const struct version_seen *seen = edit->op.seen;

@@ -36,6 +36,7 @@ enum {
     WAIT_MS = 15000 /* A repair keeps a version locked while it copies the file. */
 };
 
+/* A history key that the edit changes. */
 struct slot {
     struct version_id id;
     struct edit_version version;
@@ -109,6 +110,7 @@ static enum status want_existing(struct edit *edit, struct version_id id, uint64
     return want(edit, id);
 }
 
+/* Arranges for the sidecar of this generation to be deleted, if it exists. */
 static enum status doom_sidecar(struct edit *edit, uint64_t generation)
 {
     enum status st =
@@ -118,6 +120,7 @@ static enum status doom_sidecar(struct edit *edit, uint64_t generation)
 
 static void lock_slots(void *arg);
 
+/* Schedules another call of lock_slots(). Returns ST_BUSY instead once the deadline has passed. */
 static enum status retry_later(struct edit *edit)
 {
     struct history_change *history = edit->history;
@@ -167,6 +170,8 @@ static void lock_slots(void *arg)
     history->done(edit, st);
 }
 
+/* Locks all slots that want() has added, and calls `locked`. If `st` is an error, it only passes
+ * that on. */
 static void lock_wanted_eager(struct edit *edit, enum status st, history_locked *locked)
 {
     if (st || !edit->history) {
@@ -223,8 +228,9 @@ static enum status move_garbage(struct record *to, struct record *from, uint64_t
     return st;
 }
 
-/* A sweep (repair/sweep.h) that looks for the keys of a lost or draining volume misses a record
- * that moves to a key which it has already passed. The record is therefore checked here. */
+/* Flags a record that has moved if it needs repair. A sweep (repair/sweep.h) that looks for the
+ * keys of a lost or draining volume misses a record that moves to a key which it has already
+ * passed. */
 static void flag_for_repair(const struct edit *edit, struct record *rec)
 {
     const struct master *master = edit->worker->master;
@@ -306,7 +312,8 @@ static enum status discard_null(struct edit *edit, struct record *from, uint64_t
     return clear_version(from);
 }
 
-/* Covers the files of all null versions with the key's tombstone, and lets them go at once. */
+/* Covers the files of all null versions with the key's tombstone, and makes them due for removal at
+ * once. */
 static enum status entomb_nulls(struct record *rec)
 {
     enum status st = ST_OK;
@@ -425,12 +432,15 @@ enum status history_entomb_abandoned(struct edit *edit, struct version_id id,
 
 /* --- Destroying a version --- */
 
+/* Returns whether edit->named is stored under the object's own key. A version key is always
+ * longer. */
 static bool names_current(const struct edit *edit)
 {
     return edit->named->key.len == edit->key.len;
 }
 
-/* Wants the version that becomes current when edit->named is destroyed, if there is one. */
+/* Adds a slot for the version that becomes current when edit->named is destroyed, if there is
+ * one. */
 static enum status want_promoted(struct edit *edit)
 {
     struct edit_version next;
@@ -453,6 +463,9 @@ void history_lock_for_delete_eager(struct edit *edit, history_locked *locked)
 {
     const struct edit_version *named = edit->named;
     enum status st = doom_sidecar(edit, named ? named->rec.generation : edit->rec.generation);
+
+    /* A current null version needs no version key, because its tombstone belongs to the object's
+     * own key (invariant 3). */
     if (!st && named && !(names_current(edit) && naming_is_null(named->rec.naming)))
         st = want(edit, edit->op.version);
     if (!st && named)

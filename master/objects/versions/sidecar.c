@@ -20,6 +20,7 @@ enum {
     TRIES = 3             /* attempts to read a sidecar that keeps being replaced */
 };
 
+/* Replaces the properties in the object's headers with those among the lines in `properties`. */
 static enum status override(struct stored *object, const char *properties)
 {
     struct buf lines = BUF_INIT;
@@ -46,7 +47,8 @@ static void override_stamp(struct stored *object, const struct meta *sidecar)
         memcpy(object->text.data + (old - object->meta.headers), stamp, len);
 }
 
-/* Returns ST_NO_METADATA if the sidecar's stored headers lack what is in its body. */
+/* Applies the properties in the sidecar's stored headers. Returns ST_NO_METADATA if those are
+ * shorter or longer than its body, which must then be read instead. */
 static enum status override_from_headers(struct stored *object, const struct meta *sidecar)
 {
     SCOPED_BUF properties = BUF_INIT;
@@ -66,8 +68,9 @@ bool sidecar_lock_is_lost(const struct stored *object)
     return hold && len == strlen(SIDECAR_LOST) && !memcmp(hold, SIDECAR_LOST, len);
 }
 
-/* Returns ST_NO_METADATA unless the sidecar is lost. The retention with which the version was
- * stored is kept, because only a bypass can have shortened it. */
+/* Gives the object the properties that stand for a lost sidecar (sidecar.h). Returns ST_NO_METADATA
+ * unless the sidecar is lost. The retention with which the version was stored is kept, because only
+ * a bypass can have shortened it. */
 static enum status override_if_lost(const struct master *master, struct stored *object,
                                     const struct key *sidecar)
 {
@@ -89,7 +92,8 @@ static enum status override_if_lost(const struct master *master, struct stored *
     return override(object, buf_text(&lines));
 }
 
-/* Reads only the local index. Returns ST_NO_METADATA if that does not suffice. */
+/* Applies the object's sidecar, if it has one, from the local index alone. Returns ST_NO_METADATA
+ * if that does not suffice. */
 static enum status apply_from_index(const struct master *master, struct stored *object)
 {
     struct key key;

@@ -37,9 +37,10 @@
     "the version's object lock was lost with all replicas of its sidecar, so nothing was "         \
     "changed. Set its legal hold or its retention again; see larder-recovery(7)"
 
-/* Only a bucket with object lock can have locked versions. In any other bucket, a version can
- * therefore be deleted even if its replicas are lost. A version with an ID in a bucket without
- * versioning shows that the bucket's settings are missing. */
+/* Returns whether the version may have an object lock, which is possible only in a bucket with
+ * object lock. In any other bucket, a version can therefore be deleted even if its replicas are
+ * lost. The result is true if the bucket's settings are unknown or missing. A version with an ID in
+ * a bucket without versioning shows that they are missing. */
 static bool may_have_locks(const struct edit *edit, struct version_id version)
 {
     const struct bucket_settings *settings =
@@ -71,6 +72,8 @@ static void sidecar_stored(void *arg, enum status st, const char *why, const cha
     storing_free(storing);
 }
 
+/* Adds what only the index stores: the properties if they do not fit into the stored headers, and
+ * the import's stamp. */
 static void add_index_headers(void *arg, struct buf *lines)
 {
     const struct storing *storing = arg;
@@ -175,8 +178,9 @@ static bool sets_lock(const struct sidecar_operation *op)
            (!strcmp(op->name, PROPERTY_LEGAL_HOLD) && !strcmp(op->value, "ON"));
 }
 
-/* Finds the stamp for the new sidecar, and reports whether it is a new stamp. An import replaces
- * the stamp only if neither the version nor the property has changed since it examined them. */
+/* Finds the stamp (import_stamp.h) for the new sidecar, and reports whether it is a new stamp. An
+ * import replaces the stamp only if neither the version nor the property has changed since it
+ * examined them. Otherwise the result is ST_CONDITION. */
 static enum status choose_stamp(struct sidecar_edit *sidecar, const char **stamp, bool *is_new)
 {
     const struct sidecar_operation *op = sidecar->edit.op.sidecar;
@@ -187,6 +191,7 @@ static enum status choose_stamp(struct sidecar_edit *sidecar, const char **stamp
     *stamp = len == IMPORT_STAMP_LENGTH ? old : NULL;
     *is_new = op->import != NULL;
 
+    /* If a user sets a lock, the stamp must no longer say that the lock came from an import. */
     if (!op->import && *stamp && sets_lock(op)) {
         import_stamp_disown(sidecar->stamp, old);
         *is_new = memcmp(sidecar->stamp, old, IMPORT_STAMP_LENGTH) != 0;
@@ -198,6 +203,7 @@ static enum status choose_stamp(struct sidecar_edit *sidecar, const char **stamp
     if (!*stamp || strlen(op->import) < IMPORT_STAMP_LENGTH)
         return ST_CONDITION;
 
+    /* A legal hold that is off, and tags that are lost, count as the empty value. */
     const char *value = stored_headers_find(headers, op->name, &len);
     const char *reads_as_unset = strcmp(op->name, PROPERTY_TAGS) ? "OFF" : TAGS_LOST;
     if (!value || text_equals(value, len, reads_as_unset))
@@ -209,6 +215,8 @@ static enum status choose_stamp(struct sidecar_edit *sidecar, const char **stamp
     return strcmp(op->import + IMPORT_STAMP_LENGTH, condition) ? ST_CONDITION : ST_OK;
 }
 
+/* Builds the version's new properties, checks the change, and stores the sidecar unless nothing
+ * changes. */
 static void version_found(void *arg, enum status st)
 {
     struct sidecar_edit *sidecar = arg;
@@ -222,6 +230,8 @@ static void version_found(void *arg, enum status st)
     bool was_lost = !st && sidecar_lock_is_lost(&sidecar->object);
     bool sets_retention = !strcmp(op->name, PROPERTY_RETENTION);
     if (!st) {
+        /* The hold that stands for a lost sidecar ends when the retention is set again, or if the
+         * bucket cannot have locks. */
         bool lifts_hold =
             was_lost &&
             (sets_retention || !may_have_locks(&sidecar->edit, stored_version(&sidecar->object)));
@@ -286,6 +296,8 @@ struct lock_check {
     void (*done)(void *edit, enum status st, const char *why);
 };
 
+/* Decides whether the version may be destroyed. A lock that cannot be read forbids that only if the
+ * version may have one. */
 static void lock_found(void *arg, enum status st)
 {
     struct lock_check *check = arg;
