@@ -8,8 +8,8 @@ struct stored;
 
 /* How a request continues once it is allowed. */
 struct permit_next {
-    gate_route *to_gate; /* It has not been through the gate (gate_start_eager()) yet. */
-    gate_route *serve;   /* It has. */
+    gate_route *to_gate; /* Continues a request that has yet to pass gate_start_eager(). */
+    gate_route *serve;   /* Continues a request that needs no further wait at the gate. */
     const struct route *route;
     bool stays_here; /* This master handles it at once, however old its index is. */
 };

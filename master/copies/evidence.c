@@ -60,7 +60,6 @@ bool evidence_confirms(const struct record *rec, size_t i, enum evidence found)
 {
     struct label label = rec->labels[i];
 
-    /* enum evidence is ordered from the weakest to the strongest. */
     return found >= EVIDENCE_PLAUSIBLE && !(rec->bad.corrupt & file_bit(i)) &&
            (!label_is_fragment(label) || record_manifest(rec, label.code));
 }

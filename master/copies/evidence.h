@@ -24,6 +24,8 @@ enum status evidence_ask(struct worker *worker, const char *request, const char 
                          const struct key *key, const struct record *rec, uint64_t files,
                          unsigned timeout_ms, fanout_done *done, void *arg) MUST_CHECK;
 
+/* What a response proves about a file. The values are ordered, so that EVIDENCE_PLAUSIBLE and above
+ * mean that the file exists and may be the right one. */
 enum evidence {
     EVIDENCE_NONE, /* An error or a timeout proves nothing. */
     EVIDENCE_ABSENT,

@@ -17,10 +17,11 @@ struct worker;
 
 #define KEY_ERA_ENDED "all secret keys have been rotated since this request began; send it again"
 
-/* Call this before the request's signature is checked. */
+/* Records the current era in the request. Call this before the request's signature is checked. */
 void key_era_note(const struct worker *worker, struct http_request *req);
 /* Returns the era in a query whose ticket is valid and has a holder, or 0 if it has none. */
 uint64_t key_era_of_ticket(const char *query, size_t len);
+/* Returns true if the secret keys have been rotated since the request was authenticated. */
 bool key_era_has_ended(const struct worker *worker, struct http_request *req) MUST_CHECK;
 
 #endif

@@ -18,7 +18,8 @@ struct http_request;
 struct master;
 struct traffic_request;
 
-/* No access key contains a space. */
+/* The log shows this instead of an access key for a request that is signed with the cluster secret.
+ * It cannot be mistaken for an access key, because none contains a space. */
 #define REQUEST_LOG_BY_SECRET "(cluster secret)"
 
 enum { REQUEST_LOG_OPERATION = 256 }; /* The size of a buffer for an operation's name. */
@@ -86,6 +87,7 @@ enum access_stream request_log_stream(const struct master *master, const struct 
 /* Returns the version in this header of the response, or else the one in the query, or NULL. */
 const char *request_log_version(const struct http_request *req, const char *header,
                                 char text[VERSION_ID_TEXT]);
+/* Returns the S3 name of a DELETE's operation, which depends on whether it names a version. */
 const char *request_log_name_deletion(const struct http_head *head);
 
 #endif

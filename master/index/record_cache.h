@@ -7,7 +7,7 @@
  * The cache never returns an outdated record, provided that a writer follows these steps:
  *
  * 1. Call record_cache_changing() for each key whose record or metadata will change. This evicts
- * the key and keeps it from being cached.
+ *    the key and keeps it from being cached.
  * 2. Change the index.
  * 3. Call record_cache_changed(), and only then report the change to clients.
  *

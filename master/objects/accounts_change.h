@@ -25,8 +25,8 @@ struct accounts_change {
     void *arg;
     /* The remaining members are private. */
     struct loop_timer *timer;
-    uint64_t until_ms;
-    bool is_full;
+    uint64_t until_ms; /* A change that keeps being overtaken gives up at this time. */
+    bool is_full;      /* The table was too large, so it has a `size_limit` in the next attempt. */
     struct account_table table;
     struct buf expired; /* The service accounts that were removed to free space. */
 };

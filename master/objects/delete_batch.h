@@ -31,9 +31,9 @@ struct delete_batch {
     void (*each)(void *arg, const struct batch_item *item, enum status st, const char *why);
     void (*done)(void *arg); /* Is called once, at the end. It may free the batch. */
     void *arg;
-    size_t next, end; /* The items of the present round that may not have ended yet. */
-    size_t sharing;   /* The number of edits that use the holder's lock. */
-    struct edit *holder;
+    size_t next, end;    /* The items of the present round that may not have ended yet. */
+    size_t sharing;      /* The number of edits that use the holder's lock. */
+    struct edit *holder; /* The edit that holds the key's lock for the others, or NULL. */
     struct loop_timer *pause;
     struct loop_message message;
 };

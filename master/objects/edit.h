@@ -200,7 +200,8 @@ void edit_publish(struct edit *edit, enum changes_event event, const struct meta
  * until its `begin` has been called again. */
 void edit_yield(struct edit *edit);
 void edit_restart(struct edit *edit);
-/* Works like edit_yield(), for an edit that has written no file, and so does not count below. */
+/* Works like edit_yield(), for an edit that has written no file. edit_may_have_yielded() does not
+ * count such an edit. */
 void edit_release(struct edit *edit);
 /* Returns false if no unfinished edit of this key has yielded it. It may rarely return true
  * although none has. */

@@ -6,8 +6,8 @@
 
 struct json;
 
-/* The options allow every URL. Those for the console are "" if the issuer has none, as with
- * Kubernetes. */
+/* Every URL here has been checked against the options. The three endpoints for the console are ""
+ * if the issuer has none, as with Kubernetes. */
 struct discovery {
     char issuer[OIDC_URL_SIZE]; /* See oidc_options_name_issuer(). */
     char keys_url[OIDC_URL_SIZE];

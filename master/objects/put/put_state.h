@@ -36,6 +36,7 @@ struct put {
     uint64_t generation; /* the generation of the new version */
     uint64_t time_ms;    /* the new version's time, which the index and the replicas keep */
     enum naming naming;  /* the naming scheme of the new version's files */
+    /* What the PUT stores: an object, or the delete marker of a DELETE or of an UNLINK. */
     enum { OBJECT, DELETE_MARKER, UNLINK_MARKER } stores;
     struct history_mode mode; /* the bucket's settings when the PUT began */
     struct ranked *ranked;
@@ -50,9 +51,9 @@ struct put {
     struct buf why;           /* a specific error message for the client, or empty */
     /* Holds `op.headers` if the bucket's default retention or `op.tags` had to be added. */
     struct buf headers;
-    uint64_t received;
-    bool is_counted; /* The PUT has called large_uploads_begin(). */
-    bool large_tags; /* `op.tags` did not fit into `op.headers`. */
+    uint64_t received; /* the bytes that have been passed on to the volumes */
+    bool is_counted;   /* The PUT has called large_uploads_begin(). */
+    bool large_tags;   /* `op.tags` did not fit into `op.headers`. */
     /* These two are used if only one machine has stored the object. */
     struct crowded_upload crowded;
     struct loop_timer *crowding;
