@@ -101,7 +101,7 @@ static enum status parse(struct watch *watch, struct watch_id *since)
     if ((last || n != -1) && (n == -2 || !watch_id_parse(since, last ? last : text)))
         return ST_BAD_REQUEST;
 
-    /* `last` is the highest shard number in the ID, so it is 0 if the client has sent no
+    /* `since->last` is the highest shard number in the ID, so it is 0 if the client has sent no
      * position. */
     if (since->last)
         watch->watcher.seen = since->positions[0].seen;
@@ -249,7 +249,7 @@ void watch_feed(struct worker *worker, struct http_request *req)
 /* --- Sending events --- */
 
 /* Appends an event without its closing brace, so that a merged watch can add its own sequence.
- * `numbered` includes this shard's sequence number. */
+ * If `numbered` is set, the event has this shard's sequence number. */
 static void add_event(struct buf *out, const struct changes_item *item, bool numbered)
 {
     buf_addf(out, "event: %s\ndata: ", changes_event_text(item->event));
