@@ -59,8 +59,9 @@ static bool may_try(void *arg, bool again)
            index_term(claim->cluster->master->index) == claim->term;
 }
 
-/* Returns ST_TOO_LARGE if a master could not decode a long skip. A leader that has only just
- * started waits until it has read the others' releases. */
+/* Returns ST_OK if every master can decode a long skip (entry.h), and otherwise ST_TOO_LARGE. A
+ * leader that has only just started first waits until it has read the other masters' releases, and
+ * returns ST_NOT_LEADER if that takes too long or its term ends. */
 static enum status check_long_skip(struct append_claim *claim)
 {
     char old[CLUSTER_ADDRESS_MAX];
@@ -122,6 +123,7 @@ static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t cou
     return st;
 }
 
+/* Updates the volume table after a change from the log has set the index entry of a volume. */
 static void apply_volume(void *arg, const char *name, const char *value)
 {
     struct cluster *cluster = arg;
@@ -159,7 +161,8 @@ static int wildcard_family(const char *listen)
     return is_wildcard ? family : AF_UNSPEC;
 }
 
-/* Returns whether the name has an address of this machine, which are those that can be bound. */
+/* Returns true if the name resolves to an address of this machine. An address counts as local if a
+ * socket can be bound to it. */
 static bool leads_here(const char *name, int family)
 {
     const struct addrinfo hints = {.ai_family = family, .ai_socktype = SOCK_STREAM};
@@ -292,6 +295,9 @@ enum status cluster_start(struct cluster *cluster, uint16_t port)
     } else {
         const char *host = own_address_choose(config->listen, name);
         len = address_format(cluster->address, size, host, port);
+
+        /* If a wildcard was replaced, remember it, so that member_keys.c can delete the position
+         * that an earlier release published under that address. */
         if (host != config->listen)
             (void)address_format(cluster->former_address, size, config->listen, port);
     }

@@ -132,8 +132,8 @@ struct read_index_wait {
     struct loop *loop;
     void (*done)(void *arg, enum status st);
     void *arg;
-    uint64_t waited_ms; /* handover_await() holds the write for this much less. */
-    unsigned slot;      /* that of the only object that is read (read_slots.h), or 0 */
+    uint64_t waited_ms; /* The time already spent waiting, which counts towards CLUSTER_HOLD_MS. */
+    unsigned slot;      /* The slot (read_slots.h) if one object is read, otherwise 0. */
     /* Private to read_index.c and handover.c: */
     uint64_t sequence, until_ms;
     uint64_t arrived_ms; /* when a write arrived, by clock_boot_ms() */

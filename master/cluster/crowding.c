@@ -1,4 +1,5 @@
-/* Holds back uploads that only one machine has stored; see crowding.h. */
+/* Holds back uploads that only one machine has stored; see crowding.h. In this file, the *holder*
+ * is the address of a volume on that machine, and a *reporter* is a master that must be warned. */
 #include "master/cluster/crowding.h"
 
 #include <stdatomic.h>
@@ -31,19 +32,23 @@ enum {
     WARNED_MS = 6000
 };
 
+/* The leader's warning. The lock protects all members. */
 static struct {
     pthread_mutex_t lock;
     /* The address of a volume on the only machine that has stored the uploads. */
     char holder[HOLDER_MAX];
-    size_t uploads; /* The number of uploads that keep the warning active. */
-    uint64_t since_ms, until_ms;
-    bool has_reply;
+    size_t uploads;              /* The number of uploads that keep the warning active. */
+    uint64_t since_ms, until_ms; /* When it began, and when it ends if no upload keeps it active. */
+    bool has_reply;              /* A warned master has replied since the warning began. */
     /* Until this time, a warned master is known to have failed the probe for FAILING_MS. */
     uint64_t noticed_until_ms;
 } warning = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
+/* The state of a warned master: when the received warning expires, and since when this master has
+ * been failing the probe, or 0 if it passes. */
 static _Atomic uint64_t warned_until_ms, failing_since_ms;
 
+/* Returns true if the machine of `address` has a volume that was not removed. */
 static bool has_volume(struct volumes *volumes, const char *address)
 {
     bool found = false;

@@ -40,8 +40,8 @@
 enum {
     POLL_MS = 750,    /* the interval between polls of the leader key */
     RETRY_MS = 250,   /* the interval after a request has failed */
-    REREAD_MS = 2000, /* how long keepalives may stand in for polls */
-    PROMPT_MS = 50,   /* the age at which a keepalive no longer does */
+    REREAD_MS = 2000, /* how long after a read keepalives may replace reads */
+    PROMPT_MS = 50,   /* how recent a keepalive must be to replace a read */
     READ_LEASE_MS = 250,
     SUCCESSION_MS = 300,  /* longer than READ_LEASE_MS, because clocks run at different speeds */
     VACANT_MS = 100,      /* the interval while there is no leader */
@@ -92,7 +92,8 @@ bool election_is_parked(struct cluster *cluster)
     return cluster->parked && election_lease(cluster);
 }
 
-/* Requests renew the lease, so an idle leader polls no more often than a follower. */
+/* Only requests ask for the polls that extend the read lease, so an idle leader polls no more often
+ * than a follower. */
 bool election_leads_at(struct cluster *cluster, uint64_t ms)
 {
     uint64_t until_ms = cluster->read_lease_until_ms;
@@ -214,8 +215,9 @@ enum {
     HEAD_START_MS = 3000
 };
 
-/* Returns true if another master would be a better leader, and then sets `own`. This master is
- * judged by its entry in the list too, because only the others can tell that it is cut off. */
+/* Returns true if another master that has the index is less sick than this one. Always sets `own`
+ * to this master's sickness. That too comes from the list of running masters, because only the
+ * others can tell that this master is cut off. */
 static bool is_outdone(struct cluster *cluster, struct sickness *own)
 {
     struct cluster_master master;
@@ -231,13 +233,17 @@ static bool is_outdone(struct cluster *cluster, struct sickness *own)
     return best < sickness_severity(own->kind);
 }
 
+/* Returns true if the load on a leader can cause this sickness, so that a successor may get it
+ * too. */
 static bool may_come_from_load(enum sickness_kind kind)
 {
     return kind != SICK_DISK_FULL && kind != SICK_DISK_HANGS && kind != SICK_DISK_FAILS;
 }
 
-/* Call this after every poll. Returns true if this master leads, and must stop now because of
- * `step_down->reason`. A full etcd would elect no successor. */
+/* Returns true if this master leads, and must stop now because of `step_down->reason`. That is so
+ * once another master has been less sick for long enough. The leader stays while etcd is full,
+ * because no successor could be elected. Call this after every poll, because it also updates the
+ * times in `step_down`. */
 static bool step_down_is_due(struct step_down *step_down, struct cluster *cluster)
 {
     struct sickness own;
@@ -311,7 +317,8 @@ static void begin_term(struct election *election, uint64_t head)
 
 /* Handles a term that the index has ended, usually because the outcome of an append is unknown.
  * That append could still succeed, so the term cannot resume, and only dropping the lease settles
- * it. While etcd is full, that is put off. */
+ * it. While etcd is full, this master is *parked* instead: it keeps the lease and refuses
+ * writes. */
 static void end_or_park(struct election *election)
 {
     struct cluster *cluster = election->cluster;
@@ -430,7 +437,9 @@ static void poll_leader(struct election *election)
         campaign(election);
 }
 
-/* Polls are rare while all is well. A write that finds no leader wakes the thread (handover.c). */
+/* Returns the pause before the next poll. It is short after a failure and while there is no leader,
+ * and otherwise ends in time for the next keepalive. Polls can be rare while all is well, because a
+ * write that finds no leader wakes the thread (handover.c). */
 static unsigned usual_pause(const struct election *election)
 {
     const struct oplog_view *view = &election->view;

@@ -97,7 +97,7 @@ static pthread_mutex_t trouble_lock = PTHREAD_MUTEX_INITIALIZER;
 static char outage[ETCD_PROBLEM_MAX]; /* set if etcd gives no valid response */
 static char full[ETCD_PROBLEM_MAX];   /* set if etcd rejects writes for lack of space */
 static bool emptied;                  /* true if etcd responds but has lost the log */
-static bool managed;
+static bool managed;                  /* true after etcd_note_managed() */
 
 void etcd_note_managed(void)
 {
@@ -319,6 +319,8 @@ void etcd_pin_cluster(const struct etcd *etcd)
     pinned_cluster = etcd->response.cluster_id;
 }
 
+/* Returns ST_UNAVAILABLE, and replaces the response with an error message, if the response comes
+ * from another etcd cluster than the pinned one. */
 static enum status check_cluster(struct etcd_response *response, const char *endpoint)
 {
     if (!pinned_cluster || !response->cluster_id || response->cluster_id == pinned_cluster)
@@ -365,6 +367,8 @@ static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t ti
     return http == 404 ? ST_UNAVAILABLE : ST_OUTCOME_UNKNOWN;
 }
 
+/* Returns true if endpoint `i` has not passed a probe that began more than SILENT_MS ago
+ * (etcd_health.c). */
 static bool is_silent(const struct etcd *etcd, size_t i, uint64_t now)
 {
     uint64_t since = etcd->unanswered_ms ? etcd->unanswered_ms[i] : 0;
@@ -384,7 +388,7 @@ static bool should_skip(const struct etcd *etcd, uint64_t now)
  * effect is not sent again, because only the caller can decide whether that is safe. */
 static enum status send(struct etcd *etcd, const char *path, enum request kind, unsigned ms)
 {
-    bool reads = kind <= READ;
+    bool reads = kind <= READ; /* The request is safe to repeat; see enum request. */
     uint64_t deadline_ms = loop_now_ms() + ms;
     enum status st = ST_UNAVAILABLE;
     const char *endpoint = etcd->endpoints[etcd->current];
@@ -471,6 +475,7 @@ enum status etcd_range(struct etcd *etcd, const struct etcd_range *range, unsign
     return send(etcd, "kv/range", range->local ? READ_LOCAL : READ, ms);
 }
 
+/* Returns the state of this machine's member of etcd, which is endpoint 0. */
 static enum own_member own_member(const struct etcd *etcd, uint64_t now)
 {
     if (!etcd->current)

@@ -37,8 +37,8 @@ struct etcd_probe {
     char term[24];      /* etcd's term at that time */
     /* The cluster's lock protects these members. */
     struct cluster_etcd member;
-    char id[24];
-    bool leads;
+    char id[24]; /* the member's ID in etcd, or "" if its last status request failed */
+    bool leads;  /* true if the member was etcd's leader in its last status */
 };
 
 static bool has_space_alarm(const struct json *status)
@@ -61,6 +61,8 @@ static bool has_same_host(const char *a, const char *b)
            address_hosts_equal(first.host, second.host);
 }
 
+/* Returns true if the master at this address, which has this sickness, reports a slow disk on the
+ * host of the probed member. */
 static bool slows_member(const struct etcd_probe *probe, const char *master,
                          enum sickness_kind kind)
 {
@@ -68,7 +70,8 @@ static bool slows_member(const struct etcd_probe *probe, const char *master,
            has_same_host(master, probe->member.url);
 }
 
-/* This master may be unable to publish its sickness, if that has slowed down etcd. */
+/* Returns true if this master's own disk is slow, and the member is on the same host. This does not
+ * rely on the published sickness, because the slow disk may have kept etcd from storing it. */
 static bool shares_own_slow_disk(const struct etcd_probe *probe)
 {
     const struct cluster *cluster = probe->cluster;
@@ -76,6 +79,7 @@ static bool shares_own_slow_disk(const struct etcd_probe *probe)
                         self_check_result(cluster->master->self_check).kind);
 }
 
+/* Returns true if any master on the member's host has a slow disk. */
 static bool has_slow_disk(const struct etcd_probe *probe)
 {
     struct cluster_master master;
@@ -96,7 +100,10 @@ static bool read_key(struct etcd_probe *probe, bool *same_term)
     return succeeded;
 }
 
-/* All members have the same alarms, so the first one reports them while it is healthy. */
+/* Returns true if this probe must fetch the member's status, and not only read a key. That is so if
+ * the member has a problem, if etcd is full, or if the last status is old. The status also has
+ * etcd's alarms, which are the same on all members. The first member is therefore always asked for
+ * it, and the others are asked while the first is unhealthy. */
 static bool needs_status(const struct etcd_probe *probe)
 {
     struct cluster *cluster = probe->cluster;
@@ -106,7 +113,9 @@ static bool needs_status(const struct etcd_probe *probe)
            loop_now_ms() - probe->status_ms >= STATUS_MS;
 }
 
-/* Returns whether the member is healthy. */
+/* Probes the member, records the result, and returns true if it is healthy. The member's entry in
+ * `unanswered_ms` is set when a probe begins, and is cleared only when one passes, so that the
+ * clients avoid the member for as long as it fails. */
 static bool probe_once(struct etcd_probe *probe)
 {
     struct cluster *cluster = probe->cluster;
@@ -155,7 +164,8 @@ static bool probe_once(struct etcd_probe *probe)
     return healthy;
 }
 
-/* When the master's idleness ends, activity.c wakes the probes. */
+/* Returns the pause after a probe that has passed. It can be long on an idle master, because
+ * activity.c wakes the probes when work arrives. */
 static unsigned healthy_pause_ms(void)
 {
     return beat_delay_ms(idle_now() ? IDLE_CHECK_MS : HEALTHY_MS);
@@ -203,7 +213,8 @@ void etcd_health_wake(struct cluster *cluster)
         thread_wake(&cluster->probes[i].thread);
 }
 
-/* No member passes its probe while etcd's leader is slow, so any that responds can succeed it. */
+/* A healthy successor is preferred. But no member passes its probe while etcd's leader is slow, so
+ * any member that responds and has no slow disk will do. */
 bool etcd_health_move_leader(struct cluster *cluster, struct etcd *etcd)
 {
     /* Find out whether etcd's leader is on this master's slow disk, and choose a successor. */

@@ -26,10 +26,11 @@ struct etcd_return {
     unsigned doublings; /* how often the pause has doubled */
 };
 
-/* Returns true if the member should be tested now. That is the case after a pause of ten seconds
- * since it was last used, tested or sick. Each test doubles the pause, up to about ten minutes, so
- * a member that passes its probes but fails commits is rarely tried. The pause returns to ten
- * seconds if the member is in use ten minutes after its last test. */
+/* Returns true if the member should be tested now, and then records that a test has begun. A test
+ * is due after a pause of ten seconds since the member was last used, tested or sick. Each test
+ * doubles the pause, up to about ten minutes, so a member that passes its probes but fails commits
+ * is rarely tried. The pause returns to ten seconds if the member is in use ten minutes after its
+ * last test. */
 bool etcd_return_is_due(struct etcd_return *state, enum own_member member,
                         uint64_t now_ms) MUST_CHECK;
 

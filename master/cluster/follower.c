@@ -23,8 +23,8 @@
 
 enum {
     IDLE_MS = 50,      /* the pause once the index has caught up, with --stale-reads */
-    BATCH_MS = 150,    /* the same without that option, when a read fetches what it needs */
-    BUSY_MS = 2000,    /* how long after the last entry the pause is that short */
+    BATCH_MS = 150,    /* the same without that option, because a read then wakes the thread */
+    BUSY_MS = 2000,    /* how long after the last entry BATCH_MS applies */
     QUIET_MS = 10000,  /* the pause after that; a new head ends it */
     FAILED_MS = 500,   /* the pause after a failure of etcd or the disk */
     PAUSE_MAX_MS = 50, /* the longest pause while catching up */
@@ -108,6 +108,7 @@ enum cluster_role follower_role(struct cluster *cluster)
                                                                      : roles[state];
 }
 
+/* Logs that the index is refused because it is ahead of the log, which ends at `head`. */
 static void log_rollback(const struct cluster *cluster, uint64_t head)
 {
     struct index *index = cluster->master->index;
@@ -239,10 +240,13 @@ static enum follower_state check_index(const struct cluster *cluster, const stru
     return FOLLOWER_REFUSED;
 }
 
-/* Refuses an index whose last entry is not the one in the log. Sequence numbers do not show that:
- * after etcd was rolled back, the other masters use the same numbers for other changes. The log
- * keeps its entries from this master's last published position, which the rollback took back too.
- */
+/* Sets *state to FOLLOWER_REFUSED if the last entry that the index has applied differs from the one
+ * in the log. Sequence numbers do not show that: after etcd was rolled back, the other masters use
+ * the same numbers for other changes. The log normally still has the entry, because it is kept from
+ * this master's last published position, which the rollback took back too.
+ *
+ * The result is ST_OK even if the index is refused, or if the entry is gone or corrupt. An error
+ * means that etcd could not be read. */
 static enum status check_history(struct cluster *cluster, struct etcd *etcd,
                                  enum follower_state *state)
 {
@@ -376,7 +380,8 @@ static enum status find_sources(struct sources *sources, const struct follower *
     return ST_OK;
 }
 
-/* Masters that start together may not have published themselves yet, so this is not an error. */
+/* Pauses until another master may be able to provide a checkpoint. Masters that start together may
+ * not have published themselves yet, so the wait is not logged as an error. */
 static void await_source(struct follower *follower)
 {
     if (!follower->awaits_source)
@@ -387,6 +392,7 @@ static void await_source(struct follower *follower)
     back_off(follower);
 }
 
+/* The callback of index_replace(), which puts the fetched checkpoint in the place of the index. */
 static enum status swap(void *arg, const char *path)
 {
     return checkpoint_load_swap(path, arg);
@@ -509,6 +515,8 @@ static void fetch(struct follower *follower)
     if (count)
         follower->fetched_ms = loop_now_ms();
 
+    /* Pause, unless more entries are known to exist. The pause is long if the log has been quiet
+     * for a while. After a full batch, the thread only throttles itself. */
     bool quiet = !cluster->config->stale_reads && cluster->head <= sequence &&
                  loop_now_ms() - follower->fetched_ms >= BUSY_MS;
     if (st == ST_CONFLICT) {

@@ -26,6 +26,8 @@ struct handover {
     uint64_t silent_ms;   /* when it stopped */
 };
 
+/* Returns true if this master can handle a write that arrived at this time, which is by
+ * clock_boot_ms(). It also asks for a new read lease if necessary. */
 static bool takes_write(struct cluster *cluster, uint64_t arrived_ms)
 {
     return cluster_has_epoch(cluster) && election_leads_at(cluster, arrived_ms);
@@ -71,9 +73,13 @@ int handover_ask(struct http_fetcher *fetcher, const char *address, const char *
     return st ? 0 : http_fetch_status(fetcher);
 }
 
-/* Returns true if nothing is gained by waiting any longer. In a long outage, clients get their
- * error at once. A leader that keeps its lease although it never responds is probably unreachable
- * only from this master, so clients may as well try it. */
+/* Returns true if all waiting writes may continue. Usually that is because the leader has responded
+ * to the request that this function sends. But it is also true if waiting would gain nothing:
+ *
+ * This master may be parked (member.h), or there may have been no leader for CLUSTER_HOLD_MS.
+ * Clients then get their error at once. Or the leader may have kept its lease for that long without
+ * responding. It is then probably unreachable only from this master, so clients may as well try
+ * it. */
 static bool may_continue(struct handover *handover)
 {
     struct cluster *cluster = handover->cluster;
@@ -112,6 +118,8 @@ static bool release(struct cluster *cluster, struct read_index_wait *list, bool 
         list = wait->next;
         bool passes = all || takes_write(cluster, wait->arrived_ms);
         if (passes || now >= wait->until_ms) {
+            /* A write whose time is up fails only if this master seems to lead but has no read
+             * lease for it. On any other master, the caller looks for the leader itself. */
             read_index_finish(wait, passes || !cluster_has_epoch(cluster) ? ST_OK : ST_NOT_LEADER);
             continue;
         }

@@ -27,12 +27,13 @@ enum {
 struct log_gc {
     struct cluster *cluster;
     struct etcd *etcd;
-    int64_t compacted;
-    uint64_t deleted; /* the sequence number up to which this thread has deleted the log */
+    int64_t compacted; /* the revision up to which etcd is known to be compacted */
+    uint64_t deleted;  /* the sequence number up to which this thread has deleted the log */
 };
 
-/* Also updates `marks` (member.h), which show where the last --log-retain bytes of the log begin.
- * Every master keeps its own, so that it can take over collection when it becomes the leader. */
+/* Besides counting the bytes, this updates `marks` (member.h), which show where the last
+ * --log-retain bytes of the log begin. Every master keeps its own marks, so that it can take over
+ * collection when it becomes the leader. */
 void log_gc_count(struct cluster *cluster, uint64_t last, size_t bytes)
 {
     (void)pthread_mutex_lock(&cluster->lock);

@@ -32,8 +32,9 @@ enum {
     REWRITE_MS = 300000 /* the timeout for compacting, and for defragmenting one member */
 };
 
-/* "physical" delays the response until the space is free. An error usually means that the revision
- * has been compacted already. */
+/* Compacts etcd up to its current revision. The option "physical" delays the response until the
+ * space is free. An error is ignored, because it usually means that the revision has been compacted
+ * already. */
 static void compact(struct cluster *cluster, struct etcd *etcd)
 {
     char digits[24];
@@ -49,8 +50,9 @@ static void compact(struct cluster *cluster, struct etcd *etcd)
     (void)etcd_succeeds(etcd, "kv/compaction", buf_text(&request), REWRITE_MS);
 }
 
-/* Stops at the first failure, because that member may still be busy. A member that is down raises
- * the alarm again when it returns, and is defragmented then. */
+/* Defragments the healthy members one at a time. Stops and returns false at the first failure,
+ * because that member may still be busy. A member that is down raises the alarm again when it
+ * returns, and is defragmented then. */
 static bool defragment(struct cluster *cluster, struct etcd *etcd)
 {
     struct cluster_etcd member;
@@ -108,6 +110,9 @@ void *maintenance_run(void *arg)
     struct cluster *cluster = arg;
     struct thread *thread = &cluster->threads[MAINTENANCE];
     struct etcd *etcd = cluster->etcds[MAINTENANCE];
+
+    /* `since_ms` is when the wait of delay_ms() began. `round_ms` and `moved_ms` are the times of
+     * the last round of maintenance and of the last move of etcd's leader, or 0. */
     uint64_t since_ms = loop_now_ms(), round_ms = 0, moved_ms = 0;
 
     for (unsigned pause_ms = TICK_MS; !thread_pause(thread, pause_ms);) {
@@ -127,6 +132,8 @@ void *maintenance_run(void *arg)
         if (now - since_ms < delay_ms(cluster))
             continue;
 
+        /* Give log_gc.c time to delete entries. If the last round did not help for long, it must
+         * also delete the entries that are kept for other masters. */
         cluster->must_trim = round_ms && now - round_ms < RECURS_MS;
         if (thread_pause(thread, TRIM_MS))
             break;

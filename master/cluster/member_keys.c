@@ -67,8 +67,9 @@ static bool publish_position(struct publisher *publisher)
     return !st;
 }
 
-/* The position under the former address would count as that of a master that is down, and that may
- * be too old for versions. */
+/* Deletes the position that an earlier release published under this master's wildcard address. It
+ * would otherwise count as the position of a master that is down, and that may be too old for
+ * object versions. */
 static void drop_former_position(struct publisher *publisher)
 {
     struct cluster *cluster = publisher->cluster;
@@ -93,8 +94,9 @@ static int64_t read_members(struct publisher *publisher)
     return etcd_last(publisher->etcd)->revision;
 }
 
-/* Looks for old releases in the position keys, which also exist for masters that are down. Returns
- * the revision that was read, or 0. */
+/* Reads the position keys, and updates the known masters, the abilities that they share, and this
+ * master's rank. The position keys are used because they also exist for masters that are down.
+ * Returns the revision that was read, or 0. */
 static int64_t read_releases(struct publisher *publisher)
 {
     struct cluster *cluster = publisher->cluster;
@@ -178,6 +180,8 @@ void *member_keys_run(void *arg)
         if (published && cluster->former_address[0])
             drop_former_position(&publisher);
 
+        /* Read the keys again if etcd has changed. If either read fails, or the second one is older
+         * than the first, `read_revision` becomes 0, and the next tick repeats both. */
         if (!publisher.read_revision || publisher.read_revision != cluster->revision) {
             int64_t revision = read_members(&publisher);
             int64_t releases_revision = read_releases(&publisher);

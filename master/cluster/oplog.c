@@ -193,6 +193,8 @@ enum status oplog_append(const struct oplog_keys *keys, struct etcd *etcd,
         if (st == ST_OK || st == ST_NOT_LEADER)
             break;
 
+        /* After an attempt with an unknown outcome, any failure is retried, in order to settle that
+         * attempt. Before that, only ST_UNAVAILABLE is. Setting ST_OK continues the loop. */
         if (st == ST_OUTCOME_UNKNOWN && !unknown_since_ms)
             unknown_since_ms = loop_now_ms();
         if (st != ST_UNAVAILABLE && !unknown_since_ms)
@@ -238,8 +240,9 @@ enum status oplog_fetch(const struct oplog_keys *keys, struct etcd *etcd, uint64
     return st;
 }
 
-/* Entries are deleted from the start of the log. If an earlier one is left, the log therefore still
- * has the entry that contains `first`. */
+/* This first checks whether the log has any entry before `first`. Entries are deleted from the
+ * start of the log, so in that case the entry that contains `first` has not been deleted, and a
+ * missing key means that no entry starts there. */
 enum status oplog_find(const struct oplog_keys *keys, struct etcd *etcd, uint64_t first,
                        struct entry *entry)
 {

@@ -1,13 +1,12 @@
-/*
- * Sends a request to every other running master; see peer_check.h.
+/* Sends a request to every other running master; see peer_check.h.
  *
  * Each check makes a new connection, because a firewall may admit the established ones. Its request
  * is padded in both directions, because a link may drop only large frames.
  *
  * A *full* check sends the request on the new connection, which also tests the certificate. TLS
  * handshakes are expensive, so while nothing has changed since a recent full check, a check only
- * knocks, and then sends the request on an established connection.
- */
+ * *knocks*, which means that it opens and closes a TCP connection. It then sends the request on an
+ * established connection. */
 #include "master/cluster/peer_check.h"
 
 #include <errno.h>
@@ -42,10 +41,14 @@ enum {
     PERIOD_MS = 2000, /* the interval between checks of a master that responds */
     FULL_MS = 120000, /* the longest interval between full checks */
     TIMEOUT_MS = 1500,
-    FAILURES = 3,  /* This master may itself have been frozen during one or two of them. */
+    /* This many checks in a row must fail, because this master may itself have been frozen during
+     * one or two of them. */
+    FAILURES = 3,
     PADDING = 9000 /* fills a jumbo frame */
 };
 
+/* Another running master, and the state of its checks. At most one of `knock` and `call` is in
+ * progress. */
 struct peer {
     struct peer *next;
     struct peer_check *check;
@@ -55,7 +58,7 @@ struct peer {
     bool is_full;            /* the kind of the last request */
     uint64_t full_wall_ms;   /* when the last full check began */
     uint64_t own_generation; /* http_tls_generation() at that time */
-    uint64_t generation;     /* the peer's, from its last response; 0 for an older release */
+    uint64_t generation;     /* the same on the peer, from its last response; 0 if unknown */
     uint64_t listed_ms;      /* when it was last on the list of running masters */
     uint64_t sent_ms;        /* when the last check began */
     uint64_t failing_ms;     /* when the first of `failures` began */
@@ -72,6 +75,7 @@ struct peer_check {
 
 /* --- The results --- */
 
+/* Copies the addresses of the unreachable masters to the cluster, where other threads read them. */
 static void share_results(struct peer_check *check)
 {
     struct cluster *cluster = check->cluster;
@@ -129,6 +133,8 @@ bool peer_check_all_arrived(struct cluster *cluster)
     return lists_self;
 }
 
+/* Records the result of a check. A master becomes unreachable after FAILURES failures in a row that
+ * span sickness_onset_ms(), and is reachable again after one success. */
 static void record(struct peer *peer, enum status st, const char *why)
 {
     bool was_unreachable = peer->is_unreachable;
@@ -189,6 +195,8 @@ static void timed_out(void *arg)
     finish_knock(arg, false);
 }
 
+/* Ends a knock when the server has closed its side or sent something. A reset counts as a
+ * failure. */
 static void closed(void *arg, bool readable UNUSED, bool writable UNUSED)
 {
     struct knock *knock = arg;
@@ -339,7 +347,10 @@ static void knocked(void *arg, bool accepted)
         record(peer, ST_UNAVAILABLE, "");
 }
 
-/* This uses the wall clock, because a jump in either direction can invalidate a certificate. */
+/* Returns true if a knock is not enough. That is so without TLS, after a failure, if the peer
+ * reports no generation, if this master's certificates have changed, or if the last full check is
+ * old. The age is by the wall clock, because a jump in either direction can invalidate a
+ * certificate. */
 static bool needs_full_check(const struct peer *peer)
 {
     uint64_t now = loop_wall_ms();
@@ -385,7 +396,8 @@ static void forget(struct peer **link)
     free(peer);
 }
 
-/* A leader that steps down leaves the list for a moment, so its result is kept for a while. */
+/* Forgets the masters that are no longer running. A leader that steps down leaves the list for a
+ * moment, so each result is kept for a while. */
 static void forget_stopped(struct peer_check *check, uint64_t now)
 {
     for (struct peer **link = &check->peers; *link;) {
@@ -398,7 +410,9 @@ static void forget_stopped(struct peer_check *check, uint64_t now)
     }
 }
 
-/* The leader is always checked at the full rate, because it must step down if it is cut off. */
+/* Returns true if the peer should be checked in this tick. An idle master checks followers less
+ * often. The leader is always checked at the full rate, because it must step down if it is cut
+ * off. */
 static bool is_due(const struct peer *peer, enum cluster_role role, uint64_t now)
 {
     unsigned period_ms = idle_now() && role == CLUSTER_ROLE_FOLLOWER ? IDLE_CHECK_MS : PERIOD_MS;

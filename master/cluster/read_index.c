@@ -243,8 +243,9 @@ bool read_index_describe_slots(struct cluster *cluster, const char *list, struct
     return buf_ok(out);
 }
 
-/* Gets `count` sequence numbers from the leader, unless that is being avoided. A release before
- * read leases responds without any, and one before slots responds with the head. */
+/* Asks the leader for `count` sequence numbers, and returns true if it has sent them. After a
+ * failure, this returns false without asking for AVOID_MS. A release before read leases responds
+ * without any numbers, and one before slots responds with the head. */
 static bool ask_leader(struct cluster *cluster, struct http_fetcher *fetcher, const char *path,
                        size_t count, uint64_t needed[READ_SLOTS_ASKED])
 {
@@ -322,6 +323,7 @@ void *slot_reads_run(void *arg)
     return NULL;
 }
 
+/* Gets the head of the log from the leader. Returns false if the caller must ask etcd instead. */
 static bool ask_for_head(struct cluster *cluster, uint64_t *head)
 {
     uint64_t needed[READ_SLOTS_ASKED];
@@ -334,7 +336,8 @@ static bool ask_for_head(struct cluster *cluster, uint64_t *head)
     return true;
 }
 
-/* If the leader has failed, its machine's member of etcd has probably failed too. */
+/* Reads the head of the log from etcd. It first wakes the probes of etcd's members, because if the
+ * leader has failed, its machine's member has probably failed too. */
 static enum status ask_etcd(struct cluster *cluster, uint64_t *probed_ms, uint64_t *head)
 {
     if (loop_now_ms() - *probed_ms >= PROBE_MS) {
@@ -361,7 +364,8 @@ static void retry(struct cluster *cluster, struct read_index_wait *list)
     (void)pthread_mutex_unlock(&cluster->lock);
 }
 
-/* A busy master polls even if no read is waiting, so that its reads need not wake the thread. */
+/* Returns the thread's next pause, and records whether a new read must wake it. A busy master polls
+ * even if no read is waiting, so that its reads need not wake the thread. */
 static unsigned plan_pause(struct cluster *cluster)
 {
     (void)pthread_mutex_lock(&cluster->lock);

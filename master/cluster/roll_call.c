@@ -139,13 +139,15 @@ static bool cannot_reach(const struct listed *from, const struct listed *to)
     return false;
 }
 
+/* Returns true if the master has no sickness that stops writes. */
 static bool works(const struct listed *listed)
 {
     return !sickness_stops_writes(listed->master.sickness.kind);
 }
 
-/* Older releases do not check the links. A master that cannot work, or cannot reach the volumes
- * either, is probably itself the cause. */
+/* Returns true if this master's checks of the others count in find_cut_off(). Older releases make
+ * no checks. A master that cannot work, or cannot reach the volumes either, is probably itself the
+ * cause of its failed checks. A master that find_cut_off() has just marked still counts. */
 static bool is_witness(const struct listed *listed)
 {
     enum sickness_kind kind = listed->master.sickness.kind;
@@ -153,7 +155,8 @@ static bool is_witness(const struct listed *listed)
            (works(listed) || kind == SICK_CUT_OFF);
 }
 
-/* A master is cut off if most of the others cannot reach it. */
+/* Marks a master as cut off if most of the witnesses cannot reach it, unless it already has a
+ * sickness that stops writes. */
 static void find_cut_off(struct listed *list, size_t count)
 {
     for (size_t to = 0; to < count; to++) {
@@ -169,6 +172,7 @@ static void find_cut_off(struct listed *list, size_t count)
     }
 }
 
+/* Sets `unreachable_from` for each broken link between two masters that both work otherwise. */
 static void find_broken_links(struct listed *list, size_t count)
 {
     for (size_t to = 0; to < count; to++)

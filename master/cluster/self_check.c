@@ -44,16 +44,19 @@ struct self_check {
     struct sickness sickness;    /* protected by the thread's lock */
 
     /* Only the thread uses these members. */
-    int error;                         /* the errno value of the last probe, or 0 */
-    unsigned failed, slow, fast;       /* the latest probes in a row that had this result */
-    uint64_t slow_since_ms;            /* when the first of the slow ones began */
-    bool is_slow;                      /* the verdict, which outlasts a single fast probe */
-    uint64_t progress;                 /* changes whenever the index has worked */
-    unsigned stuck, blocked, deserted; /* the rounds for which each symptom has lasted */
-    struct ping pings[];               /* one for each event loop */
+    int error;                   /* the errno value of the last probe, or 0 */
+    unsigned failed, slow, fast; /* the latest probes in a row that had this result */
+    uint64_t slow_since_ms;      /* when the first of the slow ones began */
+    bool is_slow;                /* the verdict, which outlasts a single fast probe */
+    uint64_t progress;           /* changes whenever the index has worked */
+    /* The rounds for which the index has stood still, an event loop has been late, and too few
+     * volumes have responded. */
+    unsigned stuck, blocked, deserted;
+    struct ping pings[]; /* one for each event loop */
 };
 
-/* Counts the rounds in which a symptom was present without a break. */
+/* Counts this round in *rounds, and returns true if the symptom has been present without a break
+ * for sickness_onset_ms(). Call it once per round for each symptom. */
 static bool has_lasted(const struct self_check *check, unsigned *rounds, bool is_present)
 {
     *rounds = is_present ? *rounds + 1 : 0;
@@ -76,15 +79,15 @@ static int open_probe(const char *directory)
     return fd;
 }
 
-/* Needs what the index needs: a descriptor, an inode, a block and a sync. Returns an errno value,
- * or 0. */
+/* Writes and syncs one byte in a new file, which needs what the index needs: a descriptor, an
+ * inode, a block and a sync. Returns an errno value, or 0. */
 static int write_probe(const struct master *master)
 {
     int fd = open_probe(index_path(master->index));
     if (fd < 0)
         return errno;
 
-    bool syncs = master->config->sync == 0;
+    bool syncs = master->config->sync == 0; /* 0 stands for --sync=full. */
     bool failed = write(fd, "", 1) < 0;
     if (!failed && syncs)
         failed = fdatasync(fd) != 0;
@@ -118,7 +121,7 @@ static void probe_disk(struct self_check *check)
 /* --- The other symptoms --- */
 
 /* Returns true if the index had changes to commit or to apply, and has done nothing since the last
- * round. While etcd is unreachable, that is not this master's fault. */
+ * call. It returns false while etcd is unreachable, because that is not this master's fault. */
 static bool index_stands_still(struct self_check *check)
 {
     struct master *master = check->master;
@@ -137,7 +140,8 @@ static void ping_arrived(void *arg)
     ping->pending = false;
 }
 
-/* Returns true if an event loop has not handled its last message yet. */
+/* Sends a message to every event loop that has handled its last one. Returns true if any has
+ * not. */
 static bool ping_loops(struct self_check *check)
 {
     bool is_late = false;
@@ -153,7 +157,10 @@ static bool ping_loops(struct self_check *check)
     return is_late;
 }
 
-/* This counts the volumes that respond, and not those that accept writes. Only the leader claims
+/* Returns true if too few volumes respond to trust the index (trust.h), or to store --min-replicas
+ * replicas. A store that simply has too few volumes does not count.
+ *
+ * This counts the volumes that respond, and not those that accept writes. Only the leader claims
  * volumes, so any other measure could make each new leader look worse than its followers. */
 static bool lacks_volumes(const struct master *master)
 {
@@ -165,6 +172,7 @@ static bool lacks_volumes(const struct master *master)
 
 /* --- The verdict --- */
 
+/* Counts one round of every symptom, and returns the most severe sickness. */
 static struct sickness examine(struct self_check *check)
 {
     const struct master *master = check->master;
