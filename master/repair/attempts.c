@@ -12,6 +12,7 @@ enum { SLOTS_MIN = 64, SLOTS_MAX = 1 << 21, PROBE_MS = 1000, PROBE_MAX_MS = 6000
 
 /* The probes for one kind of failure. */
 struct probes {
+    /* When the next probe is due, and the pause that led to that time. */
     uint64_t due_ms, pause_ms;
     bool is_due; /* The current round may still begin a probe. */
     size_t seen; /* The number of waiting attempts that the current round has offered. */
@@ -24,9 +25,13 @@ struct attempts {
     struct attempt *slots; /* A free slot has the ID 0. */
     size_t capacity, count;
     uint32_t successes; /* The number of successful probes. It is part of all circumstances. */
+
+    /* There is one element for each enum attempt_result before ATTEMPT_PROGRESS, which are the
+     * failures. */
     struct probes probes[ATTEMPT_PROGRESS];
 };
 
+/* Returns the ID of the key's purge or repair. It is never 0, which marks a free slot. */
 static uint64_t id_of(const struct attempts *attempts, const struct key *key,
                       enum attempt_kind kind)
 {
@@ -49,7 +54,8 @@ static struct attempt *find(const struct attempts *attempts, uint64_t id)
     return slot && slot->id ? slot : NULL;
 }
 
-/* Moves the attempts to a new table. Returns false, and changes nothing, if out of memory. */
+/* Moves the attempts to a new table. With `only_current`, those that the current round has not
+ * offered are dropped. Returns false, and changes nothing, if out of memory. */
 static bool resize(struct attempts *attempts, size_t capacity, bool only_current)
 {
     struct attempt *slots = calloc(capacity, sizeof *slots);
@@ -116,6 +122,7 @@ bool attempts_begin(struct attempts *attempts, const struct key *key, enum attem
         if (attempt->failures == ATTEMPTS_MAX)
             attempt->is_probe = takes_turn(&attempts->probes[last->result]);
 
+        /* Forget the corrupt files if a probe has succeeded since the last attempt. */
         bool is_news = last->successes != attempt->successes;
         attempt->corrupt_files = is_news ? 0 : last->corrupt_files;
     }
@@ -132,6 +139,8 @@ void attempts_end(struct attempts *attempts, struct attempt *attempt, enum attem
     attempt->result = (uint8_t)result;
 
     (void)pthread_mutex_lock(&attempts->lock);
+
+    /* A successful probe changes the circumstances of all attempts, which ends every wait. */
     attempts->successes += attempt->is_probe && !failed;
     struct attempt *slot = find(attempts, attempt->id);
     if (failed && attempt->failures == ATTEMPTS_MAX) {
@@ -159,7 +168,8 @@ void attempts_begin_round(struct attempts *attempts, uint64_t now)
     (void)pthread_mutex_unlock(&attempts->lock);
 }
 
-/* The table is rebuilt only if that drops more than a quarter of its attempts. */
+/* Dropping the keys that were not offered means rebuilding the table. That is done only if they are
+ * more than a quarter of its attempts. */
 void attempts_end_round(struct attempts *attempts)
 {
     size_t current = 0, capacity = SLOTS_MIN;

@@ -20,6 +20,8 @@ static uint64_t add_text(uint64_t hash, const char *text)
     return hash_bytes(hash, text, strlen(text) + 1);
 }
 
+/* Hashes what the record says about the object's files: their version, their locations, and which
+ * are bad. */
 static uint64_t hash_files(const struct record *rec)
 {
     uint64_t hash = add_text(rec->generation, rec->md5);
@@ -28,7 +30,8 @@ static uint64_t hash_files(const struct record *rec)
     return add_number(add_number(hash, rec->bad.missing), rec->bad.corrupt);
 }
 
-/* A disk that is only slow counts as unchanged, because that state comes and goes with the load. */
+/* Adds the state of a location's disk to the hash. A disk that is only slow counts as up, because
+ * that state comes and goes with the load. */
 static uint64_t add_disk(uint64_t hash, struct volumes *volumes, const char *location)
 {
     enum volume_state state = volumes_state(volumes, location);
@@ -36,6 +39,7 @@ static uint64_t add_disk(uint64_t hash, struct volumes *volumes, const char *loc
     return add_number(hash, volumes_keeps(volumes, location));
 }
 
+/* Hashes the record together with the state of the disks that have its files. */
 static uint64_t hash_record(struct volumes *volumes, const struct record *rec)
 {
     uint64_t hash = add_number(add_number(hash_files(rec), rec->state), rec->since);
@@ -60,6 +64,9 @@ uint64_t circumstances_of_purge(const struct locked_record *entry)
     const struct record *rec = &entry->rec;
     uint64_t hash = 0, now = loop_wall_ms();
 
+    /* Add the locations that purge.c would contact: those of the garbage that is due, and those at
+     * which it would write or remove the tombstone. It removes the tombstone once no garbage is
+     * left, and writes it while there is garbage but no holder. */
     for (size_t i = 0; i < rec->garbage.count; i++)
         if (garbage_is_due(&rec->garbage.list[i], now))
             add_target(&hash, volumes, rec->garbage.list[i].location);
@@ -84,6 +91,7 @@ uint64_t circumstances_of_repair(const struct locked_record *entry)
     if (volumes_rank(master->volumes, &entry->key, &ranked, &count))
         return hash;
 
+    /* Add every location to which the repair could copy the object. */
     bool has_size = !index_get_meta(master->index, &entry->key, rec, &text, &meta);
     for (size_t i = 0; i < count; i++) {
         const char *location = ranked[i].location;

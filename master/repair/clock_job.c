@@ -28,7 +28,8 @@ struct clock_job {
     struct timed_job timed;
     struct pool_job save;
     enum status result; /* of the last save */
-    /* These describe the last save. */
+    /* These are the clock's state and the index's sequence number at the last save, and the time at
+     * which the next save is due even if neither has changed. */
     enum clock_state state;
     uint64_t sequence, due_ms;
 };
@@ -64,8 +65,9 @@ static bool is_accounts(const struct index_cursor *cursor)
     return cursor->key_len == strlen(key) && memcmp(cursor->key, key, cursor->key_len) == 0;
 }
 
-/* The index of a follower or of a shard may be empty although the store is not. The stored accounts
- * do not count, because `larder server` writes them at its first start. */
+/* Returns true if the store certainly has no objects. That is never so with a cluster or shards,
+ * because this index may then be empty although the store is not. The stored accounts do not count,
+ * because `larder server` writes them at its first start. */
 static bool is_empty(const struct master *master)
 {
     struct index_cursor cursor;
@@ -81,7 +83,9 @@ static bool is_empty(const struct master *master)
     return !st && !has_key;
 }
 
-/* An empty store has nothing to protect, so its first start may well have had a wrong clock. */
+/* Saves the trusted time, on the thread pool. If the system clock disagrees with it and the store
+ * is empty, the system clock is accepted first. An empty store has nothing to protect, and its
+ * first start may well have had a wrong clock. */
 static void save(void *arg)
 {
     struct clock_job *job = arg;
@@ -91,7 +95,7 @@ static void save(void *arg)
     job->result = clock_save(master, false);
 }
 
-/* The index logs a failed write itself. */
+/* After a failure, makes the next tick save again. The index logs a failed write itself. */
 static void saved(void *arg)
 {
     struct clock_job *job = arg;

@@ -86,6 +86,9 @@ bool flag_bad_replicas(struct worker *worker, const struct key *key, uint64_t ge
     return flag_submit(&initial);
 }
 
+/* Replaces the record's bad replicas with the reported ones, and returns true if that changes the
+ * record. A report is ignored if the key's generation or `fingerprint` is no longer the one that it
+ * refers to. */
 static bool set_bad_replicas(struct flag *flag, const char *fingerprint)
 {
     struct record *rec = &flag->entry.rec;
@@ -130,8 +133,8 @@ static void flag_try(void *arg)
             return;
     }
 
-    /* A key that is suspect already may now have another bad file, which the record does not show.
-     */
+    /* Let a repair that waits for a change be tried again. Even a key that is suspect already may
+     * now have another bad file, which the record does not show. */
     if (!st && !flag->is_report && flag->reason == FLAG_SUSPECT)
         janitor_retry(entry->worker->master->janitor, &entry->key);
 

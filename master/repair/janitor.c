@@ -92,7 +92,7 @@ struct outcomes {
 };
 
 struct round {
-    uint64_t began_ms, reading_ms;
+    uint64_t began_ms, reading_ms;     /* When it began, and the time spent reading the queue. */
     uint64_t settled;                  /* Keys that have no work left. */
     struct outcomes cleared, repaired; /* The results for CLEAR keys and for REPAIR keys. */
     bool repairs;                      /* If false, this round only removes garbage. */
@@ -115,14 +115,14 @@ struct round {
 struct timed_repair {
     struct janitor *janitor;
     uint64_t began_ms;
-    bool small;
+    bool small;      /* The reason was REPAIR_SMALL. */
     bool is_counted; /* The key is in the round's `to_repair`. */
 };
 
 struct janitor {
     struct worker *worker;
     struct loop_timer *timer; /* Starts the next round. */
-    struct loop_timer *watch;
+    struct loop_timer *watch; /* Runs watch_tick(). */
     struct loop_message wakeup;
     _Atomic bool woken; /* `wakeup` has been posted and not yet delivered. */
     struct key_walk walk;
@@ -134,11 +134,11 @@ struct janitor {
     uint64_t pause_ms;   /* The pause between rounds, which grows while they make no progress. */
     uint64_t soonest_ms; /* The earliest time for a requested round, from loop_now_ms(). */
     uint64_t repair_pause_ms; /* The delay before failed repairs are retried. */
-    uint64_t repair_due_ms;
-    uint64_t checked_ms;  /* for idle_may_skip() */
-    uint64_t progress_ms; /* When a repair last made progress, or 0. */
-    size_t next_worker;
-    size_t small_repairs; /* The repairs of small objects that are in progress. */
+    uint64_t repair_due_ms;   /* Rounds that begin before this time only remove garbage. */
+    uint64_t checked_ms;      /* for idle_may_skip() */
+    uint64_t progress_ms;     /* When a repair last made progress, or 0. */
+    size_t next_worker;       /* A counter for assigning keys to the event loops in rotation. */
+    size_t small_repairs;     /* The repairs of small objects that are in progress. */
     struct repair_pace pace;
     struct attempts *attempts;
     struct queue_count count;
@@ -153,7 +153,9 @@ struct janitor {
     size_t writable;          /* The number of writable volumes at the last watch_tick(). */
     uint64_t settled_at_ms;   /* When to run an extra round after the volumes changed, or 0. */
     uint64_t leader_since_ms; /* When this master was first seen to be the leader, or 0. */
-    /* Statistics that any thread may read. They are not updated together. */
+    /* Statistics that any thread may read. They are not updated together. `waiting` is the number
+     * of keys that have work, `repairs` of those that need repair, and `unrepairable` of those that
+     * cannot get it. `settled`, `repaired` and `rounds` are totals since the start. */
     _Atomic uint64_t waiting, settled, repairs, repaired, unrepairable, oldest_ms, rounds;
     _Atomic bool repairs_reported; /* The next round repairs reported replicas. */
     _Atomic bool retries_all;      /* The next round forgets the failed attempts. */
@@ -173,14 +175,16 @@ static unsigned pass_of(const struct janitor *janitor, const struct record *work
     return pass > janitor->round.first ? pass : janitor->round.first;
 }
 
-/* An object may be a little younger than the round. If it seems much younger, the clock has gone
- * backwards, and the MD5 is due. */
+/* Returns true if the key's MD5 is pending, and has been for the round's delay. An object may be a
+ * little younger than the round. If it seems much younger, the clock has gone backwards, and the
+ * MD5 is due. */
 static bool is_md5_due(const struct round *round, const struct record *work)
 {
     int64_t age_ms = (int64_t)(round->wall_ms - work->md5_pending);
     return work->md5_pending && (age_ms >= round->md5_delay_ms || age_ms < -MD5_DELAY_MAX_MS);
 }
 
+/* Returns true if the object of a work entry is known to fit in a batch. */
 static bool is_small(struct index *index, const struct index_cursor *entry)
 {
     size_t skip = strlen(INDEX_WORK);
@@ -240,13 +244,18 @@ static unsigned classify_key(void *arg, const struct index_cursor *entry)
 
 /* --- working on keys, on the event loop --- */
 
+/* Returns the number of keys in progress that the event loops can handle. */
 static size_t loop_slots(const struct janitor *janitor)
 {
     return MIN(CONCURRENCY * janitor->worker->master->worker_count, CONCURRENCY_MAX);
 }
 
-/* The requests for small objects are batched, and get cheaper the more of them are in progress.
- * Large objects must not be started at that rate, because each needs buffers and a thread. */
+/* Sets how many keys may be in progress. Until the round starts a repair, that depends only on
+ * whether clients are busy. Afterwards, the pace (repair_pace.h) and the slots both limit it.
+ *
+ * A large object takes a whole slot, because it needs buffers and a thread. A small one takes only
+ * a fraction, so that SMALL_MAX of them fill all slots. Their requests are batched, and get cheaper
+ * the more of them are in progress. */
 static void set_concurrency(struct janitor *janitor)
 {
     size_t slots = loop_slots(janitor);
@@ -322,7 +331,8 @@ static bool begin_repair(struct janitor *janitor, struct worker *worker, const s
     return true;
 }
 
-/* Starts the work for a key. Keys are assigned to the event loops in rotation. */
+/* Starts the work for a key. Keys are assigned to the event loops in rotation. Returns false if the
+ * walk has nothing to wait for, because memory ran out or the key was left to late_md5.h. */
 static bool begin_key(void *arg, const struct key *key, unsigned reason)
 {
     struct janitor *janitor = arg;
@@ -330,8 +340,9 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason)
     struct worker *worker = &master->workers[janitor->next_worker++ % master->worker_count];
     bool repair = reason != CLEAR && reason != HASH;
 
-    /* The round does not wait for an MD5. The key's other work is left for a later round, so that
-     * new replicas can be verified with the MD5. If there can be no MD5 now, the work goes on. */
+    /* Handle HASH and HASH_AND_REPAIR. The round does not wait for an MD5. The key's other work is
+     * left for a later round, so that new replicas can be verified with the MD5. If there can be no
+     * MD5 now, the work goes on. */
     if (reason >= HASH) {
         if (late_md5_schedule(master->late_md5, key, repair))
             return false;
@@ -368,15 +379,14 @@ static void probe_index(struct janitor *janitor)
     index_commit(index, &janitor->probe);
 }
 
-/*
- * Returns true if this master should run rounds. In a cluster, only the leader does, and a follower
- * resets its statistics.
+/* Returns true if this master should run rounds. In a cluster, only the leader does. On a follower,
+ * this also resets the statistics, and discards the failed attempts and the completed sweeps,
+ * because the leader may change the index.
  *
  * A new leader first waits for NEW_LEADER_MS, because uploads from the previous leader may still be
  * arriving at the volumes. If the janitor cleared the intent of one of those uploads too early, the
  * file would arrive afterwards with no record that lists it. It would remain an orphan until the
- * audit found it.
- */
+ * audit found it. */
 static bool is_settled_leader(struct janitor *janitor)
 {
     struct master *master = janitor->worker->master;
@@ -419,8 +429,9 @@ static void begin_round(void *arg)
     if (is_leader)
         probe_index(janitor);
 
-    /* Skip the round. No key can be locked while the index is marked as restored. The queue of
-     * an idle master is empty, and stays so until the index changes. */
+    /* Skip the round on a follower, on an index that is marked as restored, and usually on an idle
+     * master. No key can be locked in a restored index. The queue of an idle master is empty, and
+     * stays so until the index changes. */
     if (!is_leader || !trust_may_maintain(master) || idle_may_skip(&janitor->checked_ms)) {
         loop_timer_set(janitor->timer, idle_delay_ms(PAUSE_MS));
         return;
@@ -434,6 +445,8 @@ static void begin_round(void *arg)
     if (repairs)
         attempts_begin_round(janitor->attempts, now);
 
+    /* `round` still describes the last round here. If that found no repairs and was not cut short,
+     * the last pass alone is enough. */
     bool by_urgency = repairs && (round->to_repair || round->outdated);
     *round = (struct round){.began_ms = now, .wall_ms = loop_wall_ms(), .repairs = repairs};
     round->md5_delay_ms = md5_delay_ms(janitor);
@@ -443,7 +456,8 @@ static void begin_round(void *arg)
     janitor->pausing = janitor->round_requested = false;
 
     sweep_tick(janitor->sweep);
-    /* An older copy of a disk has the files of deleted keys, which a takeover would bring back. */
+    /* Audit the store after a disk was rolled back. An older copy of a disk has the files of
+     * deleted keys, which a takeover would bring back. */
     if (volumes_take_rollback(master->volumes))
         audit_request(janitor->audit);
     audit_tick(janitor->audit);
@@ -512,7 +526,8 @@ static void shorten_pause(struct janitor *janitor)
     loop_timer_set(janitor->timer, janitor->soonest_ms > now ? janitor->soonest_ms - now : 0);
 }
 
-/* An outdated round has not seen the whole queue, so it does not count in the statistics. */
+/* Starts a new round in place of an outdated one. That round has not seen the whole queue, so it
+ * does not count in the statistics. */
 static void replace_round(struct janitor *janitor)
 {
     if (janitor->round.repairs_reported)
@@ -611,6 +626,9 @@ static void queue_counted(void *arg, uint64_t keys, uint64_t oldest_ms)
     atomic_store(&janitor->oldest_ms, oldest_ms);
 }
 
+/* Does the work that would otherwise wait for the end of a long round. It also cuts the round short
+ * if it only removes garbage although repairs are due, or if a sweep has since flagged the keys of
+ * another loss. */
 static void watch_long_round(struct janitor *janitor)
 {
     struct round *round = &janitor->round;
@@ -631,6 +649,8 @@ static void watch_long_round(struct janitor *janitor)
     }
 }
 
+/* Runs every WATCH_MS. It requests a round if the volumes have changed, and again once they have
+ * settled. It also measures the clients' requests, and adjusts the pace of the current round. */
 static void watch_tick(void *arg)
 {
     struct janitor *janitor = arg;

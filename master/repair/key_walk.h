@@ -61,6 +61,9 @@ struct key_walk {
     struct key_walk_key *page;
     size_t count, next; /* The number of keys in `page`, and the index of the next one to start. */
     size_t in_progress;
+    /* `running` is true from key_walk_start() until just before `ended` is called, and `reading`
+     * while the thread pool reads a page. `last` means that no page follows, and `stopped` that
+     * key_walk_stop() was called. */
     bool running, reading, last, stopped;
     uint64_t page_ms;    /* The time spent reading the last page. */
     uint64_t reading_ms; /* The time spent reading all pages of this walk. */

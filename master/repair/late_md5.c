@@ -46,7 +46,7 @@ enum {
     START_MS = 10000, /* How long a job waits for a master that has just started. */
     LOCK_TRIES = 1000,
     LOCK_PAUSE_MS = 10,
-    SET_MS = 5000,
+    SET_MS = 5000, /* The timeout for passing a known MD5 on to a replica. */
     /* A volume gets COMPUTE_MS, plus a millisecond for every BYTES_PER_MS, to compute an MD5. */
     COMPUTE_MS = 30000,
     BYTES_PER_MS = 1024,
@@ -77,7 +77,7 @@ struct job {
     struct loop_message message;
     struct loop_timer *watch;
     uint64_t started_ms;
-    unsigned compute_ms;
+    unsigned compute_ms; /* The timeout for computing the MD5; 0 until volumes are asked. */
     struct http_call *call;
     size_t first, asked; /* The replica to begin with, and the number that are finished. */
     bool sets;           /* The request in progress passes the MD5 on. */
@@ -85,8 +85,8 @@ struct job {
     char digest[MD5_HEX + 1]; /* The block digest of the replica that supplied `md5`, or "". */
     /* These have a bit for each replica of `rec`. */
     struct bad_replicas bad;
-    uint64_t unreached;
-    bool found_bad; /* The commit marks a replica as bad. */
+    uint64_t unreached; /* The replicas that gave no usable response, and must be asked again. */
+    bool found_bad;     /* The commit marks a replica as bad. */
 };
 
 static void ask_next(struct job *job);
@@ -96,6 +96,8 @@ static struct master *master_of(const struct job *job)
     return job->late->worker->master;
 }
 
+/* Frees the job. If it has `failed`, the key waits for a retry (md5_retries.h). A job that was no
+ * longer needed has not failed. */
 static void job_end(struct job *job, bool failed)
 {
     struct late_md5 *late = job->late;
@@ -117,7 +119,8 @@ static void job_end(struct job *job, bool failed)
     free(job);
 }
 
-/* A key that is deleted and stored again can have the same generation, but not the same time. */
+/* Returns true if `rec` still has the object with which the job began. A key that is deleted and
+ * stored again can have the same generation, but not the same time in `md5_pending`. */
 static bool is_same_object(const struct job *job, const struct record *rec)
 {
     return rec->location_count && rec->generation == job->rec.generation &&
@@ -158,13 +161,16 @@ static bool update_record(struct job *job)
     if (computed)
         memcpy(rec->md5, job->md5, sizeof rec->md5);
 
-    /* If every replica is there but none can compute an MD5, the object stays without one. */
+    /* The MD5 stays pending while a replica was not reached, or while it is unknown and some
+     * replica is bad. If every replica is there but none can compute an MD5, the object stays
+     * without one. */
     if (!unreached && (rec->md5[0] || !(job->bad.missing | job->bad.corrupt)))
         rec->md5_pending = 0;
     return job->found_bad || computed || !rec->md5_pending;
 }
 
-/* The metadata entry names the MD5 of its object, so it is committed together with the record. */
+/* Commits what the job has found out. A job that has found nothing new counts as failed. The
+ * metadata entry names the MD5 of its object, so it is committed together with the record. */
 static void job_commit(struct job *job)
 {
     struct locked_record *entry = &job->entry;
@@ -224,6 +230,8 @@ static size_t current_replica(const struct job *job)
 
 static bool ask(struct job *job, bool sets);
 
+/* Records what the current replica has said, and asks the next one. The first MD5 that any replica
+ * reports becomes the object's. `call` is NULL if job_watch() has given up on the volume. */
 static void responded(void *arg, struct http_call *call, enum status st)
 {
     struct job *job = arg;
@@ -262,7 +270,8 @@ static void responded(void *arg, struct http_call *call, enum status st)
     ask_next(job);
 }
 
-/* Sends the current replica the MD5, or asks it to compute that. Returns false on failure. */
+/* Sends the current replica the MD5 if `sets` is true, and otherwise asks it to compute that.
+ * Returns false if the request could not be started. */
 static bool ask(struct job *job, bool sets)
 {
     char md5[64], digest[64];
@@ -283,7 +292,10 @@ static bool ask(struct job *job, bool sets)
     return job->call != NULL;
 }
 
-/* A replica on a volume without the feature is skipped, because it cannot be pending there. The
+/* Asks the next replica, or goes on to the commit if none is left. Once a replica has supplied its
+ * block digest, the others are given the MD5 instead of computing it.
+ *
+ * A replica on a volume without the feature is skipped, because it cannot be pending there. The
  * features of a volume that has not been checked yet are not known, so it is asked later. A
  * fragment is never asked, because its MD5 is not the object's. */
 static void ask_next(struct job *job)
@@ -461,7 +473,8 @@ static bool can_retry(const struct master *master, const struct key *key)
 }
 
 /* Starts a job for the janitor if fewer than `limit` are running. Retries get only half of those,
- * so that keys that keep failing cannot starve the others. */
+ * so that keys that keep failing cannot starve the others. Returns true if the job has started or
+ * only waits for others to end, and false if the key must wait for a retry or memory runs out. */
 static bool add_background_job(struct late_md5 *late, struct slot *slot, const struct key *key,
                                unsigned limit)
 {
@@ -477,7 +490,8 @@ static bool add_background_job(struct late_md5 *late, struct slot *slot, const s
     return add_job(late, slot, key);
 }
 
-/* Starts a job for a request, which does not wait for the janitor's next retry. */
+/* Starts a job for a request, which does not wait for the janitor's next retry. The result is as
+ * for add_background_job(). */
 static bool add_demanded_job(struct late_md5 *late, struct slot *slot, const struct key *key,
                              unsigned limit)
 {
@@ -512,6 +526,9 @@ bool late_md5_schedule(struct late_md5 *late, const struct key *key, bool urgent
 bool late_md5_demand(struct master *master, const struct key *key)
 {
     struct record rec;
+
+    /* The first test is a cheap filter, which saves reading the work of most keys. It is true for
+     * every key whose MD5 is pending. */
     if (!index_may_be_suspect(master->index, key) || !trust_may_maintain(master))
         return false;
 

@@ -51,16 +51,16 @@ struct repair {
     struct loop *home; /* The janitor's event loop. */
     struct loop_message message;
     bool fix_replicas;
-    struct buf before; /* The encoded record as it was read, for has_changed(). */
-    struct bad_replicas bad_before;
-    bool checked_replicas; /* The replicas were checked, and may have changed. */
-    bool no_progress;      /* Checking the replicas did not improve anything. */
-    bool is_undecided;     /* The repair has failed, but its next attempt may well succeed. */
+    struct buf before;              /* The encoded record as it was read, for has_changed(). */
+    struct bad_replicas bad_before; /* The record's bad replicas as they were read. */
+    bool checked_replicas;          /* The replicas were checked, and may have changed. */
+    bool no_progress;               /* Checking the replicas did not improve anything. */
+    bool is_undecided; /* The repair has failed, but its next attempt may well succeed. */
     struct attempts *attempts;
     struct attempt
-        attempt;    /* The purge or the repair in progress. Its `id` is 0 if there is none. */
-    uint64_t asked; /* The files of the survey in progress. */
-    unsigned surveys;
+        attempt;      /* The purge or the repair in progress. Its `id` is 0 if there is none. */
+    uint64_t asked;   /* The files of the survey in progress. */
+    unsigned surveys; /* The surveys that have found the files changed. */
     enum repair_key_result end;
     void (*done)(void *arg, enum repair_key_result end);
     void *arg;
@@ -177,6 +177,7 @@ static bool has_changed(const struct repair *repair)
            memcmp(buf_text(&now), buf_text(&repair->before), now.len) != 0;
 }
 
+/* Begins an attempt. Returns false if the work must wait for a change (attempts.h). */
 static bool begin_attempt(struct repair *repair, enum attempt_kind kind, uint64_t circumstances)
 {
     if (attempts_begin(repair->attempts, &repair->entry.key, kind, circumstances, &repair->attempt))
@@ -192,8 +193,9 @@ static void end_attempt(struct repair *repair, enum attempt_result result)
     repair->attempt.id = 0;
 }
 
-/* The removal rule (surplus.h) holds back files of the current version. Any other file stays only
- * if a request has failed. */
+/* Records the result of the purge, and goes on to the repair. A purge that has changed nothing was
+ * blocked if the removal rule (surplus.h) may have held back files of the current version. Any
+ * other file stays only if a request has failed. */
 static void purged(void *arg)
 {
     struct repair *repair = arg;
@@ -207,6 +209,8 @@ static void purged(void *arg)
     cleared(repair);
 }
 
+/* Starts to remove the garbage that is due. A purge that would send no request is not an attempt,
+ * so it never has to wait. */
 static void purge(struct repair *repair)
 {
     struct locked_record *entry = &repair->entry;
@@ -223,12 +227,15 @@ static void purge(struct repair *repair)
         finish(repair, REPAIR_KEY_LATER);
 }
 
-/* The key stays suspect, so a later round checks the new replicas and adds any others. */
+/* Continues after a rewrite from the index. The key stays suspect, so a later round checks the new
+ * replicas and adds any others. */
 static void rewritten(void *arg, bool stored)
 {
     placed(arg, stored ? ST_OK : ST_UNAVAILABLE, stored, 0);
 }
 
+/* Handles a key that has no file to copy from. If it cannot be rewritten from the index, the repair
+ * ends with the error `st`. */
 static void no_source(struct repair *repair, enum status st)
 {
     struct locked_record *entry = &repair->entry;
@@ -245,6 +252,8 @@ static void copy(struct repair *repair)
         placed(repair, st, 0, 0);
 }
 
+/* Copies again if the files differ from those that the last copy read in vain, and otherwise gives
+ * up on them. */
 static void surveyed(void *arg, const struct fanout_response *responses, size_t count UNUSED)
 {
     struct repair *repair = arg;
@@ -285,6 +294,9 @@ static void copy_ended(void *arg, enum status st, size_t copied, uint64_t bytes)
         placed(repair, st, copied, bytes);
 }
 
+/* Starts the repair, if one was requested and the key needs it. Replicas that were only reported as
+ * bad now make the key suspect. If an earlier attempt has failed on corrupt files, a survey first
+ * finds out whether those have changed. */
 static void cleared(void *arg)
 {
     struct repair *repair = arg;

@@ -27,17 +27,20 @@ enum {
     LOST_MAX_MS = CYCLE_MS /* This limits the length of a pause. */
 };
 
+/* Returns how much time clients may lose in one cycle. */
 static double budget_ms(const struct repair_pace *pace)
 {
     return CYCLE_MS * pace->share / 100.0;
 }
 
+/* Returns true if a client has sent a request within the last cycle's length. */
 static bool has_clients(const struct repair_pace *pace)
 {
     return pace->absent_ms < CYCLE_MS;
 }
 
-/* Averages the rate over about the last SAMPLE_MS without repairs. */
+/* Updates `free_rate` with a tick in which no repair ran. The rate is averaged over about the last
+ * SAMPLE_MS without repairs. */
 static void measure_free_rate(struct repair_pace *pace, const struct repair_pace_tick *tick)
 {
     double earlier_ms = (double)MIN(pace->quiet_ms, SAMPLE_MS);
@@ -47,12 +50,15 @@ static void measure_free_rate(struct repair_pace *pace, const struct repair_pace
 
     if (pace->quiet_ms >= SAMPLE_MS)
         pace->stale_ms = pace->probe_ms = 0;
-    /* The average would need seconds to forget a high rate. */
+    /* Reset the rate if the clients have stopped, because the average would need seconds to forget
+     * a high rate. */
     if (MIN(pace->quiet_ms, pace->absent_ms) >= SAMPLE_MS)
         pace->free_rate = 0;
 }
 
-/* A tick with more requests than expected makes up for one with fewer. */
+/* Adds the clients' loss in this tick to `lost_ms`. The loss is the tick's length minus the time
+ * that its requests would have taken at `free_rate`. A tick with more requests than expected thus
+ * makes up for one with fewer. */
 static void count_loss(struct repair_pace *pace, const struct repair_pace_tick *tick)
 {
     if (pace->free_rate * 1000 < (double)MIN_RATE || !has_clients(pace)) {
@@ -76,7 +82,8 @@ static void adapt_shared_window(struct repair_pace *pace)
         pace->shared_window = 2 * pace->min_window;
 }
 
-/* A probe is a pause that only serves to measure `free_rate`. */
+/* Pays off one cycle's budget of the clients' loss, lets the ceiling rise, and may begin a probe. A
+ * probe is a pause that only serves to measure `free_rate`. */
 static void begin_cycle(struct repair_pace *pace)
 {
     adapt_shared_window(pace);
@@ -88,6 +95,7 @@ static void begin_cycle(struct repair_pace *pace)
 
 void repair_pace_tick(struct repair_pace *pace, const struct repair_pace_tick *tick)
 {
+    /* On the first tick, assume that there have been no clients. */
     if (!pace->cycle)
         pace->absent_ms = CYCLE_MS;
     pace->absent_ms = tick->requests ? 0 : pace->absent_ms + tick->elapsed_ms;
@@ -122,8 +130,9 @@ static double ceiling(const struct repair_pace *pace)
     return pace->ceiling > 0 ? pace->ceiling : (double)REPAIR_PACE_WINDOW_MAX;
 }
 
-/* Once a whole window of repairs has ended, these steps have multiplied it by about TARGET_MS /
- * took_ms, but at most by two. */
+/* Each repair moves the window by a step between -1 and 1, which is positive if it took less than
+ * TARGET_MS. Once a whole window of repairs has ended, these steps have multiplied it by about
+ * TARGET_MS / took_ms, but at most by two. */
 void repair_pace_end(struct repair_pace *pace, uint64_t took_ms, bool small, bool progressed)
 {
     double step = ((double)TARGET_MS - (double)took_ms) / (double)MAX(took_ms, TARGET_MS);
@@ -131,8 +140,9 @@ void repair_pace_end(struct repair_pace *pace, uint64_t took_ms, bool small, boo
     /* A window that is mostly unused, as during a pause, says nothing about the right size. */
     bool used = 2 * (double)pace->in_progress >= window;
 
-    /* If one disk is much slower than the others, most repairs are quick and widen the window. But
-     * all of it collects at that disk, whose requests would time out. */
+    /* Lower the ceiling if a small object was slow. If one disk is much slower than the others,
+     * most repairs are quick and widen the window. But all of it collects at that disk, whose
+     * requests would time out. */
     if (used && small && took_ms > SLOW_MS)
         pace->ceiling =
             MIN(ceiling(pace), MAX((double)pace->in_progress * (double)SLOW_MS / (double)took_ms,

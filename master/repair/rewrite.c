@@ -27,8 +27,8 @@ struct rewrite {
     bool is_sidecar;
     struct record *rec;
     struct buf body, path;
-    size_t sent;
-    const char *targets[RECORD_REPLICAS_MAX];
+    size_t sent;                              /* The bytes of `body` that have been sent. */
+    const char *targets[RECORD_REPLICAS_MAX]; /* The locations to write. They point into `rec`. */
     size_t count;
     struct index_change change;
     struct replicate *rep;
@@ -101,7 +101,8 @@ static void written(void *arg, enum status st)
     rewrite_free(rewrite);
 }
 
-/* Returns false if memory runs out. */
+/* Starts to send the body to the targets. A sidecar's content is also sent as its stored headers if
+ * it fits, as when it was first written. Returns false if memory runs out. */
 static bool start_writing(struct rewrite *rewrite)
 {
     bool fits = rewrite->body.len <= STORED_HEADERS_MAX;
@@ -179,6 +180,8 @@ static bool add_location(struct volumes *volumes, const struct key *key, struct 
     return added;
 }
 
+/* Starts the rewrite, at a new location if no bad replica can be written. Returns false if the
+ * content in the index does not have the record's MD5, or if there is nowhere to write it. */
 static bool begin(struct rewrite *rewrite, const struct key *key)
 {
     const struct master *master = rewrite->worker->master;

@@ -80,6 +80,8 @@ struct sweep {
     _Atomic uint64_t finished_ms; /* The wall-clock time at which the last sweep ended, or 0. */
 };
 
+/* Returns true if the key's files need repair. For a replicated key, that is so if it has too few
+ * replicas that count, has one that no longer counts, or could span more zones. */
 static bool lacks_files(const struct sweep *sweep, const struct index_cursor *entry,
                         const struct record_view *view)
 {
@@ -121,6 +123,8 @@ static unsigned needs_repair(void *arg, const struct index_cursor *entry)
 
 /* --- flags --- */
 
+/* Frees a flag. If it has `failed`, the sweep must be repeated. A retry runs after its sweep has
+ * ended, so its failure requests a new one. */
 static void drop_pending(struct pending_flag *pending, bool failed)
 {
     struct sweep *sweep = pending->sweep;

@@ -85,7 +85,7 @@ struct audit {
     struct audit_position position;
     bool loaded; /* `position` is at least as new as the saved one. */
     bool stopped;
-    uint64_t retry_ms; /* The pause after the last pass if that was incomplete, and otherwise 0. */
+    uint64_t retry_ms; /* The pause after the last pass if that skipped something, or 0. */
     bool interrupted;  /* The walk and the scan have been told to end early. */
     uint64_t stepped_ms, save_due_ms; /* These times are from loop_now_ms(). */
 
@@ -101,14 +101,14 @@ struct audit {
     /* The job loads or saves `stored`, which belongs to it while `storing` is set. */
     struct pool_job job;
     struct audit_position stored;
-    bool storing, save_again;
+    bool storing, save_again; /* `save_again` asks for another save after the job. */
 
     /* `demanded` is true from audit_request() until the requested pass begins, and `running` is
      * true during any pass. begin_pass() sets `running` before it clears `demanded`, so that the
      * two are never both false between the request and the end of that pass. Other threads rely on
      * this. */
     _Atomic bool demanded, running, forced; /* `forced` is true during a requested pass. */
-    _Atomic bool behind;
+    _Atomic bool behind; /* The pass lags behind its schedule, or cannot get its wake hours. */
     /* Copies of the counts in `position` for other threads, from the current or last pass. */
     _Atomic uint64_t keys, suspects, files, orphan_count, skipped;
     /* The number of complete passes, and the wall-clock time at which the last pass ended (or
@@ -146,7 +146,8 @@ static void read_position(void *arg)
     audit_position_load(&audit->stored, audit->worker->master->index);
 }
 
-/* A failure only causes some work to be repeated after a restart. */
+/* Saves the position, on the thread pool. A failure is ignored, because it only causes some work to
+ * be repeated after a restart. */
 static void write_position(void *arg)
 {
     struct audit *audit = arg;
@@ -172,6 +173,7 @@ static void position_read(void *arg)
 
 static void position_written(void *arg);
 
+/* Starts to save the position. If the job is in use, the position is saved after it has ended. */
 static void save_position(struct audit *audit)
 {
     audit->save_due_ms = loop_now_ms() + SAVE_MS;
@@ -200,6 +202,8 @@ static void limit_walk(struct audit *audit, size_t in_progress)
         audit->allowance < CONCURRENCY - in_progress ? in_progress + audit->allowance : CONCURRENCY;
 }
 
+/* Ends the work on one key. The limit is set first, for one key less, because key_walk_done()
+ * starts further keys at once. */
 static void key_done(struct audit *audit)
 {
     limit_walk(audit, audit->walk.in_progress - 1);
@@ -224,6 +228,8 @@ static bool is_acknowledged_loss(const struct key_check *check)
            record_is_acknowledged_loss(&rec);
 }
 
+/* Flags the key as suspect if a response shows that one of its files is bad. There is one response
+ * for each file in `asked`. An error or a timeout proves nothing, and is ignored. */
 static void replicas_checked(void *arg, const struct fanout_response *response, size_t count UNUSED)
 {
     struct key_check *check = arg;
@@ -256,7 +262,8 @@ static bool is_known_readable(enum volume_state state)
     return state != VOLUME_UNKNOWN && volume_readable(state);
 }
 
-/* Sends a HEAD request for each of the key's files that is on a readable volume. */
+/* Sends a HEAD request for each of the key's files that is on a readable volume. Returns false, and
+ * skips the key, if its record cannot be read or the requests cannot be started. */
 static bool begin_key(void *arg, const struct key *key, unsigned reason UNUSED)
 {
     struct audit *audit = arg;
@@ -333,7 +340,8 @@ static bool waits_for_hours(const struct audit *audit)
            !atomic_load(&audit->demanded);
 }
 
-/* Returns by how much `ms` of work age a background pass. */
+/* Converts `ms` of work to the age of a background pass. The two are equal without wake hours. With
+ * 6 wake hours per day, for example, each hour of work ages the pass by 4 hours. */
 static uint64_t age_of(const struct audit *audit, uint64_t ms)
 {
     return ms * WAKE_DAY_MINUTES / wake_hours_per_day(audit_hours(audit->worker->master));
@@ -382,6 +390,8 @@ static void part_ended(struct audit *audit)
         atomic_store(&audit->finished_ms, loop_wall_ms());
         atomic_fetch_add(&audit->rounds, !position->skipped);
     }
+
+    /* A pass that only waits for its next wake hours still counts as running. */
     if (!audit->interrupted || !waits_for_hours(audit)) {
         atomic_store(&audit->running, false);
         atomic_store(&audit->behind, false);
@@ -423,7 +433,7 @@ static void interrupt(struct audit *audit)
 }
 
 /* Returns how many items of one part of the pass may be started in this step, and sets *behind if
- * that part is behind. */
+ * that part is behind. A requested pass has no limit. */
 static uint64_t allow(const struct audit *audit, struct audit_pace *pace, bool *behind)
 {
     if (audit->position.forced)
@@ -436,7 +446,8 @@ static uint64_t allow(const struct audit *audit, struct audit_pace *pace, bool *
     return audit_pace_step(pace);
 }
 
-/* The census may still be counting, and keys come and go, so the total is read again each time. */
+/* Returns how many keys may be started in this step. The census may still be counting, and keys
+ * come and go, so the total is read again each time. */
 static uint64_t allow_keys(struct audit *audit, bool *behind)
 {
     struct census_report census;
@@ -456,8 +467,9 @@ static uint64_t allow_listings(struct audit *audit, bool *behind)
     return allow(audit, &audit->scan_pace, behind);
 }
 
-/* A requested pass continues on a master that has ceased to be the leader, because an operator may
- * be waiting for its end. */
+/* Advances the pass by one step. A background pass is interrupted if this master is no longer the
+ * leader, or if the wake hours are over. A requested pass continues even on a former leader,
+ * because an operator may be waiting for its end. */
 static void step(struct audit *audit)
 {
     uint64_t now = loop_now_ms();
@@ -511,9 +523,9 @@ static void start_parts(struct audit *audit)
         part_ended(audit);
 }
 
-/* The time for which a single master was down counts towards the period. In a cluster, another
- * master was auditing meanwhile. With --wake-hours, only whole days count, because a shorter pause
- * is planned. */
+/* Adds the time for which a single master was down to the age of the pass. Nothing is added in a
+ * cluster, where another master was auditing meanwhile. With --wake-hours, only whole days count,
+ * because a shorter pause is planned. */
 static void resume_pass(struct audit *audit)
 {
     struct audit_position *position = &audit->position;
@@ -524,8 +536,9 @@ static void resume_pass(struct audit *audit)
     log_pass(audit, "resumed");
 }
 
-/* Saves when a pass began to wait for its hours, so that a master that is never running in them
- * notices that. In a cluster, another master may have audited since then. */
+/* Marks the audit as behind if a pass has been waiting for its wake hours for a whole period. The
+ * start of the wait is saved, so that a master that is never running in those hours notices that.
+ * This does nothing in a cluster, where another master may have audited since then. */
 static void await_hours(struct audit *audit)
 {
     const struct master *master = audit->worker->master;
@@ -542,7 +555,8 @@ static void await_hours(struct audit *audit)
         atomic_store(&audit->behind, true);
 }
 
-/* Only the leader audits, because only its index is known to be up to date. */
+/* Begins a new pass, or resumes the saved one. If that is not possible yet, the timer tries again
+ * after FIRST_PASS_MS. Only the leader audits, because only its index is known to be up to date. */
 static void begin_pass(struct audit *audit)
 {
     struct audit_position *position = &audit->position;
@@ -557,6 +571,8 @@ static void begin_pass(struct audit *audit)
     if (audit->storing && !audit->loaded)
         return;
 
+    /* Load the saved position first, which calls this function again. A newly requested pass does
+     * not need it, because it starts from the beginning. */
     bool demanded = atomic_load(&audit->demanded);
     if (!demanded && !audit->loaded) {
         start_job(audit, read_position, position_read);

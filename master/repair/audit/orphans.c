@@ -47,7 +47,7 @@ enum {
     LISTING_MS = 60000,
     FILE_MS = 10000, /* The timeout of a HEAD or DELETE. */
     LISTERS_MAX = 16,
-    BRANCH_LISTINGS = 1 + 256,
+    BRANCH_LISTINGS = 1 + 256, /* The listings for a branch that has all its subdirectories. */
     /* No replica lies deeper. In minikeyvalue's naming (name.h), every second character of a key's
      * base64 can end a directory. */
     DEPTH_MAX = KEY_CAPACITY
@@ -59,6 +59,8 @@ struct branch {
     unsigned char slice;
 };
 
+/* A lister is WAITING while its request is in progress, and LISTED while the entries of the
+ * response are being checked. An IDLE lister may still have directories on its stack. */
 enum lister_state { LISTER_IDLE, LISTER_WAITING, LISTER_LISTED };
 
 struct lister {
@@ -214,6 +216,7 @@ static bool start_delete(struct orphans *orphans)
     return true;
 }
 
+/* Deletes the orphan if the volumes have confirmed the current version of its key. */
 static void current_checked(void *arg, const struct fanout_response *response, size_t count UNUSED)
 {
     struct orphans *orphans = arg;
@@ -243,6 +246,7 @@ static bool remove_orphan(struct orphans *orphans)
                         current_checked, orphans) == ST_OK;
 }
 
+/* Deletes an unlisted file if the removal rule allows that, and may_be_orphan() was true. */
 static void unlisted_checked(void *arg, enum unlisted_result result)
 {
     struct orphans *orphans = arg;
@@ -262,7 +266,9 @@ static void superseded_removed(void *arg, enum status st)
     file_done(orphans, NULL, 0);
 }
 
-/* Returns true if work was started. */
+/* Starts to remove the current file if a later write has replaced it (superseded.h), and returns
+ * true if work was started. A file stays if it has no creation time, or if it was written without
+ * an epoch. */
 static bool remove_if_superseded(struct orphans *orphans, const struct json *entry)
 {
     uint64_t created = (uint64_t)json_int(json_member(entry, "created"), 0);
@@ -281,7 +287,11 @@ static bool remove_if_superseded(struct orphans *orphans, const struct json *ent
 }
 
 /* Deletes the current file unless a record needs it. Returns true if work was started, in which
- * case file_done() unlocks the key later. A file of any age may be taken back. */
+ * case file_done() unlocks the key later.
+ *
+ * unlisted.h handles a file of a version that still exists, whatever its age, because the object
+ * may need it. Any other file is removed as an orphan if may_be_orphan() allows that, and otherwise
+ * only if it is superseded. */
 static bool check_file(struct orphans *orphans, const struct json *entry)
 {
     /* A scan takes hours, so the volume may have been replaced or removed since it was listed. */
@@ -416,7 +426,8 @@ static bool should_be_listable(const struct lister *lister)
            volume_readable(volumes_state(volumes, location));
 }
 
-/* A 404 means that the directory has disappeared, so nothing was missed. */
+/* Parses a listing, and has its entries checked. A directory that could not be listed counts as
+ * skipped, except after a 404, which means that it has disappeared. */
 static void listing_arrived(void *arg, struct http_call *call, enum status st)
 {
     struct lister *lister = arg;
@@ -446,8 +457,9 @@ static bool listing_data(void *arg, const char *data, size_t len)
     return buf_ok(&lister->text);
 }
 
-/* Requests the listing of the current directory. "?meta" adds the creation time of each file. A
- * volume that has fragments refuses callers that do not know of them. */
+/* Requests the listing of the current directory. "?meta" adds the creation time of each file.
+ * "fragments" and "client-keys" declare that the caller knows of fragments and encrypted objects,
+ * because a volume that has such files refuses other callers. */
 static void list_directory(struct lister *lister)
 {
     static const char *const headers[] = {HEADER_INTERNAL ": 1", NULL};
@@ -516,6 +528,7 @@ static void begin_branch(struct lister *lister)
 
 /* --- the scan --- */
 
+/* Returns true if the lister has finished its branch, and can take another. */
 static bool is_free(const struct lister *lister)
 {
     return lister->state == LISTER_IDLE && !lister->stack.len;
@@ -528,7 +541,8 @@ static bool has_more_branches(const struct orphans *orphans)
                : orphans->volume < volumes_count(orphans->worker->master->volumes);
 }
 
-/* Branches that follow each other are on different volumes if possible. */
+/* Orders branches by slice, disk and volume, so that branches that follow each other are on
+ * different volumes if possible. */
 static int compare_branches(const void *a, const void *b)
 {
     const struct branch *x = a, *y = b;
@@ -536,6 +550,8 @@ static int compare_branches(const void *a, const void *b)
     return order ? order : strcmp(x->volume, y->volume);
 }
 
+/* Ends the search for branches, and prepares the listers for scanning them. A resumed scan has only
+ * the branches of the remaining slices, so its number of listings is scaled up to all slices. */
 static void sort_branches(struct orphans *orphans)
 {
     orphans->has_branches = true;
@@ -560,6 +576,7 @@ static void start_listings(struct orphans *orphans)
             begin_branch(&listers[i]);
 }
 
+/* Returns true if the scan cannot end yet. Once it is stopped, only requests in progress count. */
 static bool has_work(const struct orphans *orphans)
 {
     for (size_t i = 0; i < orphans->lister_count; i++) {

@@ -22,6 +22,8 @@ struct removal {
     void *arg;
 };
 
+/* Returns true if the record's version has replaced the file, by the first two conditions in
+ * superseded.h. A file that the record lists as garbage is left to the janitor. */
 static bool supersedes(const struct record *rec, const struct replica_file *file,
                        uint64_t written_ms)
 {
@@ -75,6 +77,7 @@ static void replicas_checked(void *arg, const struct fanout_response *response, 
         finish(job, st);
 }
 
+/* Asks the volumes for the files of the current version, except for those known to be corrupt. */
 static enum status check_replicas(struct removal *job)
 {
     struct worker *worker = job->entry.worker;
@@ -112,6 +115,7 @@ enum status superseded_remove(struct worker *worker, const struct key *key,
         return ST_NO_MEMORY;
     *job = (struct removal){{.worker = worker, .key = *key}, *file, 0, done, arg};
 
+    /* Lock the key, and repeat the test with a record that can no longer change. */
     enum status st = locked_record_open_version(&job->entry, file->generation, file->naming);
     if (!st && job->entry.rec.term == INDEX_NO_TERM)
         st = ST_NOT_LEADER;

@@ -35,6 +35,8 @@ static void checked(void *arg, uint64_t removable)
         job->done(job->arg, removable && !needs_repair ? UNLISTED_REMOVABLE : UNLISTED_KEPT);
 }
 
+/* Locks the record, and starts the check if the file is still unlisted. It is called again while
+ * the key is busy. */
 static void try_lock(void *arg)
 {
     struct unlisted *job = arg;

@@ -156,6 +156,8 @@ static bool seek_entry(struct census *census, struct index_cursor *cursor, const
            memcmp(cursor->key, key->data, key->len) == 0;
 }
 
+/* Reads the key's metadata, which includes its size. Returns false if the index has none for this
+ * version. */
 static bool read_meta(struct census *census, const struct index_cursor *entry,
                       const struct record_view *view, struct meta *meta)
 {
@@ -163,7 +165,8 @@ static bool read_meta(struct census *census, const struct index_cursor *entry,
            meta_decode(meta, census->metas.value, view->generation, view->md5);
 }
 
-/* `meta` is NULL if the index has none. */
+/* Counts the codes of the key's fragments, and whether it awaits conversion. `meta` is NULL if the
+ * index has none. */
 static void count_coding(const struct census *census, struct census_count *count,
                          const struct index_cursor *entry, const struct record_view *view,
                          const struct meta *meta)
@@ -177,7 +180,8 @@ static void count_coding(const struct census *census, struct census_count *count
     }
 }
 
-/* The caller frees the result, which is empty if the key has no work. */
+/* Returns a record that has only the key's work, and is empty if there is none. The caller frees
+ * it. */
 static struct record read_work(struct census *census, const struct index_cursor *entry)
 {
     struct record work = {0};
@@ -221,7 +225,8 @@ static void count_live(struct census *census, enum key_kind kind, const struct i
     folder_totals_add(census->new_totals, entry->key, entry->key_len, view, sized ? &meta : NULL);
 }
 
-/* The object stays in its folder's totals, as it does in listings. */
+/* Counts a key whose loss an operator has acknowledged. The object stays in its folder's totals, as
+ * it does in listings. */
 static void count_acknowledged(struct census *census, const struct index_cursor *entry,
                                const struct record_view *view)
 {
@@ -234,6 +239,8 @@ static void count_acknowledged(struct census *census, const struct index_cursor 
     folder_totals_add(census->new_totals, entry->key, entry->key_len, view, sized ? &meta : NULL);
 }
 
+/* Counts the key at the cursor. It selects no key for the walk, because all the work is done
+ * here. */
 static unsigned count_key(void *arg, const struct index_cursor *entry)
 {
     struct census *census = arg;
@@ -269,7 +276,8 @@ static unsigned fewest_replicas(const struct tally *tally, unsigned wanted)
     return fewest;
 }
 
-/* Returns true if a key that waits for repair may have fewer replicas than any key in the tally.
+/* Returns true if the tally may lack the weakest keys. That is so if the index has changed since
+ * the walk began, and a key that waits for repair has fewer replicas than any key in the tally.
  * Keys that were written while a volume was down do not regain a replica when it returns. */
 static bool lacks_weaker_keys(const struct tally *tally, const struct master *master)
 {
@@ -288,6 +296,8 @@ static bool lacks_weaker_keys(const struct tally *tally, const struct master *ma
     return index_cursor_end(&cursor) != ST_OK || found;
 }
 
+/* Brings the tally up to date if the volumes have changed, or marks it as lost if that is not
+ * possible. */
 static void update_tally(struct tally *tally, const struct master *master)
 {
     uint64_t reach = volumes_version(master->volumes);
@@ -379,11 +389,14 @@ static void begin_count(struct census *census, uint64_t reach, uint64_t list)
     key_walk_start(&census->walk);
 }
 
-/* Afterwards, `new_totals` holds the previous totals. */
+/* Makes the count that has just ended the reported one. Afterwards, `new_totals` holds the previous
+ * totals, which the caller frees. */
 static void publish_count(struct census *census)
 {
     const struct master *master = census->timed.worker->master;
     struct folder_totals *previous = census->totals;
+
+    /* Stop hurrying if no key is under-replicated, or if their number has stopped changing. */
     uint64_t given = sharding_of(master->shards).given;
     uint64_t below = census_below(&census->tally.counts[KEYS_OF_CLIENTS], master->config->replicas);
     if (!below || below == census_below(&census->report.count, master->config->replicas))
@@ -421,7 +434,8 @@ static void count_finished(void *arg, enum status st)
     census->new_totals = NULL;
 }
 
-/* The result is not needed if a newer count has finished, or the report was withdrawn. */
+/* Publishes the updated tally, or withdraws the report if the update has failed. The result is not
+ * needed if a newer count has finished, or the report was withdrawn in the meantime. */
 static void last_updated(void *arg)
 {
     struct census *census = arg;
@@ -462,6 +476,8 @@ static void follow_volumes(struct census *census, bool changed)
         census->updating = (struct tally){0};
 }
 
+/* Returns true if the count in progress has become useless, because its tally is lost or the shard
+ * list has changed. */
 static bool must_start_over(struct census *census, uint64_t list)
 {
     (void)pthread_mutex_lock(&census->lock);
@@ -470,7 +486,9 @@ static bool must_start_over(struct census *census, uint64_t list)
     return must;
 }
 
-/* A count of an empty index says nothing about the checkpoint that a follower fetches next. */
+/* Returns the walk's pause factor. The walk runs at full speed until there is a complete count,
+ * unless the last one has failed. It does so too after a count of an empty index, which says
+ * nothing about the checkpoint that a follower fetches next. */
 static unsigned choose_pause(struct census *census, bool outdated)
 {
     if (!census->failed && (!census->report.complete || !records_in(&census->report)))
@@ -503,7 +521,10 @@ static void census_tick(void *arg)
     if (census->walk.running && must_start_over(census, list))
         key_walk_stop(&census->walk);
 
-    /* Keys that were written around the time of a failure are the likeliest to lack a replica. */
+    /* An outdated count is repeated without waiting for `next_ms`. It is outdated after
+     * census_invalidate(), if it may miss repairs, or if both the index and the volumes have
+     * changed since it began. Keys that were written around the time of a failure are the likeliest
+     * to lack a replica. */
     bool outdated = census->reported.findings != atomic_load(&census->findings) ||
                     (changed && !census->failed && census->reported.ms < census->volumes_ms) ||
                     (!census->failed && may_miss_repairs(census, state));
@@ -612,9 +633,12 @@ void census_get_report(struct census *census, struct census_report *report)
         report->internal = census->progress[KEYS_INTERNAL];
     }
 
+    /* Keep the totals of the last complete count, unless the count in progress has seen more
+     * keys. */
     if (report->keys < report->count.keys)
         copy_totals(report);
 
+    /* census.h lists the cases in which a report is not complete. */
     report->complete &= reach == census->report_reach &&
                         census->reported.findings == atomic_load(&census->findings) &&
                         !may_miss_repairs(census, state) &&

@@ -49,6 +49,8 @@ static struct folder *find_folder(struct level *level, struct folder *parent, co
     if (len == level->last_len && memcmp(level->list[level->last].prefix, key, len) == 0)
         return &level->list[level->last];
 
+    /* Prefixes are numbered from 1 in the order in which they first appear, so a number above
+     * `count` belongs to a new folder. 0 means that the prefix does not fit. */
     uint16_t number = 0;
     if (len <= TOTALS_PREFIX_MAX) {
         *(char *)mempcpy(prefix, key, len) = 0;
@@ -76,8 +78,8 @@ static struct folder *find_folder(struct level *level, struct folder *parent, co
     return &level->list[level->last];
 }
 
-/* `figure` is followed by the figures for the bytes and the unsized keys, unless it is
- * TOTAL_UPLOADS. */
+/* Counts one key in `figure`. In enum totals_figure, the next two figures are the bytes of such
+ * keys, and the number of those whose size is unknown. TOTAL_UPLOADS has no such figures. */
 static void add_to(struct folder *folder, enum totals_figure figure, const struct meta *meta)
 {
     folder->figures[figure]++;
@@ -141,6 +143,8 @@ void folder_totals_add(struct folder_totals *totals, const char *key, size_t len
         if (version.id.kind != VERSION_SIDECAR && !naming_is_marker(view->naming))
             add_key(totals, version.key, version.len, TOTAL_VERSIONS, meta);
     } else if (len > skip) {
+        /* The kinds are 'b' for a bucket's marker, 'u' for an upload and 'p' for a part. The last
+         * two count in the folder of the future object, whose key ends at the byte 0x01. */
         const char kind = key[skip - 1], *name = key + skip;
         const char *upload_id = memrchr(name, '\1', len - skip);
         if (kind == 'b')
@@ -180,6 +184,8 @@ static size_t first_from(const struct level *level, const char *prefix)
     return low;
 }
 
+/* Returns true if one of the first `shown` figures is not 0. A caller that may see all figures also
+ * sees empty folders. */
 static bool is_shown(const struct folder *folder, size_t shown)
 {
     for (size_t i = 0; i < shown; i++)

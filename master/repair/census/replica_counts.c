@@ -28,7 +28,8 @@ struct replica_counts count_replicas(struct volumes *volumes, const char *const 
     return tally;
 }
 
-/* The missing file may have been the only one on its volume, disk or zone. */
+/* Lowers the redundancy by one if a suspect key is assumed to lack a file, but it is not known
+ * which. That file may have been the only one on its volume, disk or zone. */
 static struct redundancy without_hidden_loss(struct redundancy found,
                                              const struct replica_counts *counts)
 {

@@ -48,6 +48,7 @@ static uint64_t space_for_refill(const struct volume *volume, const char *disk)
     return accepts ? report->usable : 0;
 }
 
+/* Examines where a replicated key is. `intact` has a bit for each replica that may be intact. */
 static struct holdings find_holdings(const struct risk_search *search, const struct record *rec,
                                      uint64_t intact)
 {
@@ -200,6 +201,8 @@ static bool is_own_fragment_missing(const struct risk_search *search, const stru
             form_count(rec->labels, rec->location_count, sets->own, listed.code) < share);
 }
 
+/* Returns the risk of a key that has fragments. `intact` has a bit for each file that may be
+ * intact. */
 static enum replica_risk risk_of_coded(const struct risk_search *search, const struct record *rec,
                                        uint64_t intact)
 {
@@ -215,6 +218,8 @@ static enum replica_risk risk_of_coded(const struct risk_search *search, const s
     if (search->scope == RISKS_OWN && !is_own_fragment_missing(search, rec, &sets, intact))
         return RISK_NONE;
 
+    /* An object that cannot be read now is at risk if offline disks may complete it. Otherwise it
+     * is already lost. */
     if (!form_is_readable(rec->labels, count, sets.sources))
         return form_is_readable(rec->labels, count, sets.sources | sets.may_return)
                    ? RISK_ONE_MACHINE
@@ -223,6 +228,7 @@ static enum replica_risk risk_of_coded(const struct risk_search *search, const s
     if (search->scope == RISKS_ALL && sets.refillable & ~intact)
         return RISK_REFILLING;
 
+    /* Find another machine without whose files the object could not be read. */
     for (size_t i = 0; i < count; i++)
         if (sets.machines[i] & ~sets.own &&
             !form_is_readable(rec->labels, count, intact & ~sets.machines[i]))
@@ -230,6 +236,7 @@ static enum replica_risk risk_of_coded(const struct risk_search *search, const s
     return RISK_NONE;
 }
 
+/* Returns the risk that this machine should report for a key. */
 static enum replica_risk risk_of(const struct risk_search *search, const struct key *key,
                                  const struct record *rec)
 {
@@ -253,6 +260,9 @@ static enum replica_risk risk_of(const struct risk_search *search, const struct 
         return RISK_NONE;
 
     struct holdings found = find_holdings(search, rec, counts.candidates);
+
+    /* An object without a readable replica is at risk if one may return. Otherwise it is already
+     * lost, and so is one that repair cannot help. */
     if (!found.has_source && found.may_return)
         return RISK_ONE_MACHINE;
     if (!found.has_source || place_copies_is_hopeless(search->walk.worker, rec))
@@ -306,10 +316,10 @@ static uint64_t unreadable_disks(const struct volume *volume)
 /* A summary of the volumes' states. A volume is *impaired* if it has a disk that is unreadable or
  * awaits a sweep. It may then lack replicas whose keys are not in the repair queue. */
 struct survey {
-    uint64_t own_reach;
-    bool own_is_impaired, own_is_new;
-    size_t impaired;         /* The number of impaired volumes. */
-    bool has_two_open_zones; /* Several zones accept new objects. */
+    uint64_t own_reach;               /* A hash of the state of this machine's disks. */
+    bool own_is_impaired, own_is_new; /* These are true if they apply to any volume here. */
+    size_t impaired;                  /* The number of impaired volumes. */
+    bool has_two_open_zones;          /* Several zones accept new objects. */
 };
 
 static struct survey survey_volumes(const struct risk_search *search)
@@ -343,13 +353,19 @@ static struct survey survey_volumes(const struct risk_search *search)
     return survey;
 }
 
+/* Returns true if the census has found a key that the loss of one zone would make unreadable. */
 static bool depends_on_one_zone(const struct census_count *count)
 {
     return count->keys && count->weakest.zones <= 1;
 }
 
-/* Returns true if a machine with several volumes may have too many files of an object. The census
- * shows that, but not for the latest uploads, and not right after a start. */
+/* Returns true if a machine with several volumes may have too many files of an object. There is a
+ * sign of that if at most one zone accepts uploads, or if the census has found a key that depends
+ * on one zone.
+ *
+ * The census lacks the latest uploads, and is incomplete right after a start. Until it is complete,
+ * a search for RISKS_ALL therefore also assumes crowding if some machine has enough volumes for
+ * it. */
 static bool may_be_crowded(const struct risk_search *search, const struct survey *survey)
 {
     const struct master *master = search->walk.worker->master;
@@ -376,6 +392,8 @@ static bool needs_all_keys(const struct risk_search *search, const struct survey
     unsigned replicas = index_has_fragments(master->index) ? 2 : master->config->replicas;
     if (survey->own_is_impaired || search->found_in_all || search->expects_crowding)
         return true;
+
+    /* With this many impaired volumes, an object may be down to its last replica. */
     return search->scope == RISKS_ALL &&
            (survey->own_is_new || (survey->impaired && survey->impaired + 1 >= replicas));
 }
@@ -392,6 +410,8 @@ static bool is_outdated(const struct risk_search *search)
            (search->scope == RISKS_ALL && search->reads_all != needs_all_keys(search, &survey));
 }
 
+/* Reports the result, and sets the time for the next search. A search that has found nothing is
+ * inconclusive if it failed, was stopped, or is outdated. */
 static void search_ended(void *arg, enum status st)
 {
     struct risk_search *search = arg;
@@ -437,6 +457,9 @@ void risk_search_tick(struct risk_search *search, const char *own_address, enum 
          * fewest replicas. */
         bool has_read_queue = search->due_ms != 0;
         search->reads_all &= has_read_queue && loop_now_ms() >= search->all_due_ms;
+
+        /* There is no need to read the queue again if it was empty and the index has not
+         * changed. */
         bool is_still_empty =
             has_read_queue && search->saw_no_keys && !search->found && version == search->version;
         is_due = search->reads_all || (is_due && !is_still_empty);

@@ -26,18 +26,20 @@ struct known_location {
     bool changed;         /* The last update found a different condition. */
 };
 
+/* A compact form of struct object_count (replica_counts.h), which applies to every key of a set. */
 struct verdict {
     uint8_t intact, volumes, disks, zones;
     bool doubtful : 1, crowded : 1, coded : 1, lacking : 1;
 };
 
 struct set {
-    uint32_t keys[KEY_KINDS];
+    uint32_t keys[KEY_KINDS]; /* The number of keys that have this set. */
     struct verdict verdict;
     /* The remaining members identify the set. */
-    uint8_t count;
+    uint8_t count; /* The number of members, which is one for each file. */
     bool suspect;
-    /* Twice the location's number, plus 1 if the file there is bad, plus pack_label(). */
+    /* In each member, bit 0 is set if the file is bad, the next 16 bits are the location's number,
+     * and the bits from LABEL_SHIFT on are the file's label (pack_label()). */
     uint32_t members[];
 };
 
@@ -262,6 +264,7 @@ static struct verdict judge(const struct replica_sets *sets, struct file_list fi
                             .lacking = object.lacking};
 }
 
+/* Computes the set's verdict, by making up a record that has its locations and bad files. */
 static void judge_set(const struct replica_sets *sets, struct set *set)
 {
     const char *locations[RECORD_REPLICAS_MAX];
@@ -271,6 +274,9 @@ static void judge_set(const struct replica_sets *sets, struct set *set)
     for (size_t i = 0; i < set->count; i++) {
         locations[i] = intern_text(sets->names, (uint16_t)(set->members[i] / 2));
         labels[i] = label_of(set->members[i]);
+
+        /* A set of distinct fragments omits their numbers (set_of()), so any distinct ones will
+         * do. */
         if (labels[i].code.data && !labels[i].number)
             labels[i].number = (uint8_t)(i + 1);
         work.bad.missing |= (uint64_t)(set->members[i] % 2) << i;
@@ -371,8 +377,9 @@ static bool read_conditions(struct replica_sets *sets)
     return true;
 }
 
-/* The end of a sweep moves the doubt from a replaced disk to the keys that the sweep has flagged.
- * The table does not know which keys those are. */
+/* Besides a table that has forgotten keys or merged disks that now differ, the end of a sweep
+ * prevents an update. It moves the doubt from a replaced disk to the keys that the sweep has
+ * flagged, and the table does not know which keys those are. */
 bool replica_sets_update(struct replica_sets *sets, struct census_count counts[KEY_KINDS])
 {
     if (sets->forgotten)

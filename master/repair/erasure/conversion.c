@@ -105,7 +105,8 @@ void conversion_report(const struct master *master, struct conversion_report *re
     *report = master->conversion->report;
     (void)pthread_mutex_unlock(&master->conversion->lock);
 
-    /* The object that waited may be gone long before the next pass notices that. */
+    /* Drop the reason for waiting if the census finds nothing left to convert. The object that
+     * waited may be gone long before the next pass notices that. */
     struct census_report census;
     census_get_report(master->census, &census);
     if (census.complete && !census.count.awaiting && !census.internal.awaiting)
@@ -147,6 +148,8 @@ void conversion_note(struct conversion *conversion, const struct key *key,
 
     (void)pthread_mutex_lock(&conversion->lock);
     report->written_bytes += result->bytes;
+
+    /* Update the report. The comparison relies on the order of enum conversion_outcome. */
     if (failure[0]) {
         memcpy(report->failure, failure, sizeof failure);
         report->failure_kind = result->outcome;

@@ -58,8 +58,8 @@ struct conversion_job {
     struct key_walk walk;
     struct index_cursor metas; /* The walk uses this and `meta_key` on the thread pool. */
     struct buf meta_key;
-    struct pass pass; /* The current or last pass. */
-    unsigned doublings;
+    struct pass pass;              /* The current or last pass. */
+    unsigned doublings;            /* How often the pause has doubled; see DOUBLINGS_MAX. */
     uint64_t ended_ms, pause_ms;   /* When the last pass ended, and the usual pause after it. */
     bool is_urgent;                /* conversion_is_urgent() at the last tick. */
     uint64_t resume_ms;            /* No conversion begins before this time, after a setback. */
@@ -99,8 +99,8 @@ static unsigned select_key(void *arg, const struct index_cursor *entry)
 /* --- The pace --- */
 
 /* Updates `owed_ms` for the time since the last call. It grows while conversions run and clients
- * are active, and shrinks while no conversion runs. Call this before a conversion begins or
- * ends. */
+ * are active, and shrinks while no conversion runs. Nothing is owed if conversion is urgent, if the
+ * clients are gone, or with --erasure-pause=0. Call this before a conversion begins or ends. */
 static void charge(struct conversion_job *job, uint64_t now)
 {
     const struct config *config = job->master->config;
@@ -119,6 +119,8 @@ static void charge(struct conversion_job *job, uint64_t now)
         job->owed_ms += elapsed_ms * (100 - config->repair_share) / config->repair_share;
 }
 
+/* Sets how many objects may be converted at a time. That is none during repairs, while the job owes
+ * clients a pause, just after a setback, and while the store does not allow conversion. */
 static void set_concurrency(struct conversion_job *job)
 {
     char why[CONVERSION_TEXT];
@@ -215,6 +217,8 @@ static void begin_pass_if_needed(struct conversion_job *job)
 {
     char why[CONVERSION_TEXT];
     uint64_t version = census_index_version(job->master->index);
+
+    /* Without a code, a pass can only decode objects, so it needs an index that has fragments. */
     bool has_purpose = job->master->config->erasure.data || index_has_fragments(job->master->index);
     if (!has_purpose || (job->pass.is_clean && version == job->pass.index_version) ||
         !conversion_is_possible(job->master, why))
@@ -239,6 +243,8 @@ static void tick(void *arg)
     else if (!job->timed.running && is_pass_due(job))
         begin_pass_if_needed(job);
 
+    /* Announce that space is being freed only while the pass gets somewhere. After a pass that had
+     * only setbacks, the next one must first convert an object. */
     bool makes_progress = job->timed.running && (job->pass.converted || !job->doublings) &&
                           job->pass.setbacks_in_a_row < STUCK_SETBACKS;
     if (job->is_urgent && makes_progress && conversion_is_possible(job->master, why))

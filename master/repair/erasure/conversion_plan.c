@@ -13,6 +13,7 @@
 
 _Static_assert((int)FRAGMENTS_MAX <= (int)CONVERSION_FILES_MAX, "a plan must hold every code");
 
+/* Sets the result, and returns false for the caller to pass on. */
 static bool refuse(struct conversion_result *result, enum conversion_outcome outcome,
                    const char *why)
 {
@@ -52,6 +53,7 @@ static void choose_fragments(struct conversion_plan *plan, const struct record *
 
 /* --- The locations --- */
 
+/* The argument of fit(), which decides whether a location may get a new file. */
 struct demand {
     struct volumes *volumes;
     bool uses_reserve; /* Full disks may be chosen too. */
@@ -121,6 +123,8 @@ static bool leaves_space_for_repair(const struct conversion_plan *plan,
     return true;
 }
 
+/* Chooses the locations of the new files. Returns false, and sets `result`, if the disks cannot
+ * take a complete form now. */
 static bool choose_locations(struct conversion_plan *plan, const struct locked_record *entry,
                              struct conversion_result *result)
 {
@@ -132,6 +136,8 @@ static bool choose_locations(struct conversion_plan *plan, const struct locked_r
     if (st)
         return refuse(result, CONVERSION_FAILED, status_text(st));
 
+    /* Fragments may use the reserve of full disks if the other disks are not enough. Decoded
+     * replicas may not, and are also kept off disks that are nearly full. */
     spread.ranked = ranked;
     bool complete = spread_files(plan, master, &spread);
     demand.uses_reserve = !complete && plan->code.data;
@@ -174,6 +180,8 @@ bool conversion_plan_make(struct conversion_plan *plan, const struct locked_reco
     if (rec->md5_pending)
         return refuse(result, CONVERSION_YIELDED, "the object's MD5 is still pending");
 
+    /* An object that has fragments of another code is decoded to replicas, which is a plan without
+     * a code. A replicated object gets the code of --erasure. */
     uint64_t files =
         evidence_files_on(master->volumes, rec, volume_readable) & ~record_bad_bits(rec);
     *plan = (struct conversion_plan){0};

@@ -46,6 +46,7 @@ enum {
 
 enum step { INTENT, CUT, ENCODE, PROVE, SEAL, DECODE, COMMIT };
 
+/* For each step that sends requests, what they ask for, and the step that follows. */
 static const struct {
     enum fragment_task task;
     enum step next;
@@ -69,8 +70,8 @@ struct convert {
     const char *request;
     struct loop_message start;
     struct loop_timer *watch; /* It is set only while requests are in progress. */
-    unsigned ticks;
-    uint64_t loss_count; /* volumes_loss_count() before the locations were chosen. */
+    unsigned ticks;           /* The number of calls of watch(). */
+    uint64_t loss_count;      /* volumes_loss_count() before the locations were chosen. */
     struct buf meta_text;
     struct meta meta; /* `headers` is NULL if the index has no metadata. */
     struct conversion_plan plan;
@@ -108,6 +109,8 @@ static void set_status(struct convert *convert, enum status st)
                     status_text(st));
 }
 
+/* Reports the result, unlocks the key and frees the conversion. `st` is a further error to record.
+ * With ST_OK, the outcome is the one that has already been set. */
 static void finish(void *arg, enum status st)
 {
     struct convert *convert = arg;
@@ -163,6 +166,8 @@ static void abandon(struct convert *convert)
     finish(convert, ST_OK);
 }
 
+/* Runs every WATCH_MS while requests are in progress, and abandons them if the conversion must
+ * yield. */
 static void watch(void *arg)
 {
     struct convert *convert = arg;
@@ -193,6 +198,9 @@ static struct fragment_source next_replica(struct target *target)
     return plan->sources[next];
 }
 
+/* Lists the files that the target's request reads in the current step, and returns their number.
+ * ENCODE reads the K data fragments, and PROVE the last K fragments. For CUT, each call moves on to
+ * the next replica. */
 static size_t list_sources(struct target *target, struct fragment_source *sources)
 {
     const struct convert *convert = target->convert;
@@ -287,6 +295,7 @@ static void call_ended(void *arg, const struct fragment_result *result)
         begin_step(convert, steps[step].next);
 }
 
+/* Returns true if the step sends a request for the new file with this label. */
 static bool takes_part(enum step step, struct label label)
 {
     switch (step) {
@@ -303,6 +312,8 @@ static bool takes_part(enum step step, struct label label)
 
 /* --- The commit --- */
 
+/* Makes the new files the record's files, and the old ones garbage. The key no longer needs repair,
+ * so both of its flags are cleared. */
 static enum status replace_files(struct convert *convert)
 {
     const struct conversion_plan *plan = &convert->plan;
@@ -335,6 +346,8 @@ static void committed(void *arg, enum status st)
         return;
     }
 
+    /* The volumes have changed, so stop here. If the object has only been decoded on its way to
+     * another code, a later attempt must do the rest. */
     if (!code_equal(convert->plan.code, convert->master->config->erasure))
         set_outcome(convert, CONVERSION_YIELDED, VOLUMES_CHANGED);
     /* Make the key suspect, because a sweep that began during the commit may have seen only the old
@@ -345,6 +358,7 @@ static void committed(void *arg, enum status st)
 
 /* --- The sequence of steps --- */
 
+/* Begins a step, or ends the conversion if an earlier one has set an outcome or it must yield. */
 static void begin_step(struct convert *convert, enum step step)
 {
     assert(!convert->pending && step > convert->step);
