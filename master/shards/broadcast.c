@@ -60,6 +60,8 @@ static void on_response(void *arg, struct http_call *call, enum status st)
     advance(broadcast);
 }
 
+/* Sends the request to the shard at index `i` of the map. If nothing can be sent, its response
+ * stays empty, and advance() reports that shard as the failure. */
 static void send_request(struct broadcast *broadcast, size_t i)
 {
     struct master *master = broadcast->worker->master;
@@ -69,6 +71,8 @@ static void send_request(struct broadcast *broadcast, size_t i)
     SCOPED_BUF url = BUF_INIT;
     if (!map->self || !shards_address(master->shards, map->shards[i].name, address))
         return;
+
+    /* For this master's own shard, the request goes to the leader if that is another master. */
     if (map->shards[i].name == map->self && master->cluster &&
         cluster_leader(master->cluster, leader))
         (void)snprintf(address, SHARD_ADDRESS, "%.*s", SHARD_ADDRESS - 1, leader);
@@ -93,6 +97,8 @@ static void finish(struct broadcast *broadcast, const struct shard_responses *re
     free(broadcast);
 }
 
+/* Starts the next round once no request is in progress, and reports the result after the second.
+ * Round 0 asks the shards that receive no keys, and round 1 those that do. */
 static void advance(void *arg)
 {
     struct broadcast *broadcast = arg;
@@ -163,6 +169,8 @@ struct reply {
     struct buf text;
 };
 
+/* Responds once all shards that are up have the volume list, or when the time is up. Without a
+ * timer, it responds at once. */
 static void poll_reply(void *arg)
 {
     struct reply *reply = arg;

@@ -29,7 +29,9 @@ static void committed(void *arg, enum status st)
     finish(change);
 }
 
-/* Updates this shard's entry and state in the map to match its index and options. */
+/* Updates this shard's entry and state in the map to match its index and options. A restored index
+ * makes the shard stale, unless this very index has already begun its recovery. The shard returns
+ * to normal once it is placed and the index is no longer marked as restored. */
 static void refresh(const struct shards *shards, struct shard_map *map, bool restored)
 {
     char id[IDENTITY_SIZE + 1];
@@ -77,6 +79,9 @@ static enum status decide(struct shards *shards, struct map_change *change)
 
     if (!st && (!buf_ok(&before) || !buf_ok(&after) || !buf_ok(&change->change.ops)))
         st = ST_NO_MEMORY;
+
+    /* Write the map only if it has changed. A store that has never had a second shard stores
+     * none. */
     if (!st && map->number && strcmp(before.data, after.data) != 0)
         index_change_shards(&change->change, after.data);
     free(map);

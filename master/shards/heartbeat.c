@@ -60,6 +60,7 @@ struct exchange {
 
 /* The state whose changes are announced to the other shards immediately. */
 struct summary {
+    /* Each member has 64 bits, so that the struct has no padding and memcmp() can compare it. */
     uint64_t number, volumes_digest, state, has_sent, sent_all, ready;
 };
 
@@ -73,11 +74,13 @@ struct heartbeat {
     uint64_t next_check_ms;   /* when to check the disk and the map again if the shard is stable */
     struct map_change change;
     struct pool_job job;
-    bool changing;
+    bool changing; /* true while `job` or `change` is in progress */
 };
 
 static void on_response(void *arg, struct http_call *call, enum status st);
 
+/* Ends the exchange and frees it. `down` says that no address has worked. The peer is then marked
+ * as down, unless it is this master's own shard. */
 static void finish(struct exchange *exchange, bool down)
 {
     struct heartbeat *heartbeat = exchange->heartbeat;
@@ -113,6 +116,8 @@ static void finish(struct exchange *exchange, bool down)
     free(exchange);
 }
 
+/* Sends the heartbeat to `address`, of which any path is ignored. If it cannot be sent, the
+ * exchange ends without blaming the peer. */
 static void send_to(struct exchange *exchange, const char *address)
 {
     const struct heartbeat *heartbeat = exchange->heartbeat;
@@ -143,7 +148,7 @@ static void send_to(struct exchange *exchange, const char *address)
 }
 
 /* Gets the next address to try: the shard's known masters, then the address that a third shard
- * reported, then the --join address. Returns false if none is left. */
+ * reported, then the --join address. The last two may be "". Returns false if none is left. */
 static bool next_address(struct exchange *exchange, char address[SHARD_ADDRESS])
 {
     struct shards *shards = exchange->heartbeat->shards;
@@ -158,6 +163,8 @@ static bool next_address(struct exchange *exchange, char address[SHARD_ADDRESS])
     return shard && i < masters + 2;
 }
 
+/* Handles a failure by trying the shard's next address, or marks the shard as down if none is left.
+ * Only the first failure's reason is kept for the log. */
 static void try_next_address(struct exchange *exchange, const char *why)
 {
     char address[SHARD_ADDRESS];
@@ -187,7 +194,7 @@ static void settings_sent(void *exchange, enum status st UNUSED)
 
 /* Starts to send the bucket settings if the peer needs them, and returns whether it has. The
  * digests differ briefly during every change, so a peer in normal operation must differ twice in a
- * row. */
+ * row. A peer that is stale or not ready gets the settings at once. */
 static bool send_settings(struct exchange *exchange)
 {
     struct heartbeat *heartbeat = exchange->heartbeat;
@@ -231,7 +238,8 @@ static void on_report(void *arg, bool trusted)
         finish(exchange, false);
 }
 
-/* Stops the master after a refusal to join that retrying cannot fix. */
+/* Stops the master after a refusal to join that retrying cannot fix. SIGUSR2 makes main.c exit with
+ * a failure. */
 static void give_up(struct exchange *exchange, const char *why)
 {
     log_event(LOG_ERROR, "shards", "event=join-refused store=%s error=\"%.*s\"", exchange->first,
@@ -333,6 +341,8 @@ static struct exchange *next_due(struct heartbeat *heartbeat, uint64_t now)
     return exchange;
 }
 
+/* Makes all heartbeats due at once if the summary has changed. It also updates this master's digest
+ * of the volume list. */
 static void announce_changes(struct heartbeat *heartbeat)
 {
     struct shards *shards = heartbeat->shards;
@@ -394,6 +404,7 @@ static void submit_change(void *arg)
     map_change(heartbeat->shards, &heartbeat->change);
 }
 
+/* Returns true if this shard serves its keys, and neither a move nor a recovery is in progress. */
 static bool is_stable(struct shards *shards)
 {
     const struct shard_map *map = shards_hold(shards);
@@ -415,6 +426,8 @@ static void tick(void *arg)
     for (struct exchange *exchange; (exchange = next_due(heartbeat, now));)
         start_exchange(heartbeat, exchange);
 
+    /* Let a move or a recovery advance, after checking the free space on the thread pool. A stable
+     * shard does that only every PERIOD_MS. */
     if (now < heartbeat->next_check_ms && is_stable(heartbeat->shards))
         return;
     key_sender_wake(heartbeat->shards->sender);

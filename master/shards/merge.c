@@ -61,12 +61,13 @@ struct scan {
     uint64_t number;
     struct response *responses;
     size_t count, pending;
-    bool second;
+    bool second; /* True once the second group of shards is being queried. */
 };
 
 static void send_requests(struct scan *scan, bool second);
 
-/* One byte more than any key can have is enough to sort and match as the full text would. */
+/* Returns how many of the bytes need to be sent. One byte more than any key can have is enough to
+ * sort and match as the full text would. */
 static size_t significant_length(const struct buf *bytes)
 {
     return bytes->len <= KEY_CAPACITY ? bytes->len : KEY_CAPACITY + 1;
@@ -156,6 +157,8 @@ static void begin_round(struct scan *scan)
 
 /* --- Merging the responses --- */
 
+/* Moves to the response's next row. A response always ends with a row that has no value, so running
+ * out of rows means that it is malformed, and fails the scan. */
 static void next_row(struct response *response)
 {
     if (!entry_next_op(&response->rest, buf_text(&response->body) + response->body.len,
@@ -226,6 +229,8 @@ static void merged(void *arg)
 
 /* --- Querying the shards --- */
 
+/* Once all pending requests have ended, queries the second group of shards, or merges the rows if
+ * that has been done. */
 static void continue_round(struct scan *scan)
 {
     if (scan->pending)
@@ -282,6 +287,7 @@ static uint64_t rows_per_shard(const struct scan *scan)
     return share < rows ? share : rows;
 }
 
+/* Queries the first group of shards, or the second if `second` is set. */
 static void send_requests(struct scan *scan, bool second)
 {
     SCOPED_BUF url = BUF_INIT;
@@ -353,6 +359,8 @@ static void begin_scan(void *arg)
         return;
     }
 
+    /* A master whose shard list has version 0 has not joined yet, so the first round waits for
+     * version 1. */
     *scan =
         (struct scan){.merge = merge,
                       .shards = worker->master->shards,

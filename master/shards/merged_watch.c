@@ -47,8 +47,8 @@ struct feed {
     struct merged_watch *watch;
     unsigned shard;
     struct http_call *call;
-    struct buf rows;
-    size_t used;
+    struct buf rows;     /* The data that has arrived. */
+    size_t used;         /* The bytes of `rows` that have been consumed. */
     uint64_t offline_ms; /* When the attempts to open the feed began; 0 once data has arrived. */
 };
 
@@ -64,12 +64,14 @@ struct merged_watch {
     struct feed *feeds[SHARDS_MAX];
     size_t next_feed; /* A counter for reading the feeds in rotation. */
     struct merge merge;
-    struct watch_id oldest, newest;
+    struct watch_id oldest, newest; /* The range of changes in each shard's ring. */
     struct loop_timer *timer;
-    struct loop_later later;
-    struct buf text, id_text;
-    uint64_t heartbeat_ms;
+    struct loop_later later;  /* Runs pump(). */
+    struct buf text, id_text; /* The next piece to send, and the result of id_text(). */
+    uint64_t heartbeat_ms;    /* When the next heartbeat is due. */
     enum status st; /* The reason to end the watch, if any. ST_GONE means that events were lost. */
+    /* `begun` means that the response headers have been sent, `sending` that a piece is on its way,
+     * and `last` that the response ends after the next piece. */
     bool begun, sending, last;
 };
 
@@ -107,6 +109,7 @@ static void watch_free(struct merged_watch *watch)
     free(watch);
 }
 
+/* Fails the request with an error response, or breaks it off if the response has begun. */
 static void fail_request(struct http_request *req, bool begun, enum status st, const char *why)
 {
     if (begun)
@@ -117,6 +120,7 @@ static void fail_request(struct http_request *req, bool begun, enum status st, c
 
 /* --- Sending to the client --- */
 
+/* Formats an ID. The result is valid until the next call. */
 static const char *id_text(struct merged_watch *watch, const struct watch_id *id)
 {
     buf_truncate(&watch->id_text, 0);
@@ -205,6 +209,8 @@ void merged_watch_range(struct worker *worker, struct http_request *req)
     shards_submit(worker, &range->job, range_send);
 }
 
+/* Stores one shard's range. Returns false, which ends the merge, if there is no space for
+ * another. */
 static bool add_range_row(void *arg, const struct entry_op *row)
 {
     struct merged_watch *watch = arg;
@@ -310,6 +316,8 @@ static void request_ranges(struct merged_watch *watch)
 
 /* --- Reading the feeds --- */
 
+/* Stores data from a feed. Returning false ends the request, and open_feeds() then opens the feed
+ * again. A 410 means that the shard's ring no longer has the position, which ends the watch. */
 static bool feed_received(void *arg, const char *data, size_t len)
 {
     struct feed *feed = arg;
@@ -431,6 +439,8 @@ static bool must_wait(const struct merged_watch *watch, struct watch_position ma
         needed.seen > source_newest->seen)
         return false;
 
+    /* If the ID lacks the source, that shard either has left after its last event, or is so new
+     * that its feed has not been opened yet. */
     return source ? source->seen < needed.seen : needed.shard > watch->id.last;
 }
 
@@ -483,6 +493,8 @@ static void feed_resume(struct feed *feed)
     http_call_resume(feed->call);
 }
 
+/* Sends the client the next piece, if there is anything to send. If events were lost, it instead
+ * fetches the ranges, with which ranges_received() ends the watch. */
 static void pump(void *arg)
 {
     struct merged_watch *watch = arg;

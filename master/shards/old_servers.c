@@ -55,6 +55,8 @@ static enum status check_cluster(struct cluster *cluster, char why[OLD_SERVERS_W
     return ST_UNAVAILABLE;
 }
 
+/* Checks that another shard's masters support versions. A shard that lacks the ability is too old
+ * if it has sent a report, and of unknown release otherwise. */
 static enum status check_peer(const struct shard *shard, const struct peer *peer,
                               char why[OLD_SERVERS_WHY])
 {
@@ -141,8 +143,9 @@ bool old_servers_allow_policy(const struct master *master, unsigned needed,
     return old_servers_allow(master, needed, "this policy", why);
 }
 
-/* A volume that has not responded is no obstacle, because it receives no encrypted object until it
- * has announced the feature (replicate.c). */
+/* Returns false if a volume is known not to support encrypted objects. A volume that has not
+ * responded is no obstacle, because it receives no encrypted object until it has announced the
+ * feature (replicate.c). */
 static bool volumes_keep_labels(struct volumes *volumes, char why[OLD_SERVERS_WHY])
 {
     for (size_t i = 0; i < volumes_count(volumes); i++) {
@@ -157,8 +160,9 @@ static bool volumes_keep_labels(struct volumes *volumes, char why[OLD_SERVERS_WH
     return true;
 }
 
-/* Once the index is marked, an old server cannot turn encryption off again. An old volume is then
- * read-only, and an old master can neither follow the log nor receive keys. */
+/* The servers are checked only until the index has its first encrypted object. After that, an old
+ * server cannot turn encryption off again. An old volume is then read-only, and an old master can
+ * neither follow the log nor receive keys. */
 bool old_servers_allow_client_keys(const struct master *master, char why[OLD_SERVERS_WHY])
 {
     const unsigned needed = ABILITY_CLIENT_KEYS | ABILITY_POLICIES_1_5;

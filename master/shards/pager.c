@@ -19,6 +19,8 @@ static void read_page(void *arg)
     pager->st = pager->read(pager->merge.arg);
 }
 
+/* Delivers the local result, unless a second shard has joined during the read. The page is then
+ * merged instead. */
 static void page_read(void *arg)
 {
     struct pager *pager = arg;

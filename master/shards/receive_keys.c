@@ -20,15 +20,17 @@
 struct batch {
     struct master *master;
     struct http_request *req;
+    /* `number` is the version of the shard list. */
     uint64_t number, source_incarnation, dest_incarnation;
     /* The number of the source's newest event when it sent the batch. A watch delivers the source's
      * events up to this number before any later event of this shard (merged_watch.h). */
     uint64_t after;
     unsigned source, self;
+    /* the batch covers the keys from `begin` up to `end` */
     char begin[SHARD_POSITION], end[SHARD_POSITION];
     struct buf ops;
-    bool was_last; /* true if no more batches will come from any source */
-    const char *why;
+    bool was_last;   /* true if no more batches will come from any source */
+    const char *why; /* the reason for a refusal, or NULL */
     struct map_change change;
 };
 
@@ -39,6 +41,8 @@ static bool is_in_range(const struct batch *batch, const struct entry_op *op)
     return key && !shard_is_before(key, len, batch->begin) && shard_is_before(key, len, batch->end);
 }
 
+/* Reads the request into `batch`. Every entry must have a value, and belong to a key within the
+ * batch's range. */
 static enum status parse(struct batch *batch, const struct buf *body)
 {
     char query[160];
@@ -82,6 +86,8 @@ static enum status decide(void *arg, struct shard_map *map, struct index_change 
     struct shard *source = shard_map_find(map, batch->source);
     const struct shard *self = shard_map_find(map, map->self);
 
+    /* planted() is true only in tests, which use it to prove that they notice a batch that is
+     * applied twice. */
     if (!source || !self || batch->self != map->self || batch->number != map->number ||
         !shard_map_sends(map, batch->source, map->self))
         batch->why = "the batch does not belong to this shard's current move";
@@ -98,10 +104,13 @@ static enum status decide(void *arg, struct shard_map *map, struct index_change 
     if (batch->why)
         return ST_SHARD_UNAVAILABLE;
 
-    /* Even an empty batch needs this, because its range may cover keys that were deleted. */
+    /* Raise the sequence number above the source's, so that the events of a moved key keep rising
+     * numbers. Even an empty batch needs this, because its range may cover keys that were
+     * deleted. */
     index_skip_to(batch->master->index, batch->after);
     buf_add(&change->ops, buf_text(&batch->ops), batch->ops.len);
 
+    /* Add the marker at which a watch waits for the source's events (merged_watch.h). */
     struct key mark;
     mark.len = (size_t)snprintf(mark.bytes, sizeof mark.bytes, " %u %" PRIu64, batch->source,
                                 batch->after);

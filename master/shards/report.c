@@ -39,6 +39,9 @@ bool report_is_ready(struct shards *shards)
 {
     struct master *master = shards->master;
     size_t writable, checked, full;
+
+    /* A shard is informed if it serves its keys and has the volume list. A store that has never had
+     * a second shard needs only an index that is not restored. */
     const struct shard_map *map = shards_hold(shards);
     bool informed = map->number ? shards_serves(shards) && shards->volumes_digest
                                 : map->self && !shards->restored;
@@ -87,6 +90,9 @@ void report_write(struct shards *shards, const struct shard_report *requester, s
     unsigned first = shard_map_first(map);
     bool is_first = first == map->self;
     bool normal = map->state == SHARD_NORMAL;
+
+    /* An index that has recovered its positions does not report itself as stale, although it is
+     * still marked as restored. */
     bool placed = map->state == SHARD_PLACED && self && !strcmp(self->id, report.id);
     report.stale = !placed && (shards->restored || map->state != SHARD_NORMAL);
     report.map = shards->map;
@@ -143,6 +149,8 @@ static bool predates_rebuild(const struct shards *shards, const struct shard_map
     return theirs->number > map->number && theirs->since_ms < since_ms;
 }
 
+/* Returns true if the sender is another shard of the map, has the incarnation that the map records,
+ * and is at one of that shard's known addresses. */
 static bool is_trusted(const struct shard_map *map, const struct shard_report *report)
 {
     const struct shard *known = shard_map_find(map, report->map->self);
@@ -168,6 +176,8 @@ static void merge_sender(struct shards *shards, struct shard_map *map,
     if (known->name == map->self || !report->is_leader)
         return;
 
+    /* Adopt the addresses that the sender claims for its shard, if the known master is down or
+     * stale, or if the sender is of the same cluster, has a newer index, or is known already. */
     (void)shards_hold(shards);
     const struct peer *peer = shards_peer(shards, known->name);
     bool vacant = peer && (peer->down || (peer->status.stale && !report->stale));
@@ -205,13 +215,21 @@ static const char *stale_reason(const struct shard_map *map, const struct shard_
     if (theirs->number > map->number + 1)
         return "shards have joined or left since this index was current";
 
+    /* The remaining tests rely on the sender's list and positions, so they need a trusted sender
+     * whose list is not older. */
     if (!sender || !is_trusted(map, report) || theirs->number < map->number)
         return NULL;
+
+    /* The sender is one version ahead, and this index knows of no move. That is normal when a move
+     * begins, except on the first shard, which creates every list. */
     if (theirs->number > map->number && !shard_map_is_moving(map))
         return shard_map_first(map) == map->self
                    ? "this shard has added or removed a shard since this index was current"
                    : NULL;
 
+    /* If the sender is one version ahead, the move has ended, so this shard must have finished its
+     * part. With the same version, the sender must not have received more than this shard has sent,
+     * or have handed over more than this shard has received. */
     bool behind = !shard_map_sent_all(map) || !shard_map_received_all(map);
     if (theirs->number == map->number) {
         behind = false;
@@ -259,6 +277,9 @@ static bool confirms_settings(struct shards *shards, const struct shard_report *
     return confirms;
 }
 
+/* Merges a report into the map. It completes a join, updates the sender's entry, and marks this
+ * index as restored if the report shows that it is outdated. It then adopts a newer shard list and
+ * the first shard's settings. */
 static enum status merge_report(void *arg, struct shard_map *map, struct index_change *change)
 {
     const struct incoming_report *incoming = arg;
@@ -299,6 +320,8 @@ static enum status merge_report(void *arg, struct shard_map *map, struct index_c
     if (stale && self && us && us->incarnation > self->incarnation)
         self->incarnation = us->incarnation + (map->state == SHARD_SEEKING);
 
+    /* A newer list normally counts only from a trusted sender. A shard that is stale or has left
+     * accepts it from any leader. */
     bool trusted = is_trusted(map, report);
     if (report->map->number > map->number && report->is_leader &&
         (trusted || stale || why || !self))
@@ -310,6 +333,7 @@ static enum status merge_report(void *arg, struct shard_map *map, struct index_c
     return ST_OK;
 }
 
+/* Updates the peer's state from a trusted report. The write lock must be held. */
 static void note_peer(struct shards *shards, struct peer *peer, const struct shard_report *report,
                       bool is_response)
 {

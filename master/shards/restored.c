@@ -23,8 +23,8 @@ struct purge {
     struct shards *shards;
     struct shard_map *map; /* a copy of the map from the start of the batch */
     struct purge_progress progress;
-    bool more;
-    struct buf ops;
+    bool more;      /* true if the batch has ended before the last entry */
+    struct buf ops; /* the deletions */
     enum status st;
     struct pool_job job;
     struct map_change change;
@@ -60,6 +60,8 @@ static bool is_foreign(const struct shard_map *map, const char *entry, size_t le
     return key && !shard_map_holds(map, key, len);
 }
 
+/* Collects the deletions of one batch. When the batch is full, `progress` gets the entry at which
+ * the next one starts, so the batch cannot end at an entry whose name is too long for that. */
 static void collect(void *arg)
 {
     struct purge *purge = arg;

@@ -12,9 +12,12 @@
 #include "common/protocol/headers.h"
 #include "master/shards/map/state.h"
 
-/* The ticket names the sender, because the next master counts and logs the request. Also, the
- * source of a copy may change before the ticket is used, so the master that makes the copy decides
- * again (api/permit.h). */
+/* Appends the client's access key and its era to the URL, for the ticket that follows. A request
+ * that already has a signature or a ticket gets no name.
+ *
+ * The ticket names the sender because the next master counts and logs the request. Also, the source
+ * of a copy may change before the ticket is used, so the master that makes the copy decides again
+ * (api/permit.h). */
 static void name_sender(struct http_request *req, struct buf *url)
 {
     if (!secret_is_set() || secret_is_claimed(http_request_head(req)))
@@ -131,6 +134,8 @@ void route_by_key(struct worker *worker, struct http_request *req, const struct 
         serve(worker, req, key);
 }
 
+/* Handles a key that turns out to be on this shard after all. The redirect makes the client repeat
+ * its request here. */
 static void redirect_to_self(struct worker *worker, struct http_request *req,
                              const struct key *key UNUSED)
 {

@@ -107,12 +107,12 @@ struct key_sender {
     /* The current batch: */
     struct shard_map *map; /* a copy of the map from the start of the batch; NULL between batches */
     struct delivery *deliveries; /* one element for each of map->shards */
-    char end[SHARD_POSITION];
+    char end[SHARD_POSITION];    /* the position at which the batch ends */
     char locked[SHARD_POSITION]; /* the first locked key in the batch, or `end` */
-    uint64_t term, closed_ms;
-    uint64_t reopenings; /* index_reopenings() at the start of the batch */
-    uint64_t passed, moved;
-    size_t pending;
+    uint64_t term, closed_ms; /* the term at the start of the batch, and when locks were stopped */
+    uint64_t reopenings;      /* index_reopenings() at the start of the batch */
+    uint64_t passed, moved;   /* the keys that were scanned, and those that are sent away */
+    size_t pending;           /* the number of deliveries that await a response */
     enum status st;
     struct pool_job job;
     struct map_change change;
@@ -136,6 +136,8 @@ static bool is_in_flight(const struct shard_map *map)
     return strcmp(map->given, map->sent) != 0;
 }
 
+/* Stops new locks on the keys before `position` that are due to move away. With "", all keys can be
+ * locked again. */
 static void deny_locks_before(struct shards *shards, const char *position)
 {
     (void)pthread_rwlock_wrlock(&shards->lock);
@@ -158,6 +160,9 @@ static void warn(struct key_sender *sender, unsigned shard, const char *why)
               (int)strcspn(why, "\"\r\n"), why);
 }
 
+/* Ends the batch, allows locks again, and schedules the next batch. With busy clients, the pause is
+ * so long that all sources together work 1/BUSY_SHARE of the time. Every other shard is a source if
+ * one joins. */
 static void end_batch(void *arg, enum status st)
 {
     struct key_sender *sender = arg;
@@ -194,6 +199,8 @@ struct reader {
     size_t len;
 };
 
+/* Moves to the next entry. The range OBJECTS leaves out the history keys, which are those whose
+ * position differs from their key. */
 static void reader_next(struct key_sender *sender, struct reader *reader)
 {
     struct index_cursor *cursor = &reader->cursor;
@@ -261,8 +268,8 @@ static void choose_end(void *arg)
 static void collect(void *arg);
 static void collected(void *arg);
 
-/* A lock on a history key counts as a lock on its object, so that the batch is not cut between the
- * two. */
+/* Lowers `locked` to this locked key if the key is in the batch and moves away. A lock on a history
+ * key counts as a lock on its object, so that the batch is not cut between the two. */
 static void note_lock(void *arg, const char *key, size_t len)
 {
     struct key_sender *sender = arg;
@@ -351,6 +358,8 @@ static size_t full_at(const struct collection *found, const struct reader *next)
     struct version_parts object;
     (void)version_key_split(next->cursor.key + skip, next->cursor.key_len - skip, &object);
 
+    /* At the soft limits, the batch ends only before a new object. At the hard limits, it ends
+     * before the next entry, even within a history. */
     bool is_long = found->history_keys &&
                    (found->bytes >= HISTORY_BYTES || found->history_keys >= HISTORY_KEYS);
     if (is_long && object.key == next->position &&
@@ -381,6 +390,7 @@ static void collect_key(struct key_sender *sender, struct collection *found, enu
         }
         routed = true;
 
+        /* Kind 0 is the record, so each key is counted once. */
         sender->passed += i == 0;
         sender->moved += i == 0 && dest;
         if (dest) {
@@ -407,6 +417,8 @@ static void collect_entries(struct key_sender *sender)
         if (!next || key_order(next->position, next->len, sender->end, strlen(sender->end)) >= 0)
             break;
 
+        /* A batch that is already in flight cannot be shortened, because `sent` has been
+         * committed. */
         size_t len = is_in_flight(sender->map) ? 0 : full_at(&found, next);
         if (len && is_position(next->position, len)) {
             set_position(sender->end, next->position, len);
@@ -435,6 +447,7 @@ static void collect(void *arg)
     collect_entries(sender);
     for (struct delivery *delivery = sender->deliveries;
          delivery < sender->deliveries + map->count && !sender->st; delivery++) {
+        /* A delivery has the format of a log entry, but its sequence numbers are not used. */
         const struct entry entry = {.first = 1,
                                     .count = 1,
                                     .ops = buf_text(&delivery->ops),

@@ -131,7 +131,8 @@ static void step_ended(void *arg, enum status st)
         transfer_end(transfer, transfer->st);
 }
 
-/* A shard with a newer list may know a new shard, to which this master has sent nothing. */
+/* Handles a shard's response to a change. It counts as a failure if the shard has a newer list,
+ * because that may have a new shard, to which this master has sent nothing. */
 static void change_sent(void *arg, struct http_call *call, enum status st)
 {
     const struct transfer *transfer = arg;
@@ -178,6 +179,8 @@ enum status settings_spread(struct worker *worker, const char *bucket, settings_
         send_to_others(transfer);
     }
 
+    /* The last step waits for this shard's own commits that were decided under the older
+     * settings. */
     transfer->pending++;
     flush_loops_start(&transfer->flush, master, worker->loop, step_ended, transfer);
     return ST_OK;
@@ -185,7 +188,8 @@ enum status settings_spread(struct worker *worker, const char *bucket, settings_
 
 static void page_sent(void *arg, struct http_call *call, enum status st);
 
-/* Sends the copies that follow `last`. Returns ST_NOT_FOUND if there are none. */
+/* Sends the copies that follow `last`, up to about SETTINGS_BYTES_MAX but at least one. Returns
+ * ST_NOT_FOUND if there are none. */
 static enum status send_page(struct transfer *transfer)
 {
     const struct bucket_settings *next;
@@ -266,7 +270,8 @@ static void adopted(void *arg, enum status st)
         flush_loops_start(&transfer->flush, worker->master, worker->loop, transfer_end, transfer);
 }
 
-/* Adoptions run one at a time, so that an older copy cannot be committed after a newer one. */
+/* Commits the copies that are newer than this index's. Adoptions run one at a time, so that an
+ * older copy cannot be committed after a newer one. This one polls until it has its turn. */
 static void adopt(void *arg)
 {
     struct transfer *transfer = arg;

@@ -111,6 +111,8 @@ static void end_move(struct shards *shards, struct shard_map *map, unsigned gone
     next_list(shards, map, 0, 0);
 }
 
+/* Starts a move in which the shard `joins` joins, or `leaves` leaves. The other one is 0. It fails
+ * unless all shards are ready and have the current volume list. */
 static enum status begin_move(struct shards_request *request, struct shard_map *map, unsigned joins,
                               unsigned leaves)
 {
@@ -131,6 +133,8 @@ static enum status begin_move(struct shards_request *request, struct shard_map *
     return ST_OK;
 }
 
+/* Adds the requester to the map as a new shard. A refusal with ST_CONFLICT is final, and stops the
+ * joining master. After ST_SHARD_UNAVAILABLE, that master tries again. */
 static enum status decide_join(void *arg, struct shard_map *map, struct index_change *change UNUSED)
 {
     struct shards_request *request = arg;
@@ -261,6 +265,8 @@ static bool may_cancel_join(struct shards *shards, const struct shard_map *map)
     return allowed;
 }
 
+/* Starts to remove the shard that the request names. If that shard is still joining and has
+ * received no keys, the join is cancelled instead. */
 static enum status decide_removal(void *arg, struct shard_map *map,
                                   struct index_change *change UNUSED)
 {
@@ -292,6 +298,8 @@ static void begin_removal(struct shards_request *request, const struct buf *body
     char text[SHARD_ADDRESS];
     (void)snprintf(text, sizeof text, "%s", buf_text(body));
     const char *name = text_trim(text);
+
+    /* Normalize an address. Text that is not a valid address is used as it is. */
     if (placement_volume_name(name, strlen(name), request->leaving))
         memcpy(request->leaving, name, strlen(name) + 1);
 
@@ -356,6 +364,8 @@ void shards_show(struct worker *worker, struct http_request *req)
 
 /* --- acting on the status of the other shards --- */
 
+/* Returns true if all shards have sent their keys under the current list, and a leaving shard has
+ * no notifications left to deliver. news[i] is the status of map->shards[i]. */
 static bool is_move_complete(const struct shard_map *map, const struct peer_status *news)
 {
     for (size_t i = 0; i < map->count; i++)
@@ -383,6 +393,7 @@ enum status members_advance(struct shards *shards, struct shard_map *map)
     }
     shards_release(shards);
 
+    /* shard_map_recover_positions() returns 0 if it has succeeded. */
     if (ends) {
         if (is_move_complete(map, news))
             end_move(shards, map, map->leaves);

@@ -51,6 +51,8 @@ static enum status refuse(const struct shards *shards, const char *why, const ch
     return ST_BAD_REQUEST;
 }
 
+/* Fetches a master's report, which blocks. Returns false if there is no valid one. The caller frees
+ * report->map. */
 static bool fetch_report(struct http_fetcher *fetcher, const char *address,
                          struct shard_report *report)
 {
@@ -106,8 +108,8 @@ static enum status contact_store(const struct shards *shards, struct shard_repor
     return st;
 }
 
-/* Adopts the first shard's current settings. If that shard does not respond, uses the settings that
- * are stored in the shard map. */
+/* Adopts the first shard's current settings. If that shard does not respond, or is this one, uses
+ * the settings that are stored in the shard map. Returns false if a setting is invalid. */
 static bool adopt_settings(const struct shards *shards, struct config *config)
 {
     const struct shard *first = shard_map_find(shards->map, shard_map_first(shards->map));
@@ -127,7 +129,7 @@ static bool adopt_settings(const struct shards *shards, struct config *config)
     return config_adopt(config, is_first_shard ? report.settings : shards->map->settings);
 }
 
-/* Returns true also if the index cannot be read. */
+/* Returns true if the index has an entry with this prefix, or if it cannot be read. */
 static bool has_entries(struct index *index, const char *prefix)
 {
     struct index_cursor cursor;
@@ -162,7 +164,7 @@ static enum status prepare_join(struct shards *shards, struct config *config)
         return ST_BAD_REQUEST;
     shards->master->buckets->expects_copies =
         shards->wants_to_join && report.buckets_digest > BUCKETS_NO_COPIES;
-    shards->map->self = !shards->wants_to_join;
+    shards->map->self = !shards->wants_to_join; /* This is shard 1, or has no name yet (0). */
     shards->active = true;
     return ST_OK;
 }

@@ -13,7 +13,8 @@
 
 enum { SHARD_MS = 1500 }; /* The timeout for a shard's response. */
 
-/* The census skips a corrupt record, whereas a listing fails. */
+/* Fills in the page from this master's census. The page does not count as current if the index has
+ * corrupt records, because the census skips such a record, whereas a listing fails. */
 static void read_own(struct master *master, struct totals_page *page)
 {
     if (trust_may_list(master))
@@ -55,7 +56,8 @@ static void merge_rows(struct shard_rows *shards, size_t count, struct totals_pa
             if (*shards[i].prefix && (!*row.prefix || strcmp(shards[i].prefix, row.prefix) < 0))
                 memcpy(row.prefix, shards[i].prefix, sizeof row.prefix);
 
-        /* Add up the figures of all shards for that prefix. */
+        /* Add up the figures of all shards for that prefix. If it is the `next` of some shard, that
+         * shard has not sent its figures, so the row is left for the next page. */
         bool ends = !*row.prefix || page->count == page->limit;
         for (size_t i = 0; i < count && !ends; i++) {
             if (strcmp(shards[i].prefix, row.prefix) != 0)

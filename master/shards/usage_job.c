@@ -37,6 +37,8 @@ struct usage_job {
 
 /* --- This shard --- */
 
+/* Gives the ledger the buckets that have a quota, if the settings have changed. After a failure,
+ * the next tick tries again. */
 static void choose_buckets(struct usage_job *job)
 {
     const struct master *master = job->timed.worker->master;
@@ -59,7 +61,7 @@ static void choose_buckets(struct usage_job *job)
     free((void *)names);
 }
 
-/* Runs on the thread pool. */
+/* Counts the bytes of each bucket that has not been counted yet. Runs on the thread pool. */
 static void count_buckets(void *arg)
 {
     struct usage_job *job = arg;
@@ -101,7 +103,8 @@ void usage_json(struct ledger *ledger, struct buf *out)
     json_break(out);
 }
 
-/* A shard that has not responded counts as empty, so that it stops no writes on the others. */
+/* Returns the bytes that the other shards have in a bucket. A shard that has not responded counts
+ * as empty, so that it stops no writes on the others. */
 static uint64_t bytes_elsewhere(const struct shard_responses *all, const char *name)
 {
     uint64_t sum = 0;
@@ -114,6 +117,7 @@ static uint64_t bytes_elsewhere(const struct shard_responses *all, const char *n
     return sum;
 }
 
+/* Updates the ledger with the other shards' bytes. If `all` is NULL, they become 0. */
 static void shards_responded(void *arg, const struct shard_responses *all)
 {
     struct usage_job *job = arg;
@@ -125,6 +129,8 @@ static void shards_responded(void *arg, const struct shard_responses *all)
                              bytes_elsewhere(all, member_name(&usage, &name)));
 }
 
+/* Asks the other shards for their bytes if that is due. Only the leader of a shard asks, and any
+ * other master discards what it was told earlier. */
 static void ask_shards(struct usage_job *job)
 {
     const struct master *master = job->timed.worker->master;

@@ -54,7 +54,7 @@ uint64_t volume_list_digest(struct volumes *volumes)
 {
     SCOPED_BUF text = BUF_INIT;
     struct volume_facts facts;
-    uint64_t digest = 1;
+    uint64_t digest = 1; /* The digest of an empty list is not 0, which means "no copy". */
     for (size_t i = 0; i < volumes_count(volumes); i++) {
         const char *name = volumes_name(volumes, i);
         (void)volumes_facts(volumes, name, &facts);
@@ -78,18 +78,21 @@ unsigned shards_with_old_volumes(struct shards *shards, bool all)
     return outdated;
 }
 
+/* The state of copying a volume list into this shard's registry. */
 struct adoption {
     struct master *master;
     const struct json *list;
-    size_t next;
-    const char *facts;
-    uint64_t digest;
+    size_t next;       /* the index in `list` of the next volume */
+    const char *facts; /* the shared facts of the current volume, as JSON */
+    uint64_t digest;   /* the digest of the volumes so far */
     struct registry_change change;
     struct loop_message start;
     void (*done)(void *arg);
     void *arg;
 };
 
+/* Replaces the volume's shared facts, and keeps its local ones. Returns ST_EXISTS, which saves a
+ * commit, if nothing would change. */
 static enum status decide(void *arg, bool known, struct volume_facts *facts)
 {
     const struct adoption *adoption = arg;
@@ -104,6 +107,8 @@ static enum status decide(void *arg, bool known, struct volume_facts *facts)
     return same ? ST_EXISTS : ST_OK;
 }
 
+/* Adopts the next volume after the previous one has ended with `st`. At the end, it publishes the
+ * digest. After a failure that is 0, so that the first shard sends its list again. */
 static void adopt_next(void *arg, enum status st)
 {
     struct adoption *adoption = arg;

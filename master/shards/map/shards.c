@@ -78,6 +78,7 @@ bool shards_keep_volumes(struct shards *shards)
 
 /* --- updates from the index --- */
 
+/* Parses the index's entry. Returns NULL if it is invalid or memory runs out. */
 static struct shard_map *read_map(const struct shards *shards, const char *text)
 {
     if (*text) {
@@ -89,7 +90,7 @@ static struct shard_map *read_map(const struct shards *shards, const char *text)
     struct shard_map *map = shard_map_new(1);
     if (map) {
         map->count = map->last = 1;
-        map->self = !shards->wants_to_join;
+        map->self = !shards->wants_to_join; /* This is shard 1, or has no name yet (0). */
         map->shards[0] = (struct shard){.name = 1};
     }
     return map;
@@ -176,6 +177,8 @@ bool shards_may_change(struct shards *shards, const struct key *key)
 
     const struct shard_map *map = shards_hold(shards);
     bool has = shards_serves(shards) && shard_map_owner(map, key->bytes, key->len) == map->self;
+
+    /* A key in the batch that is being prepared may change only if it stays on this shard. */
     if (has && shard_is_before(key->bytes, key->len, shards->closed))
         has = !shard_map_destination(map, key->bytes, key->len);
     has = has && !shard_map_awaits_history(map, key);

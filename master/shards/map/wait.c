@@ -23,6 +23,9 @@ struct wait {
     bool (*check)(const struct wait *wait, enum status failure);
     struct loop_timer *timer;
     uint64_t until_ms;
+
+    /* The first struct serves the waits for trust and for a key, and the second the wait for a
+     * batch. */
     union {
         struct {
             struct key key;
@@ -40,6 +43,9 @@ struct wait {
     };
 };
 
+/* Checks the wait's condition once, and returns true if the wait has ended. The wait must end with
+ * an error if its time is up, or if waiting cannot help: the index is restored, or the volume
+ * servers have refused it. */
 static bool wait_check(const struct wait *wait)
 {
     const struct master *master = wait->worker->master;
@@ -65,6 +71,8 @@ static void wait_due(void *arg)
     free(wait);
 }
 
+/* Checks the condition at once, and polls it afterwards if necessary. `first` is copied, so it may
+ * be on the caller's stack. */
 static void wait_start(struct wait *first)
 {
     first->until_ms = loop_now_ms() + SHARDS_WAIT_MS;
@@ -167,6 +175,7 @@ static void submit(struct worker *worker, struct pool_job *job, shards_refused *
         refuse(worker, refused, job->arg, ST_BUSY, NULL);
 }
 
+/* Returns true if the store has no shards, not even ones that this index does not know. */
 static bool is_unsharded(struct shards *shards)
 {
     return !shards_active(shards) && !shards_are_unknown(shards);
