@@ -64,8 +64,8 @@ const char *disks_name(size_t number, char name[DISK_NAME])
     return name;
 }
 
-/* Returns the disk's index in the per-disk arrays. Disks that are not tracked individually share
- * index 0 with the volume's own directory. */
+/* Returns the disk's *slot*, which is its index in the per-disk arrays. Disks that are not tracked
+ * individually share slot 0 with the volume's own directory. */
 static size_t slot_of(const char *disk)
 {
     size_t number = disks_number(disk);
@@ -115,6 +115,8 @@ static bool is_replacement(uint64_t before, uint64_t now)
 
 void disks_seen(struct volume *volume, const struct volume_report *report)
 {
+    /* Without a readable top directory, the report says nothing about any disk. Otherwise, a disk
+     * that it does not list has no directory yet, and stays blank. */
     bool known = report && report->id[0] && report->subvolume_count &&
                  volume_readable(report->subvolumes[0].state);
     for (size_t i = 0; i < VOLUME_DISKS; i++)
@@ -141,6 +143,8 @@ void disks_seen(struct volume *volume, const struct volume_report *report)
     }
 }
 
+/* Returns true if the disk has been rolled back. It then skipped from `found` to `first`, and so
+ * never had the stamp that this master remembers (volume/disk/write_stamp.h). */
 static bool is_older_copy(const struct disk_stamps *stamps, uint64_t remembered)
 {
     return stamps->found < remembered && remembered < stamps->first;
@@ -187,6 +191,8 @@ uint64_t disks_stamp(const struct volume *volume)
     return stamp;
 }
 
+/* A disk no longer counts as given up once a disk is seen in its place, even before the facts
+ * record that. */
 bool disks_is_given_up(const struct volume *volume, const char *disk)
 {
     size_t slot = slot_of(disk);
@@ -266,6 +272,8 @@ bool disks_update(struct volumes *volumes, const char *name, bool decides,
         uint64_t mark = volume->marks[i];
         bool replaced = is_newly_replaced(volume, facts, i);
         bool swept = !replaced && disk->unswept && volumes->swept_loss_count == volumes->loss_count;
+
+        /* A disk that was given up has a successor if any disk is seen in its place. */
         bool returned = decides && facts->given_up[i] && mark != MARK_UNKNOWN;
 
         if (decides && is_older_copy(&volume->stamps[i], current_memory(volume, facts, i).stamp))

@@ -33,6 +33,8 @@ static unsigned next_subset(unsigned subset)
 static unsigned fewest_fatal(const uint64_t holders[FRAGMENTS_MAX], struct code code)
 {
     unsigned fewest = UINT_MAX;
+
+    /* `lost` goes through all sets of M+1 fragments, with bit N - 1 for fragment N. */
     for (unsigned lost = (2U << code.parity) - 1; lost < 1U << code_fragments(code);
          lost = next_subset(lost)) {
         uint64_t failed = 0;
@@ -44,12 +46,15 @@ static unsigned fewest_fatal(const uint64_t holders[FRAGMENTS_MAX], struct code 
     return fewest;
 }
 
+/* Returns true if some placement on the store's volumes would let this code survive the loss of a
+ * zone. */
 static bool could_survive_zone(struct volumes *volumes, struct code code)
 {
     struct zone_sizes all = code_fit_zones(volumes, FRAGMENT_MEMBERS);
     return zone_sizes_redundancy(&all, code) > 1;
 }
 
+/* Fills in the redundancy of a readable coded form, and whether it is crowded or complete. */
 static void assess_fragments(struct volumes *volumes, struct file_list files,
                              struct form_state *form)
 {
@@ -99,6 +104,8 @@ struct form_state forms_assess(struct volumes *volumes, struct file_list files, 
     return form;
 }
 
+/* Orders two forms as forms_best() describes. Margins are compared by zones, then by disks, and
+ * then by volumes. */
 static bool is_better(const struct form_state *a, const struct form_state *b)
 {
     if (a->complete != b->complete)

@@ -47,6 +47,8 @@ static size_t lowest_fragment(const struct record *rec, uint64_t files)
     return lowest;
 }
 
+/* Lists the files of the manifest's form as the plan's sources, best first. Replicas are treated as
+ * a code with one data fragment, so each of them has the number 1. */
 static enum status make_plan(struct volumes *volumes, const struct record *rec,
                              const struct manifest *manifest, struct gather_plan *plan)
 {
@@ -93,6 +95,8 @@ uint64_t gatherers_find(struct volumes *volumes, const struct record *rec, uint6
     struct code code;
     sort_files(volumes, rec, rest, sets);
 
+    /* A form is worth trying if it has a manifest, at most M of its servers have failed, and it can
+     * be read without those that are down. */
     for (uint64_t form; (form = form_next(rec->labels, rec->location_count, &rest, &code));)
         if (record_manifest(rec, code) && __builtin_popcountll(form & failed) <= code.parity &&
             form_is_readable(rec->labels, rec->location_count, form & ~sets[DOWN]))

@@ -9,7 +9,7 @@
 #include "master/volumes/disks.h"
 #include "master/volumes/volumes_state.h"
 
-enum { NAMES_MAX = 4 };
+enum { NAMES_MAX = 4 }; /* The most disks that a warning names. */
 
 bool layout_uses(unsigned subvolumes, const char *disk)
 {
@@ -28,6 +28,7 @@ bool layout_holds_objects(const struct volume *volume, unsigned subvolumes, cons
     return reported < subvolumes;
 }
 
+/* Returns true if the volume's disk at index `i` holds objects, and has reported its space. */
 static bool counts_for_space(const struct volume *volume, unsigned subvolumes, size_t i)
 {
     const struct subvolume_report *disk = &volume->subvolumes[i];
@@ -78,6 +79,7 @@ static void find_spill(const struct volume *volume, unsigned subvolumes, struct 
                  100 * (subvolumes - mounted - down) / subvolumes);
 }
 
+/* Appends a warning if the volume has disk directories that placement never uses. */
 static void find_unused(const struct volume *volume, unsigned subvolumes, struct buf *out)
 {
     size_t count = 0;
@@ -99,6 +101,8 @@ static void find_unused(const struct volume *volume, unsigned subvolumes, struct
                  subvolumes - 1);
 }
 
+/* Replaces a warning with `text`, which is empty if there is no problem, and logs it if it has
+ * changed. Frees `text`. */
 static void update(struct layout_warning *warning, const char *event, struct buf *text,
                    const char *advice)
 {

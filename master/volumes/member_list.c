@@ -31,8 +31,8 @@ enum {
 /* The state of sending the list to one volume. */
 struct delivery {
     const char *name;
-    struct http_call *call; /* The request in progress, or NULL. */
-    struct buf body;
+    struct http_call *call;   /* The request in progress, or NULL. */
+    struct buf body;          /* The body of `call`. */
     uint64_t sending, stored; /* The list versions that were last sent and last stored. */
     uint64_t due_ms;          /* The earliest time for the next attempt (loop_now_ms()). */
     bool failed;              /* The last attempt failed, and was logged. */
@@ -114,6 +114,8 @@ void member_list_update(struct member_list *list)
 {
     struct volumes *volumes = list->worker->master->volumes;
     struct buf now = BUF_INIT, given_up = BUF_INIT;
+
+    /* A master that may not know all volumes gets an empty list, which is never sent. */
     size_t count = has_all_volumes(list->worker->master) ? volumes_count(volumes) : 0;
 
     for (size_t i = 0; i < count; i++) {
@@ -148,6 +150,8 @@ void member_list_update(struct member_list *list)
     buf_free(&list->given_up);
     list->volumes = now;
     list->given_up = given_up;
+
+    /* The version is the current time, but it rises even if the clock has gone backwards. */
     uint64_t wall_ms = loop_wall_ms();
     list->version = wall_ms > list->version ? wall_ms : list->version + 1;
 }

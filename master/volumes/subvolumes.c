@@ -23,11 +23,14 @@
  * default of larder and minikeyvalue, and so the best guess if several numbers remain possible. */
 enum { SAMPLE_KEYS = 256, DEFAULT_SUBVOLUMES = 10 };
 
+/* The values of --subvolumes that agree with all locations so far, and how many they are. */
 struct numbers {
     bool possible[PLACEMENT_SUBVOLUMES_MAX + 1];
     unsigned left;
 };
 
+/* Rules out the numbers with which the key's replica on this volume would be on another disk. A
+ * location on an unknown volume is ignored. */
 static enum status rule_out(struct numbers *numbers, const struct volumes *volumes,
                             const struct key *key, const char *location)
 {
@@ -64,6 +67,8 @@ static enum status check_record(struct numbers *numbers, const struct volumes *v
     return st;
 }
 
+/* Returns the default if that is still possible, and otherwise the highest possible number. There
+ * must be one. */
 static unsigned likeliest(const struct numbers *numbers)
 {
     unsigned number = DEFAULT_SUBVOLUMES;

@@ -20,8 +20,8 @@ const char *undeclared_find_bucket(const struct master *master)
     return settings ? settings->bucket : NULL;
 }
 
-/* After a rebuild, the settings are unknown for a while. That delays only a store which has
- * encrypted disks. */
+/* After a rebuild, the settings of the buckets are unknown for a while. New undeclared volumes are
+ * then refused too, but only if the store has a volume with encrypted disks. */
 bool undeclared_are_refused(const struct master *master)
 {
     return undeclared_find_bucket(master) ||
@@ -33,8 +33,9 @@ static bool has_owner(const struct volume_report *report)
     return report->owners && report->owners->owner.store[0];
 }
 
-/* A restored index may lack some of the store's volumes, and `larder verify --repair` must be able
- * to add them. If such a server turns out to be new, undeclared_hold() keeps it empty. */
+/* A restored index accepts a server that has an owner or does not respond. It may lack some of the
+ * store's volumes, and `larder verify --repair` must be able to add them. If such a server turns
+ * out to be new, undeclared_hold() keeps it empty. */
 bool undeclared_refuse(const struct master *master, const struct volume_report *report,
                        char why[VOLUMES_WHY])
 {
@@ -61,6 +62,7 @@ bool undeclared_refuse(const struct master *master, const struct volume_report *
 const char *undeclared_hold(const struct master *master, const struct volume_facts *facts,
                             struct volume_report *report)
 {
+    /* A volume is new if it was added or replaced, has no owner yet, and is the expected server. */
     bool is_new = (facts->fresh || facts->replaced_ms) && !has_owner(report) &&
                   (!facts->id[0] || strcmp(facts->id, report->id) == 0);
     if (!report->responded || report->encrypted || !is_new || !undeclared_are_refused(master))

@@ -65,6 +65,8 @@ static void add_all(struct headers *headers, struct master *master, const char *
     }
 }
 
+/* Starts a request to a replica location. Returns NULL if memory runs out, or if the request is a
+ * change that this master may not make now. */
 static struct http_call *call_location(struct worker *worker, const char *location,
                                        const char *path, enum request_sender sender,
                                        const struct http_call_spec *spec)
@@ -82,7 +84,8 @@ static struct http_call *call_location(struct worker *worker, const char *locati
     const char *identity = volumes_reach(master->volumes, location, &url, line, &batch_base);
     buf_adds(&url, path);
 
-    /* Every release that announces features has epochs. */
+    /* Send the term only to a volume server that may lack epochs. Every release that announces
+     * features has them, so FEATURE_TRAILERS serves as the test. */
     bool with_term =
         master->cluster && !volumes_support(master->volumes, location, FEATURE_TRAILERS);
     add_all(&headers, master, spec->headers, identity, sender, with_term);

@@ -25,8 +25,8 @@
 #include "master/volumes/placement/spread.h"
 
 enum {
-    SETTLED_MS = 3000,
-    CLAIMS_MS = 10 * 1000,
+    SETTLED_MS = 3000,     /* See volumes_settled(). */
+    CLAIMS_MS = 10 * 1000, /* See volumes_is_settling(). */
     AWAITED_MS = 60 * 1000 /* The janitor offers a waiting repair several times in this time. */
 };
 
@@ -87,6 +87,8 @@ struct volume *volumes_by_name(const struct volumes *volumes, const char *name)
 struct volume *volumes_by_location(const struct volumes *volumes, const char *location,
                                    const char **rest)
 {
+    /* Try the longest possible name first, and then drop one part of the path at a time. If no name
+     * has a path, the name simply ends at the first slash. */
     const char *end = strchrnul(location, volumes->has_paths ? '\0' : '/');
     for (; end; end = memrchr(location, '/', (size_t)(end - location))) {
         struct volume *volume = find_name(volumes, location, (size_t)(end - location));
@@ -629,6 +631,8 @@ void volumes_will_be_claimed(struct volumes *volumes)
     for (size_t i = 0; i < volumes->count; i++) {
         struct volume *volume = volumes->list[i];
         volume->waits = volume_readable(volume->state);
+
+        /* One pending claim makes writes wait for the next check. */
         volume->claims = volume->waits;
         volume->claims_since_ms = loop_now_ms();
     }
@@ -690,6 +694,8 @@ static void carry_down_time(const struct volume *volume, struct subvolume_report
     }
 }
 
+/* Records a health check that got a response, and decides the volume's state. Takes over the
+ * report's array of disks. Returns true if the volume's identity was seen for the first time. */
 static bool check_succeeded(struct volumes *volumes, struct volume *volume,
                             struct volume_report *report)
 {

@@ -10,6 +10,8 @@
 #include "master/volumes/placement/machine_layout.h"
 #include "master/volumes/volumes_state.h"
 
+/* Gives each volume the position of the first volume in its zone. A volume without a zone is a zone
+ * of its own. */
 static void number_zones(struct volumes *volumes)
 {
     size_t zones = 0;
@@ -25,7 +27,8 @@ static void number_zones(struct volumes *volumes)
     volumes->zoned = zones > 1 && zones < volumes->count;
 }
 
-/* Volumes count in every state, so that a failure does not move the replicas of other volumes. */
+/* Computes the effective weights (shares.h). Volumes count in every state, so that a failure does
+ * not move the replicas of other volumes. */
 static void set_effective_weights(struct volumes *volumes)
 {
     struct share *shares = volumes->shares;
@@ -67,6 +70,8 @@ void volumes_zoning_changed(struct volumes *volumes, const struct volume *volume
         return;
     volumes_apply_zoning(volumes);
 
+    /* After a change of zone, make the next volumes_zone_opened() treat every zone as newly
+     * opened. */
     if (strcmp(before->zone, volume->facts.zoning.zone) != 0)
         for (size_t i = 0; i < volumes->count; i++)
             volumes->list[i]->zone_openness = 0;
@@ -85,9 +90,10 @@ static bool accepts_replicas(const struct volume *volume)
            volume_writable(volumes_state_of(volume, ""));
 }
 
-/* Returns a number that rises when a zone begins to accept replicas of more keys. The key
- * determines which disk of a volume is used, so a volume with a full or failed disk accepts only
- * some keys. Disks that refuse are counted, because a PUT may create one that accepts. */
+/* Returns a number that rises when a zone begins to accept replicas of more keys, and is SIZE_MAX
+ * if it accepts all. The key determines which disk of a volume is used, so a volume with a full or
+ * failed disk accepts only some keys. The disks that refuse are counted instead of those that
+ * accept, because a PUT may create one that accepts. */
 static size_t zone_openness(const struct volumes *volumes, size_t zone)
 {
     size_t openness = 0;
@@ -194,6 +200,9 @@ enum spreading volumes_spreading(struct volumes *volumes, const struct key *key,
 
     (void)pthread_rwlock_rdlock(&volumes->lock);
     find_holders(volumes, locations, volumes->zoned ? count : 0, &holders);
+
+    /* Look for a volume whose zone would still have fewer replicas than the fullest zone has
+     * now. */
     if (holders.most > 1 && holders.zones < wanted)
         for (size_t i = 0; i < volumes->count && !can; i++) {
             const struct volume *volume = volumes->list[i];
@@ -223,6 +232,8 @@ bool volumes_on_most_hosts(struct volumes *volumes, bool (*test)(const void *arg
     size_t hosts = 0, passing = 0;
 
     (void)pthread_rwlock_rdlock(&volumes->lock);
+
+    /* Each host is counted at its first volume, and passes if any of its volumes does. */
     for (size_t i = 0; i < volumes->count; i++) {
         bool is_first = !volumes->list[i]->facts.removed, passes = false;
         for (size_t j = 0; j < volumes->count && is_first; j++) {

@@ -22,8 +22,9 @@ static int compare_times(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* The median is used, so that a minority of wrong clocks has no effect. In a tie, the earlier time
- * is the safer one. While no volume responds, the last result stays in use. */
+/* Reports the median of the volumes' times, so that a minority of wrong clocks has no effect. Of
+ * two middle values, the earlier one is used, because it is the safer one. While no volume
+ * responds, the last result stays in use. */
 void check_report_dates(const struct health_check *health)
 {
     struct master *master = health->worker->master;

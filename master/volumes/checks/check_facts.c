@@ -31,6 +31,8 @@ static enum status decide_identity(void *arg, bool known UNUSED, struct volume_f
     return ST_OK;
 }
 
+/* This and the next two functions apply a change to the volume's current facts, when the registry
+ * gets to it. They return ST_CONFLICT if the change no longer applies. */
 static enum status decide_disks(void *arg, bool known UNUSED, struct volume_facts *facts)
 {
     const struct check *check = arg;
@@ -74,7 +76,9 @@ static bool may_save_facts(struct master *master)
     return master_may_write(master) && trust_may_maintain(master) && !index_health(master->index);
 }
 
-/* Saves any changes to the volume's disks. Modifies `facts`, which is the caller's copy. */
+/* Remembers the marks and stamps of the volume's disks, and saves any changes to its facts
+ * (disks.h). A volume that has an identity but has never been claimed is skipped. Modifies `facts`,
+ * which is the caller's copy. */
 static void save_disks(struct check *check, const char *name, struct volume_facts *facts)
 {
     struct master *master = check_master(check);
@@ -138,6 +142,8 @@ static bool leaves_behind(const struct check *check, const struct volume_report 
            trust_is_accepted(master) && trust_may_maintain(master);
 }
 
+/* Sets the fact `left_behind` if leaves_behind() is true, and clears it once this master owns the
+ * volume again. */
 static void save_left_behind(struct check *check, const char *name,
                              const struct volume_facts *facts, const struct volume_report *report,
                              bool ours)
@@ -156,12 +162,14 @@ static void save_left_behind(struct check *check, const char *name,
     submit_change(check, name, decide_left_behind);
 }
 
-/* `ours` is true if the volume belongs to this store. One change is saved at a time, and later
- * checks save the others. */
+/* Saves whatever the check has changed. `ours` is true if the volume belongs to this store. One
+ * change is saved at a time, and later checks save the others. */
 void check_save_facts(struct check *check, const struct volume_report *report, bool ours)
 {
     const char *name = check_volume_name(check);
     struct volume_facts facts;
+
+    /* A fresh volume's ID must be saved even if the table has it, because that clears `fresh`. */
     check->unsaved |= volumes_facts(check_master(check)->volumes, name, &facts) && facts.fresh;
 
     if (ours) {

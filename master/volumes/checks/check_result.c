@@ -64,7 +64,9 @@ static const char *find_hold(struct check *check, const char *name, struct volum
     return why ? why : votes_hold(check->health->votes);
 }
 
-/* Returns true if the volume belongs to this store. */
+/* Judges the owners in the report, starts any claims, and records the volume's vote. Returns true
+ * if the volume belongs to this store. A stale volume (stale.h) is marked as foreign, and votes as
+ * if it had not responded. */
 static bool judge_owners(struct check *check, const char *name, struct volume_report *report)
 {
     struct health_check *health = check->health;
@@ -85,6 +87,9 @@ static bool judge_owners(struct check *check, const char *name, struct volume_re
     if (!removed)
         ours = claims_check(check->claims, name, report, !trust_is_accepted(master));
 
+    /* Changes from a newer copy of the index mean that either the volume or this index is wrong.
+     * The volume is foreign and stale if the index has been accepted, and otherwise the index is
+     * marked as restored. */
     report->stale = report->foreign && claims_found_newer(check->claims);
     if (claims_found_newer(check->claims))
         mark_restored(health, report->unknown_shards ? report->why : NULL);
@@ -135,8 +140,9 @@ static void restrict_if_old(const struct master *master, const char *name,
     volume_explain_lack(name, report->kind, what, report->why, sizeof report->why);
 }
 
-/* A disk whose syncs take seconds would delay every write, so it counts as stalled. But if half of
- * the volumes have such disks, the store is only busy, and writes must keep all their replicas. */
+/* Marks a disk whose syncs take seconds as stalled, because it would delay every write. But if half
+ * of the volumes have such disks, the store is only busy, and writes must keep all their
+ * replicas. */
 static void stall_if_slow(struct check *check, struct volume_report *report)
 {
     struct volumes *volumes = check_master(check)->volumes;

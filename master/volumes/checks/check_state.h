@@ -17,10 +17,10 @@ struct check {
     struct http_call *call;            /* The check in progress, or NULL. */
     uint64_t started_ms;               /* When the last check was sent (loop_now_ms()). */
     struct registry_change change;     /* Saves the volume's ID or disks in the index. */
-    char id[IDENTITY_SIZE + 1];
-    struct zoning zoning;        /* The zone and weight that `change` saves. */
-    bool saving;                 /* `change` is in progress. */
-    bool decides;                /* See disks_update(). */
+    char id[IDENTITY_SIZE + 1];        /* The ID that `change` saves, or to which it applies. */
+    struct zoning zoning;              /* The zone and weight that `change` saves. */
+    bool saving;                       /* `change` is in progress. */
+    bool decides;                      /* See disks_update(). */
     struct http_call *name_call; /* The request from check_send_name() in progress, or NULL. */
     uint64_t name_sent_ms;       /* When the name was last sent, from loop_now_ms(), or 0. */
     bool open;                 /* A warning that the volume accepts unsigned requests was logged. */

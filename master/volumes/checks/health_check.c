@@ -58,6 +58,8 @@ static void check_finished(void *arg, struct http_call *call, enum status st)
     struct volume_report report = {.address = check->address, .sharing = &sharing};
     check->call = NULL;
 
+    /* Report the volumes' time at once after a first response, because it must be known before the
+     * volume is used. */
     bool had_date = check->date_ms;
     check_note_date(check, call, st);
     if (!had_date) /* This must be known before the volume is used. */
@@ -164,6 +166,7 @@ static void health_tick(void *arg)
     for (size_t i = 0; i < health->count; i++)
         report_completion(health->checks[i]);
 
+    /* `all` is true on every second tick, when the volumes that are up are due too. */
     uint64_t beat = beat_number(UP_PERIODS * PERIOD_MS);
     health->periods++;
     bool all = beat != health->beat || health->periods >= UP_PERIODS;
@@ -171,7 +174,8 @@ static void health_tick(void *arg)
     if (all)
         health->periods = 0;
 
-    /* A follower that rests checks only the sentinel at the full rate. */
+    /* An idle follower *rests*: it checks only the sentinel at the full rate, and the other volumes
+     * every IDLE_FOLLOWER_MS. When it stops resting, they are all due at once. */
     bool calm = is_calm(health);
     const char *sentinel = health->worker->master->sentinel;
     bool rests = calm && sentinel && !master_may_write(health->worker->master);
@@ -199,7 +203,8 @@ static void health_tick(void *arg)
             send_check(check);
     }
 
-    /* A follower keeps every tick, because a tick begins its epoch if it is elected. */
+    /* A calm leader skips every second tick. A follower keeps every tick, because a tick begins its
+     * epoch if it is elected. */
     unsigned periods = calm && master_may_write(health->worker->master) ? UP_PERIODS : 1;
     loop_timer_set(health->timer, beat_delay_ms(periods * PERIOD_MS));
 }

@@ -160,6 +160,9 @@ void probe_parse(struct volume_report *report, const char *text, size_t len)
     report->wake_hours = health.scrub.hours;
 
     copy_disks(report, &health);
+
+    /* Batches are used only if the volume accepts them under the path in its address, which is
+     * usually empty. */
     report->takes_batches = health.takes_batches && report->address &&
                             strcmp(health.batch_base, strchrnul(report->address, '/')) == 0;
     report->features = health.features;
@@ -222,6 +225,9 @@ struct http_call *probe_start(struct worker *worker, const char *address, const 
 
     if (volumes_spin_up_ms(worker->master->volumes, NULL))
         headers[count++] = HEADER_SPIN_UP ": 1";
+
+    /* `master` is filled in below. It is not sent by a master that has not joined the store, or has
+     * left it. */
     if (shards_self(worker->master->shards))
         headers[count++] = master;
     if (config->advertise)

@@ -298,7 +298,9 @@ static void describe_owner(struct ownership_case *disk_case, struct master *mast
         owned && strcmp(owner->store, disk_case->store) != 0 && index_is_blank(master->index);
 }
 
-/* Returns the state of a disk that this master does not own. */
+/* Returns the state of a disk that this master does not own. It is foreign if it belongs to another
+ * store or has unknown objects, and read-only otherwise. A disk that a newer index has written to
+ * is foreign too, except at startup, when the index is blamed instead. */
 static enum volume_state state_for(enum ownership owned, bool has_objects, bool starting)
 {
     bool refused = owned == OWNERSHIP_OTHER || (owned == OWNERSHIP_OLDER && !starting) ||
@@ -342,6 +344,8 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
 
     if (!sharing_applies(master, name, report))
         return false;
+
+    /* There is nothing to claim on a volume that reports no owners, or on a follower. */
     if (!report->owners || (master->cluster && !master_term(master)))
         return report->responded && !report->waits;
 
@@ -376,6 +380,8 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
     disk_case.has_epoch = index_epoch(master->index, &disk_case.epoch);
     self->epoch = disk_case.epoch;
 
+    /* The comparisons below rely on the order of enum ownership, which goes from best to worst.
+     * `best` is the best verdict that the state of the shards allows. */
     enum ownership root = OWNERSHIP_OTHER, best = OWNERSHIP_OURS;
     for (size_t i = 0; i < report->subvolume_count; i++) {
         struct subvolume_report *disk = &report->subvolumes[i];
@@ -387,6 +393,8 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
 
         describe_owner(&disk_case, master, found);
         enum ownership owned = ownership_judge(&disk_case, why);
+
+        /* A hold (claims_hold()) turns every possible claim into a wait. */
         if (claims->hold && (owned == OWNERSHIP_FREE || owned == OWNERSHIP_EMPTY)) {
             owned = OWNERSHIP_WAIT;
             (void)snprintf(why, sizeof why, "%s", claims->hold);
@@ -402,6 +410,8 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
             (void)snprintf(why, sizeof why, "%s", report->why);
         }
 
+        /* A root that this store owns shows that the volume has been claimed, so its other disks
+         * need not be empty. */
         if (is_root && found->owner.store[0] && owned <= OWNERSHIP_FREE)
             disk_case.fresh = false;
         if (is_root)
@@ -416,6 +426,7 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
              * is the current one. */
             owned = OWNERSHIP_WAIT;
 
+        /* On a WebDAV volume, writing the owner file both makes a claim and renews one. */
         if (plain && owned <= OWNERSHIP_FREE)
             plain_owner_write(claims->plain, self, owned == OWNERSHIP_FREE);
         if (owned == OWNERSHIP_OURS) {
@@ -458,6 +469,8 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
             report->foreign = state == VOLUME_FOREIGN;
         }
 
+        /* Prepare the claim on a disk of a larder-volume. A disk that only another shard owns has
+         * no epoch of this shard to replace. */
         bool usable = volume_erasable(disk->state);
         if (idle && claim && usable && !plain) {
             claim->claimable = owned == OWNERSHIP_FREE || owned == OWNERSHIP_EMPTY;
@@ -473,7 +486,8 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
         if (just_created && owned == OWNERSHIP_FREE && root == OWNERSHIP_OURS)
             continue;
 
-        /* Writes do not wait for the claim on a stalled disk. */
+        /* Count the claims for which writes should wait. They do not wait for a disk that has a
+         * problem or is stalled. */
         report->claims += usable && !why[0] && !disk->stalled_ms;
         if (disk->state < state)
             disk->state = state;

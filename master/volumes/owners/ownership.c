@@ -17,6 +17,8 @@
 #include <stdio.h>
 #include <string.h>
 
+/* Judges a disk without an owner. On a volume that this store has never claimed, it may be claimed
+ * only if it is empty. */
 static enum ownership judge_unowned(const struct ownership_case *disk, char why[OWNERSHIP_WHY])
 {
     if (!disk->has_epoch || disk->restored)
@@ -41,6 +43,8 @@ static enum ownership judge_epoch(const struct ownership_case *disk, char why[OW
     if (disk->has_epoch && strcmp(owner->epoch.id, disk->epoch.id) == 0)
         return OWNERSHIP_OURS;
 
+    /* If this index has everything that the owner wrote, the disk may be claimed once the owner has
+     * stopped. */
     if (disk->knows_epoch && disk->last >= owner->epoch.number) {
         if (!disk->has_epoch || disk->restored)
             return OWNERSHIP_WAIT;
@@ -57,6 +61,8 @@ static enum ownership judge_epoch(const struct ownership_case *disk, char why[OW
         return OWNERSHIP_WAIT;
     }
 
+    /* Otherwise the owner wrote changes that this index lacks. A master without an epoch may still
+     * be catching up, and a restored index is expected to be older, so both only wait. */
     if (!disk->has_epoch)
         return OWNERSHIP_WAIT;
     bool has_no_rival =
@@ -111,6 +117,8 @@ enum ownership ownership_judge(const struct ownership_case *disk, char why[OWNER
         return OWNERSHIP_OTHER;
     }
 
+    /* A disk of this store is free if it has no owner from this shard: only another shard has
+     * claimed it, or its owner line is a placeholder (plain_owner.c). */
     if (disk->other_shard || strcmp(owner->epoch.id, OWNER_NO_EPOCH) == 0)
         return disk->has_epoch && !disk->restored ? OWNERSHIP_FREE : OWNERSHIP_WAIT;
     return judge_epoch(disk, why);

@@ -10,6 +10,7 @@
 
 #include "common/format/owner.h"
 
+/* The verdicts are ordered from best to worst. */
 enum ownership {
     OWNERSHIP_OURS,
     OWNERSHIP_FREE,  /* The disk may be claimed. */

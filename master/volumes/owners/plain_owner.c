@@ -52,7 +52,7 @@ enum {
     /* No garbage is removed for this long after a claim. Another master may still be using the
      * volume, and needs time to notice the claim and stop. */
     CLEAN_MS = 10000,
-    COUNTS = 64
+    COUNTS = 64 /* The owner file ends with fewer spaces than this; see write_body(). */
 };
 
 enum step { HEALTH, IDENTITY, READ, WRITE };
@@ -72,7 +72,7 @@ struct plain_owner {
      * missing, this shard creates it, with a line that names the store but no epoch or master. */
     bool store_marker;
     unsigned leftovers; /* The number of files still to be deleted from a removed volume. */
-    bool has_id;
+    bool has_id;        /* IDENTITY has been done, and `id` has its result, which may be "". */
     /* This server has returned an owner file before. If it rejects the file later, that is a
      * failure, and no reason to use the server without an owner. */
     bool supports_owner;
@@ -82,17 +82,19 @@ struct plain_owner {
     bool refusal_logged;
     bool fresh;    /* The owner was read, and plain_owner_write() has not acted on it yet. */
     bool claiming; /* The pending or last write is a claim that has not been read back. */
-    bool ours;
-    bool written; /* This master has written the file, and has not seen another owner since. */
+    bool ours;     /* The last read found this master's line, and it is being renewed. */
+    bool written;  /* This master has written the file, and has not seen another owner since. */
     char id[IDENTITY_SIZE + 1];
     struct buf text;     /* The content of the owner file when it was last read. */
     uint64_t changed_ms; /* When `text` last changed (loop_now_ms()). */
+    /* These times are from loop_now_ms(): when the last request was sent, when the owner file was
+     * last read, when the next request is due, and when the last claim began. */
     uint64_t sent_ms, read_ms, due_ms, claimed_ms;
-    bool slow_read;          /* The last read of the owner file took longer than FRESH_MS. */
-    bool leaves;             /* The release deletes the owner file. */
-    unsigned released_shard; /* The shard whose owner file is being released. */
-    struct owner owner;      /* The owner that this master writes. */
-    unsigned count;
+    bool slow_read;                 /* The last read of the owner file took longer than FRESH_MS. */
+    bool leaves;                    /* The release deletes the owner file. */
+    unsigned released_shard;        /* The shard whose owner file is being released. */
+    struct owner owner;             /* The owner that this master writes. */
+    unsigned count;                 /* The number of calls of write_body(). */
     struct buf body;                /* The body of the PUT in progress. */
     struct http_call *release_call; /* The request that releases the volume, or NULL. */
 };
@@ -137,6 +139,8 @@ static void write_body(struct plain_owner *plain)
     buf_addf(&plain->body, "%*s\n", (int)(plain->count % COUNTS), "");
 }
 
+/* Starts a request for a file in the volume's /.larder/. A PUT writes the owner line if the file is
+ * an owner file, and otherwise the new shard list. Returns NULL if memory runs out. */
 static struct http_call *start(struct plain_owner *plain, const char *method, const char *address,
                                const char *file,
                                void (*done)(void *arg, struct http_call *call, enum status st),
@@ -165,6 +169,7 @@ static struct http_call *start(struct plain_owner *plain, const char *method, co
     return volume_request_at(plain->worker, address, path, SEND_ANONYMOUSLY, &spec);
 }
 
+/* Forgets what is known about the server, so that the next request is a HEALTH. */
 static void reset(struct plain_owner *plain)
 {
     plain->step = HEALTH;
@@ -211,6 +216,8 @@ plain_owner_request(struct plain_owner *plain, const char *address, const char *
         plain->step = HEALTH; /* Another master maintains the owner file now. */
         plain->claiming = plain->ours = false;
     }
+
+    /* A write must follow a recent read, so read the file again if that was too long ago. */
     if (plain->step == WRITE && loop_now_ms() - plain->read_ms > FRESH_MS) {
         plain->step = READ;
         plain->claiming = false;
@@ -247,6 +254,8 @@ static bool may_be_final(const struct plain_owner *plain, int status)
            (status < 500 || status == 501);
 }
 
+/* Handles a server that did not store or return the owner file. If that may be final, the server is
+ * used without an owner from now on. */
 static void refuse(struct plain_owner *plain, int status)
 {
     plain->claiming = plain->ours = false;
@@ -313,8 +322,8 @@ static bool note_content(struct plain_owner *plain, const char *text, size_t len
     return confirms || !plain->slow_read;
 }
 
-/* Handles the response to READ. If a claim was written successfully but cannot be read back, the
- * server does not store the file. */
+/* Handles the response to READ. `ours` stays false until claims.c has judged the owner. If a claim
+ * was written successfully but cannot be read back, the server does not store the file. */
 static void read_owner(struct plain_owner *plain, int status, const char *text, size_t len)
 {
     struct owner owner;
@@ -332,6 +341,7 @@ static void read_owner(struct plain_owner *plain, int status, const char *text, 
         refuse(plain, status);
 }
 
+/* Reports the volume as one disk, with the owner that was last read. */
 static void report_owner(const struct plain_owner *plain, struct volume_report *report)
 {
     report->subvolumes = calloc(1, sizeof *report->subvolumes);
@@ -383,6 +393,9 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
         probe_read(report, call, st);
         return true;
     }
+
+    /* During a round of plain_shards.c, there is a report only if the server has failed. That
+     * report is empty, which means "no response". */
     if (plain->shards.step != PLAIN_DONE)
         return !read_shards(plain, status, text);
 
@@ -414,6 +427,8 @@ bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume
             refuse(plain, status);
     }
 
+    /* If a new step has begun, there is no report yet, and its request is sent at once. A WRITE is
+     * followed by a pause instead. */
     if (plain->step != step && step != WRITE)
         return false;
 
@@ -470,6 +485,7 @@ bool plain_owner_has_claim(const struct plain_owner *plain)
 
 /* --- Releasing the volume --- */
 
+/* Handles the response to a release, and deletes the next of the `leftovers`, if any. */
 static void released(void *arg, struct http_call *call, enum status st)
 {
     struct plain_owner *plain = arg;
@@ -490,7 +506,8 @@ static void released(void *arg, struct http_call *call, enum status st)
                   st == ST_UNAVAILABLE ? "no response" : status_text(st ? st : ST_PEER));
 }
 
-/* Releases the volume, unless another master has claimed it since the previous read. */
+/* Handles the read that precedes a release. It deletes the owner file or marks it as released,
+ * unless another master has claimed the volume since the previous read. */
 static void release_if_ours(void *arg, struct http_call *call, enum status st)
 {
     struct plain_owner *plain = arg;
@@ -529,6 +546,9 @@ static void read_for_release(struct plain_owner *plain)
 
 void plain_owner_end(struct plain_owner *plain, bool leaves)
 {
+    /* The shards' common files are deleted only if the volume leaves a store with shards, and does
+     * not belong to another store by now. `written` is enough to release a volume that leaves, or
+     * whose last read was too slow to confirm the owner. */
     bool shared = leaves && shards_active(plain->worker->master->shards);
     bool ours = plain->ours || (plain->written && (leaves || plain->slow_read));
     const struct owner *first = plain_shards_first(&plain->shards);

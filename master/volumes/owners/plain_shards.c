@@ -109,6 +109,9 @@ void plain_shards_advance(struct plain_shards *shards, const char *text)
         buf_adds(&found->list, text);
         shards->read_ms = loop_now_ms();
         shards->hash = 0;
+
+        /* Choose the first owner file to read, or 0 for none; see step 3 above. `self > 1` yields
+         * the name of shard 1. */
         shards->current = shards->self ? shards->self > 1 : next_listed(&found->list, 1);
         break;
     default:
@@ -118,6 +121,8 @@ void plain_shards_advance(struct plain_shards *shards, const char *text)
     }
 
     shards->step = shards->current ? PLAIN_OWNER : PLAIN_DONE;
+
+    /* The other owners count as active while their files keep changing from round to round. */
     if (!shards->current && shards->hash != shards->hash_before) {
         shards->hash_before = shards->hash;
         shards->changed_ms = loop_now_ms();

@@ -49,7 +49,8 @@ void sharing_free(struct sharing *sharing)
 }
 
 /* Checks that the report is for this master's shard. It may be for another shard, because this
- * master may have become a shard during the check. */
+ * master may have become a shard during the check. A volume that reports no shard has responded for
+ * shard 1. */
 bool sharing_applies(const struct master *master, const char *name, struct volume_report *report)
 {
     const struct sharing *found = report->sharing;
@@ -64,7 +65,7 @@ bool sharing_applies(const struct master *master, const char *name, struct volum
                        "the larder-volume at %s is too old for a store with shards: upgrade it",
                        name);
     else
-        report->claims = 1;
+        report->claims = 1; /* This makes writes wait for the next check. */
     report->waits = true;
     return false;
 }
@@ -91,6 +92,8 @@ static enum ownership judge_without_shards(const struct judgment *judgment, stru
     if (judgment->root == OWNERSHIP_OURS)
         return OWNERSHIP_OURS;
 
+    /* This index is too old if the volume lists shards while the index is outdated or restored, or
+     * if a former shard's owner has changes that the index lacks. */
     bool listed = list->count > 1 || owner_has_left(list, 1);
     bool may_judge = trust_may_judge_volumes(judgment->master);
     bool older = listed && (judgment->root == OWNERSHIP_OLDER || !may_judge);
@@ -115,6 +118,8 @@ static enum ownership judge_without_shards(const struct judgment *judgment, stru
         return may_judge ? OWNERSHIP_OLDER : OWNERSHIP_WAIT;
     }
 
+    /* The volume may be used if it has no trace of shards, or already has the list that ends them.
+     * Otherwise that list must be sent first, once the former shards are inactive. */
     if (!list->number && last == list->last_name)
         return OWNERSHIP_OURS;
     if (!active && judgment->root == OWNERSHIP_FREE)
@@ -128,6 +133,8 @@ static bool same_masters(const struct owner_shard *a, const struct owner_shard *
            memcmp(a->masters, b->masters, a->masters_len) == 0;
 }
 
+/* Judges the volume for the shard `self`, which must wait if the volume's list says that it has
+ * left. If the volume needs this shard's list, that is appended to `new_list`. */
 static enum ownership judge_shard(const struct judgment *judgment, unsigned self,
                                   const struct shard_map *map, struct buf *new_list)
 {

@@ -82,6 +82,8 @@ bool stale_was_given_up(struct master *master, const struct volume_report *repor
     return true;
 }
 
+/* Returns true if the volume has ever been replaced, so that an older disk with its name may
+ * exist. */
 static bool had_predecessor(const struct volume_facts *facts)
 {
     return facts->replaced_ms || facts->local.disks[0].replacements;
@@ -133,7 +135,9 @@ static bool has_branched_earlier(struct master *master, const struct volume_repo
            report->owners->owner.epoch.number < index_sequence(master->index);
 }
 
-/* A master without an epoch may merely be catching up with the log. */
+/* A member is stale if it has the files of a volume that was given up, or if the store went on
+ * without it and it has changes that the index lacks. A master without an epoch does not judge the
+ * second case, because it may merely be catching up with the log. */
 bool stale_member(struct master *master, const char *name, const struct volume_report *report,
                   char why[VOLUMES_WHY])
 {
@@ -143,7 +147,8 @@ bool stale_member(struct master *master, const char *name, const struct volume_r
         !volumes_facts(master->volumes, name, &facts))
         return false;
 
-    /* A server can be added, or accepted as a replacement, before it has said what it is. */
+    /* Check a server that was added, or accepted as a replacement, before it had said what it
+     * is. */
     if ((facts.fresh || facts.replaced_ms) && shards_keep_volumes(master->shards) &&
         stale_was_given_up(master, report, why))
         return true;
@@ -159,7 +164,8 @@ bool stale_member(struct master *master, const char *name, const struct volume_r
     return true;
 }
 
-/* A member's disk counts as removed from when it is given up until a check finds its successor. */
+/* Returns true if the owner's location is a single disk that was given up. A member's disk counts
+ * as removed from when it is given up until a check finds its successor. */
 static bool is_given_up_disk(struct master *master, const struct owner *owner)
 {
     char volume[VOLUME_NAME_MAX + 1];
@@ -167,7 +173,8 @@ static bool is_given_up_disk(struct master *master, const struct owner *owner)
            disks_find(master->volumes, owner->location, volume);
 }
 
-/* A restored index does not know whether the disk has been replaced since. */
+/* A restored index keeps no disk out, because it does not know whether the disk has been replaced
+ * since. */
 void stale_keep_out_disks(struct master *master, const char *name, struct volume_report *report)
 {
     struct volume_facts facts;

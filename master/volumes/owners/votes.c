@@ -57,8 +57,8 @@ struct votes {
     size_t count;
     uint64_t started_ms;
     bool has_quorum;
-    bool has_keys; /* The index has been seen to contain a key. */
-    char hold[256];
+    bool has_keys;  /* The index has been seen to contain a key. */
+    char hold[256]; /* The reason that votes_hold() returns while there is no quorum. */
 };
 
 struct vote_count {
@@ -71,10 +71,13 @@ struct vote_count {
     size_t foreign;  /* Volumes that belong to another store. */
     size_t founders; /* Founders that belong to another store. */
     /* These count only volumes that take part in the quorum. */
+    /* The volumes that take part, and those of them that are unchecked, unjudged, or have
+     * responded. */
     size_t voters, unchecked, unjudged, responded;
     bool most_machines; /* Most machines of a managed cluster have a volume that responded. */
 };
 
+/* Returns true if the index has a key. Once it has had one, it is not read again. */
 static bool has_keys(struct votes *votes)
 {
     struct index_cursor cursor;
@@ -87,7 +90,8 @@ static bool has_keys(struct votes *votes)
     return st || votes->has_keys; /* If the index cannot be read, assume that it has keys. */
 }
 
-/* Returns true if the volume at position `i` has responded. */
+/* Returns true if the volume at position `i` has responded, which all votes after VOTE_NO_RESPONSE
+ * imply. */
 static bool has_responded(const void *arg, size_t i)
 {
     const struct votes *votes = arg;
@@ -167,8 +171,9 @@ static bool reaches_quorum(const struct votes *votes, const struct vote_count *c
     return is_tie(counts) && loop_now_ms() - votes->started_ms >= TIE_MS;
 }
 
-/* Returns the state of an empty index. A volume of another store is a reason to distrust it
- * even if other volumes accept the index, because a blank volume accepts any index. */
+/* Returns the state of an empty index. `accepts` is the number of volumes that belong to this
+ * store. A volume of another store is a reason to distrust the index even if other volumes accept
+ * it, because a blank volume accepts any index. */
 static enum trust_state judge_empty_index(const struct votes *votes,
                                           const struct vote_count *counts, size_t accepts)
 {
@@ -209,6 +214,8 @@ static enum trust_state judge_quorum(const struct votes *votes, const struct vot
     return is_tie(counts) ? TRUST_FULL : TRUST_NO_QUORUM;
 }
 
+/* Returns the state of trust that the votes lead to. The tests go from the most severe to the
+ * least, and the first one that finds a problem decides. */
 static enum trust_state judge(struct votes *votes, const struct vote_count *counts)
 {
     struct master *master = votes->master;
@@ -238,6 +245,9 @@ static enum trust_state judge(struct votes *votes, const struct vote_count *coun
     if (unsharded &&
         (counts->founders || (counts->foreign > 1 && 2 * counts->foreign >= counts->members)))
         return TRUST_MIXED;
+
+    /* An empty index reports no key as missing while a new volume is being checked, or while half
+     * of the volumes have never responded, because those may hold a store. */
     if (empty && counts->joining)
         return TRUST_CHECKING;
     bool is_unconfirmed = empty && counts->silent && 2 * counts->silent >= counts->members;

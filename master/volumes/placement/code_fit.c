@@ -10,6 +10,7 @@
 
 /* --- Single volumes, under the table's lock --- */
 
+/* Returns true if the volume is known not to support fragments. */
 static bool is_old(const struct volume *volume)
 {
     return volume->responded && volume->state != VOLUME_FOREIGN &&
@@ -23,6 +24,8 @@ static bool is_awaited(const struct volume *volume)
     return !volume->responded && !volume->lost;
 }
 
+/* Returns true if the volume has a disk for fragments. A full disk counts, as it does for
+ * volume_erasable(), because a conversion may use the reserve. */
 static bool has_accepting_disk(const struct volumes *volumes, const struct volume *volume)
 {
     for (size_t i = 0; i < volume->subvolume_count; i++) {
@@ -52,6 +55,8 @@ static bool adds_space(const struct volumes *volumes, const struct volume *volum
     return keeps_objects(volumes, volume, disk);
 }
 
+/* Returns true if the volume is in the set `which`. Each set adds a condition to those before
+ * it. */
 static bool is_among(const struct volumes *volumes, const struct volume *volume,
                      enum fragment_volumes which)
 {
@@ -66,6 +71,9 @@ struct zone_sizes code_fit_zones(struct volumes *volumes, enum fragment_volumes 
 {
     struct zone_sizes sizes = {0};
     (void)pthread_rwlock_rdlock(&volumes->lock);
+
+    /* A zone's number is the position of its first volume, so any other position counts no
+     * volumes. */
     for (size_t zone = 0; zone < volumes->count; zone++) {
         unsigned count = 0;
         for (size_t i = zone; volumes->list[zone]->zone == zone && i < volumes->count; i++)
@@ -100,6 +108,8 @@ bool code_fit_has_old_volume(struct volumes *volumes, char why[CODE_FIT_WHY])
     return name != NULL;
 }
 
+/* Returns true if the volumes in the set `which` can hold the code. Otherwise it writes the reason
+ * to `why`. */
 static bool has_enough(struct volumes *volumes, enum fragment_volumes which, struct code code,
                        unsigned replicas, char why[CODE_FIT_WHY])
 {

@@ -9,6 +9,7 @@
 #include "master/volumes/placement/code_fit.h"
 #include "master/volumes/placement/redundancy.h"
 
+/* Returns what the warning calls a zone in this store. */
 static const char *zone_word(const struct master *master)
 {
     struct redundancy_outlook outlook = redundancy_get_outlook(master->volumes, 1, 1);
@@ -26,10 +27,10 @@ bool code_warning(const struct master *master, char text[CODE_WARNING_SIZE])
     if (!code.data)
         return false;
 
-    /*
-     * Compare the failures of zones if the code survives fewer of them, and otherwise those of
-     * disks.
-     */
+    /* `before` and `after` are the numbers of failures that make an object unreadable, as replicas
+     * and as fragments. They count zones if the code survives the loss of at least one zone, but of
+     * fewer than the replicas do. Otherwise they count disks. `all.above[0]` is the number of
+     * zones. */
     struct zone_sizes all = code_fit_zones(master->volumes, FRAGMENT_MEMBERS);
     unsigned before = all.above[0] < replicas ? all.above[0] : replicas;
     unsigned after = zone_sizes_redundancy(&all, code);

@@ -18,7 +18,8 @@ static const double NEARLY_NOTHING = 0.005;
 /* Objects fit for as long as this part of all keys can get their replicas. */
 static const double NEARLY_ALL = 0.99;
 
-/* A volume or zone. Its `share` is the number of replicas that it gets of an average object. */
+/* A volume or zone. Its `share` is the number of replicas that it gets of an average object.
+ * divide() makes that proportional to `weight`, but keeps it between `least` and `most`. */
 struct receiver {
     double weight, least, most, share;
 };
@@ -45,7 +46,8 @@ struct model {
 
 /* --- Building the model, under the table's lock --- */
 
-/* Returns false if the volume accepts objects, but has not reported its file systems. */
+/* Adds the volume, and those of its disks that accept objects. Returns false if the volume accepts
+ * objects, but has not reported its file systems. */
 static bool add_volume(struct model *model, const struct volume *volume, unsigned subvolumes)
 {
     size_t position = model->volume_count++;
@@ -111,8 +113,9 @@ static int by_device_and_space(const void *left, const void *right)
     return (a->space < b->space) - (a->space > b->space);
 }
 
-/* Volumes with different reserves may share a file system. The smallest reserve then decides how
- * much it can hold. */
+/* Groups the disks by file system. The disk with the most usable space represents its file system.
+ * Volumes with different reserves may share one, and the smallest reserve then decides how much it
+ * can hold. */
 static void find_file_systems(struct model *model)
 {
     qsort(model->disks, model->disk_count, sizeof *model->disks, by_device_and_space);
@@ -194,6 +197,8 @@ static void divide(double total, struct receiver *list, size_t count)
  * of an object only if no other zone with fewer can accept it. */
 static void set_shares(struct model *model, unsigned replicas)
 {
+    /* Find the lowest number of replicas per zone at which nearly all replicas can be placed. Each
+     * zone then gets between `level` - 1 and `level`, as far as it accepts them. */
     unsigned level = 0;
     for (double placed = 0; level < replicas && placed < replicas * NEARLY_ALL;) {
         level++;
@@ -242,6 +247,7 @@ static uint64_t whole_bytes(double bytes)
     return (uint64_t)fmin(bytes, 0x1p62);
 }
 
+/* Fills the model for as long as new objects can get the number of replicas that they get now. */
 static struct forecast run(struct model *model, unsigned wanted, unsigned min_replicas)
 {
     double bytes = 0, bytes_in_zones = 0;
@@ -294,6 +300,8 @@ bool forecast_space(struct volumes *volumes, unsigned replicas, unsigned min_rep
     return known;
 }
 
+/* Returns true if nearly all keys can still get K+M fragments, with at most M in a zone if there
+ * are several zones. It also updates the model with find_accepting(). */
 static bool accepts_code(struct model *model, struct code code)
 {
     unsigned fragments = code_fragments(code);

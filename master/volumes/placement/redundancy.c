@@ -42,7 +42,9 @@ static struct position position_of(const struct volume *volume, const char *disk
     return (struct position){volume, zoned ? volume->zone : 0, report ? report->device : 0};
 }
 
-/* A device number includes the machine's boot ID, so it also identifies a disk across zones. */
+/* Returns true if two replicas may be on the same file system. A device number includes the
+ * machine's boot ID, so it also identifies a disk across zones. Two unknown devices are assumed to
+ * be the same unless their zones differ. */
 static bool on_same_disk(const struct position *a, const struct position *b)
 {
     return a->device == b->device && (a->device || a->zone == b->zone);
@@ -87,6 +89,8 @@ struct redundancy redundancy_of_locations(struct volumes *volumes, const char *c
     struct domains domains[RECORD_REPLICAS_MAX];
     struct redundancy found = {0};
     redundancy_find_domains(volumes, locations, count, chosen, domains);
+
+    /* Only the first location of a domain has its own bit, so each domain is counted once. */
     for (size_t i = 0; i < count; i++) {
         found.volumes += (unsigned)(domains[i].bits[DOMAIN_VOLUME] >> i & 1);
         found.disks += (unsigned)(domains[i].bits[DOMAIN_DISK] >> i & 1);
@@ -182,14 +186,17 @@ static bool zones_share_disk(const struct volumes *volumes)
     return false;
 }
 
-/* Placement uses as many zones as it can, but does not know which volumes share a disk. In the
- * worst case, it therefore picks those that do. */
+/* Returns the fewest disks that `found.volumes` files of a new object can end up on. Placement uses
+ * as many zones as it can, but does not know which volumes share a disk. In the worst case, it
+ * therefore picks those that do. Each zone still adds a disk, unless zones share one. */
 static unsigned fewest_disks(const struct volumes *volumes, bool zoned, struct redundancy found)
 {
     unsigned most = most_on_one_disk(volumes, zoned), disks = (found.volumes + most - 1) / most;
     return disks < found.zones && !zones_share_disk(volumes) ? found.zones : disks;
 }
 
+/* Returns the lowest redundancy that a new object can get. Only volumes that accept all keys can be
+ * relied on, but an object that is stored at all has --min-replicas replicas. */
 static struct redundancy redundancy_of_new_objects(const struct volumes *volumes, bool zoned,
                                                    unsigned replicas, unsigned min_replicas)
 {
@@ -200,6 +207,8 @@ static struct redundancy redundancy_of_new_objects(const struct volumes *volumes
         all += acceptance >= ACCEPTS_SLOWLY;
     }
 
+    /* If there are more volumes than replicas, placement may leave out the slow ones, so a zone
+     * counts only if it has a volume that is not slow. */
     for (size_t i = 0; zoned && i < volumes->count; i++)
         zones += zone_accepts(volumes, i, some > replicas ? ACCEPTS_ALL : ACCEPTS_SLOWLY);
     if (some < min_replicas)

@@ -23,7 +23,9 @@ static bool is_chosen(const struct spread *spread, const struct ranked *location
     return false;
 }
 
-/* Appends the best remaining location of a zone that is no worse than `worst`, if there is one. */
+/* Appends the best remaining location of a zone that is no worse than `worst`, if there is one. The
+ * best location fits best, then has the zone that was chosen least often, and then ranks
+ * highest. */
 static void add_best(struct spread *spread, size_t zone, enum spread_fit worst)
 {
     const struct ranked *best = NULL;
@@ -45,6 +47,8 @@ static void add_best(struct spread *spread, size_t zone, enum spread_fit worst)
         spread->chosen[spread->count++] = best;
 }
 
+/* Returns true if `a` ranks higher than `b` and fits equally well. Both point into `ranked`, which
+ * is in placement order. */
 static bool precedes(const struct spread *spread, const struct ranked *a, const struct ranked *b)
 {
     return a < b && spread->fit(spread->arg, a) == spread->fit(spread->arg, b);
