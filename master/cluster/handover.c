@@ -73,13 +73,15 @@ int handover_ask(struct http_fetcher *fetcher, const char *address, const char *
     return st ? 0 : http_fetch_status(fetcher);
 }
 
-/* Returns true if all waiting writes may continue. Usually that is because the leader has responded
- * to the request that this function sends. But it is also true if waiting would gain nothing:
+/*
+ * Returns true if all waiting writes may continue. Usually that is because the leader has responded
+ * to the request that this function sends. It also returns true if waiting would gain nothing:
  *
- * This master may be parked (member.h), or there may have been no leader for CLUSTER_HOLD_MS.
- * Clients then get their error at once. Or the leader may have kept its lease for that long without
- * responding. It is then probably unreachable only from this master, so clients may as well try
- * it. */
+ * - This master is parked (election_is_parked()), or there has been no leader for CLUSTER_HOLD_MS.
+ *   Clients then get their error at once.
+ * - The leader has kept its lease for CLUSTER_HOLD_MS without responding. It is then probably
+ *   unreachable only from this master, so clients may as well try it.
+ */
 static bool may_continue(struct handover *handover)
 {
     struct cluster *cluster = handover->cluster;

@@ -1,4 +1,5 @@
-/* Sends a request to every other running master; see peer_check.h.
+/*
+ * Sends a request to every other running master; see peer_check.h.
  *
  * Each check makes a new connection, because a firewall may admit the established ones. Its request
  * is padded in both directions, because a link may drop only large frames.
@@ -6,7 +7,8 @@
  * A *full* check sends the request on the new connection, which also tests the certificate. TLS
  * handshakes are expensive, so while nothing has changed since a recent full check, a check only
  * *knocks*, which means that it opens and closes a TCP connection. It then sends the request on an
- * established connection. */
+ * established connection.
+ */
 #include "master/cluster/peer_check.h"
 
 #include <errno.h>

@@ -38,9 +38,10 @@ void late_md5_stop(void *job);
 bool late_md5_idle(const void *job);
 void late_md5_free(void *job);
 
-/* Starts the work on a key whose MD5 is pending, unless it must wait for a retry (md5_retries.h) or
- * too many others are in progress. More may be in progress if `urgent` is set. Returns true if the
- * work is in progress, or can start once other work has ended. Either end wakes the janitor. */
+/* Starts the work on a key whose MD5 is pending, unless it must wait for a retry (md5_retries.h)
+ * or too many others are in progress. More may be in progress if `urgent` is set. Returns true if
+ * the work is in progress, or can start once the work on another key has ended. The end of any such
+ * work wakes the janitor. */
 bool late_md5_schedule(struct late_md5 *late, const struct key *key, bool urgent);
 
 /* Returns true if the MD5 of a key of this shard is pending and worth waiting for, and makes sure
