@@ -35,6 +35,8 @@ bool offsite_config_write(const char *name, const struct buf *text)
 {
     SCOPED_BUF path = BUF_INIT;
     (void)offsite_config_path("", &path);
+
+    /* Create the directory and its missing parents. */
     for (char *slash = path.data; slash && (slash = strchr(slash + 1, '/'));) {
         *slash = '\0';
         (void)mkdir(path.data, 0755);
@@ -68,11 +70,17 @@ bool offsite_config_delete(const char *name)
 static void set_value(struct buf *to, const char *value)
 {
     size_t len = strlen(value);
+
+    /* `quote` is the number of characters to drop at each end, which is 0 or 1. */
     size_t quote = len >= 2 && strchr("\"'", *value) && value[len - 1] == *value;
     buf_clear(to);
     buf_add(to, value + quote, len - 2 * quote);
 }
 
+/*
+ * Reads SOURCE and TARGET from the environment file of a copy that was set up by hand, if there is
+ * such a file.
+ */
 static void load_by_hand(struct offsite_config *config)
 {
     SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
@@ -92,6 +100,10 @@ static void load_by_hand(struct offsite_config *config)
     }
 }
 
+/*
+ * Sets those of the path variables that are unset from `saved`, which may be NULL. It then notes
+ * the values of all of them in `config->environment`, as absolute paths.
+ */
 static void load_environment(struct offsite_config *config, const struct json *saved)
 {
     json_begin(&config->environment);

@@ -1,6 +1,10 @@
 /*
  * Implements `larder offsite run`. Each attempt is a child process, which reads the configuration,
  * chooses a machine of the store, and runs follow's copy. The parent keeps the schedule.
+ *
+ * The *seal* is a file in TARGET that proves that TARGET is unchanged since the last round; see
+ * history_apply_seal(). follow_job.h says when the copy calls may_begin(), may_continue(),
+ * before_copy() and end_round().
  */
 #include <errno.h>
 #include <signal.h>
@@ -39,19 +43,19 @@ struct copy {
     struct offsite_config config;
     struct offsite_store store;
     struct offsite_target target;
-    dev_t device; /* The file system of a local TARGET, when its marker was last seen. */
-    bool once;
+    dev_t device;    /* The file system of a local TARGET, when its marker was last seen. */
+    bool once;       /* The attempt makes one copy, instead of following the store. */
     bool is_sealed;  /* TARGET may have a seal, which must go before any object changes. */
     struct buf seal; /* The seal that TARGET had when the attempt began. */
     struct rclone_counts counts;
     struct json *settings; /* The settings that TARGET has, or NULL if they are unknown. */
     uint64_t save_at_ms;   /* When the settings of all buckets are next saved. */
-    uint64_t report_at_ms;
+    uint64_t report_at_ms; /* No success is reported to the store before this time. */
 };
 
 /* --- One attempt --- */
 
-/* Returns 0 unless TARGET is an existing directory of this machine. */
+/* Returns the file system of TARGET, or 0 unless it is an existing directory of this machine. */
 static dev_t find_device(const struct copy *copy)
 {
     struct stat info;
@@ -66,6 +70,10 @@ static bool write_seal(const struct copy *copy, const char *seal)
     return offsite_target_write(copy->target.path.data, OFFSITE_SEAL, &text);
 }
 
+/*
+ * Checks that the store's machine and TARGET are still the right ones. It also notes TARGET's file
+ * system for may_continue(), and empties the seal, because TARGET is about to change.
+ */
 static bool may_begin(void *arg)
 {
     struct copy *copy = arg;
@@ -118,6 +126,7 @@ static void before_copy(void *arg, const struct buf *names, bool is_trusted)
         copy->save_at_ms = 0;
 }
 
+/* Returns false if a local TARGET is no longer on the file system that may_begin() has noted. */
 static bool may_continue(void *arg)
 {
     const struct copy *copy = arg;
@@ -127,7 +136,8 @@ static bool may_continue(void *arg)
     return false;
 }
 
-/* A store that cannot take the report does not make the copy incomplete. */
+/* Prints that the copy is complete, and reports that to the store. A store that cannot take the
+ * report does not make the copy incomplete. */
 static void report(struct copy *copy, const struct follow_round *round)
 {
     progress_print("The copy is complete: # object~ copied, # deleted.",
@@ -148,6 +158,10 @@ static void report(struct copy *copy, const struct follow_round *round)
     copy->report_at_ms = loop_now_ms() + (uint64_t)OFFSITE_REPORT_SECONDS * 1000;
 }
 
+/*
+ * Saves the settings of all buckets if that is due, and always before a report and after a single
+ * copy. It then seals TARGET after a single copy, and reports a complete copy.
+ */
 static bool end_round(void *arg, const struct follow_round *round)
 {
     struct copy *copy = arg;
@@ -194,6 +208,7 @@ static bool prepare(struct copy *copy)
     return true;
 }
 
+/* Prints the objects whose names TARGET cannot hold. `misfits` has one name per line. */
 static void name_misfits(struct buf *misfits)
 {
     if (!misfits->len)
@@ -243,8 +258,9 @@ static int attempt(const struct offsite_options *options, bool once)
 
 /* --- The schedule --- */
 
-/* A repeated signal would end the child at once. The child therefore leaves the process group that
- * gets Ctrl-C, and is stopped with SIGINT, since systemd also sends it SIGTERM. */
+/* Runs one attempt in a child process, and returns its exit status. A repeated signal would end the
+ * child at once. The child therefore leaves the process group that gets Ctrl-C, and is stopped with
+ * SIGINT, since systemd also sends it SIGTERM. */
 static int attempt_in_child(const struct offsite_options *options, bool once)
 {
     (void)!output_flush();
@@ -260,6 +276,7 @@ static int attempt_in_child(const struct offsite_options *options, bool once)
         return EXIT_FAILED;
     }
 
+    /* The status stays -1 if an interrupt arrives before the child has exited. */
     int status = -1;
     while (!interrupt_seen() && !waitpid(child, &status, WNOHANG))
         interrupt_sleep(POLL_MS);
@@ -270,6 +287,10 @@ static int attempt_in_child(const struct offsite_options *options, bool once)
     return WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_FAILED;
 }
 
+/*
+ * Returns when the next attempt begins. After a nightly copy has succeeded, that is the next time
+ * that the local clock shows NIGHTLY_HOUR.
+ */
 static time_t next_attempt(bool nightly, int result)
 {
     time_t now = time(NULL);
@@ -327,7 +348,8 @@ int offsite_run_copy(const struct offsite_options *options)
         if (once)
             return result;
 
-        /* An empty store is retried too, so that the copy continues after a restore. */
+        /* EXIT_TROUBLE means that follow has refused to copy, as it does if the store is empty.
+         * That is retried too, at the nightly pace, so that the copy continues after a restore. */
         time_t next = next_attempt(nightly || result == EXIT_TROUBLE, result);
         while (time(NULL) < next && !interrupt_seen())
             interrupt_sleep(1000);

@@ -23,7 +23,8 @@
 
 enum { RESTORE_KEY_MS = 24 * 60 * 60 * 1000 };
 
-/* Copies only the certificates, because a PEM file may also hold a TLS key. */
+/* Puts the CA certificates into the token if the masters use HTTPS. It copies only the
+ * certificates, because a PEM file may also hold a TLS key. */
 static bool add_ca(struct offsite_token *token)
 {
     const char *path = getenv("LARDER_TLS_CA");

@@ -41,7 +41,8 @@ static bool remove_other_copy(const char *name)
     return true;
 }
 
-/* The user has written this file, so it is kept under another name. */
+/* Renames the environment file of a copy that was set up by hand, if there is one. It is not
+ * deleted, because the user has written it. */
 static bool retire_file_by_hand(void)
 {
     SCOPED_BUF from = BUF_INIT, to = BUF_INIT;
@@ -63,6 +64,8 @@ static bool remove_own_copy(struct offsite_config *config)
 
     if (!offsite_disable() || !retire_file_by_hand())
         return false;
+
+    /* Delete the configuration, and the file of any pause. */
     if (!offsite_config_delete(OFFSITE_CONFIG_FILE) || !offsite_resume())
         return false;
 

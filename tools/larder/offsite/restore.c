@@ -2,6 +2,8 @@
  * Runs `larder offsite restore`. It first examines the store and TARGET, and prints a plan. It then
  * pauses the copy, and restores one bucket after the other. It never changes TARGET. A
  * later run knows an unfinished bucket by the policy that closes it.
+ *
+ * `target.store` is "" if TARGET has no marker (target.h), as with a copy that was set up by hand.
  */
 #include <ctype.h>
 #include <fcntl.h>
@@ -50,14 +52,15 @@ struct restore {
     struct offsite_store store;
     struct offsite_target target;
     struct remote s3;
-    struct json *saved;
+    struct json *saved; /* The settings of all buckets in TARGET, or NULL. */
 
     struct bucket *buckets;
     size_t count, capacity;
+    /* The plan has found something that the user must confirm, or that forbids the restore. */
     bool needs_consent, is_unsafe;
 
     struct restore_counts counts;
-    uint64_t created, omitted_settings;
+    uint64_t created, omitted_settings; /* The buckets created, and the settings left out. */
 };
 
 static bool fail_for_memory(void)
@@ -162,7 +165,8 @@ static bool open_target(struct restore *restore)
 
 /* --- 3. The plan --- */
 
-/* Returns what `path` selects in the folder, or NULL if it lies elsewhere. */
+/* Returns what `path` selects in the folder, which is "" for all of it. Returns NULL if `path` lies
+ * elsewhere. */
 static const char *part_in(const char *path, const char *folder)
 {
     const char *rest = *path ? text_after_prefix(path, folder) : "";
@@ -171,7 +175,9 @@ static const char *part_in(const char *path, const char *folder)
     return *rest == '/' ? rest + 1 : NULL;
 }
 
-/* rclone sets the marker's time too, so the marker shows if `cp -r` has rewritten all files. */
+/* Returns whether TARGET is a local directory whose files are as rclone has written them. rclone
+ * sets the marker's time too, so the marker shows if `cp -r` has rewritten all files. Without a
+ * marker, only this machine's configured TARGET counts. */
 static bool is_own_directory(const struct restore *restore)
 {
     const char *path = restore->target.path.data;
@@ -215,6 +221,10 @@ static bool select_folder(struct restore *restore, const char *folder)
     return true;
 }
 
+/*
+ * Adds the buckets that have saved settings or a folder in TARGET, or just that of --copy-of. This
+ * splits `target.entries` in place.
+ */
 static bool select_buckets(struct restore *restore)
 {
     if (restore->copy_of.len)
@@ -270,6 +280,10 @@ static void show_objects(const struct restore *restore, const struct bucket *buc
         where);
 }
 
+/*
+ * Marks the restore as unsafe if the settings depend on objects' tags, unless --without-tags was
+ * given.
+ */
 static void check_tags(struct restore *restore, const struct bucket *bucket,
                        const struct json *settings)
 {
@@ -286,6 +300,7 @@ static void check_tags(struct restore *restore, const struct bucket *bucket,
                                   "without tags, and then add --without-tags");
 }
 
+/* Marks the restore as unsafe if the existing bucket lacks a protection that the copy has. */
 static void check_protection(struct restore *restore, const struct bucket *bucket,
                              const struct json *present)
 {
@@ -329,7 +344,8 @@ static void judge_bucket(struct restore *restore, const struct bucket *bucket,
     }
 }
 
-/* Returns whether the bucket is more than an empty folder that rclone has left in TARGET. */
+/* Returns whether the bucket is more than an empty folder that rclone has left in TARGET. A bucket
+ * without objects counts if all of it is selected, and it has saved settings or is unfinished. */
 static bool has_content(const struct bucket *bucket)
 {
     bool is_known = bucket->saved || bucket->is_closed;
@@ -357,7 +373,8 @@ static bool plan_bucket(struct restore *restore, struct bucket *bucket)
     return true;
 }
 
-/* A store without access keys can neither close a bucket, nor enforce a Deny. */
+/* Refuses to restore protected objects into a store without access keys, which can neither close a
+ * bucket nor enforce a Deny. */
 static bool check_access_keys(const struct restore *restore)
 {
     bool needs_keys = restore->target.needs_keys;
@@ -447,6 +464,10 @@ static bool get_consent(const struct restore *restore)
 
 /* --- 4. The changes --- */
 
+/*
+ * Restores one bucket, and returns whether that is finished. A new bucket is created closed, and is
+ * opened only after its objects and settings have arrived.
+ */
 static bool restore_bucket(struct restore *restore, const struct bucket *bucket)
 {
     bool overwrites = restore->options->overwrite;
@@ -514,7 +535,9 @@ static bool pause_copy(const char *path, bool *may_resume)
     return offsite_interrupt();
 }
 
-/* After a failure, the copy stays paused, because it would delete what has not come back yet. */
+/* Pauses the copy, and restores the buckets. After a failure, the copy stays paused, because it
+ * would delete what has not come back yet. A restore that has finished also returns false if it has
+ * met an unreadable object or an incomplete file, or has left out a setting. */
 static bool carry_out(struct restore *restore)
 {
     bool pauses = !restore->options->settings_only && restore->config.origin != OFFSITE_NONE;

@@ -31,6 +31,10 @@ static bool run_selected(const struct restore_objects *objects, struct rclone_ru
     const char *all[WORDS_MAX] = {"--no-unicode-normalization"};
     size_t count = 1;
 
+    /*
+     * Build a filter for the object, with its wildcards escaped, and one for the folder of that
+     * name.
+     */
     buf_adds(&object, "--include=/");
     for (const char *at = objects->only; *at; at++)
         buf_addf(&object, "%s%c", strchr("\\*?[]{}", *at) ? "\\" : "", *at);
@@ -69,7 +73,7 @@ static bool was_present(const struct restore_objects *objects, const char *name)
     return count && bsearch(&hash, objects->present.data, count, sizeof hash, hash_order);
 }
 
-/* Reads a line "SIZE;NAME". */
+/* Counts an object of TARGET, from a line "SIZE;NAME". */
 static void note_saved(void *arg, const char *line)
 {
     struct restore_objects *objects = arg;
@@ -91,6 +95,8 @@ static bool list(struct restore_objects *objects, const struct buf *path, const 
     bool good =
         run_selected(objects, &run,
                      RCLONE_WORDS("lsf", "--recursive", "--files-only", format, "--", path->data));
+
+    /* A folder that does not exist counts as empty. */
     bool is_absent = run.found_no_directory && !objects->count;
     if ((good || is_absent) && buf_ok(&objects->present))
         return true;
@@ -118,9 +124,11 @@ bool restore_objects_survey(struct restore_objects *objects, bool bucket_exists)
 struct pass {
     const struct restore_objects *objects;
     struct progress *progress; /* May be NULL. */
-    struct buf *to_replace;    /* Unless it is NULL, this gets the names that would be kept. */
+    /* With --overwrite, this gets the names of the existing objects that differ or cannot be read.
+     * Otherwise it is NULL, and those objects are kept. */
+    struct buf *to_replace;
     bool has_replaced;         /* Every object should be identical by now. */
-    uint64_t compared, errors;
+    uint64_t compared, errors; /* The objects compared, and the errors that rclone has logged. */
     struct restore_counts counts;
 };
 
@@ -138,8 +146,9 @@ static void on_logged(void *arg, const char *line)
                      message);
 }
 
-/* The header protects an object that a client writes after rclone has listed its folder. rclone's
- * exit status is ignored, because the comparison finds whatever has not arrived. */
+/* Copies the objects that the store lacks. The header protects an object that a client writes after
+ * rclone has listed its folder. rclone's exit status is ignored, because the comparison finds
+ * whatever has not arrived. */
 static void copy_absent(const struct restore_objects *objects)
 {
     static const char header[] = "--header=" HEADER_KEEP_EXISTING ":true";
@@ -211,7 +220,8 @@ static void on_compared(void *arg, const char *line)
     }
 }
 
-/* Returns whether every object has been compared. rclone also fails if it finds a difference. */
+/* Compares the objects, and returns whether all of them were compared, even if some differ. rclone
+ * also fails if it finds a difference, so its failure counts only if it has reported none. */
 static bool compare(struct pass *pass)
 {
     const struct restore_objects *objects = pass->objects;
@@ -251,6 +261,10 @@ static bool replace(struct pass *pass, const struct buf *names)
     *pass = (struct pass){objects, .has_replaced = true};
     good &= compare(pass);
 
+    /*
+     * The second comparison has counted the overwritten objects as identical, because the store had
+     * them before. Count them as restored instead.
+     */
     if (pass->counts.identical > untouched) {
         pass->counts.restored += pass->counts.identical - untouched;
         pass->counts.identical = untouched;

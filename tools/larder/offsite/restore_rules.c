@@ -11,8 +11,9 @@
 #include "tools/larder/import/digest.h"
 #include "tools/larder/import/minio_policy.h"
 
-/* The quota and the encryption rules could refuse the restore's own uploads, and the public access
- * block could refuse the ACL. The policy opens the bucket. */
+/* Most settings follow the objects, because the quota and the encryption rules could refuse the
+ * restore's own uploads. The ACL precedes the public access block, which could refuse it. The
+ * policy is last, because it opens the bucket. */
 const struct restored_setting restored_settings[] = {
     {"versioning", "versioning", RESTORE_BEFORE_OBJECTS, .protects = true},
     {"object-lock", "object lock", RESTORE_BEFORE_OBJECTS, .protects = true, .is_shown = true},
@@ -42,7 +43,8 @@ static struct json *parse_json(const char *text)
 
 /* --- The file --- */
 
-/* Leaves out the owner's grants. They give the owner nothing, but would count under a new owner. */
+/* Appends an ACL without the owner's grants, or nothing if it has no others. Those grants give the
+ * owner nothing, but would count under a new owner. */
 static void add_acl(struct buf *out, const struct xml *root)
 {
     const char *owner = xml_text(xml_child(root, "Owner"), "ID");
@@ -63,6 +65,11 @@ void restore_put_setting(struct buf *out, const char *name, const char *document
 {
     SCOPED_XML *root = parse_xml(document);
     SCOPED_BUF text = BUF_INIT;
+
+    /*
+     * A document that is not XML, such as a policy, is saved as it is. XML with an empty root sets
+     * nothing.
+     */
     if (!root)
         buf_adds(&text, document);
     else if (!strcmp(name, "acl"))
@@ -75,6 +82,10 @@ void restore_put_setting(struct buf *out, const char *name, const char *document
     out->failed |= !buf_ok(&text);
 }
 
+/*
+ * Returns whether a restore can apply the saved setting. A policy must be a JSON object other than
+ * the closing policy, and any other setting must be known, and be XML.
+ */
 static bool is_valid_document(const char *name, const char *text)
 {
     if (!strcmp(name, "policy")) {
@@ -206,7 +217,8 @@ static uint64_t digest_of(const struct json *statement)
     return import_digest(&text);
 }
 
-/* The same Deny without its conditions counts too, because it denies at least as much. */
+/* Returns whether the policy has this Deny statement. The same Deny without its conditions counts
+ * too, because it denies at least as much. */
 static bool has_deny(const struct json *policy, const struct json *deny)
 {
     SCOPED_BUF unconditional = BUF_INIT;

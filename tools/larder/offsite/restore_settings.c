@@ -67,7 +67,7 @@ void restore_show_differences(const struct json *saved, const struct json *prese
 
 /* --- Changes --- */
 
-/* An empty text deletes the setting. */
+/* Sends one setting of the bucket to the store, or deletes the setting if `text` is empty. */
 static bool put(struct remote *store, const char *bucket, const char *name, const char *text)
 {
     char query[32];
@@ -90,6 +90,10 @@ static void report_omission(const char *bucket, const char *title, const char *w
                  title, bucket, why, text);
 }
 
+/*
+ * Applies the saved settings of one phase. If the store refuses a setting that does not protect the
+ * bucket, that setting is printed and counted in `*omitted`. Any other failure ends the phase.
+ */
 static bool apply_phase(struct remote *store, const char *bucket, const struct json *saved,
                         enum restore_phase phase, uint64_t *omitted)
 {

@@ -36,8 +36,9 @@ bool offsite_fetch_settings(struct client *client, const char *bucket, struct js
     return *settings != NULL;
 }
 
-/* Leaves `text` empty if TARGET has no settings. A filter selects the file, because rclone 1.60
- * finds an earlier version only in a listing. */
+/* Reads SETTINGS_FILE, or NEXT_FILE if a replacement was interrupted. `text` stays empty if TARGET
+ * has neither. A filter selects the file, because rclone 1.60 finds an earlier version only in a
+ * listing. */
 static bool read_file(const char *path, struct buf *text)
 {
     static const char *const names[] = {SETTINGS_FILE, NEXT_FILE};
@@ -87,12 +88,15 @@ bool offsite_load_settings(const char *path, struct json **saved)
     return false;
 }
 
+/* Begins a line for the next item of the array. The first item follows only the "[". */
 static void begin_bucket(struct buf *out)
 {
     buf_adds(out, out->len > 1 ? ",\n" : "\n");
 }
 
-/* Keeps the `old` settings if the bucket's cannot be read, or if its restore is unfinished. */
+/* Appends the bucket's current settings to the array. It appends the `old` settings instead, if
+ * there are any, if the bucket's cannot be read or its restore is unfinished. Returns false if they
+ * could not be read. */
 static bool add_current(struct buf *out, struct client *client, const char *bucket,
                         const struct json *old, enum saving saving)
 {

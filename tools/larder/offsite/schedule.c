@@ -43,6 +43,7 @@ bool offsite_lock(bool is_optional)
     if (file < 0)
         return is_optional;
 
+    /* The file stays open, so that the lock lasts until the process exits. */
     if (!fcntl(file, F_SETLK, &(struct flock){.l_type = F_WRLCK}))
         return true;
     output_error("the copy is already running; see 'larder offsite status'");

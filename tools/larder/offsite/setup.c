@@ -38,6 +38,10 @@ struct setup {
 
 /* --- Checks --- */
 
+/*
+ * Checks that any copy that this machine already has is one of the whole store, goes to the same
+ * TARGET, and is not paused.
+ */
 static bool check_earlier_copy(const struct setup *setup)
 {
     const struct offsite_config *config = &setup->config;
@@ -54,6 +58,10 @@ static bool check_earlier_copy(const struct setup *setup)
         return false;
     }
 
+    /*
+     * A copy that was set up by hand has a path after the colon if it covers only part of the
+     * store.
+     */
     const char *colon = strrchr(buf_text(&config->source), ':');
     if (colon && colon[strspn(colon, ":/")]) {
         output_error(
@@ -70,6 +78,10 @@ static bool has_file(const struct buf *dir, const char *name)
     return !access(offsite_target_join(buf_text(dir), name, &path), F_OK);
 }
 
+/*
+ * Checks that a local TARGET is outside the store, and that its disk is mounted. `is_new` says that
+ * it is empty or absent.
+ */
 static bool check_directory(const char *path, bool is_new)
 {
     /* Find the file system, and any directory of a store, among the path's ancestors. */
@@ -109,6 +121,10 @@ static bool has_bucket(const struct setup *setup, const char *name, size_t len)
     return false;
 }
 
+/*
+ * Checks that the copy would delete nothing in TARGET that may be needed (target_rules.h). It also
+ * fills `setup->buckets`.
+ */
 static bool check_contents(struct setup *setup)
 {
     SCOPED_BUF why = BUF_INIT, stray = BUF_INIT;
@@ -136,6 +152,10 @@ static bool check_contents(struct setup *setup)
         facts.marker =
             strcmp(marked, setup->store.token.store) ? MARKER_OF_OTHER_STORE : MARKER_OF_STORE;
 
+    /*
+     * Classify the names at the top of TARGET. `stray` gets an example for the error, preferably a
+     * file.
+     */
     for (const char *at = buf_text(&setup->target.entries); *at; at += strcspn(at, "\n") + 1) {
         size_t len = strcspn(at, "/\n");
         bool is_folder = at[len] == '/', is_stray = !is_folder || !has_bucket(setup, at, len);
@@ -179,7 +199,8 @@ static bool check_contents(struct setup *setup)
     return false;
 }
 
-/* A store has many addresses, so this writes a file to the remote, and asks the store for it. */
+/* Checks that a remote TARGET is not a bucket of the store itself. A store has many addresses, so
+ * this writes a file to the remote, and asks the store for it. */
 static bool check_remote(const struct setup *setup)
 {
     const char *base = buf_text(&setup->target.base), *folder = strrchr(base, ':');
@@ -224,8 +245,8 @@ static bool check_target(struct setup *setup)
 
 /* --- Changes --- */
 
-/* Writes the marker. If it named another store, what follow remembers about this path proves
- * nothing about the files that are there now. */
+/* Writes the marker, unless it is right already. If it named another store, follow's history is
+ * marked as doubtful, because that proves nothing about the files that are there now. */
 static bool claim_target(const struct setup *setup)
 {
     const struct offsite_token *token = &setup->store.token;
@@ -248,7 +269,8 @@ static bool claim_target(const struct setup *setup)
     return offsite_target_mark(target->path.data, token->store, needs_keys);
 }
 
-/* On a disk with exFAT, for example, the object "a" would silently replace the object "A". */
+/* Refuses a file system that ignores case, by looking for the marker's folder in upper case. On a
+ * disk with exFAT, for example, the object "a" would silently replace the object "A". */
 static bool check_case(const struct buf *path)
 {
     if (!offsite_path_is_local(buf_text(path)) || !has_file(path, "@LARDER"))
@@ -264,7 +286,8 @@ static bool lacks_attributes(const char *base)
            errno == ENOTSUP;
 }
 
-/* Makes the store expect the copy. A store that cannot do so yet must not prevent a backup. */
+/* Chooses the copy's name, and makes the store expect the copy. A failure is only printed, because
+ * a store that cannot do so yet must not prevent a backup. */
 static void announce(struct setup *setup)
 {
     struct offsite_config *config = &setup->config;
@@ -306,6 +329,8 @@ static bool save(struct setup *setup)
     else if (replaces_key)
         say("To revoke the previous token, run 'larder key remove %s' in the store.\n",
             old->access_key);
+
+    /* The saved token needs its access key, so closing the store must not remove that. */
     setup->store.owns_key = false;
     return true;
 }
@@ -353,6 +378,11 @@ static bool configure(struct setup *setup)
     return true;
 }
 
+/*
+ * Makes the first copy in the foreground, and then starts the schedule. The units are enabled
+ * before that copy, but only the nightly timer is started then, because the continuous unit would
+ * compete for the lock.
+ */
 static int start(bool nightly)
 {
     bool has_units = offsite_has_units();

@@ -38,9 +38,10 @@ static bool list_copies(struct client *client, const char *name)
     return is_current;
 }
 
+/* Prints the state of the copy that was set up on this machine, and returns whether all is well. */
 static bool check_own_copy(struct offsite_config *config)
 {
-    /* A remote's parameters may contain secrets. */
+    /* Omit a remote's parameters, which follow a comma, because they may contain secrets. */
     const char *target = buf_text(&config->target);
     size_t shown = offsite_path_is_local(target) ? strlen(target) : strcspn(target, ",");
     bool is_running = offsite_is_running();
@@ -69,6 +70,10 @@ static bool check_own_copy(struct offsite_config *config)
     return is_well;
 }
 
+/*
+ * Returns whether this machine's copy is in order or, if it has none, all copies of the store are.
+ * With `names_store`, the user has named a store, so this machine's copy is ignored.
+ */
 static bool check(struct offsite_config *config, bool names_store)
 {
     if (!names_store && !offsite_config_load(config))

@@ -80,7 +80,8 @@ void offsite_remove_local_key(const char *name)
 
 /* --- The token --- */
 
-/* An empty pipe is an error. If `ssh` has failed, the store on this machine is the wrong store. */
+/* Reads the token from standard input. An empty pipe is an error, and does not select the store on
+ * this machine, which would be the wrong store if `ssh` has failed. */
 static bool read_input(struct buf *text)
 {
     if (!poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, SILENT_WAIT_MS))
@@ -108,6 +109,8 @@ bool offsite_store_get_token(struct offsite_store *store, const struct offsite_o
     struct stat input;
     const char *words[] = {"offsite", "token", restores ? "--restore" : NULL,
                            options->without_tags ? "--without-tags" : NULL, NULL};
+
+    /* A terminal or /dev/null has no token, so the store on this machine is asked for one. */
     bool is_local = options->local || fstat(STDIN_FILENO, &input) || S_ISCHR(input.st_mode);
     bool has_text = is_local ? run_larder(words, &text) : read_input(&text);
     if (!has_text)
@@ -186,6 +189,7 @@ static bool extend_rclone_trust(const struct offsite_token *token)
     return !setenv(name, path, 1);
 }
 
+/* Defines OFFSITE_REMOTE in the environment, which every later rclone inherits. */
 static bool define_remote(const struct offsite_store *store)
 {
     const char *settings[][2] = {
@@ -227,6 +231,10 @@ bool offsite_fetch_store_id(struct client *client, char id[IDENTITY_SIZE + 1])
     return false;
 }
 
+/*
+ * Checks that the master that responds belongs to the token's store, and sets the URL of `s3` to
+ * its S3 endpoint.
+ */
 static bool find_endpoint(struct offsite_store *store, struct endpoint *s3)
 {
     char id[IDENTITY_SIZE + 1];

@@ -21,6 +21,7 @@ enum { LAYERS_MAX = 8 };
 
 bool offsite_path_is_local(const char *path)
 {
+    /* A remote has a colon before any slash. */
     return path[strcspn(path, ":/")] != ':';
 }
 
@@ -87,8 +88,9 @@ static const char *remote_setting(const struct json *remotes, const char *path, 
     return value ? value : string_member(json_member(remotes, buf_text(&name)), setting);
 }
 
-/* Finds the base, and returns whether a crypt remote lies above it. Such a remote encrypts the
- * names of its folders, so the base is then that of the whole remote. */
+/* Sets `target->base`, by following each remote that wraps another remote or a directory. Returns
+ * whether one of them is a crypt remote. Such a remote encrypts the names of its folders, so the
+ * base is then that of the whole remote. */
 static bool find_base(struct offsite_target *target)
 {
     SCOPED_BUF dump = BUF_INIT, below = BUF_INIT;
@@ -215,7 +217,8 @@ static void note_undecryptable(void *found, const char *line)
                       !strstr(line, OFFSITE_RESERVED);
 }
 
-/* With a wrong passphrase, a remote seems to be empty. Only rclone's debug log says otherwise. */
+/* Checks that a crypt remote can decrypt its names. With a wrong passphrase, a remote seems to be
+ * empty, and only rclone's debug log says otherwise. */
 static bool check_passphrase(const char *path)
 {
     SCOPED_BUF line = BUF_INIT, root = BUF_INIT;

@@ -11,9 +11,12 @@ enum target_verdict target_rules_judge(const struct target_facts *facts)
         return TARGET_HAS_OTHER_FILES;
     if (facts->marker == MARKER_OF_STORE)
         return TARGET_USABLE;
+
+    /* TARGET is empty. If it once had this machine's marker, its disk is probably not mounted. */
     if (!is_of_other_store && !facts->has_folders)
         return facts->is_configured ? TARGET_VANISHED : TARGET_USABLE;
 
+    /* TARGET may hold a copy that is not marked as this store's, so it needs --take-over. */
     if (facts->is_store_empty)
         return TARGET_AWAITS_RESTORE;
     if (is_of_other_store && !facts->takes_over)

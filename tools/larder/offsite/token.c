@@ -39,6 +39,11 @@ static bool read_members(struct offsite_token *token, const struct json *json)
     token->restores = json_bool(json_member(json, "restores"), false);
     buf_adds(&token->masters, string_member(json, "masters"));
     buf_adds(&token->ca, string_member(json, "ca"));
+
+    /*
+     * The last comparison checks that the access key and the secret key are both set, or both
+     * empty.
+     */
     return token->masters.len && is_word(buf_text(&token->masters)) && buf_ok(&token->ca) &&
            !*token->access_key == !*token->secret_key;
 }

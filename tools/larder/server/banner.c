@@ -126,6 +126,7 @@ static void say_disks(const struct machine *machine)
         say("Some of these directories are on the same file system, so they will fail together.\n");
 }
 
+/* Prints the address of a service, unless its port is 0, which means that it is turned off. */
 static void say_service(const struct machine *machine, const char *name, unsigned port)
 {
     char address[VOLUME_NAME_MAX + 1];
@@ -154,6 +155,7 @@ static void say_issuer(const struct machine *machine)
     say("  Redirect    %s%s%s (register this URI with the issuer)\n", is_path ? url_scheme() : "",
         is_path ? address : "", redirect);
 
+    /* Warn unless the URI's path, without its query, is one of the console's two callbacks. */
     const char *path = oidc_is_url(redirect) ? oidc_url_path(redirect) : redirect;
     size_t path_len = strchr(path, '?') ? strcspn(path, "?") : oidc_issuer_length(path);
     if (text_choice(OIDC_CALLBACK "|" OIDC_MINIO_CALLBACK, path, path_len) < 0)
@@ -256,6 +258,10 @@ void banner_print(const struct machine *machine, const struct store_status *stat
     }
     say_disks(machine);
 
+    /*
+     * A machine that has joined shows the security files only if it runs a master. The first
+     * machine shows them unless their disk is missing.
+     */
     bool shows_security = machine->members->joined ? role_of(machine->members) != ROLE_VOLUMES
                                                    : !role_missing_home(machine->members);
     if (shows_security)

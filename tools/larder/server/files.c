@@ -50,7 +50,8 @@ static bool has_content(const struct disk *disk, const char *name, const struct 
     return files_read(disk, name, &old) && buf_equal(&old, content);
 }
 
-/* Returns a descriptor for the directory that contains the file, or -1. */
+/* Returns a descriptor for the directory that contains the file, or -1. It creates that directory
+ * if necessary. */
 static int open_parent(const struct disk *disk, const char *name)
 {
     char parent[NAME_MAX + 1] = ".";

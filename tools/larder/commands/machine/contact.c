@@ -25,6 +25,7 @@ enum { MASTERS_KEPT = 8, RETRY_MS = 500, PATIENCE_MS = 15 * 1000, RESOLVE_MS = 3
 
 /* --- Finding the masters --- */
 
+/* Resets the contact, so that its machine is new, with an empty record and no token. */
 static bool begin(struct contact *contact, const struct job *job)
 {
     *contact = (struct contact){.machine = {.options = &job->conf.options, .is_new = true}};
@@ -59,7 +60,8 @@ void contact_close(struct contact *contact)
 }
 
 /* Returns whether a master of the token's store responds at the address. The cluster secret does
- * not prove that a master belongs to the store, but its roster does. */
+ * not prove that a master belongs to the store, but its roster does. A master that responds that it
+ * has no roster is accepted without that proof. */
 static bool is_master(struct machine *machine, const char *address)
 {
     bool responded;
@@ -69,7 +71,9 @@ static bool is_master(struct machine *machine, const char *address)
     return fits;
 }
 
-/* The token's own master is asked last, so that an error can give the reason for that master. */
+/* Tries the machines in the token's roster, and appends those with a master to `contact->masters`.
+ * Returns whether there are any. The master that the token names is asked last, so that an error
+ * can give the reason for that master. */
 static bool find_masters(struct contact *contact)
 {
     const struct token *token = &contact->machine.token;
@@ -86,7 +90,8 @@ static bool find_masters(struct contact *contact)
     return contact->masters.len > 0;
 }
 
-/* Repeats the search for a while, because a sole master restarts whenever a machine has joined. */
+/* Repeats the search for a while, because a sole master restarts whenever a machine has joined. It
+ * stops early if the last master has rejected the connection. */
 static bool await_masters(struct contact *contact)
 {
     uint64_t until_ms = loop_now_ms() + PATIENCE_MS;
@@ -96,6 +101,11 @@ static bool await_masters(struct contact *contact)
     return contact->masters.len > 0;
 }
 
+/*
+ * Appends a token that is built from the cluster secret, and from the roster of a peer in the line
+ * `machines`. Returns false if server.conf lacks either line, or if no peer's store lists this
+ * machine.
+ */
 static bool derive_token(const struct job *job, struct buf *token)
 {
     const struct server_options *options = &job->conf.options;
@@ -115,7 +125,8 @@ static bool derive_token(const struct job *job, struct buf *token)
     return ok;
 }
 
-/* Prefers the token in the secrets directory, which is kept up to date, to that in /etc/larder. */
+/* Appends the token that the service has kept, and returns whether there is one. It prefers the
+ * token in the secrets directory, which is kept up to date, to that in /etc/larder. */
 static bool read_token(const struct job *job, struct buf *text)
 {
     const char *dir = job->conf.options.settings[SETTING_SECRETS_DIR];
@@ -178,12 +189,16 @@ static enum resolution ask_masters(struct contact *contact, const char *name)
     return result;
 }
 
+/* Returns a setting from server.conf, or "" if the file does not have it. */
 static const char *setting(const struct job *job, enum setting which)
 {
     const char *value = job->conf.options.settings[which];
     return value ? value : "";
 }
 
+/*
+ * Returns whether `host` is this machine's advertised name, its host name, or one of its addresses.
+ */
 static bool is_own_host(const struct job *job, const char *host)
 {
     char name[NETWORK_HOST_SIZE];
@@ -193,6 +208,10 @@ static bool is_own_host(const struct job *job, const char *host)
            (!network_is_numeric_loopback(host) && network_has_address(host));
 }
 
+/*
+ * Copies the host of a volume that the store expects on this machine. If there is no such volume,
+ * it sets `host` to "" and returns false.
+ */
 static bool find_by_address(const struct job *job, char host[NETWORK_HOST_SIZE])
 {
     for (size_t i = 0; i < job->store.volumes.count; i++)
@@ -202,8 +221,10 @@ static bool find_by_address(const struct job *job, char host[NETWORK_HOST_SIZE])
     return false;
 }
 
-/* Finds this machine's predecessor at another address. Machines that were installed from one image
- * share their host name, so there must be exactly one machine with that name, which is offline. */
+/* Finds this machine's predecessor at another address, by the host name that its volumes have
+ * reported, or else by their zone. `host` must be "", and receives the predecessor's host. Machines
+ * that were installed from one image share their host name, so there must be exactly one machine
+ * with that name, which is offline. Otherwise `host` stays "". */
 static void find_by_host_name(const struct volume_list *volumes, char host[NETWORK_HOST_SIZE])
 {
     char name[NETWORK_HOST_SIZE];
@@ -234,6 +255,10 @@ static void keep_old_host(struct contact *contact, const struct job *job)
 
 /* --- Identifying this machine --- */
 
+/*
+ * Handles a store in which no master responds. That is expected if this machine had the only
+ * master, and it then takes over. Otherwise the machine cannot join.
+ */
 static bool identify_without_master(struct contact *contact, const struct job *job)
 {
     const struct token *token = &contact->machine.token;
@@ -267,6 +292,10 @@ bool contact_identify(struct contact *contact, struct job *job)
         return false;
     }
 
+    /*
+     * The store has volumes at one of this machine's names or addresses, so this machine replaces
+     * their machine. If that is a host name, the masters must not resolve it to another machine.
+     */
     if (find_by_address(job, contact->old_host)) {
         keep_old_host(contact, job);
         if (network_is_numeric(contact->old_host) || *setting(job, SETTING_ADVERTISE) ||
@@ -283,7 +312,9 @@ bool contact_identify(struct contact *contact, struct job *job)
     find_by_host_name(&job->store.volumes, contact->old_host);
     network_host_name(name);
 
-    /* With the operator's own certificate, `larder server` chooses a name that it covers. */
+    /* Advertise the host name if it leads here from all masters, unless server.conf decides the
+     * address. With the operator's own certificate, `larder server` chooses a name that the
+     * certificate covers. */
     const char *listen = setting(job, SETTING_LISTEN);
     bool may_choose_name = !*setting(job, SETTING_ADVERTISE) && !*setting(job, SETTING_TLS_CERT) &&
                            (!*listen || address_is_wildcard(listen));

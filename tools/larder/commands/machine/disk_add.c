@@ -38,15 +38,19 @@ static bool check_port(const struct job *job, unsigned port)
     return error != EADDRINUSE;
 }
 
+/* Returns whether the job's directory `i` is not a disk in the membership record yet. */
 static bool is_new(const struct job *job, size_t i)
 {
     return !disk_survey_find_disk(&job->survey, job->paths[i]);
 }
 
-/* Checks the new directories, and adds them to the text of server.conf. */
+/* Checks the new directories, adds them to the text of server.conf, and says what will happen.
+ * `*added` must be 0, and counts the new directories. */
 static bool plan(struct job *job, unsigned *added)
 {
     unsigned first_port = job->conf.options.volume_port + job->survey.members->next_slot;
+
+    /* The service refuses a directory that an earlier removal has left in the option `forget`. */
     job_unlist(job, "forget");
 
     for (size_t i = 0; i < job->count; i++) {

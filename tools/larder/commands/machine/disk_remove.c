@@ -21,12 +21,13 @@
 struct removal {
     char drained[DISKS_MAX][VOLUME_NAME_MAX + 1]; /* The volume to drain, or "". */
     bool has_log[DISKS_MAX];                      /* The disk has the access log. */
-    bool drains;
+    bool drains;                                  /* At least one volume must be drained. */
     bool has_no_losses; /* After the drain, `larder lost` has listed nothing. */
 };
 
 /* --- Checks --- */
 
+/* Returns whether the service must move or rebuild the index at its next start. */
 static bool needs_new_index(const struct job *job)
 {
     for (size_t i = 0; i < job->count; i++)
@@ -35,6 +36,10 @@ static bool needs_new_index(const struct job *job)
     return job->survey.members->needs_rebuild;
 }
 
+/*
+ * Returns whether the store's only index is intact on a disk that leaves, so that the service can
+ * move the index instead of rebuilding it.
+ */
 static bool moves_index(const struct job *job)
 {
     for (size_t i = 0; i < job->count; i++) {
@@ -95,6 +100,10 @@ static bool check_drains(struct job *job, struct removal *removal)
             return false;
         }
 
+        /*
+         * A removal that has begun may continue even while the store is being refilled. If the
+         * store has responded and does not list the volume, it has dropped that volume already.
+         */
         bool has_begun = volume.entry ? volume.entry->now.state == VOLUME_DRAINING
                                       : job->store.volumes.count > 0;
         if (!has_begun && !job_check_not_refilling(job, disk->path))
@@ -108,6 +117,10 @@ static bool check_drains(struct job *job, struct removal *removal)
     return true;
 }
 
+/*
+ * Checks that enough volumes would remain for the replicas and for the erasure code. It also sets
+ * `job->store.replicas` to the number that will apply after the removal.
+ */
 static bool check_remaining(struct job *job)
 {
     const struct membership *members = job->survey.members;
@@ -131,6 +144,11 @@ static bool check_remaining(struct job *job)
     job->store.replicas = replicas;
     struct code code;
     bool is_coded = code_parse(members->erasure, strlen(members->erasure), &code);
+
+    /*
+     * The last branch uses the store's own list of volumes. The others rely on the record, so they
+     * also work if the store has not responded.
+     */
     if (role_of(members) == ROLE_VOLUMES && (job->options.replicas || remaining < replicas))
         output_error("%zu disks would remain for %u replicas, and only a machine with a master can "
                      "change the number of replicas. Add a disk first, or set 'replicas' in the "
@@ -215,6 +233,7 @@ static bool plan(struct job *job, struct removal *removal)
 
 /* --- Changes --- */
 
+/* Puts the value of --replicas, if it was given, into the text of server.conf. */
 static void set_replicas(struct job *job)
 {
     char number[16];
@@ -239,8 +258,9 @@ static bool run_drains(const struct job *job, const struct removal *removal, con
     return ok;
 }
 
-/* All drains begin first, so that no object moves to another of the disks. They may take days, so
- * the service's lock is released meanwhile, and the checks are repeated afterwards. */
+/* Applies --replicas, and moves the objects off the disks. All drains begin first, so that no
+ * object moves to another of the disks. They may take days, so the service's lock is released
+ * meanwhile, and the checks are repeated afterwards. */
 static bool drain(struct job *job, struct removal *removal)
 {
     SCOPED_BUF losses = BUF_INIT;
@@ -264,7 +284,8 @@ static bool drain(struct job *job, struct removal *removal)
         return false;
     }
 
-    /* A drain does not move what is left of a lost object, and a rebuild may forget that object. */
+    /* Find out whether the store has lost objects, because the disk must then be kept. A drain does
+     * not move what is left of a lost object, and a rebuild may forget that object. */
     bool has_listed = job_run_command(job, (const char *[]){"lost", NULL}, &losses);
     removal->has_no_losses = has_listed && !losses.len;
 
@@ -273,7 +294,8 @@ static bool drain(struct job *job, struct removal *removal)
     if (!job_reload(job) || !job_require_store(job) || !check_directories(job))
         return false;
 
-    /* Another machine may have failed during the drain. */
+    /* Another machine may have failed during the drain. Announce the restart again if it would now
+     * interrupt more than the operator was told. A larger `restart_effect` is worse. */
     enum restart_effect announced = job->announced;
     job_examine_others(job);
     if (needs_new_index(job) || job_restart_effect(job) <= announced)
@@ -313,6 +335,7 @@ static bool drain_with_advice(struct job *job, struct removal *removal)
     return ok;
 }
 
+/* Moves the directories to the option `forget`, and restarts the service, which gives them up. */
 static bool forget(struct job *job)
 {
     job_unlist(job, "dir");
@@ -389,6 +412,10 @@ static void say_verdict(const struct job *job, const struct removal *removal)
         job_say_keep();
 }
 
+/*
+ * Returns whether neither the record nor the option `dir` has any of the job's directories. After
+ * check_directories(), that means that an earlier run was interrupted after the restart.
+ */
 static bool is_forgotten(const struct job *job)
 {
     for (size_t i = 0; i < job->count; i++)
@@ -427,6 +454,7 @@ bool disk_remove(struct job *job)
     if (!has_started)
         return false;
 
+    /* The service has forgotten the disks, so the option `forget` is no longer needed. */
     job_unlist(job, "forget");
     bool ok = job_save(job);
     if (ok)

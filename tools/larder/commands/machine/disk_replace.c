@@ -12,6 +12,10 @@
 #include "tools/larder/service/new_directory.h"
 #include "tools/larder/terminal/output.h"
 
+/*
+ * Handles a machine on which no directory has a record. If the state file shows that it has had a
+ * store, it joins that store again. Otherwise job_require_store() reports that there is no store.
+ */
 static bool replace_all(struct job *job)
 {
     if (access(SERVICE_STATE_FILE, F_OK))
@@ -32,7 +36,8 @@ static bool replace_all(struct job *job)
     return join_again(job);
 }
 
-/* Explains why a working disk is not replaced, and whether the store could do without it. */
+/* Explains why a working disk is not replaced, and whether the store could do without it. It always
+ * returns false. */
 static bool refuse_working(struct job *job, const struct disk *disk)
 {
     struct chosen_volume items[DISKS_MAX];
@@ -88,7 +93,8 @@ static bool check_directories(struct job *job)
     return true;
 }
 
-/* A disk that was never initialized is left over from an interrupted run. */
+/* Returns whether this run must still replace the disk. A disk that was never initialized is left
+ * over from an interrupted run, so it is replaced even if it works. */
 static bool is_replaced(const struct job *job, const struct disk *disk)
 {
     return job_names(job, disk->path) &&

@@ -32,6 +32,8 @@ bool job_reload(struct job *job)
 
     for (size_t i = 0; i < options->dirs.count && ok; i++)
         ok = disk_survey_add(&job->survey, options->dirs.items[i]);
+
+    /* A directory in `forget` is still a disk until a start has removed it from the record. */
     for (size_t i = 0; i < options->forget.count && ok; i++)
         if (disk_survey_find_disk(&job->survey, options->forget.items[i]))
             ok = disk_survey_add(&job->survey, options->forget.items[i]);
@@ -44,6 +46,7 @@ bool job_knows(const struct job *job, const char *path)
            job_is_unfinished(job, "remove", path);
 }
 
+/* Returns whether server.conf lists the directory with exactly this spelling. */
 static bool is_in_conf(const struct job *job, const char *path)
 {
     const struct surveyed *dir = disk_survey_find_dir(&job->survey, path);
@@ -57,18 +60,21 @@ static bool has_record(const char *dir)
     return access(buf_text(&path), F_OK) == 0;
 }
 
-/* Lets a known disk be named by its mount point, or by its volume's directory or name, as `larder
+/* Changes `path`, the absolute form of `typed`, to the directory of the known disk that it stands
+ * for. A disk can be named by its mount point, or by its volume's directory or name, as `larder
  * status` shows them. */
 static void normalize(const struct job *job, const char *typed, char path[DISK_PATH_SIZE])
 {
     const struct membership *members = job->survey.members;
     for (size_t i = 0; members && i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];
-        /* The service's user can write the record, so server.conf must have the path too. */
+        /* Accept a volume's name, which is HOST:PORT. The service's user can write the record, so
+         * server.conf must have the path too. */
         if (strchr(typed, ':') && strcmp(disk->name, typed) == 0 && is_in_conf(job, disk->path))
             memcpy(path, disk->path, DISK_PATH_SIZE);
     }
 
+    /* Guess the directory: DIR for DIR/volume, and MOUNT/larder for anything else. */
     SCOPED_BUF other = BUF_INIT;
     buf_adds(&other, path);
     if (strcmp(tree_name(path), "volume") == 0)
@@ -90,7 +96,9 @@ static void normalize(const struct job *job, const char *typed, char path[DISK_P
         memcpy(path, dir->path, DISK_PATH_SIZE);
 }
 
-/* Ignores the variables of clients, which may name another store or an application's access key. */
+/* Checks that the service runs the store that the operator means. `store` is the directory in
+ * LARDER_STORE, or "". This also removes the variables of clients from the environment, because
+ * they may name another store or an application's access key. */
 static bool check_environment(const struct job *job, const char *store)
 {
     static const char *const names[] = {"LARDER_MASTER",      "LARDER_TLS_CA", "LARDER_SECRET_FILE",
@@ -191,7 +199,9 @@ bool job_require_store(const struct job *job)
     return false;
 }
 
-/* `is_new` says that the next start would have to accept the directory. */
+/* Returns whether the job may continue, given that systemd may delete `path` at the restart. If the
+ * running service has a directory there, the operator must accept its loss. `is_new` says that the
+ * next start would have to accept the directory, which it refuses if the path is temporary. */
 static bool check_lifetime(struct job *job, const char *path, bool is_new)
 {
     enum lifetime lifetime = service_lifetime_of(&job->service, path);
@@ -224,6 +234,7 @@ bool job_check_temporary(struct job *job)
             return false;
     }
 
+    /* Check the present secrets directory, and the one to which server.conf would move it. */
     const char *present = members ? members->secrets_at : "";
     if (!check_lifetime(job, present, false))
         return false;
@@ -299,6 +310,10 @@ bool job_check_other_disks(const struct job *job, bool rebuilds)
         if (!job_check_listed(job, disk))
             return false;
 
+        /*
+         * The service refuses to start with a wiped disk. It starts without a missing disk, unless
+         * that has the only index, or a rebuild must read it.
+         */
         bool is_needed = rebuilds || job_has_only_index(job, disk);
         if (condition == DISK_WIPED || (condition != DISK_WORKS && is_needed)) {
             output_error("the disk of %s is missing or has failed%s, and the service could not "
@@ -341,6 +356,11 @@ bool job_announce_restart(struct job *job)
 
     say("The service will restart, and %s will be unavailable meanwhile.\n",
         victims[job->announced]);
+
+    /*
+     * Ask only before an outage of the whole store that the operator may not expect. Whoever
+     * restarts a sole master does expect that.
+     */
     if (job->announced < INTERRUPTS_UNKNOWN || role_of(job->survey.members) == ROLE_SOLE)
         return true;
 
@@ -356,7 +376,8 @@ void job_say_rebuild(void)
         "larder-recovery(7), 'What a rebuild cannot recover'.\n");
 }
 
-/* In a pipeline, sudo keeps the foreground of its own terminal until the command reads from it. */
+/* Returns whether the command runs in the foreground of a terminal, or under sudo there. In a
+ * pipeline, sudo keeps the foreground of its own terminal until the command reads from it. */
 static bool is_in_foreground(void)
 {
     pid_t owner = tcgetpgrp(STDERR_FILENO);
@@ -443,7 +464,8 @@ static bool restart_or_undo(struct job *job)
     if (service_restart(&job->service))
         return true;
 
-    /* Without the stop, systemd's next attempt could change the record after this check. */
+    /* The restart has failed. Undo the edit, unless the record has already gained or lost a disk.
+     * Without the stop, systemd's next attempt could change the record after this check. */
     bool is_reloaded = service_stop(&job->service);
     if (is_reloaded)
         is_reloaded = job_reload(job);
@@ -453,7 +475,8 @@ static bool restart_or_undo(struct job *job)
     return false;
 }
 
-/* systemd completes a restart by itself, but only this process can undo a change that fails. */
+/* The signals are held while a running service restarts. systemd would complete the restart without
+ * this process, but could not undo a change that fails. */
 bool job_restart_or_undo(struct job *job)
 {
     if (job->service.is_active)

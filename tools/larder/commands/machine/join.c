@@ -3,6 +3,9 @@
  *
  * The token is saved for the service before server.conf names the directories. A start at any
  * moment therefore joins the store or fails, and never creates a second store on those directories.
+ *
+ * The machine is a *member* if its directories have a membership record already, as they do after
+ * an interrupted run or a reinstallation. `job->survey.members` is NULL otherwise.
  */
 #include "tools/larder/commands/machine/join.h"
 
@@ -48,7 +51,8 @@ static bool check_directories(struct job *job)
     return true;
 }
 
-/* Checks directories that have a record: after an interrupted run, or a new operating system. */
+/* Checks that a member belongs to the token's store, and that the command names exactly its disks.
+ * Each disk that has been initialized must still work. */
 static bool check_member(const struct job *job, const struct token *token)
 {
     const struct membership *members = job->survey.members;
@@ -109,6 +113,10 @@ static void warn_if_mounted(const struct listed_volume *volume)
                      volume->address, volume->dir);
 }
 
+/*
+ * Checks that the old machine at `contact->old_host` can be given up, and gets the operator's
+ * consent.
+ */
 static bool plan_replacement(struct job *job, const struct contact *contact)
 {
     struct chosen_volume items[DISKS_MAX];
@@ -117,7 +125,8 @@ static bool plan_replacement(struct job *job, const struct contact *contact)
         if (address_has_host(job->store.volumes.items[i].address, contact->old_host))
             job_choose_volume(job, job->store.volumes.items[i].name, &choice);
 
-    /* This machine's own service may not have noticed yet that its disks were unmounted. */
+    /* Refuse if an old volume is still running. This is skipped while this machine's own service
+     * runs, because that may not have noticed yet that its disks were unmounted. */
     for (size_t i = 0; i < choice.count && !job->service.is_active; i++)
         if (departure_is_running(&items[i])) {
             output_error("the store's volume %s is still running. To replace that machine, switch "
@@ -158,6 +167,7 @@ static bool plan(struct job *job, struct contact *contact)
     if (!job->store.status.availability.is_cluster)
         say("The store's only master may restart, which briefly interrupts the whole store.\n");
 
+    /* The state file exists only if this machine has had a store before. */
     if (access(SERVICE_STATE_FILE, F_OK))
         return true;
     say("This machine has been part of a store, but the token's store does not know it. If its "
@@ -199,6 +209,7 @@ static bool needs_secret(const struct job *job, const struct token *token)
     return revocations_have(&token->revoked, &secret);
 }
 
+/* Returns whether server.conf lists exactly the job's directories. */
 static bool is_configured(const struct job *job)
 {
     const struct option_list *dirs = &job->conf.options.dirs;
@@ -217,6 +228,10 @@ static void restore_address(struct job *job, enum setting setting)
         conf_edit_set(&job->conf.text, setting_names[setting], host);
 }
 
+/*
+ * Changes the text of server.conf. A member gets back only the lines that a reinstallation has
+ * removed. A new machine also loses the lines of any former store, and listens on the network.
+ */
 static void edit_conf(struct job *job, const struct contact *contact)
 {
     const struct token *token = &contact->machine.token;
@@ -231,6 +246,10 @@ static void edit_conf(struct job *job, const struct contact *contact)
             conf_edit_add(text, "dir", job->paths[i]);
     }
 
+    /*
+     * Keep the secrets in the service's usual secrets directory if the member has done so before,
+     * or if the machine that wrote the token has a secrets directory.
+     */
     bool has_usual_dir = job->survey.members
                              ? strcmp(job->survey.members->secrets_at, SERVICE_SECRETS_DIR) == 0
                              : token->has_secrets_dir;
@@ -256,6 +275,10 @@ static void edit_conf(struct job *job, const struct contact *contact)
     if (contact->advertise[0])
         conf_edit_set(text, "advertise", contact->advertise);
 
+    /*
+     * If this machine replaces another, mark the replacement as unfinished, and note the old host.
+     * Otherwise remove those comments.
+     */
     for (size_t i = 0; i < job->count; i++)
         job_set_unfinished(job, "replace", job->paths[i], contact->old_host[0]);
     SCOPED_BUF comment = BUF_INIT;
@@ -276,6 +299,10 @@ static bool run_setup(struct job *job, const struct buf *token)
     return service_run(&job->service, &setup, token, &banner);
 }
 
+/*
+ * Stops the service, saves the token and server.conf, and has `larder server --setup-only` prepare
+ * the directories. The caller starts the service again.
+ */
 static bool set_up(struct job *job, const struct contact *contact, const struct buf *token)
 {
     SCOPED_BUF old_conf = BUF_INIT, old_token = BUF_INIT;
@@ -316,6 +343,7 @@ static bool set_up(struct job *job, const struct contact *contact, const struct 
 
 /* --- Waiting --- */
 
+/* Returns whether a comment in server.conf names the volume's host as the one that is replaced. */
 static bool is_on_old_machine(const struct job *job, const struct listed_volume *volume)
 {
     SCOPED_BUF comment = BUF_INIT;
@@ -325,6 +353,10 @@ static bool is_on_old_machine(const struct job *job, const struct listed_volume 
     return *host && conf_edit_count_comments(&job->conf.saved, buf_text(&comment));
 }
 
+/*
+ * Returns whether the store's roster has this machine with its first volume. If the store has no
+ * cluster, a roster that lacks the machine is not waited for.
+ */
 static bool is_in_roster(const struct job *job)
 {
     const struct membership *members = job->survey.members;

@@ -31,8 +31,9 @@ enum { POLL_MS = 250, READY_MS = 15 * 1000, HINT_MS = 30 * 1000, WAIT_MS = 120 *
 
 /* --- Asking --- */
 
-/* Fetches the store's state into job->store. It connects again each time, because the masters
- * change while machines join. */
+/* Fetches the store's state into job->store, and returns whether it has a list of volumes. If
+ * `masters` is NULL, the client.conf on this machine's disks names them. It connects again each
+ * time, because the masters change while machines join. */
 static bool fetch(struct job *job, const char *masters)
 {
     const char *dir = masters ? NULL : disk_survey_find_file(&job->survey, CLIENT_CONF);
@@ -55,7 +56,8 @@ static bool fetch(struct job *job, const char *masters)
     return job->store.volumes.count > 0;
 }
 
-/* Gives a store that has just restarted a moment to become ready and to count its objects. */
+/* Works like fetch(), but gives a store that has just restarted a moment to become ready and to
+ * count its objects. The result says only whether the store has responded. */
 static bool fetch_when_ready(struct job *job, const char *masters)
 {
     for (uint64_t until_ms = loop_now_ms() + READY_MS;; interrupt_sleep(POLL_MS)) {
@@ -76,6 +78,9 @@ static bool fetch_current(struct job *job)
     return true;
 }
 
+/*
+ * Returns whether this machine has the store's only index, and that index is missing or unusable.
+ */
 static bool lacks_only_index(const struct job *job)
 {
     const struct membership *members = job->survey.members;
@@ -85,6 +90,10 @@ static bool lacks_only_index(const struct job *job)
     return false;
 }
 
+/*
+ * Returns whether the service can start as it is configured. It cannot if a disk is wiped or is not
+ * in server.conf, or if the store's only index is missing.
+ */
 static bool can_start(const struct job *job)
 {
     const struct membership *members = job->survey.members;
@@ -138,6 +147,10 @@ void job_choose_volume(const struct job *job, const char *name, struct volume_ch
 
 /* --- Checks --- */
 
+/*
+ * Counts the objects that would be lost with the chosen volumes. The count is unknown if the store
+ * has not responded, or if its index is restored and may not match the volumes.
+ */
 static struct last_keys count_loss(const struct job *job, const struct volume_choice *choice)
 {
     struct last_keys last = {.is_known = job->store.volumes.count && !job->store.status.restored};
@@ -146,6 +159,7 @@ static struct last_keys count_loss(const struct job *job, const struct volume_ch
     return last;
 }
 
+/* Returns true if no object would be lost, or if the operator accepts the loss. */
 static bool check_count(struct job *job, struct last_keys last)
 {
     uint64_t lost = last.readable + last.unreadable;
@@ -192,6 +206,10 @@ bool job_check_lost_disks(struct job *job)
     if (!lost)
         return true;
 
+    /*
+     * Prefer the master's count. If a sole master cannot even start, judge by the number of disks
+     * that the store's layout can lose.
+     */
     struct last_keys last = count_loss(job, &choice);
     if (last.is_known || role_of(members) != ROLE_SOLE || can_start(job))
         return check_count(job, last);
@@ -241,6 +259,7 @@ static bool declares_encryption(const struct job *job)
     return ok;
 }
 
+/* Returns whether the store demands encrypted disks, but server.conf does not declare them. */
 static bool lacks_encryption(const struct job *job)
 {
     const struct membership *members = job->survey.members;
@@ -312,6 +331,10 @@ bool job_await(struct job *job, bool (*has_happened)(const struct job *job), con
     return false;
 }
 
+/*
+ * Returns whether the store has caught up with this machine's record. It must have removed or
+ * replaced the lost volumes, accepted the disks, and adopted the number of replicas.
+ */
 static bool has_disks(const struct job *job)
 {
     const struct membership *members = job->survey.members;
@@ -322,11 +345,18 @@ static bool has_disks(const struct job *job)
     for (size_t i = 0; i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];
         const struct listed_volume *entry = volume_list_by_name(&job->store.volumes, disk->name);
+
+        /*
+         * Wait for the job's disks. Wait for another disk only if it works and is in use, and
+         * either is new or still belongs to the store. A disk with an unrelated fault thus does not
+         * delay the job.
+         */
         bool is_expected = job_names(job, disk->path) ||
                            (disk_survey_condition(&job->survey, disk) == DISK_WORKS &&
                             !inspection_is_listed(&job->conf.options.without, disk->path) &&
                             (!disk->name[0] || (entry && entry->now.state != VOLUME_FOREIGN)));
 
+        /* The master must list the volume as accepted, at this machine's present host. */
         if (is_expected && (disk->replaces || !entry || !volume_accepted(entry->now.state) ||
                             !address_has_host(entry->address, members->host)))
             return false;
@@ -335,7 +365,8 @@ static bool has_disks(const struct job *job)
     return job->store.status.replicas == members->replicas;
 }
 
-/* The store may not have been able to say earlier that it needs encrypted disks. */
+/* Returns whether one of the job's disks has yet to be accepted, and will not be, because the store
+ * needs encrypted disks. The store may not have been able to say that before the change. */
 static bool refuses_disks(const struct job *job)
 {
     const struct membership *members = job->survey.members;
@@ -348,7 +379,8 @@ static bool refuses_disks(const struct job *job)
 }
 
 /* Repeats the registration that the disk's volume server sends, to learn the master's response.
- * Returns false, and appends the reason, if the master refuses the volume. */
+ * Returns false, and appends the reason, if the master refuses the volume. Any other failure proves
+ * nothing, so the result is then true. */
 static bool try_registration(const struct job *job, const struct disk *disk, struct buf *why)
 {
     SCOPED_BUF path = BUF_INIT, id = BUF_INIT, header = BUF_INIT;
@@ -384,6 +416,10 @@ static bool try_former_disks(const struct job *job, struct buf *why)
     return ok;
 }
 
+/*
+ * Returns whether the store has decided, either by accepting the disks or by refusing one. It may
+ * send registrations to find that out.
+ */
 static bool poll_decision(const struct job *job)
 {
     SCOPED_BUF why = BUF_INIT;
@@ -428,6 +464,8 @@ static bool has_failover(const struct job *job)
 
     if (has_offline_volume(job))
         return true;
+
+    /* Without a roster from the store, wait only if this machine has joined and has seen one. */
     if (!roster)
         return !job->survey.members->joined || !job->survey.members->roster;
 
@@ -438,7 +476,8 @@ static bool has_failover(const struct job *job)
     if (roster->failover != FAILOVER_ON || candidates < ROSTER_SEATS)
         return true;
 
-    /* Every member of etcd and every master must be up. */
+    /* Every member of etcd and every master must be up. The states from MASTER_SINGLE on are those
+     * in which a master serves clients. */
     for (size_t i = 0; i < job->store.status.availability.machine_count; i++) {
         const struct status_machine *machine = &job->store.status.availability.machines[i];
         if ((machine->etcd != SEAT_NONE && machine->etcd != SEAT_UP) ||

@@ -7,6 +7,10 @@
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
 
+/*
+ * Returns whether other machines can join: the store must listen beyond loopback, have a cluster
+ * secret, and advertise an address that is not loopback.
+ */
 static bool is_exposed(const struct job *job)
 {
     const struct membership *members = job->survey.members;
@@ -37,6 +41,10 @@ static void explain_change(const struct job *job)
     output_note(buf_text(&text));
 }
 
+/*
+ * Restarts the service on the address in --listen. Without that option, it explains what the change
+ * would mean, and returns false.
+ */
 static bool expose(struct job *job)
 {
     const char *listen = job->options.listen;
@@ -66,6 +74,7 @@ static bool expose(struct job *job)
     return job_restart_or_undo(job);
 }
 
+/* Prints the first stored token whose secrets are not revoked. */
 static bool print_token(const struct job *job)
 {
     static const char *const names[] = {"security/token", "security-copy/token"};

@@ -15,6 +15,7 @@
 #include "tools/larder/server/files.h"
 #include "tools/larder/terminal/output.h"
 
+/* The state of directories_load(). `found` has an entry for each disk of the record. */
 struct matching {
     struct machine *machine;
     const struct server_options *options;
@@ -31,6 +32,7 @@ static bool new_id(char id[IDENTITY_SIZE + 1])
     return false;
 }
 
+/* Makes the directory that of the disk, and hands its open descriptor over to the disk. */
 static void assign(struct matching *matching, struct disk *disk, struct inspected *dir)
 {
     matching->found[disk - matching->members->disks] = dir->matched = true;
@@ -69,7 +71,9 @@ static void give_up_index(struct membership *members, const struct disk *disk)
 
 #define REPLACE_IN_SERVICE "For the package's service, run 'larder disk replace %s' instead"
 
-/* Checks that the volume and the index are still in the directory. */
+/* Checks that the volume and the index are still in the directory. A missing volume, or a sole
+ * master's missing index, is given up if `replace` is set, and is an error otherwise. Any other
+ * master fetches a missing index from its cluster. */
 static bool check_contents(struct membership *members, struct disk *disk, bool replace)
 {
     bool was_used = disk->name[0];
@@ -128,6 +132,7 @@ static bool match_known(struct matching *matching, struct inspected *dir)
 
 /* --- Disks that the operator has excused --- */
 
+/* Returns whether the disk holds the store's only index. */
 static bool is_indispensable(const struct membership *members, const struct disk *disk)
 {
     return disk->has_index && role_of(members) == ROLE_SOLE;
@@ -140,6 +145,9 @@ static const char *suggest_without(const struct membership *members, const struc
                                            : " To run without it for now, use --without instead.";
 }
 
+/*
+ * Applies --without to one disk. If that disk has a cluster master's index, the index is given up.
+ */
 static bool skip_disk(struct matching *matching, const char *typed)
 {
     char path[DISK_PATH_SIZE];
@@ -164,7 +172,8 @@ static bool skip_disk(struct matching *matching, const char *typed)
     return true;
 }
 
-/* `typed` is a directory of this machine, or the address of a volume on another one. */
+/* Applies --forget. `typed` is a directory of this machine, or the address of a volume on another
+ * one. If the store has no such disk, that is only printed. */
 static bool forget_disk(struct matching *matching, const char *typed)
 {
     struct membership *members = matching->members;
@@ -194,6 +203,7 @@ static bool forget_disk(struct matching *matching, const char *typed)
     give_up_volume(members, disk);
     give_up_index(members, disk);
 
+    /* Remove the disk from the record, and its entry from `found`. */
     members->disk_count--;
     size_t at = (size_t)(disk - members->disks);
     size_t after = members->disk_count - at;
@@ -205,6 +215,10 @@ static bool forget_disk(struct matching *matching, const char *typed)
 
 /* --- Empty directories --- */
 
+/*
+ * Gives up what the disk held, and makes the empty directory its replacement. The disk keeps its
+ * slot, and so its port, but gets a new ID, so that the old directory is refused if it returns.
+ */
 static bool replace_disk(struct matching *matching, struct disk *disk, struct inspected *dir)
 {
     give_up_volume(matching->members, disk);
@@ -284,9 +298,8 @@ static bool add_disk(struct matching *matching, struct inspected *dir)
         return false;
     }
 
-    /*
-     * The disk that used to be at this path has moved, so the directory has not been checked yet.
-     */
+    /* A known disk used to be at this path, but has moved. The inspection took the directory for
+     * that missing disk, and so has not checked that it is fit to become a new one. */
     if (dir->missing && !inspection_check_new(dir))
         return false;
 
@@ -348,6 +361,10 @@ static bool match_all(struct matching *matching, bool is_new)
     return ok;
 }
 
+/*
+ * Creates the record of a machine whose directories are all empty. It describes a new store until a
+ * token is applied to it.
+ */
 static bool create_record(struct machine *machine)
 {
     const struct server_options *options = machine->options;
@@ -465,7 +482,8 @@ static bool write_records(const struct membership *members, bool initialized)
     return initialized ? any : all;
 }
 
-/* If the disk with the index was forgotten, or the store is new, the first disk gets the index. */
+/* Gives the index to the first disk in use if no disk has it, as in a new store, or after that disk
+ * was forgotten. A machine that has joined needs no index unless it runs the sole master. */
 static void place_index(struct membership *members)
 {
     struct disk *first = NULL;
@@ -480,8 +498,9 @@ static void place_index(struct membership *members)
         first->has_index = true;
 }
 
-/* The record is written twice, and only the second one requires the new directories to have a
- * record. A crash in between therefore does not make a new directory look like a lost disk. */
+/* The record is written twice: first to the new directories, and then to all, with the new disks
+ * marked as initialized. A crash in between therefore does not make a new directory look like a
+ * lost disk. If the second write fails, directories_save() repeats it. */
 bool directories_initialize(struct machine *machine)
 {
     assert(machine->phase == PHASE_WRITE);

@@ -31,7 +31,8 @@ static void note_return(size_t position)
         *minutes = *minutes ? 2 * *minutes : 1;
 }
 
-/* Returns the time of the first probe of a missing disk. */
+/* Returns the time of the first probe of a missing disk, and says if that is delayed. The delay is
+ * forgotten a day after the disk's last return. */
 static uint64_t schedule_probes(const struct disk *disk, size_t position)
 {
     uint64_t now_ms = loop_now_ms();
@@ -82,7 +83,8 @@ static bool has_appeared(const struct disk *disk, int error, bool *has_reported)
     return false;
 }
 
-/* Returns whether the home directory has failed while another disk can stand in for it. */
+/* Returns true, after saying so, if the home directory has failed while another disk can stand in
+ * for it. `error` is the result of its probe. A sole master cannot run without its home. */
 static bool has_failed(const struct machine *machine, const struct disk *home, int error)
 {
     const struct membership *members = machine->members;

@@ -107,8 +107,9 @@ static bool is_on_disk(const struct disk *disk, const struct volume_file *file)
            files_exist(disk, buf_text(&path));
 }
 
-/* Checks that file `i` exists, because the index also lists the files that a disk has yet to get,
- * or has lost unnoticed. A volume that has failed to respond is not asked again. */
+/* Returns whether the record's file `i` exists on a volume that stays. The index alone cannot tell,
+ * because it also lists the files that a disk has yet to get, or has lost unnoticed. A volume that
+ * has failed to respond is noted in `has_failed`, and is not asked again. */
 static bool remains(const struct counting *counting, const struct key *key,
                     const struct record *record, size_t i)
 {
@@ -138,6 +139,10 @@ static bool remains(const struct counting *counting, const struct key *key,
     return copy.exists && !copy.is_unsealed && !is_other_version;
 }
 
+/*
+ * Returns whether the files that remain, and are not known to be bad, suffice to read the object.
+ * `files` has a bit for each of the record's locations.
+ */
 static bool stays_readable(const struct counting *counting, const struct key *key,
                            const struct record *record)
 {
@@ -190,6 +195,8 @@ static enum status count_objects(const struct counting *counting, int64_t *count
         return ST_NO_MEMORY;
 
     enum status st = ST_OK;
+
+    /* The keys of objects begin with '/', and sort after the index's other entries. */
     for (ldb_iter_seek(iter, "/", 1); !st && ldb_iter_valid(iter); ldb_iter_next(iter))
         st = count_object(counting, iter, count);
     if (!st)
@@ -215,6 +222,9 @@ static bool open_client(struct machine *machine)
     return ok;
 }
 
+/*
+ * Returns the number of objects that would be lost, or UNKNOWN_COUNT, from the index on this disk.
+ */
 static int64_t count_in_index(const struct machine *machine, const struct disk *disk)
 {
     char path[FILE_PATH_SIZE], *error = NULL;
@@ -272,6 +282,10 @@ static const struct disk *find_index(const struct disk *disks, size_t count)
     return NULL;
 }
 
+/*
+ * Returns the number of objects that would be lost with the disks in `given_up`, or UNKNOWN_COUNT.
+ * A machine that runs a master reads its own index, which may be on one of those disks.
+ */
 static int64_t count_dependent(struct machine *machine)
 {
     const struct membership *members = machine->members;

@@ -11,7 +11,8 @@
 #include "tools/larder/server/files.h"
 #include "tools/larder/terminal/output.h"
 
-/* A new disk is no target, because it must stay empty until it has its record. */
+/* Returns the disk that gets the index, or NULL. It cannot be a new disk, because that must stay
+ * empty until it has its record. */
 static struct disk *find_target(struct membership *members)
 {
     for (size_t i = 0; i < members->disk_count; i++)
@@ -20,7 +21,8 @@ static struct disk *find_target(struct membership *members)
     return NULL;
 }
 
-/* Returns the result of the writing, and sets `*reading` to that of the reading. */
+/* Copies all entries of the index at `from` into `load`. Returns the status of the writing, and
+ * sets `*reading` to that of the reading, because an unreadable index is not fatal. */
 static enum status copy_entries(const char *from, struct checkpoint_load *load,
                                 enum status *reading)
 {

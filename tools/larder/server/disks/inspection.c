@@ -124,7 +124,8 @@ static bool add_paths(struct inspection *inspection, const struct server_options
 
 /* --- Examining a directory --- */
 
-/* On NFS, other machines do not see the lock on a directory, but they do see that of its volume. */
+/* Returns whether a server on another machine uses the directory over NFS. Other machines do not
+ * see the lock on a directory, but they do see that of its volume. */
 static bool is_used_over_nfs(int dir_fd)
 {
     struct statfs info;
@@ -184,7 +185,8 @@ bool inspection_ignores(const char *name)
            !strcmp(name, RECORD_FILE ".new");
 }
 
-/* Sets errno to 0 unless the directory cannot be listed. */
+/* Returns whether the directory is empty enough to become a disk. Afterwards, errno is 0 unless the
+ * directory could not be listed. */
 static bool is_empty(const struct inspected *dir)
 {
     DIR *listing = opendir(dir->path);
@@ -252,7 +254,8 @@ static bool check_owner(const struct inspected *dir)
     return false;
 }
 
-/* Keeps the record if it is the newest so far, and frees it otherwise. */
+/* Keeps the record if it is the newest so far, and frees it otherwise. Prints an error and returns
+ * false if it belongs to another machine than the earlier records. */
 static bool add_record(struct inspection *inspection, const struct inspected *dir,
                        struct membership *record)
 {
@@ -274,6 +277,10 @@ static bool add_record(struct inspection *inspection, const struct inspected *di
     return fits;
 }
 
+/*
+ * Opens and locks the directory, and reads its record. A directory that is absent, has failed or
+ * has no record is no error here.
+ */
 static bool examine(struct inspection *inspection, struct inspected *dir)
 {
     char point[DISK_PATH_SIZE];
@@ -367,6 +374,10 @@ bool inspection_check_new(const struct inspected *dir)
     return check_mounted(dir);
 }
 
+/*
+ * Checks a directory after all records have been read. If the newest record has a disk at its path,
+ * but the directory has no record, it is marked as `missing` unless --replace names it.
+ */
 static bool check_usable(const struct inspection *inspection, struct inspected *dir)
 {
     if (dir->id[0])

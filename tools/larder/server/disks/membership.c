@@ -11,6 +11,7 @@
 #include "common/format/network/address.h"
 #include "tools/larder/server/failover/role.h"
 
+/* The values of the member "format". FORMAT is the newest; format_of() says when each applies. */
 enum { FIRST_FORMAT = 1, CLUSTER_FORMAT = 2, FORMAT = 3, SLOT_MAX = 65535 };
 
 const char *const setting_names[SETTINGS] = {
@@ -153,6 +154,7 @@ static bool read_failover(const struct json *json, struct membership *m)
     m->seat.is_founding = read_flag(seat, "founding");
     m->seat.has_begun = read_flag(seat, "begun");
 
+    /* A negative number in the JSON has become larger than INT64_MAX. */
     return (m->roster || !roster) && m->index_log <= INT64_MAX && m->seat.log <= INT64_MAX &&
            json_copy_text(json, "name", m->new_name, sizeof m->new_name) &&
            json_copy_text(seat, "address", m->seat.address, sizeof m->seat.address) &&
@@ -243,9 +245,12 @@ struct membership *membership_parse(const char *text, size_t len, char self[IDEN
 /* --- Writing a record --- */
 
 /* Returns the oldest format that suits the record, so that only releases that would misread the
- * record refuse it. A release that knows only the first format runs the only master unless the
- * machine has joined, and expects an index only on that master's machine. A release without the
- * third format would create secrets in place of those that have moved, or use revoked secrets. */
+ * record refuse it:
+ *
+ * - A release without the third format would create secrets in place of those that have moved, or
+ *   use revoked secrets.
+ * - A release that knows only the first format runs the only master unless the machine has joined,
+ *   and expects an index only on that master's machine. */
 static int format_of(const struct membership *m)
 {
     if (m->secrets_at[0] || m->settings[SETTING_SECRETS_DIR][0] || m->revoked.hex[0])

@@ -42,7 +42,9 @@ static bool is_mounted_on_itself(const char *point)
     return same;
 }
 
-/* Returns whether a file system is mounted at `point`, or between it and `path`. */
+/* Returns whether a file system is mounted at `point`, or between it and `path`. An automounter's
+ * placeholder does not count. Neither does a directory that is mounted on itself, unless `is_bind`
+ * says that /etc/fstab asks for a bind mount. Without a mount table, the result is true. */
 static bool is_mounted(const char *point, const char *path, bool is_bind)
 {
     FILE *table = setmntent("/proc/self/mounts", "re");

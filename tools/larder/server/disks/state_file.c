@@ -20,8 +20,9 @@ static bool replaces_all(const struct membership *members)
     return true;
 }
 
-/* With --token, the machine creates no store, and the master knows whether it has had disks. With
- * --machines, empty directories would be refilled without that check, so each needs --replace. */
+/* A machine that has had a store may start with empty directories in two cases. With --token, it
+ * creates no store, and the master knows whether it has had disks. With --machines, empty
+ * directories would be refilled without that check, so each needs --replace. */
 bool state_file_check(const struct machine *machine)
 {
     const struct server_options *options = machine->options;

@@ -52,6 +52,10 @@ static void delivered(void *arg, struct http_call *call UNUSED, enum status st U
     end_delivery(delivery->announcer, delivery);
 }
 
+/*
+ * Starts to send the roster to the URL, unless an earlier request to it is still in progress. The
+ * caller holds the lock.
+ */
 static void deliver(struct announcer *announcer, const char *url)
 {
     for (const struct delivery *other = announcer->deliveries; other; other = other->next)

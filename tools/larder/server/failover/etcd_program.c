@@ -26,9 +26,12 @@
 
 enum { VERSION_TIMEOUT_MS = 10000, OLDEST_MINOR = 4 };
 
-/* etcd exits if a variable repeats an option, and would reach its peers through a web proxy.
- * ETCD_UNSUPPORTED_ARCH is not an option. Without it, etcd 3.4 exits on arm64, which later releases
- * support. On other architectures, that risk is the operator's to take. */
+/* Removes the ETCD_ variables, because etcd exits if a variable repeats an option. It also removes
+ * the web proxy, through which etcd would otherwise reach its peers.
+ *
+ * ETCD_UNSUPPORTED_ARCH stays, because it is not an option. It is set on arm64, where etcd 3.4
+ * would exit without it, and which later releases support. On other architectures, that risk is the
+ * operator's to take. */
 void etcd_program_clear_environment(void)
 {
 #ifdef __aarch64__
@@ -116,7 +119,8 @@ bool etcd_program_lacks_space(const struct machine *machine)
 
 /* --- Certificates --- */
 
-/* Files that are still good are kept, so that a machine with a full disk can start. */
+/* Returns whether the existing files come from this CA, and cover the machine's host. Such files
+ * are kept, so that a machine with a full disk can start. */
 static bool are_certificates_good(const struct machine *machine, const struct buf *ca)
 {
     const struct disk *home = secrets_home(machine);

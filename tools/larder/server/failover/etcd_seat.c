@@ -54,7 +54,8 @@ static bool succeeds(struct json *response)
     return ok;
 }
 
-/* The read is linearizable, so it needs a quorum. */
+/* Returns whether the etcd on `host` responds and has a quorum. It reads an arbitrary key, and that
+ * read needs a quorum because it is linearizable. */
 static bool is_healthy(struct machine *machine, const struct roster_machine *host)
 {
     return succeeds(call(machine, host, "kv/range", "{\"key\":\"AA==\"}", READ_TIMEOUT_MS));
@@ -93,8 +94,9 @@ static bool find_others(const struct membership *members, const struct roster_ma
     return count == 2 && others[0] && others[1];
 }
 
-/* The etcd of another store with this cluster secret would respond too. Members are named after the
- * IDs of their machines, which no two stores share. */
+/* Returns whether the etcd on `host` has a member on one of the roster's machines. The etcd of
+ * another store with this cluster secret would respond too, but members are named after the IDs of
+ * their machines, which no two stores share. */
 static bool is_of_this_store(struct machine *machine, const struct roster_machine *host)
 {
     SCOPED_JSON *response = call(machine, host, "cluster/member/list", "{}", READ_TIMEOUT_MS);
@@ -123,7 +125,8 @@ bool etcd_seat_is_valid(const struct machine *machine)
         strcmp(seat->address, machine->own) != 0)
         return false;
 
-    /* Founding a cluster again, with an empty directory, could create a second one. */
+    /* Without data, etcd can start only for a seat that has never had any. A founding member also
+     * needs the cluster to be still forming, because it could otherwise found a second one. */
     return files_exist(directories_home(machine), ETCD_EVIDENCE) ||
            (!seat->has_begun && (!seat->is_founding || members->roster->mode == ROSTER_FORMING));
 }
@@ -187,8 +190,9 @@ static bool add_member(struct machine *machine, const struct roster_machine *via
     return succeeds(call(machine, via, "cluster/member/add", buf_text(&body), CHANGE_TIMEOUT_MS));
 }
 
-/* A member that loses its data while the cluster forms may already have voted, so it joins like
- * any other. */
+/* While the cluster forms, a machine takes its first seat as a founding member, without a request.
+ * Otherwise it replaces the third member of the running etcd. That includes a member that loses its
+ * data while the cluster forms, because it may already have voted. */
 bool etcd_seat_acquire(struct machine *machine)
 {
     struct membership *members = machine->members;

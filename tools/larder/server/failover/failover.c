@@ -37,8 +37,8 @@ static void list_volumes(const struct machine *machine, struct buf *names)
     }
 }
 
-/* A machine that has lost all its disks returns with a new ID, but its volumes have the old
- * names. */
+/* Returns whether `other` has the name of one of this machine's volumes. A machine that has lost
+ * all its disks returns with a new ID, but its volumes have the old names. */
 static bool is_predecessor(const struct membership *members, const struct roster_machine *other)
 {
     for (size_t i = 0; i < members->disk_count; i++)
@@ -58,9 +58,12 @@ static void succeed(struct roster *next, struct roster_machine *predecessor, con
     roster_remove(next, predecessor);
 }
 
-/* Takes the place of this machine's predecessor in the roster, and notes a clash of addresses.
- * Several machines may share a host, and then have the same address unless --port differs. The
- * address therefore shows a predecessor only after its volumes have been given up. */
+/* Takes the place of this machine's predecessor in the roster. Several machines may share a host,
+ * and then have the same address unless --port differs. The address therefore shows a predecessor
+ * only after its volumes have been given up.
+ *
+ * If another machine with this address can run a master, this function sets `self->no_master`,
+ * unless this machine is the founder. */
 static void check_others(const struct membership *members, struct roster *next,
                          struct roster_machine *self)
 {
@@ -108,6 +111,8 @@ static bool registration_propose(const struct machine *machine, bool has_master,
 
     (void)snprintf(self.no_etcd, sizeof self.no_etcd, "%s",
                    machine->etcd.problem[0] ? machine->etcd.problem : machine->no_etcd);
+
+    /* A machine that has a seat already keeps it, even if its disk is nearly full. */
     if (!self.no_etcd[0] && self.etcd[0] && !machine->members->seat.address[0] &&
         etcd_program_lacks_space(machine))
         (void)snprintf(self.no_etcd, sizeof self.no_etcd,
@@ -121,15 +126,17 @@ static bool registration_propose(const struct machine *machine, bool has_master,
     return roster_put(next, &self);
 }
 
-/* All changes of one round go into one request. Returns whether the roster has them. `is_accepted`
- * says that this machine's master has just responded. */
+/* Sends this machine's entry, its options and the planner's decision to the roster in one request.
+ * Returns whether the roster has them. `is_accepted` says that this machine's master has just
+ * responded, and so has accepted its options. This also sets `is_leader` and `is_follower`. */
 static bool change_roster(struct failover *failover, bool is_accepted)
 {
     struct machine *machine = failover->services->machine;
     const struct process *master = &failover->services->processes->list[PROCESS_MASTER];
     const struct roster *roster = machine->members->roster;
 
-    /* The last machine of a cluster still has to end it. */
+    /* The planner needs the status only if there are several machines or a cluster. The last
+     * machine of a cluster still has to end it. */
     bool has_plans = roster->count > 1 || roster->mode != ROSTER_SINGLE;
     SCOPED_STATUS fetched = {0};
     const struct store_status *status = NULL;
@@ -161,6 +168,7 @@ static bool change_roster(struct failover *failover, bool is_accepted)
     return true;
 }
 
+/* Tells the operator that the roster's mode has changed from `before`. */
 static void announce(const struct membership *members, enum roster_mode before)
 {
     const struct roster *roster = members->roster;
@@ -174,7 +182,8 @@ static void announce(const struct membership *members, enum roster_mode before)
     (void)!output_flush();
 }
 
-/* The certificate and client.conf depend on the roster. */
+/* Acts once on each new roster. It reports a change of mode, chooses the master, and updates the
+ * certificate and client.conf, which depend on the roster. */
 static void follow_roster(struct failover *failover)
 {
     struct machine *machine = failover->services->machine;

@@ -15,8 +15,9 @@ enum {
     REBUILDING = INDEX_STATE_LOST | INDEX_STATE_TAKING_OVER
 };
 
-/* An event either leaves the state as it is, or changes it as one of these rows says. A new log
- * or a copy never ends a rebuild, and a roster never starts one. */
+/* An event either leaves the state as it is, or changes it as one of these rows says. `from` and
+ * `to` are sets of states. A new log or a copy never ends a rebuild, and a roster never starts one.
+ */
 static const struct {
     enum event event;
     unsigned from, to;
@@ -126,8 +127,9 @@ void index_state_cancel_copy(struct membership *members)
 
 /* --- Following the roster --- */
 
-/* Puts this machine in the founder's place, if the sole master that it replaces had this machine's
- * address and no cluster has formed. Otherwise the machine joins like any other. */
+/* Decides whether a takeover continues under the record's new roster. It does if no cluster has
+ * formed, and this machine can listen at the sole master's address. The machine then takes the
+ * founder's place in the roster. Otherwise it joins like any other. */
 static void reconsider_takeover(struct membership *members)
 {
     struct roster *roster = members->roster;
@@ -148,8 +150,13 @@ static void reconsider_takeover(struct membership *members)
     memcpy(roster->founder, members->machine, sizeof roster->founder);
 }
 
-/* Notes whether the store has changed without this machine. A machine that keeps up sees a new log
- * begin with forming, or after a dissolution. */
+/* Sets `machine->absence` if the roster `next` shows that the store has changed without this
+ * machine. Call it before `next` replaces the record's roster.
+ *
+ * A machine that runs a master is outranked by a new log to which its index does not belong. Other
+ * machines were left out if they have missed the beginning of a log. A machine that keeps up sees a
+ * new log begin with forming, or after a dissolution. Losing a seat also counts as being left out.
+ */
 static void note_absence(struct machine *machine, const struct roster *next)
 {
     const struct membership *members = machine->members;
@@ -190,6 +197,8 @@ void index_state_follow_roster(struct machine *machine, struct roster *roster)
 
     if (members->takes_over)
         reconsider_takeover(members);
+
+    /* Only a sole master rebuilds its index. Any other master fetches one from its cluster. */
     if (role_of(members) != ROLE_SOLE)
         members->needs_rebuild = false;
 

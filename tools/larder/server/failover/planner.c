@@ -12,14 +12,15 @@
 #include "tools/larder/server/failover/role.h"
 
 enum {
-    FORMING_MS = 60000,
-    RETRY_MS = 60000,
+    FORMING_MS = 60000, /* An attempt to form a cluster is given up after this time. */
+    RETRY_MS = 60000,   /* The pause before the next attempt. */
     /* A machine that exchanges its last disk has no volume in the roster for a moment. */
     GONE_MS = 5000,
     DOWN_AFTER_MS = 10 * 60 * 1000 /* The default of the master's --down-after. */
 };
 
-/* Returns true if the condition has held in all calls for `ms` milliseconds. */
+/* Returns true if the condition has held in all calls for `ms` milliseconds. It keeps the time at
+ * which the condition began in `*since_ms`, which is 0 while the condition does not hold. */
 static bool has_lasted(uint64_t *since_ms, bool condition, uint64_t ms)
 {
     uint64_t now_ms = loop_now_ms();
@@ -63,11 +64,12 @@ static void give_seat(struct roster *next, size_t seat, const struct roster_mach
 
 enum presence {
     GONE, /* The store has none of the machine's volumes any more. */
-    DOWN,
-    UP
+    DOWN, /* None of its volumes responds. */
+    UP    /* At least one does. */
 };
 
-/* A volume server dies with its supervisor, so it shows whether that is running. */
+/* Judges a machine by its volumes. A volume server dies with its supervisor, so it shows whether
+ * that is running. */
 static enum presence presence_of(const struct membership *members,
                                  const struct roster_machine *machine)
 {
@@ -94,6 +96,7 @@ static bool is_any(const struct membership *members, const struct roster *roster
     return false;
 }
 
+/* Returns whether the machine is a *spare*: it is up, and could get a seat, but has none. */
 static bool is_spare(const struct membership *members, const struct roster *roster,
                      const struct roster_machine *machine)
 {
@@ -101,8 +104,8 @@ static bool is_spare(const struct membership *members, const struct roster *rost
            presence_of(members, machine) == UP;
 }
 
-/* The search starts at another machine for each log, so that one that is blocked by a firewall is
- * not chosen every time. */
+/* Returns a spare, or NULL. The search starts at another machine for each log, so that a machine
+ * that is blocked by a firewall is not chosen every time. */
 static const struct roster_machine *find_spare(const struct membership *members,
                                                const struct roster *roster)
 {
@@ -164,11 +167,16 @@ static void begin_forming(const struct planner *planner, const struct membership
     move_mode(next, ROSTER_FORMING);
     next->log++;
 
+    /* The founder gets the first seat if it can have one, and is then no longer a spare. */
     const struct roster_machine *founder = roster_find(next, next->founder);
     for (size_t i = 0; i < ROSTER_SEATS; i++)
         give_seat(next, i, is_spare(members, next, founder) ? founder : find_spare(members, next));
 }
 
+/*
+ * Completes the cluster once all members of etcd are healthy. It returns to one master if failover
+ * was turned off, or if forming takes too long.
+ */
 static void continue_forming(struct planner *planner, struct machine *machine, struct roster *next)
 {
     bool is_late = has_lasted(&planner->forming_ms, true, FORMING_MS);
@@ -198,13 +206,19 @@ static uint64_t down_after_ms(const struct roster *roster)
 }
 
 /* Gives the seat of a machine that is down or gone to a spare one. The other two seats must be
- * healthy, because etcd needs them to accept the new member. */
+ * healthy, because etcd needs them to accept the new member. A machine that is still in the roster
+ * counts as gone only if `remove_gone` is set. */
 static void move_seat(struct planner *planner, const struct membership *members,
                       const struct store_status *status, bool remove_gone, struct roster *next)
 {
     const struct roster_machine *spare = find_spare(members, next);
     size_t healthy = 0, vacant = ROSTER_SEATS;
     bool is_healthy[ROSTER_SEATS];
+
+    /*
+     * Find the seat to move, preferably an unhealthy one. `vacant` is ROSTER_SEATS if there is
+     * none.
+     */
     for (size_t i = 0; i < ROSTER_SEATS; i++) {
         const struct roster_machine *holder = roster_find(next, next->seats[i]);
         is_healthy[i] = has_healthy_etcd(status, holder);

@@ -43,7 +43,7 @@ enum { SCAN_TIMEOUT_MS = 10 * 1000, SCAN_PAUSE_FACTOR = 10 };
 /* --- Giving way --- */
 
 /* Stops the master with SIGKILL, because SIGTERM would let it acknowledge the writes that are in
- * progress. */
+ * progress. Returns false if it does not exit. */
 static bool kill_master(struct services *services)
 {
     child_signal(&services->processes->list[PROCESS_MASTER].child, SIGKILL);
@@ -155,9 +155,10 @@ static struct roster *read_announced(const struct membership *members)
     return newest;
 }
 
-/* Checks that the sole master's index has the announced roster, and stops the master if it does
- * not. A sole master stores every roster in its index, so an index without it is an older copy.
- * Returns false if the index cannot be checked yet. */
+/* Checks that the sole master's index has the announced roster. A sole master stores every roster
+ * in its index, so an index without it is an older copy. The master is then stopped, and the index
+ * is marked as outdated. Returns true once the index has been checked, whatever the result, and
+ * false if the check must be repeated. */
 static bool check_sole_index(struct services *services, const struct roster *announced)
 {
     struct machine *machine = services->machine;
@@ -187,6 +188,9 @@ void returning_listen(struct returning *returning)
         roster = read_announced(members);
     returning->files_stamp = stamp;
 
+    /*
+     * A roster that makes this machine the sole master is adopted only after its index was checked.
+     */
     bool makes_sole = roster && !roster_is_clustered(roster) && !members->needs_rebuild &&
                       strcmp(roster->founder, members->machine) == 0;
     returning->is_deferred = makes_sole && !check_sole_index(returning->services, roster);
@@ -237,6 +241,7 @@ void returning_check_volumes(struct returning *returning)
     struct machine *machine = returning->services->machine;
     struct membership *members = machine->members;
 
+    /* The file shows at the first check that an earlier run has left step 3 unfinished. */
     if (!returning->has_started)
         returning->awaits_judgment |= files_exist(directories_home(machine), RETURNING_FILE);
     returning->has_started = true;
@@ -251,6 +256,7 @@ void returning_check_volumes(struct returning *returning)
         worst = judgment > worst ? judgment : worst;
     }
 
+    /* Act only after the worst judgment has been the same for JUDGMENT_MS. */
     if (worst != returning->judgment || !returning->judged_ms)
         returning->judged_ms = loop_now_ms();
     returning->judgment = worst;
@@ -269,6 +275,10 @@ void returning_check_volumes(struct returning *returning)
 
 /* --- Superseded volumes --- */
 
+/*
+ * Returns whether the store has replaced the disk's volume. The list then lacks the volume's
+ * identity, and has another volume, lost or foreign, with the same name and address.
+ */
 static bool is_superseded(const struct machine *machine, const struct disk *disk,
                           const struct volume_list *list)
 {
@@ -301,7 +311,8 @@ static int64_t count_unreadable(struct machine *machine)
 }
 
 /* Returns the number of keys that need the disk's successor, or -1 if that is not known. Unlike the
- * census, this is current, and includes versions, parts, settings and unlinked keys. */
+ * census, this is current, and includes versions, parts, settings and unlinked keys. The master
+ * scans its index for that, so the result is also -1 during the pause after a scan. */
 static int64_t count_dependent(struct returning *returning, const struct disk *disk)
 {
     struct machine *machine = returning->services->machine;
@@ -396,6 +407,9 @@ void returning_check_superseded(struct returning *returning, bool has_foreign)
 
 enum { HISTORY_MS = 1500 };
 
+/*
+ * Adds the value of the index's entry `key` to the query. Returns false if there is no such entry.
+ */
 static bool add_parameter(struct buf *path, const char *name, struct ldb *db, const char *key)
 {
     SCOPED_BUF value = BUF_INIT;
@@ -404,7 +418,8 @@ static bool add_parameter(struct buf *path, const char *name, struct ldb *db, co
     return found && buf_ok(path);
 }
 
-/* Writes the path of the request. If the index cannot be read, the master reports that later. */
+/* Writes the path of a request that names the index's epoch and last sequence number. Returns false
+ * if the index cannot be read, which the master reports later. */
 static bool describe_index(const struct disk *home, struct buf *path)
 {
     char directory[FILE_PATH_SIZE], *error = NULL;
@@ -421,8 +436,9 @@ static bool describe_index(const struct disk *home, struct buf *path)
     return described;
 }
 
-/* Asks the other masters in turn until one gives a verdict. The status 409 means that the store
- * lacks changes of this machine's index. It counts only if it comes from a master of this store. */
+/* Returns whether the store lacks changes of this machine's index. It asks the other masters in
+ * turn until one responds with 204, which means no, or with 409, which means yes. A 409 counts only
+ * if it comes from a master of this store. */
 static bool leader_lacks(struct machine *machine, const char *path)
 {
     int status = 0;

@@ -93,8 +93,9 @@ static bool ask(struct machine *machine, const char *address)
     return found;
 }
 
-/* Appends the addresses to ask, each followed by a NUL. An old token may have no roster, but its
- * volumes show where masters could be running by now. */
+/* Appends the addresses to ask, each followed by a NUL. These are the roster's other machines. A
+ * machine that is new or is taking over also tries the hosts of the token's volumes, because an old
+ * token may have no roster, and masters could be running there by now. */
 static void list_addresses(const struct machine *machine, struct buf *list)
 {
     const struct membership *members = machine->members;
@@ -130,7 +131,8 @@ bool roster_client_ask_all(struct machine *machine)
     return found;
 }
 
-/* One machine is asked at a time, because each that is offline delays the supervisor. */
+/* Asks the next of the roster's other machines for its roster, if that is due. One machine is asked
+ * at a time, because each that is offline delays the supervisor. */
 static void ask_next(struct machine *machine, bool is_in_trouble)
 {
     const struct membership *members = machine->members;
@@ -148,6 +150,10 @@ static void ask_next(struct machine *machine, bool is_in_trouble)
 
 /* --- Changing --- */
 
+/*
+ * Asks the master to replace the roster `old`, which is NULL if it has none, with `next`. The
+ * master refuses if its roster has another log or revision.
+ */
 static bool store(struct machine *machine, const struct roster *old, const struct roster *next)
 {
     enum { TIMEOUT_MS = 3000 };
@@ -231,9 +237,9 @@ static struct roster *create(const struct membership *members)
     return roster;
 }
 
-/* The operator's `log` is the time in seconds. The machines raise `log` by one at a time, so they
- * never catch up with it. A store's first roster has the lowest `log`, because a snapshot from
- * before it would otherwise outrank the store. */
+/* With `by_operator`, the new `log` is the time in seconds. The machines raise `log` by one at a
+ * time, so they never catch up with it. Otherwise `log` rises by one. A store's first roster thus
+ * has the lowest `log`, so that a snapshot from before that roster cannot outrank the store. */
 bool roster_client_make_sole(struct machine *machine, bool by_operator)
 {
     struct membership *members = machine->members;

@@ -22,10 +22,11 @@
 enum index_kind {
     INDEX_UNUSABLE, /* It is missing or empty, or belongs to an earlier log. */
     INDEX_PREPARED, /* The operator has rebuilt or restored it. */
-    INDEX_MARKED,
-    INDEX_FAILED
+    INDEX_MARKED,   /* It has followed the present log, so prepare_index() marks it as restored. */
+    INDEX_FAILED    /* It could not be opened or marked. */
 };
 
+/* Returns whether the index has an entry whose key begins with `prefix`. */
 static bool has_entry(struct ldb *db, const char *prefix)
 {
     size_t len = 0;
@@ -54,6 +55,11 @@ static enum status mark_restored(struct ldb *db, const char *mark, char **error)
     return st;
 }
 
+/*
+ * Decides whether a sole master can use the index. An index that lists no volume is empty. An index
+ * that has followed a cluster's log is usable only if that is the present log. Any other index is
+ * usable if the record assigns it to the present log, or if it is marked as restored.
+ */
 static enum index_kind classify(const struct membership *members, struct ldb *db)
 {
     bool is_of_this_log = index_state_is_in_log(members);
@@ -158,8 +164,9 @@ static bool finds_other_master(struct machine *machine)
     return volume_list_read(&list, master_client_get(machine, ROUTE_VOLUMES)) && list.count > 0;
 }
 
-/* Only the member list makes a rebuild insist on all volumes. Without it, the new index could be
- * empty, and would still outrank those of the other machines. */
+/* Checks that one of this machine's volumes has the store's member list. Only that list makes a
+ * rebuild insist on all volumes. Without it, the new index could be empty, and would still outrank
+ * those of the other machines. */
 static bool check_member_list(const struct membership *members)
 {
     for (size_t i = 0; i < members->disk_count; i++)

@@ -32,12 +32,12 @@
 
 enum {
     ASK_EVERY_MS = 250,
-    QUIET_MS = 3000, /* A peer that is starting passes through shorter obstacles. */
+    QUIET_MS = 3000, /* A shorter wait is not reported, because a peer may only be starting. */
     PROOF_SIZE = SHA256_HEX + 1
 };
 
-/* Why the machine is waiting for one peer. The advice identifies that, because the error of an
- * unreachable peer varies from request to request. */
+/* Why the machine is waiting for one peer. Two obstacles are the same if they have the same advice,
+ * because the error of an unreachable peer varies from request to request. */
 struct obstacle {
     const char *advice; /* A constant, or NULL. */
     uint64_t since_ms;
@@ -237,6 +237,7 @@ static bool load_certificate(const struct search *search)
 
 /* --- Asking the peers --- */
 
+/* Returns the advice for the failure of the last request. */
 static const char *advise(const struct machine *machine)
 {
     int status = http_fetch_status(machine->fetcher);
@@ -339,7 +340,8 @@ bool founding_fetch_token(struct machine *machine)
     return false;
 }
 
-/* Returns whether peer `i` has, or may have, another store than the one with this roster. */
+/* Returns whether peer `i` has, or may have, another store than the one with this roster. A peer
+ * that has not responded counts as outside unless the roster lists it. */
 static bool is_outside(const struct search *search, size_t i, const struct roster *roster)
 {
     const struct peer *peer = &search->peers->list[i];
@@ -416,11 +418,12 @@ static void report_store(struct search *search, size_t at)
         "security/token from one of its machines, or use 'larder join' for the package's service");
 }
 
-/* Returns true if the machine can join a store or create one. */
+/* Asks each peer once, and returns true if the machine can join a store or create one.
+ * `search->roster` is then that of the store to join, or NULL to create one. */
 static bool ask_peers(struct search *search)
 {
     const struct peers *peers = search->peers;
-    size_t empty = 1;
+    size_t empty = 1; /* This machine has no store either. */
 
     for (size_t i = 0; i < peers->count; i++) {
         struct reply *reply = &search->replies[i];

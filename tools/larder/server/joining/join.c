@@ -25,7 +25,8 @@ enum { WAIT_S = 30, LOOPBACK_WAIT_S = 2, RETRY_NS = 250 * 1000 * 1000, REJECTION
 
 /* --- Loading the token --- */
 
-/* Every directory of a machine that has joined has the token, or a copy of it. */
+/* Reads the token of a machine that has joined. Every directory has that token, or a copy of it,
+ * unless the first start was interrupted. With --machines, the token is then built again. */
 static bool read_stored_token(struct machine *machine)
 {
     const struct membership *members = machine->members;
@@ -138,6 +139,8 @@ static bool start_record(struct machine *machine)
 
     if (!machine->options->replace.count || roster_is_clustered(members->roster))
         return true;
+
+    /* The machine replaces the sole master only if it can listen at that master's address. */
     unsigned port = addresses_split(role_founder(machine), host);
     if (network_check_port(host, port) != 0)
         return true;
@@ -187,6 +190,10 @@ bool join_load_token(struct machine *machine)
     if (!read_given_token(machine))
         return false;
 
+    /*
+     * If no token was given, find one. Lost secrets are derived, and a machine that has joined
+     * reads its stored token. The first machine needs no token otherwise.
+     */
     bool is_lost = stored_token_is_lost(machine);
     if (!token->store[0] && is_lost && !stored_token_derive(machine))
         return false;
@@ -224,8 +231,9 @@ bool join_load_token(struct machine *machine)
 /* --- The first contact --- */
 
 /* Returns false if an empty directory would take the address of one of the store's volumes, because
- * it may be an unmounted disk. With --machines and several replicas, it is refilled instead: the
- * operator then relies on /etc/fstab and --state-file to notice a missing mount. */
+ * it may be an unmounted disk. With --machines and several replicas, the disk is marked as that
+ * volume's replacement instead. The operator then relies on /etc/fstab and --state-file to notice a
+ * missing mount. */
 static bool check_address(const struct machine *machine, struct disk *disk,
                           const struct volume_list *volumes)
 {
@@ -247,8 +255,9 @@ static bool check_address(const struct machine *machine, struct disk *disk,
     return disk->replaces;
 }
 
-/* Machines that were installed from one image often have the same host name. They must still be
- * different zones, so the address is appended to a name that another machine already uses. */
+/* Sets the zone to NAME-ADDRESS if none was given, and another machine has this machine's host name
+ * as its zone. Machines that were installed from one image often have the same host name, but must
+ * still be different zones. */
 static void choose_zone(struct membership *members, const struct volume_list *volumes)
 {
     char name[NETWORK_HOST_SIZE], host[NETWORK_HOST_SIZE];

@@ -24,7 +24,8 @@ static bool find_in(const char *dir, const char *folder, const struct revocation
            !token_file_is_revoked(path, skipped);
 }
 
-/* The disk with the index comes first, because a former home disk may have an older token. */
+/* Calls find_in() for each disk in use. The disk with the index comes first, because a former home
+ * disk may have an older token. */
 static bool find_on_disks(const struct membership *members, const char *folder,
                           const struct revocations *skipped, char path[FILE_PATH_SIZE])
 {
@@ -38,6 +39,10 @@ static bool find_on_disks(const struct membership *members, const char *folder,
     return false;
 }
 
+/*
+ * Finds the token where the record says that the secrets are: in their own directory, or on the
+ * disks.
+ */
 static bool find_as_recorded(const struct membership *members, const struct revocations *skipped,
                              char path[FILE_PATH_SIZE])
 {
@@ -99,6 +104,11 @@ static bool keeps_ca(const struct machine *machine)
     const struct disk *home = directories_home(machine);
     SCOPED_BUF name = BUF_INIT, ca = BUF_INIT;
     buf_addf(&name, "%s/ca.pem", secrets_folder_of(machine, home));
+
+    /*
+     * A token without a CA changes nothing if the store has no TLS, or if the CA does not come from
+     * a token, as on the first machine or with --tls-ca.
+     */
     if (!machine->token.ca.len)
         return !members->tls || !members->joined || members->settings[SETTING_TLS_CA][0];
 
@@ -122,6 +132,11 @@ bool stored_token_derive(struct machine *machine)
     }
 
     const char *place = members->secrets_at[0] ? members->secrets_at : "the data directories";
+
+    /*
+     * The derived secrets are usable if they keep the CA, or if the cluster secret asks for a new
+     * CA.
+     */
     bool ok =
         can_derive && (revocations_find_request(&token->secret) != CA_KEPT || keeps_ca(machine));
     if (ok)

@@ -88,6 +88,7 @@ const char *token_parse(struct token *token, const char *text, size_t len)
 bool token_check_arguments(int argc, char *const *argv)
 {
     for (int i = 1; i < argc; i++) {
+        /* The shell may have removed the quotes from the name of the token's first member. */
         if (!strstr(argv[i], "larder_token\":") && !strstr(argv[i], "larder_token:"))
             continue;
         output_error("the token itself cannot be an argument, because other users can see the "
