@@ -22,6 +22,7 @@
 
 /* --- The number of replicas --- */
 
+/* Sets the number of replicas. If the store has volumes already, a change calls for a rebalance. */
 static void set_replicas(struct machine *machine, unsigned replicas)
 {
     struct membership *members = machine->members;
@@ -29,6 +30,7 @@ static void set_replicas(struct machine *machine, unsigned replicas)
     members->replicas = replicas;
 }
 
+/* Raises an automatic number of replicas to one per disk, up to the maximum. It never falls. */
 static void grow_replicas(struct machine *machine, size_t disks)
 {
     const struct membership *members = machine->members;
@@ -153,7 +155,8 @@ static bool learn_names(struct machine *machine, const struct volume_list *list)
     return all_used;
 }
 
-/* Returns whether the newest member list on this machine's disks names the volume. */
+/* Returns whether the newest member list on this machine's disks names the volume. The master
+ * keeps that list of the store's volumes on each volume. */
 static bool is_in_member_list(const struct membership *members, const char *name)
 {
     SCOPED_BUF text = BUF_INIT;
@@ -251,6 +254,8 @@ static struct observation observe(struct machine *machine, const struct volume_l
 
     seen.disks_up = learn_names(machine, list);
     bool has_new_volume = learn_volumes(members, list);
+
+    /* The disks with which a new machine starts do not count as growth. */
     seen.has_grown = has_new_volume && (was_complete || !machine->is_new);
 
     for (size_t i = 0; i < list->count; i++) {
@@ -269,7 +274,8 @@ static struct observation observe(struct machine *machine, const struct volume_l
     return seen;
 }
 
-/* The record is updated only after the master has accepted all replacements and removals. */
+/* The record is updated only after the master has accepted all replacements and removals. A machine
+ * without a master first checks that the list does not come from another store. */
 struct observation monitor_check(struct machine *machine)
 {
     SCOPED_VOLUME_LIST list = {0};

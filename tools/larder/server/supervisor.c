@@ -46,7 +46,7 @@ enum {
     START_POLL_MS = 50,
     POLL_MS = 100,
     CHECK_MS = 1000,
-    ANNOUNCEMENT_MS = 2 * ANNOUNCE_EVERY_MS,
+    ANNOUNCEMENT_MS = 2 * ANNOUNCE_EVERY_MS, /* See await_announcement(). */
     /* While the mode changes, checks are more frequent, so that all masters restart together. */
     CHANGING_CHECK_MS = 200,
     /* The banner is printed after this time even if the store is not usable yet. */
@@ -54,6 +54,7 @@ enum {
     /* A rebalance waits this long after a volume was added, because more may follow. */
     SETTLE_MS = 2000,
     REMOVAL_RETRY_MS = 10 * 1000,
+    /* The delay before a failed rebalance is repeated doubles between these limits. */
     RETRY_MIN_MS = 60 * 1000,
     RETRY_MAX_MS = 6 * 60 * 60 * 1000,
     HOUR_MS = 60 * 60 * 1000
@@ -157,7 +158,8 @@ static bool rebuild_index(struct supervisor *supervisor)
         return false;
     }
 
-    /* A master that was restarting when it was first asked may have a cluster by now. */
+    /* Ask the other machines again before completing a takeover. A master that was restarting when
+     * it was first asked may have a cluster by now, and its roster then ends the takeover. */
     if (index_state_of(members) == INDEX_STATE_TAKING_OVER)
         (void)roster_client_ask_all(machine);
     if (index_state_of(members) == INDEX_STATE_TAKING_OVER &&
@@ -197,6 +199,10 @@ static bool await_announcement(struct supervisor *supervisor)
     }
 }
 
+/*
+ * Waits while a rival store is running (rival.h), without announcing this machine's roster. Returns
+ * false if the machine must stop.
+ */
 static bool outlast_rival(struct supervisor *supervisor)
 {
     struct machine *machine = supervisor->machine;
@@ -276,8 +282,8 @@ static bool start_servers(struct supervisor *supervisor)
 
 /* --- Following the store --- */
 
-/* Runs `larder remove-volume --lost`. That command counts the objects that are lost, and saves
- * those of a volume that is running. */
+/* Runs `larder remove-volume --lost`, unless another job is running, or the same volume was tried
+ * just now. That command counts the objects that are lost, and saves those of a running volume. */
 static void remove_lost(struct supervisor *supervisor, const char *volume)
 {
     struct child *job = &process_at(supervisor, PROCESS_JOB)->child;
@@ -291,6 +297,10 @@ static void remove_lost(struct supervisor *supervisor, const char *volume)
     (void)!child_start(job);
 }
 
+/*
+ * Does one round of all the regular work, and returns what it has found. If the master is starting,
+ * the result is as if it had not responded.
+ */
 static struct observation check_store(struct supervisor *supervisor)
 {
     struct machine *machine = supervisor->machine;
@@ -339,6 +349,10 @@ static bool has_final_replicas(const struct machine *machine, uint64_t replicas,
            replicas >= AUTOMATIC_REPLICAS_MAX || replicas >= disks;
 }
 
+/*
+ * Waits until the store is usable or READY_MS have passed, and prints the banner. Each bucket that
+ * is created extends the wait. Returns false if the machine must stop.
+ */
 static bool await_store(struct supervisor *supervisor)
 {
     struct machine *machine = supervisor->machine;
@@ -368,7 +382,8 @@ static bool await_store(struct supervisor *supervisor)
     }
 }
 
-/* A rebalance fails if a volume goes down or is full, and is then repeated later. */
+/* Handles the end of a rebalance. It fails if a volume goes down or is full, and is then repeated
+ * later. After an outdated rebalance, `needs_rebalance` stays set, so that another follows. */
 static void finish_rebalance(struct supervisor *supervisor, const struct child *job)
 {
     bool outdated = supervisor->job == OUTDATED;
@@ -421,13 +436,15 @@ static bool is_changing_mode(const struct roster *roster)
     return roster && (roster->mode == ROSTER_FORMING || roster->mode == ROSTER_DISSOLVING);
 }
 
-/* An open store is checked more often, so that it closes soon after it is given credentials. */
+/* Returns how long to wait for events, which is until the check at `check_ms`. An open store wakes
+ * up more often, so that it closes soon after it is given credentials. */
 static unsigned pause_ms(const struct machine *machine, uint64_t check_ms)
 {
     uint64_t now = loop_now_ms();
     return machine->members->secured && check_ms > now ? (unsigned)(check_ms - now) : POLL_MS;
 }
 
+/* Returns whether the process has exited, and is waiting to be restarted. */
 static bool is_failing(const struct process *process)
 {
     return process->wanted && !process->child.pid;
@@ -472,8 +489,9 @@ static bool keep_running(struct supervisor *supervisor)
             (!has_skipped && own_address_has_changed(supervisor->machine)))
             return true;
 
-        /* This follows the wall clock, so that a corrected clock takes effect at once. The console
-         * must restart, because it does not reload the CA. */
+        /* Renew the certificates in the first round, and then whenever the hour changes. This
+         * follows the wall clock, so that a corrected clock takes effect at once. After a new CA
+         * certificate, the console must restart, because it does not reload the CA. */
         uint64_t hour = loop_wall_ms() / HOUR_MS;
         if (hour != renewed_hour && security_renew(supervisor->machine))
             processes_restart(process_at(supervisor, PROCESS_CONSOLE));
@@ -507,7 +525,7 @@ static bool keep_running(struct supervisor *supervisor)
         return true;
 
     notify_manager("STOPPING=1");
-    /* A stopped store shows the access keys in its file. */
+    /* Bring the mirror up to date, because a stopped store shows its access keys from that file. */
     if (!supervisor->machine->has_met_other_store)
         access_keys_sync(supervisor->machine);
     return false;
@@ -535,6 +553,8 @@ enum supervisor_end supervisor_run(struct machine *machine)
     supervisor.services = (struct services){.machine = machine, .processes = supervisor.processes};
     supervisor.failover.services = supervisor.failover.returning.services = &supervisor.services;
     supervisor.processes->home = directories_home(machine);
+
+    /* The Unix sockets need a cluster secret (common/http/http_local.h). */
     if (machine->paths.secret[0])
         socket_dir_create(&machine->sockets);
 

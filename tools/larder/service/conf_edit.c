@@ -12,7 +12,8 @@ struct line {
     size_t full_len; /* The length with it. */
 };
 
-/* Advances to the next line. A zeroed struct stands before the first line. */
+/* Advances to the next line, and returns false at the end of the text. A zeroed struct stands
+ * before the first line. */
 static bool next_line(const struct buf *text, struct line *line)
 {
     line->text = line->text ? line->text + line->full_len : buf_text(text);
@@ -22,7 +23,7 @@ static bool next_line(const struct buf *text, struct line *line)
     return line->full_len > 0;
 }
 
-/* Ends the last line of `out` in the way of `model`, unless it has an ending. */
+/* Ends the last line of `out`, unless it has an ending. It uses CRLF if `model` does. */
 static void end_line(struct buf *out, const struct buf *model)
 {
     if (out->len && !strchr("\r\n", out->data[out->len - 1]))
@@ -67,6 +68,9 @@ static void copy_rest(struct buf *out, const struct buf *text, const struct line
     const char *at = strchr(line->text, '='), *end = line->text + line->len;
     bool has_changed = change->removes && !change->removed;
 
+    /*
+     * `at` follows the items through the line, so that a '#' in an item is not taken for a comment.
+     */
     for (size_t i = 0; i < items->count; i++) {
         const char *item = items->items[i];
         const char *found = memmem(at, (size_t)(end - at), item, strlen(item));

@@ -20,6 +20,7 @@ bool disk_rules_is_writable(const char *path, const char *writable)
         if (!*at)
             break;
 
+        /* A path may be in quotes, and may have systemd's prefixes '-' and '+'. */
         bool is_quoted = *at == '"';
         at += strspn(at, "\"-+");
         size_t len = strcspn(at, is_quoted ? "\"" : " ");
@@ -46,7 +47,9 @@ bool disk_rules_is_refilling(const struct store_status *status, const struct vol
     return status->census.below || status->census.own_below;
 }
 
-/* While a rebalance is due, the objects may not have the present number of replicas yet. */
+/* The layout survives if fewer disks are lost than there are replicas, and no more than the erasure
+ * code has parity fragments. Volumes that were lost earlier count too. While a rebalance is due,
+ * the answer is no, because the objects may not have the present number of replicas yet. */
 bool disk_rules_survives(const struct membership *members, size_t lost)
 {
     struct code code;

@@ -22,7 +22,8 @@ static const struct surveyed *find_by_id(const struct disk_survey *survey, const
     return NULL;
 }
 
-/* Keeps the directory's record if it is the newest so far. Returns NULL, or why it is unusable. */
+/* Keeps the directory's record if it is the newest so far. Returns NULL, or why it is unusable. A
+ * record that cannot be read counts as absent. */
 static const char *read_record(struct disk_survey *survey, struct surveyed *dir)
 {
     SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
@@ -123,6 +124,8 @@ enum disk_condition disk_survey_condition(const struct disk_survey *survey, cons
     const struct surveyed *dir = find_by_id(survey, disk->id);
     if (!dir)
         return DISK_GONE;
+
+    /* A directory whose probe has failed has an ID only if the error was EROFS. */
     if (dir->error)
         return DISK_READ_ONLY;
     return disk->name[0] && !files_exist_at_path(disk, VOLUME_EVIDENCE) ? DISK_WIPED : DISK_WORKS;

@@ -185,6 +185,7 @@ static void report_remains(const struct disk_survey *survey, const char *path)
                  path, buf_text(&advice));
 }
 
+/* Explains `error`, which is a result of examine() or of a probe. Returns true if it is 0. */
 static bool report_contents(const struct disk_survey *survey, const char *path, int error)
 {
     if (error == EEXIST && access(path, R_OK | W_OK))
@@ -235,6 +236,10 @@ static bool check_no_disk_inside(const struct service *service, const char *path
     return !has_disk;
 }
 
+/*
+ * Compares the new directory, whose file system is `device`, with the surveyed ones. None may
+ * contain another. Unless `may_share` is set, the new directory also needs a disk of its own.
+ */
 static bool check_neighbors(const struct service *service, const struct disk_survey *survey,
                             const char *path, dev_t device, bool may_share)
 {

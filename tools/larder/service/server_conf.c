@@ -14,7 +14,8 @@ enum { DEFAULT_PORT = 3000, PORT_MAX = 65535, LISTED = 9, SPECS = LISTED + SETTI
 
 /* --- Files --- */
 
-/* Becomes root, unless the service's user could have planted a link in the directory. */
+/* Becomes root if that is necessary to write the configuration directory. If the service's user
+ * owns it or can write it, the process stays that user, who could have planted a link there. */
 static void gain_access(const struct service *service)
 {
     struct stat info;
@@ -23,6 +24,10 @@ static void gain_access(const struct service *service)
         service_become_root();
 }
 
+/*
+ * Closes the file, and ends the access of gain_access(). Returns `ok`, and prints `why` if it is
+ * false.
+ */
 static bool close_file(const struct service *service, struct edited_file *file, bool ok,
                        const struct buf *why)
 {
@@ -90,6 +95,7 @@ bool server_conf_write_secret(const struct service *service, const char *path,
 
 /* --- Options --- */
 
+/* Fills `specs` with the options that these commands read, whose targets are in `conf`. */
 static struct option_program describe(struct server_conf *conf, struct option_spec specs[SPECS])
 {
     struct server_options *o = &conf->options;
@@ -156,7 +162,8 @@ void server_conf_describe_ports(const struct server_conf *conf, struct buf *text
     buf_addf(text, "and one port for each disk from %u on.", conf->options.volume_port);
 }
 
-/* The option parser reads the file before it reaches --version. */
+/* Runs `larder server` with the file and --version. The option parser reads the file before it
+ * reaches that option, so the command only checks the file. */
 bool server_conf_check(const struct service *service)
 {
     SCOPED_BUF version = BUF_INIT;

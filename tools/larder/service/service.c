@@ -53,7 +53,8 @@ void service_become_user(const struct service *service)
 
 /* --- Running programs --- */
 
-/* Executes the command in a new child. If `user` is set, the child gets neither root's environment
+/* Executes the command in a child that has just been forked, and does not return. `words` has the
+ * arguments, each followed by a NUL. If `user` is set, the child gets neither root's environment
  * nor its terminal or other open files, because the service's user can trace that child. */
 static void execute(const struct service *user, const struct buf *words, int input, int output,
                     int errors)
@@ -295,7 +296,8 @@ void service_unlock(struct service *service)
     service->lock_fd = 0;
 }
 
-/* Runs `systemctl VERB OPTION`. The option may be NULL. */
+/* Runs `systemctl VERB OPTION` as root, and updates the service's state. The option may be NULL.
+ * After a failure, it prints the last lines that the unit has logged since. */
 static bool control(struct service *service, const char *verb, const char *option)
 {
     SCOPED_BUF since = BUF_INIT, log = BUF_INIT;
@@ -338,7 +340,8 @@ bool service_start(struct service *service)
     if (!service->is_active)
         output_note("Starting the service.");
 
-    /* A start can take hours, so a signal need only wait until systemd has the order. */
+    /* If this process has stopped the service, it holds the signals. A start can take hours, so it
+     * first only gives systemd the order, and releases the signals before it waits. */
     bool ok = true;
     if (service->owes_start) {
         ok = control(service, "start", "--no-block");

@@ -10,6 +10,7 @@
 #include "common/base/attr.h"
 #include "tools/larder/terminal/commands.h"
 
+/* PENDING means that a signal has arrived while the signals were held. */
 enum { RELEASED, HELD, PENDING };
 
 /* These are lock-free, so a signal handler may use them. */
@@ -30,6 +31,7 @@ static void end_process(void)
 
 static void on_signal(int number UNUSED)
 {
+    /* The exchange turns HELD into PENDING, and leaves the previous state in `before`. */
     int saved = errno, before = HELD;
     (void)atomic_compare_exchange_strong(&state, &before, PENDING);
     if (before == RELEASED)

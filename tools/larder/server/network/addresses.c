@@ -65,8 +65,11 @@ bool addresses_has_other_volumes(const struct membership *members)
 
 /* --- Choosing the addresses --- */
 
-/* A store on one machine is exposed only while --listen says so. A store on several machines cannot
- * work on loopback, so it listens where it did before, and a token implies all addresses. */
+/* Sets `machine->listen` and `machine->is_exposed`. `master_host` is the host in the token, or "".
+ *
+ * A store on one machine is exposed only while --listen says so. A store on several machines cannot
+ * work on loopback, so it listens where it did before. Otherwise, a token implies all addresses,
+ * unless its master is on loopback. */
 static void choose_listen(struct machine *machine, const char *master_host)
 {
     struct membership *members = machine->members;
@@ -88,7 +91,8 @@ static void choose_listen(struct machine *machine, const char *master_host)
         memcpy(stored, machine->listen, sizeof machine->listen);
 }
 
-/* With the operator's own certificate, the host must be a name for which it is valid. */
+/* Makes `host` a name for which the operator's own certificate is valid, or fails. A host from
+ * --advertise is only checked. */
 static bool fit_certificate(const struct machine *machine, char host[NETWORK_HOST_SIZE])
 {
     const char *path = machine->members->settings[SETTING_TLS_CERT];
@@ -141,6 +145,8 @@ bool addresses_choose(struct machine *machine)
 
 struct port_use {
     unsigned port;
+
+    /* A port that a program needs. Messages name its `user`, and the `option` that changes it. */
     const char *user, *option;
     char *obstacle; /* Receives the reason if the port cannot be used, or NULL if it is required. */
 };
@@ -264,6 +270,8 @@ bool addresses_check_ports(struct machine *machine)
                                               members->disks[i].path, "--volume-port", NULL};
     if (no_master)
         count += list_master_ports(machine, no_master, uses + count);
+
+    /* The values of `enum etcd_port` are distances below the master's port. */
     for (enum etcd_port below = ETCD_PEER_PORT; below <= ETCD_CLIENT_PORT; below++)
         uses[count++] =
             (struct port_use){machine->port - below, "etcd", "--port", machine->no_etcd};

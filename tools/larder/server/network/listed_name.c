@@ -97,7 +97,9 @@ static bool would_end_quorum(const struct machine *machine, const struct peer *s
     return false;
 }
 
-/* Copies the host by which the roster knows an empty machine, unless that is its listed name. */
+/* Finds the host by which the roster knows a machine that has lost its disks, and copies it.
+ * Returns false if the machine has a record, if the roster has its listed name, or if no entry of
+ * the roster leads here. */
 static bool find_former_name(const struct machine *machine, const struct peer *self,
                              char host[NETWORK_HOST_SIZE])
 {
@@ -120,6 +122,8 @@ void listed_name_follow(struct machine *machine)
     const struct peers *peers = &machine->options->peers;
     const char *advertise = members->settings[SETTING_ADVERTISE], *obstacle = NULL;
     char former[NETWORK_HOST_SIZE];
+
+    /* There is nothing to do if the remembered --advertise is in the list already. */
     if (!peers->count || (*advertise && peers_find_self(peers, machine->port, advertise, "")))
         return;
 

@@ -63,7 +63,8 @@ bool master_client_open(struct machine *machine)
     if (url_scheme_is_tls() != machine->members->tls) /* The announcer may be reading it. */
         url_scheme_set(machine->members->tls);
 
-    /* An earlier start of this process may have loaded the secret of another store. */
+    /* Load the token's secret unless the process has one. An earlier start of this process may have
+     * loaded the secret of another store, so a new client replaces it, unless --secret is set. */
     bool needs_secret =
         !secret_is_set() || (!machine->fetcher && !machine->members->settings[SETTING_SECRET][0]);
     if (token->secret.len && needs_secret && !load_from_memory(&token->secret, secret_setup))
@@ -106,6 +107,7 @@ static int send_once(struct machine *machine, const char *address, const char *p
 int master_client_send(struct machine *machine, const char *address, const char *method,
                        const char *path, const char *text, unsigned timeout_ms)
 {
+    /* This header keeps the supervisor's polling from counting as work for an idle master. */
     static const char *const routine[] = {HEADER_ROUTINE ": 1", NULL};
     const struct http_call_spec spec = {.method = method,
                                         .headers = strcmp(method, "GET") == 0 ? routine : NULL,
@@ -117,6 +119,7 @@ int master_client_send(struct machine *machine, const char *address, const char 
     char leader[VOLUME_NAME_MAX + 1];
     int status = send_once(machine, address, path, spec);
 
+    /* Follow one redirect, by sending the same path to the host in the Location header. */
     const char *location = status == 307 ? http_fetch_header(machine->fetcher, "Location") : NULL;
     const char *slashes = location ? strstr(location, "://") : NULL;
     if (!slashes)

@@ -178,6 +178,8 @@ bool network_has_address(const char *host)
         return false;
 
     struct addrinfo *wanted = resolve(host, 0);
+
+    /* If the interfaces cannot be listed, the check above must suffice. */
     bool found = wanted && getifaddrs(&list) != 0;
     for (const struct addrinfo *info = wanted; info && !found; info = info->ai_next) {
         found = is_loopback(info->ai_addr);
@@ -227,7 +229,8 @@ static void find_default_interface(char name[IF_NAMESIZE])
 }
 
 /* Returns whether the interface is a bridge for containers or virtual machines. Only its name
- * distinguishes that from a bridge to the LAN. */
+ * distinguishes that from a bridge to the LAN. The interface with the default route never counts.
+ */
 static bool is_guest_bridge(const char *name, const char *default_interface)
 {
     static const char *const patterns[] = {"docker*", "br-????????????", "podman*", "cni*",

@@ -1,4 +1,6 @@
 /*
+ * Chooses the address that this machine advertises, and watches it while the machine runs.
+ *
  * A missing address may be gone for good, or its network may only be late. The two look alike, so a
  * new address must not replace the known one before it has proved to work:
  *
@@ -32,7 +34,7 @@ enum {
 /* What own_address_has_changed() has seen since the machine last chose its address. */
 static struct watch {
     enum { NOT_SEEN, PRESENT, LOST } address; /* An address behind NAT is never seen. */
-    uint64_t due_ms;
+    uint64_t due_ms;                          /* When the next check is due. */
     uint64_t outdated_ms; /* Since when a start would choose another address, or 0. */
 } watch;
 
@@ -50,10 +52,12 @@ static bool is_usable(const char *host)
 
 bool own_address_is_given(const struct machine *machine)
 {
+    /* A remembered --advertise does not apply while the machine listens only on loopback. */
     return machine->members->settings[SETTING_ADVERTISE][0] &&
            (machine->is_exposed || machine->options->settings[SETTING_ADVERTISE]);
 }
 
+/* Returns whether larder chooses the address, because neither --advertise nor --listen does. */
 static bool is_automatic(const struct machine *machine)
 {
     return !own_address_is_given(machine) && address_is_wildcard(machine->listen);
@@ -65,18 +69,21 @@ static bool has_own_certificate(const struct membership *members)
     return members->settings[SETTING_TLS_CERT][0];
 }
 
+/* Returns whether the machine runs the sole master, or is about to because of --sole-master. */
 static bool leads_alone(const struct machine *machine)
 {
     return role_of(machine->members) == ROLE_SOLE || machine->options->sole_master;
 }
 
+/* Returns whether neither another machine nor the operator's certificate depends on the address. */
 static bool moves_freely(const struct membership *members)
 {
     return !members->joined && !addresses_has_other_volumes(members) &&
            !has_own_certificate(members);
 }
 
-/* Returns whether the machine had `host` only because its network was late. */
+/* Returns whether the machine had `host` only because its network was late: `host` is on a bridge
+ * for guests, and the machine now has a better address. */
 static bool was_stopgap(const struct machine *machine, const char *host)
 {
     char best[NETWORK_HOST_SIZE];
@@ -97,8 +104,9 @@ static void find_known(const struct membership *members, char host[NETWORK_HOST_
         network_copy_host(host, members->host);
 }
 
-/* Copies the address to which the machine returns whenever it can, and returns whether it has it. A
- * volume's name is the address at which it was added. */
+/* Copies the address to which the machine returns whenever it can, and returns whether it has it.
+ * For a machine that moves freely, that is the address at which it was created, which is the name
+ * of its first volume. Otherwise it is the address by which the store knows the machine. */
 static bool find_preferred(const struct machine *machine, char host[NETWORK_HOST_SIZE])
 {
     const struct membership *members = machine->members;
@@ -110,7 +118,7 @@ static bool find_preferred(const struct machine *machine, char host[NETWORK_HOST
     return is_usable(host) && !was_stopgap(machine, host);
 }
 
-/* Returns the address of a master on another machine, if there is one. */
+/* Returns the address of a master on another machine, or else that of the token's master. */
 static const char *find_peer(const struct machine *machine)
 {
     const struct membership *members = machine->members;
@@ -138,7 +146,8 @@ static bool pick_for_sole_master(const struct machine *machine, char host[NETWOR
            machine->options->sole_master;
 }
 
-/* Returns false if the machine has no address with which it can work. It prints nothing. */
+/* Chooses the host that a start would advertise now. Returns false if the machine has no address
+ * with which it can work. It prints nothing. */
 static bool pick(const struct machine *machine, char host[NETWORK_HOST_SIZE])
 {
     const struct membership *members = machine->members;
@@ -148,6 +157,10 @@ static bool pick(const struct machine *machine, char host[NETWORK_HOST_SIZE])
     if (!address_is_wildcard(machine->listen)) {
         if (!network_copy_host(host, machine->listen))
             return false;
+
+        /*
+         * Fail only if the address has worked before, because its network may then merely be late.
+         */
         return strcmp(host, members->host) != 0 || network_has_address(host);
     }
 
@@ -183,6 +196,7 @@ static void explain_failure(const struct machine *machine)
                      find_peer(machine));
 }
 
+/* Says that the machine uses `host`, if it has lost the IP address by which it was known. */
 static void explain_change(const struct machine *machine, const char *host)
 {
     const struct membership *members = machine->members;
@@ -230,6 +244,7 @@ bool own_address_choose(const struct machine *machine, char host[NETWORK_HOST_SI
 
 /* --- While the machine runs --- */
 
+/* Updates `watch.address`, and says if the machine has lost the address or has it again. */
 static void report_presence(const char *host)
 {
     bool is_present = network_has_address(host);
@@ -265,6 +280,10 @@ bool own_address_has_changed(const struct machine *machine)
         return false;
     }
 
+    /*
+     * A start would choose another address. Return to the preferred address at once, but otherwise
+     * give the present one time to come back.
+     */
     if (!watch.outdated_ms)
         watch.outdated_ms = now_ms;
     if (!is_preferred && now_ms - watch.outdated_ms < WAIT_S * 1000ULL)

@@ -82,7 +82,8 @@ bool peers_parse(struct peers *peers, const struct option_list *typed, unsigned 
 
 /* --- Finding this machine --- */
 
-/* Either name may have a domain that the other lacks. */
+/* Returns whether the two names are equal up to their first dot, because either may have a domain
+ * that the other lacks. */
 static bool has_first_label(const char *host, const char *name)
 {
     size_t len = strcspn(name, ".");

@@ -32,6 +32,7 @@ void erasure_option_choose(struct machine *machine)
     char given[CODE_TEXT] = "";
     normalize(setting_choice(machine, "erasure"), given);
 
+    /* A new machine that already has the store's value from the roster must not change it. */
     bool is_newcomer = machine->is_new && members->erasure[0];
     if (*given && !is_newcomer && strcmp(given, members->given_erasure) != 0) {
         memcpy(members->erasure, given, sizeof given);

@@ -37,6 +37,8 @@ uint64_t given_stamp(const char *file)
         if (is_setting(line))
             hash = hash_bytes(hash, line, strlen(line));
     }
+
+    /* The result is never 0, which stands for a file that cannot be read. */
     return 1 + hash % UINT32_MAX;
 }
 
@@ -49,7 +51,9 @@ static void add_items(struct buf *list, const char *value)
     options_list_clear(&items);
 }
 
-/* A list grows, except that the command line replaces the items from files. */
+/* Applies one more value to the entry. It replaces an earlier value, unless the option is a list. A
+ * list grows, except that the command line replaces the items from files. `file` is "" for the
+ * command line. */
 static bool update(struct given *entry, bool is_list, const char *value, const char *file,
                    unsigned line)
 {

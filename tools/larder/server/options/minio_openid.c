@@ -1,5 +1,10 @@
-/* Checks MinIO's variables for OpenID, and translates them into the options of single sign-on. The
- * warnings omit the values, which may be secrets. */
+/*
+ * Checks MinIO's variables for OpenID, and translates them into the options of single sign-on. The
+ * warnings omit the values, which may be secrets.
+ *
+ * `is_full` says that the variables have their full meaning. Otherwise they have the limits that
+ * minio_openid.h lists for a store without `minio_openid_full`, which release 1.4.0 has created.
+ */
 #include "tools/larder/server/options/minio_openid.h"
 
 #include <fnmatch.h>
@@ -31,7 +36,7 @@ static bool uses_http(const struct minio_openid *openid, size_t provider)
 
 /* --- What larder cannot follow --- */
 
-/* These characters would separate or quote the items of an option. */
+/* Returns whether a value has a character that would separate or quote the items of an option. */
 static bool has_separator(const struct minio_openid *openid, size_t provider)
 {
     const char *roles = value_of(openid, provider, "ROLE_POLICY");
@@ -40,6 +45,7 @@ static bool has_separator(const struct minio_openid *openid, size_t provider)
            (roles && strpbrk(roles, "\"'"));
 }
 
+/* Returns why larder cannot follow this provider's variables, or NULL if it can. */
 static const char *why_invalid(const struct minio_openid *openid, size_t provider, bool is_full)
 {
     const char *url = value_of(openid, provider, "CONFIG_URL"),
@@ -68,7 +74,7 @@ static const char *why_invalid(const struct minio_openid *openid, size_t provide
     return NULL;
 }
 
-/* The result may point into `text`. */
+/* Returns why none of the variables can apply, or NULL. The result may point into `text`. */
 static const char *why_unsupported(const struct minio_openid *openid, bool is_full,
                                    struct buf *text)
 {
@@ -105,7 +111,8 @@ static const char *why_unsupported(const struct minio_openid *openid, bool is_fu
     return NULL;
 }
 
-/* Returns why a variable has no effect although the providers are supported, or NULL if it has. */
+/* Returns why a variable has no effect although the providers are supported, or NULL if it has.
+ * value_of() returns the variable's own string, so equal pointers identify the variable. */
 static const char *why_unused(const struct minio_openid *openid,
                               const struct openid_variable *variable, bool is_full)
 {
@@ -154,6 +161,7 @@ static bool add_role_policies(struct option_list *list, const char *names)
     return ok;
 }
 
+/* Adds a provider other than the console's as an item of --oidc-extra-issuer. */
 static bool add_extra_issuer(struct minio_openid *openid, size_t provider, const char *ca)
 {
     const char *client = value_of(openid, provider, "CLIENT_ID");
@@ -173,6 +181,11 @@ static bool add_extra_issuer(struct minio_openid *openid, size_t provider, const
     return ok && buf_ok(&item) && options_list_add(&openid->extra_issuers, item.data);
 }
 
+/*
+ * Sets `openid->redirect_uri` to REDIRECT_URI, or else to the callback below BROWSER_URL, or else
+ * to the callback's bare path. A dynamic or invalid URI also gives that path. Returns false if
+ * memory runs out.
+ */
 static bool find_redirect_uri(struct minio_openid *openid)
 {
     const char *uri = value_of(openid, CONSOLE, "REDIRECT_URI"), *console = getenv(BROWSER_URL);
@@ -197,7 +210,8 @@ static bool add_all(struct option_list *to, const struct option_list *from)
     return true;
 }
 
-/* Returns false if memory runs out. */
+/* Fills in the values of the options. It stops early if the variables are unsupported, which
+ * minio_openid_apply() reports later. Returns false only if memory runs out. */
 static bool translate(struct minio_openid *openid, const struct oidc_options *typed)
 {
     const char *prefix = value_of(openid, CONSOLE, "CLAIM_PREFIX"),
@@ -249,9 +263,10 @@ static void digest_issuer(const struct minio_openid *openid, size_t provider,
     hex_encode(hex, digest, IDENTITY_SIZE / 2);
 }
 
-/* Only the main issuer's users have the names "oidc:SUBJECT" and `jwt:` claims, so a provider that
- * was merely added must not take that place. Returns why it would, or otherwise records the main
- * issuer. */
+/* Records the console's provider as the main issuer, and returns NULL. Only the main issuer's users
+ * have the names "oidc:SUBJECT" and `jwt:` claims, so a provider that was merely added must not
+ * take that place. If the former main issuer is still among the providers, this therefore records
+ * nothing, and returns the reason. */
 static const char *keep_main_issuer(const struct minio_openid *openid, struct membership *members)
 {
     char first[IDENTITY_SIZE + 1], other[IDENTITY_SIZE + 1];
@@ -286,6 +301,11 @@ static void set_options(struct oidc_options *oidc, const struct minio_openid *op
     oidc->client_id = value_of(openid, CONSOLE, "CLIENT_ID");
     oidc->claim = openid->claim.data;
     oidc->scopes = openid->scopes;
+
+    /*
+     * Without a role, the claim may name any policy. Only the full meaning also lets a group's path
+     * name one.
+     */
     if (!value_of(openid, CONSOLE, "ROLE_POLICY"))
         oidc->policies = (struct option_list){policies, is_full ? 2 : 1};
 
@@ -315,6 +335,7 @@ bool minio_openid_apply(struct machine *machine)
     struct membership *members = machine->members;
     struct sso_options *sso = &machine->sso;
 
+    /* The creation of the store decides whether it follows the variables. */
     if (machine->is_new && !machine->token.store[0])
         members->minio_openid = members->minio_openid_full =
             members->secured && (members->minio_root || providers->variable_count);

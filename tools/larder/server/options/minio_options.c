@@ -36,7 +36,8 @@ static const char *normalize_url(const char *text, char url[ORIGIN_SIZE])
 
 static const struct mapping {
     enum roster_option option;
-    const char *replacement;
+    const char *replacement; /* What a warning advises instead of the variable. */
+    /* Writes the usual spelling of one item. Returns NULL, or why the item is invalid. */
     const char *(*normalize)(const char *text, char normal[ORIGIN_SIZE]);
 } mappings[] = {
     {SHARED_CORS, "'cors' in the file of --config", normalize_origin},
@@ -93,6 +94,10 @@ static bool contradicts_store(const struct roster *roster, enum roster_option op
     return stored && strcmp(stored, value) != 0;
 }
 
+/*
+ * Adds one variable to `machine->variables`, or warns that it is ignored. Returns false only if
+ * memory runs out.
+ */
 static bool apply(struct machine *machine, const struct mapping *mapping)
 {
     const struct setting_spec *setting = setting_of(mapping);

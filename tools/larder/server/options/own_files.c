@@ -9,7 +9,7 @@
 #include "tools/larder/server/options/given.h"
 #include "tools/larder/server/settings/table.h"
 
-enum { DERIVED = 5 };
+enum { DERIVED = 5 }; /* The length of the longer row of `derived`. */
 
 /* programs.c always sets these options, from the disks and the addresses. */
 static const char *const derived[][DERIVED] = {
@@ -44,7 +44,9 @@ static bool note_line(void *lines, const struct option_spec *option, const char 
     return given_add((struct given **)lines, option, value, file, line);
 }
 
-/* The server itself reports a file that cannot be read, and only it may read a pipe. */
+/* Collects the file's lines in `*lines`, and warns about those that set a derived option. A file
+ * that cannot be read is skipped, because the server itself reports that. So is a pipe, which only
+ * the server may read. */
 static bool read_file(const char *path, enum recipient to, struct given **lines)
 {
     SCOPED_BUF text = BUF_INIT;

@@ -27,6 +27,8 @@ void shared_options_begin(struct machine *machine)
 {
     struct membership *members = machine->members;
     machine->has_new_options = true;
+
+    /* A new choice of --replicas replaces one that an earlier start has postponed. */
     members->has_new_replicas &= !has_replicas(machine);
 
     const char *failover = setting_choice(machine, "failover");
@@ -57,6 +59,10 @@ void shared_options_postpone(struct machine *machine)
 
 /* --- Merging --- */
 
+/*
+ * Returns whether this machine's number of replicas overrides the roster's. It does on a sole
+ * master, and while the roster has yet to receive the operator's choice.
+ */
 static bool decides_replicas(const struct machine *machine)
 {
     return role_of(machine->members) == ROLE_SOLE || machine->members->has_new_replicas ||
@@ -68,6 +74,11 @@ bool shared_options_propose(const struct machine *machine, bool is_accepted, str
     bool ok = true;
     if (machine->members->new_failover != FAILOVER_UNSET)
         next->failover = machine->members->new_failover;
+
+    /*
+     * Most options wait until this machine's master has accepted them. --name and --erasure, which
+     * `larder server` checks itself, do not wait.
+     */
     for (enum roster_option i = 0; i < ROSTER_OPTIONS && ok; i++)
         if (is_accepted || i == SHARED_NAME || i == SHARED_ERASURE)
             ok = roster_set_option(next, i, setting_shared_value(machine, i));

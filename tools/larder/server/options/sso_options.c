@@ -12,6 +12,7 @@
 #include "tools/larder/server/settings/table.h"
 #include "tools/larder/terminal/output.h"
 
+/* These options add to MinIO's variables. Any other option for single sign-on replaces them. */
 #define ADD_TO_VARIABLES                                                                           \
     "oidc-admin|oidc-ca|oidc-party|oidc-extra-issuer|oidc-redirect-uri|"                           \
     "oidc-insecure-http|oidc-other-address"
@@ -84,6 +85,10 @@ bool sso_options_choose(struct machine *machine)
         return true;
     }
 
+    /*
+     * If the combination is invalid, the start fails only if the operator has given options.
+     * Variables alone are ignored with a warning.
+     */
     if (!check(machine, &sso->oidc, has_options ? "" : MINIO_OPENID "* is ignored: ")) {
         *sso = (struct sso_options){0};
         return !has_options;

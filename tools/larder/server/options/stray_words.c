@@ -25,6 +25,7 @@ static const struct list_option {
              {"oidc-role-policies", 7, 1},
              {"oidc-extra-issuer", 6, 3}};
 
+/* Returns the list option that the argument names or abbreviates, or NULL. */
 static const struct list_option *find_list(const char *argument)
 {
     const char *name = argument + strspn(argument, "-");
@@ -65,6 +66,8 @@ bool stray_words_find(int argc, char **argv, struct stray_word *stray)
     *stray = (struct stray_word){NULL, NULL};
     for (int i = 1; i < argc && !stray->word; i++) {
         const struct list_option *list = find_list(argv[i]);
+
+        /* Examine the word after the option's value, which follows "=" or is the next argument. */
         int next = i + (strchr(argv[i], '=') ? 1 : 2);
         bool may_be_item =
             list && next < argc && strlen(argv[next]) >= list->item_min && is_bare(argv[next]);

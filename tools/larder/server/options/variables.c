@@ -38,7 +38,8 @@ static void clear_client_variables(void)
     (void)setenv("LARDER_CONFIG_DIR", "", 1);
 }
 
-/* Leaves `*value` unchanged if the variable is blank. */
+/* Moves a variable out of the environment into `*value`, which the caller frees. `*value` stays
+ * unchanged if the variable is unset or blank. */
 static bool take(const char *name, char **value)
 {
     const char *raw = getenv(name);

@@ -39,6 +39,8 @@ static const char *value_of(const char *base, const char *suffix, struct buf *st
 
     const char *value = getenv(buf_text(storage));
     buf_clear(storage);
+
+    /* The space makes sure that the buffer is allocated even if the value is empty. */
     buf_addf(storage, "%s ", value ? value : "");
     return buf_ok(storage) ? text_trim(storage->data) : "";
 }
@@ -49,6 +51,7 @@ static bool is_set(const char *base, const char *suffix)
     return *value_of(base, suffix, &storage) != '\0';
 }
 
+/* Adds the target whose variables have this suffix. MinIO's default target gets the name "_". */
 static bool add_target(struct webhook_targets *targets, const char *suffix)
 {
     struct buf storage[3] = {BUF_INIT, BUF_INIT, BUF_INIT};
@@ -97,6 +100,10 @@ static const char *why_ignored(const char *name, bool has_file)
     return "larder reads only a webhook's _ENDPOINT, _AUTH_TOKEN and _ENABLE";
 }
 
+/*
+ * Warns if the variable is ignored. An _ENDPOINT variable adds its target, which also reads that
+ * target's other variables.
+ */
 static bool read_variable(struct webhook_targets *targets, const char *name, bool has_file)
 {
     if (!is_set(name, ""))
@@ -142,7 +149,8 @@ static bool has_own_file(const struct server_options *options)
     return options->webhooks && *options->webhooks;
 }
 
-/* A pipe would be empty by the time that the master reads it. */
+/* Checks the operator's file. A pipe is refused, because it would be empty by the time that the
+ * master reads it. */
 static bool check_own_file(struct webhook_targets *targets, const char *path)
 {
     SCOPED_BUF why = BUF_INIT;

@@ -76,8 +76,9 @@ void processes_free(struct processes *processes)
 
 /* --- Starting and restarting --- */
 
-/* A signal to stop makes every process unwanted while it still runs. A check that is in progress
- * may then try to start one, and a second child would take the first one's place in `child`. */
+/* A process that still runs is only marked as wanted again. That happens after a signal to stop,
+ * which makes every process unwanted while a check may be in progress. A second child would take
+ * the first one's place in `child`. */
 bool processes_start(struct process *process)
 {
     process->wanted = true;
@@ -109,6 +110,10 @@ static void handle_exit(struct processes *processes, struct process *process)
     if (expected)
         return;
 
+    /*
+     * During the start, an exit means that the store cannot run, unless the process is optional or
+     * a signal has ended it.
+     */
     if (!processes->have_started && !process->is_optional && !child_was_killed(&process->child)) {
         process->wanted = false;
         processes->failed = &process->child;
@@ -233,9 +238,9 @@ static bool signal_and_wait(struct processes *processes, size_t first, size_t en
     return true;
 }
 
-/* Returns how long the processes may take to stop. With --wake-hours, which may also be in its file
- * of options, a server can wait for two spin-ups: one for its requests, and one to release the
- * disks. */
+/* Returns how long the processes may take to stop. With --wake-hours, a server can wait for two
+ * spin-ups: one for its requests, and one to release the disks. A server with --config gets that
+ * time too, because the option may be in its file. */
 static unsigned stop_limit_ms(const struct processes *processes, size_t first, size_t end)
 {
     for (size_t i = first; i < end; i++) {

@@ -128,8 +128,9 @@ static uint64_t size_in_mib(const struct machine *machine, const struct disk *di
     return size >> dropped << dropped;
 }
 
-/* A machine without a master may get one at any time. If its volume servers had to restart for
- * that, most replicas would be offline at once when a cluster forms. */
+/* A machine without a master also lists its own address, because it may get a master at any time.
+ * If its volume servers had to restart for that, most replicas would be offline at once when a
+ * cluster forms. */
 void programs_list_volume_masters(const struct machine *machine, struct buf *out)
 {
     const struct membership *members = machine->members;

@@ -20,9 +20,9 @@
 
 enum {
     ETCD_BROKEN_DELAY_MS = 1600, /* The delay before a restart after five failures in a row. */
-    RESTART_TURN_MS = 2000,
+    RESTART_TURN_MS = 2000,      /* The time between two turns; see is_restart_due(). */
     RESTART_TURNS = 3,
-    ETCD_REPLACE_EVERY_MS = 10 * 60 * 1000
+    ETCD_REPLACE_EVERY_MS = 10 * 60 * 1000 /* A failing member is replaced at most this often. */
 };
 
 static struct process *process_at(const struct services *services, size_t position)
@@ -30,6 +30,7 @@ static struct process *process_at(const struct services *services, size_t positi
     return &services->processes->list[position];
 }
 
+/* Lets the process restart only while the file `name` exists in the home directory. */
 static void set_needs(const struct services *services, size_t position, const char *name)
 {
     (void)snprintf(process_at(services, position)->needs, FILE_PATH_SIZE, "%s/%s",
@@ -44,6 +45,7 @@ bool services_start_volume(struct services *services, const struct disk *disk)
     struct process *process =
         process_at(services, PROCESS_VOLUMES + (size_t)(disk - machine->members->disks));
 
+    /* Remember the masters with a comma at each end, so that keep_volumes() can search the list. */
     buf_clear(&services->volume_masters);
     buf_addc(&services->volume_masters, ',');
     programs_list_volume_masters(machine, &services->volume_masters);
@@ -134,6 +136,7 @@ static bool renew_seat(struct services *services)
     return ok;
 }
 
+/* Runs etcd if the roster gives this machine a seat, and discards its data if the seat is gone. */
 static void keep_etcd(struct services *services)
 {
     struct machine *machine = services->machine;
@@ -200,7 +203,9 @@ static bool prepare_member(struct services *services)
     return etcd_program_certify(machine);
 }
 
-/* The masters of a cluster take turns to restart, so that a load balancer always has one. */
+/* Returns whether the master may restart with new options now. `log` is the log that it will use,
+ * or 0. Masters that stay in their cluster take turns, so that a load balancer always has one. The
+ * first call then sets `restart_ms` from the machine's position in the roster. */
 static bool is_restart_due(struct services *services, uint64_t log)
 {
     const struct membership *members = services->machine->members;
@@ -233,7 +238,8 @@ static bool keep_master(struct services *services)
     bool has_changed = !buf_equal(&process->child.arguments, &services->master_options);
     uint64_t log = role_cluster_log(machine->members);
 
-    /* An index must never be opened in a role that the next start would not know about. */
+    /* Wait until the record with the master's role is on disk. An index must never be opened in a
+     * role that the next start would not know about. */
     directories_save(services->machine);
     if (log != machine->saved_log)
         return false;
@@ -245,6 +251,7 @@ static bool keep_master(struct services *services)
     buf_clear(&services->master_options);
     buf_add(&services->master_options, process->child.arguments.data, process->child.arguments.len);
 
+    /* The new disks are added after the comparison, so that their acceptance causes no restart. */
     if (is_sole)
         programs_add_new_disks(machine, &process->child);
     if (!process->wanted)
@@ -299,8 +306,9 @@ bool services_apply(struct services *services)
     return is_starting;
 }
 
-/* A master of a cluster relies on etcd for durability, and syncs its whole index only when it stops
- * normally. After a crash, it must therefore replay the log once more. */
+/* The master goes on alone only if it has stopped normally. A master of a cluster relies on etcd
+ * for durability, and syncs its whole index only then. After a crash, it must therefore replay the
+ * log once more. */
 void services_go_alone(struct services *services)
 {
     if (!processes_stop_one(services->processes, PROCESS_MASTER))

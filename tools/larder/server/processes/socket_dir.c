@@ -54,7 +54,7 @@ static int lock_directory(const char *path)
     return -1;
 }
 
-/* Takes ownership of `fd`, which may be -1. */
+/* Deletes the directory and its sockets, and closes `fd`. It does nothing if `fd` is -1. */
 static void remove_locked(const char *path, int fd)
 {
     if (fd < 0)

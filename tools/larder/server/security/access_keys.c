@@ -17,7 +17,7 @@
 #define PREVIOUS_SECRET "security/previous-secret"
 
 enum {
-    BACKOFF_FACTOR = 4, /* After a failure, the next attempt waits this many times as long. */
+    BACKOFF_FACTOR = 4, /* The pause after a failed attempt, as a multiple of its duration. */
     REPORT_MS = 10000   /* Shorter failures, such as during an election, are not reported. */
 };
 
@@ -34,7 +34,8 @@ bool access_keys_keep_secret(const struct machine *machine, const struct buf *la
     SCOPED_BUF kept = BUF_INIT;
     bool has_changed = last->len && !buf_equal(last, &machine->token.secret);
 
-    /* The access keys may still be encrypted with an even earlier secret. */
+    /* A file with an even earlier secret stays, because the access keys may still be encrypted with
+     * that secret. */
     bool is_needed = files_read(home, PREVIOUS_SECRET, &kept) && !buf_equal(&kept, last) &&
                      !buf_equal(&kept, &machine->token.secret);
     if (is_needed)
@@ -85,6 +86,10 @@ static void remember(struct buf *copy, const struct buf *content)
     buf_add(copy, buf_text(content), content->len);
 }
 
+/*
+ * Exchanges the file with the store, and remembers the result. A failure is printed once: at once
+ * if the mirror cannot be written, and otherwise after REPORT_MS.
+ */
 static void exchange(struct machine *machine, struct mirror *mirror)
 {
     struct access_keys *keys = &machine->access_keys;
@@ -128,8 +133,10 @@ static bool note_content(struct access_keys *keys, const struct buf *content)
     return quiet;
 }
 
-/* An unchanged imported file is sent again only if the store has lost changes. Otherwise, two
- * machines whose files differ would keep undoing each other's imports. */
+/* Returns whether the file must be exchanged with the store, whose accounts have this revision.
+ * That is so at first, after an edit of the file, and if the store has lost changes. A mirror also
+ * follows newer revisions. An imported file does not, or two machines whose files differ would keep
+ * undoing each other's imports. */
 static bool is_due(const struct access_keys *keys, const struct mirror *mirror, uint64_t revision)
 {
     return !keys->has_synced || !buf_equal(&mirror->content, &keys->synced) ||

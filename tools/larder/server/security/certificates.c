@@ -94,6 +94,7 @@ static bool add_extensions(X509 *certificate, X509 *issuer, const struct extensi
     return ok;
 }
 
+/* Sets a random serial number. Its lowest bit is set, because the number must not be 0. */
 static bool set_new_serial(X509 *certificate)
 {
     uint64_t serial = 0;
@@ -169,6 +170,7 @@ bool certificates_create_ca(const char *store, struct buf *ca, struct buf *ca_ke
     return create_ca(name, EVP_EC_gen("P-256"), ca, ca_key);
 }
 
+/* Returns whether the certificate has the name of a CA that larder has created. */
 static bool has_own_name(const X509 *certificate)
 {
     return http_tls_is_store_ca(X509_get_subject_name(certificate));

@@ -14,8 +14,9 @@
 #include "tools/larder/server/security/secrets_dir.h"
 #include "tools/larder/server/settings/value.h"
 
-/* A file in DIR/security is replaced by the copy on `disk`, so that the command works as long as
- * that disk does. */
+/* Appends the line `name` with the file's path, unless that is "". A file in DIR/security is
+ * replaced by the copy on `disk`, so that the command works as long as that disk does. There are no
+ * such copies with --secrets-dir. */
 static void add_file(const struct machine *machine, const struct disk *disk, const char *name,
                      const char *path, struct buf *text)
 {

@@ -1,5 +1,6 @@
 /* Sends a credentials file to the store, and rewrites the mirror from the result. A rewritten
- * mirror keeps its comments, and the order and spelling of unchanged lines. */
+ * mirror keeps its comments, and the order and spelling of unchanged lines. Its *stamp* is the line
+ * that says which revision of the accounts it copies (common/access/account_stamp.h). */
 #include "tools/larder/server/security/mirror.h"
 
 #include <inttypes.h>
@@ -22,8 +23,8 @@ enum { UNDONE_MAX = 200 }; /* The length after which no more names are listed. *
 
 struct rewrite {
     struct mirror *mirror;
-    struct account_table file, store;
-    char *rest;           /* The lines of the file that have not been handled. */
+    struct account_table file, store; /* The accounts in the mirror, and those in the store. */
+    char *rest;                       /* The lines of the file that have not been handled. */
     const char *line_end; /* As in the parser, a CR separates lines only if the file has no LF. */
     unsigned number;      /* The number of lines that have been handled. */
     struct buf out;
@@ -35,7 +36,8 @@ static void note_undone(struct mirror *mirror, const char *name)
         buf_addf(&mirror->undone, "%s'%s'", mirror->undone.len ? ", " : "", name);
 }
 
-/* Copies the lines before the one with this number, except for the stamp. */
+/* Copies the lines before the one with this number, or all remaining lines if that is 0. The stamp
+ * is left out. */
 static void copy_comments(struct rewrite *rewrite, unsigned until)
 {
     for (; rewrite->rest && *rewrite->rest && rewrite->number + 1 != until; rewrite->number++) {
@@ -45,6 +47,10 @@ static void copy_comments(struct rewrite *rewrite, unsigned until)
     }
 }
 
+/*
+ * Writes the store's version of one account of the file, or drops its line if the store lacks it.
+ * If the store has not followed the file, the account is noted as undone.
+ */
 static void rewrite_account(void *arg, const struct account_line *given)
 {
     struct rewrite *rewrite = arg;
@@ -87,6 +93,8 @@ static bool rewrite_content(struct mirror *mirror, const struct buf *stored)
         if (account_table_line(&rewrite.file, entry->name))
             continue;
         buf_addf(&rewrite.out, "%s\n", entry->line);
+
+        /* The store has undone a removal, unless the file had no accounts at all. */
         if (rewrite.file.first)
             note_undone(mirror, entry->name);
     }
@@ -112,6 +120,7 @@ static bool write_back(struct mirror *mirror, const struct buf *stored)
     if (ok && !buf_equal(&file.content, &mirror->content))
         ok = edited_file_replace(&file, &mirror->content, &mirror->why);
 
+    /* A failure is a local one, unless the file has merely changed in the meantime. */
     mirror->is_local = !opened || is_same;
     edited_file_close(&file);
     return ok;

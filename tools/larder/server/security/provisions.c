@@ -78,6 +78,7 @@ static bool initial_bucket_check(const char *origin, const char *entry, size_t l
     return !why && permission;
 }
 
+/* Appends a statement that allows the actions to everyone, after a comma if it is not the first. */
 static void add_statement(struct buf *out, const char *actions, const char *bucket,
                           const char *objects)
 {
@@ -222,7 +223,8 @@ void provisions_add_options(const struct machine *machine, struct child *child)
 
 /* --- While it runs --- */
 
-/* With ?part, the master's status disregards --unready-file. */
+/* Returns whether the master is ready apart from the provisions. With ?part, its status disregards
+ * --unready-file. */
 static bool accepts_writes(struct machine *machine)
 {
     SCOPED_STATUS status = {0};
@@ -230,7 +232,8 @@ static bool accepts_writes(struct machine *machine)
            status.ready;
 }
 
-/* Returns false on failure. Buckets may be left over even otherwise. */
+/* Creates the next buckets, for up to TURN_MS. It returns true unless a request has failed, even if
+ * buckets are left for the next call. */
 static bool create_buckets(struct machine *machine, struct buf *why)
 {
     struct provisions *provisions = &machine->provisions;

@@ -53,9 +53,9 @@ static void read_file(const char *dir, const char *folder, const char *name, str
         buf_clear(content);
 }
 
-/* The mirror beside a revoked token has the secret keys that leaked, which would apply while an
- * index is restored or rebuilt. It is kept for the operator, in case the stored access keys are
- * lost. */
+/* Renames the mirror beside a revoked token to NAME.revoked, and returns 0 or -1. That mirror has
+ * the secret keys that leaked, which would apply while an index is restored or rebuilt. It is kept
+ * for the operator, in case the stored access keys are lost. */
 static int set_aside(const char *path)
 {
     char other[FILE_PATH_SIZE + sizeof ".revoked"];

@@ -1,5 +1,10 @@
-/* Reads the root access key from the options or variables, and puts it into the mirror and the
- * store. Both get the same edit, as the text of a credentials file. */
+/*
+ * Reads the root access key from the options or variables, and puts it into the mirror and the
+ * store. Both get the same edit, as the text of a credentials file.
+ *
+ * The *mirror* is this machine's copy of the store's accounts (mirror.h). Its *stamp* says which
+ * accounts the store had when the mirror was written (common/access/account_stamp.h).
+ */
 #include "tools/larder/server/security/root_key.h"
 
 #include <errno.h>
@@ -63,8 +68,9 @@ static const char *origin_of(char *const *values, struct part part)
     return variable_names[values[part.file] && !values[part.text] ? part.file : part.text];
 }
 
-/* The message omits the path, which may be the secret key: "--root-password SECRET" abbreviates the
- * option, and a variable is easily mistaken for the one without _FILE. */
+/* Appends the file's text, without surrounding white space. An error omits the path, which may be
+ * the secret key: "--root-password SECRET" abbreviates the option, and a variable is easily
+ * mistaken for the one without _FILE. */
 static bool read_file(const char *path, const char *origin, const char *what, struct buf *out)
 {
     SCOPED_BUF content = BUF_INIT, text = BUF_INIT;
@@ -113,7 +119,8 @@ static bool check_key(const struct root_key *key, const char *secret_origin, boo
     return !why;
 }
 
-/* Leaves `out` empty if neither of the part's variables is set. */
+/* Appends the value of the part's variable, or else the text of the file that its _FILE variable
+ * names. `out` stays empty if neither is set. */
 static bool read_part(char *const *values, struct part part, const char *directory,
                       const char *what, struct buf *out)
 {
@@ -225,11 +232,15 @@ bool root_key_choose(struct machine *machine)
 
 /* --- Editing the accounts --- */
 
+/* What a credentials file says about the root key. */
 struct survey {
     const struct root_key *key;
-    unsigned own_line, former_line;         /* The numbers of these lines, or 0. */
-    bool is_marked, has_secret, is_current; /* These describe the key's own line. */
-    bool has_accounts;
+    /* The numbers of the line with the key's name, and of a line that marks another name as the
+     * root key. They are 0 if there is no such line. */
+    unsigned own_line, former_line;
+    /* The key's own line has the mark, has the given secret key, and needs no change at all. */
+    bool is_marked, has_secret, is_current;
+    bool has_accounts; /* The file has any account. */
 };
 
 static void survey_account(void *arg, const struct account_line *line)
@@ -252,6 +263,10 @@ static void survey_account(void *arg, const struct account_line *line)
                          account_may(account, RIGHT_KEYS, "/", 1) && !account_expires_ms(account);
 }
 
+/*
+ * Replaces the line with this number, or removes it if `line` is NULL. With the number 0, it
+ * appends `line`.
+ */
 static bool replace_line(struct buf *content, unsigned number, const char *line, struct buf *why)
 {
     struct buf edited = BUF_INIT;
@@ -270,7 +285,9 @@ static void add_line(struct buf *line, const struct root_key *key, const char *m
     buf_addf(line, " admin " CREDENTIALS_KEYS_MARK " %s", mark);
 }
 
-/* Sets `has_changed` for this edit, and adds to the other members of `outcome`. */
+/* Edits the accounts in `content`: it removes any former root keys, and writes the key's line with
+ * the comment `mark`, unless that line is current. It sets `has_changed` for this edit, and adds to
+ * the other members of `outcome`. */
 static bool edit_accounts(const struct root_key *key, const char *mark, struct buf *content,
                           struct root_key_outcome *outcome, struct buf *why)
 {
@@ -437,8 +454,9 @@ static bool send_edit(struct machine *machine, const char *mark, struct buf *acc
 }
 
 /* The store applies an edit only to the accounts that nobody has changed since they were fetched,
- * so the result is checked again. If nothing at all has changed, the store has ignored a revoked
- * key. It accepts that without the mark, like an edit by hand. */
+ * so the result is checked by editing it again. If an edit leaves the store's revision as it was,
+ * the store has ignored the key because it is revoked. The store accepts a revoked key only without
+ * the root key's mark, as in an edit by hand. */
 bool root_key_store(struct machine *machine, struct buf *why)
 {
     struct root_key *key = &machine->root_key;

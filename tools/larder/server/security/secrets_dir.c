@@ -112,6 +112,7 @@ static bool check_off_disks(const struct membership *members, const char *option
             shared = disk->path;
     }
 
+    /* Do not repeat the warning for a file that is on the same disk as the secrets directory. */
     const char *dir = members->settings[SETTING_SECRETS_DIR];
     if (shared && (path == dir || device_of(path) != device_of(dir)))
         output_error("warning: %s is on the same disk as %s, so that disk still has secrets", path,
@@ -119,7 +120,8 @@ static bool check_off_disks(const struct membership *members, const char *option
     return true;
 }
 
-/* The operator's files are not moved, and must not be deleted with the folder that has them. */
+/* Checks the files that the operator's options name. They are not moved, so they must not be in a
+ * folder that the move deletes. With --secrets-dir, they must also be off the data disks. */
 static bool check_own_files(const struct machine *machine)
 {
     const struct membership *members = machine->members;
@@ -240,10 +242,11 @@ struct source {
     const struct machine *machine;
     const struct disk *dir;
     const char *folder; /* "." stands for the directory itself. */
-    size_t deleted;
+    size_t deleted;     /* The number of files with secrets that were deleted. */
 };
 
-/* After an interrupted move, `larder key` may have edited either file, so the newer file wins. */
+/* Copies a file to secrets_home(), unless the file there is newer. After an interrupted move,
+ * `larder key` may have edited either. `fd` is the source's open folder. */
 static bool copy_file(struct source *source, int fd, const char *name)
 {
     const struct disk *home = secrets_home(source->machine);
@@ -269,6 +272,10 @@ static bool copy_file(struct source *source, int fd, const char *name)
                        strcmp(name, "ca.pem") == 0 ? FILE_PUBLIC : FILE_PRIVATE);
 }
 
+/*
+ * Deletes a file from the source, but first copies it if it may be unique. A data disk keeps the
+ * ca.pem in the folder that it uses, because that file is public.
+ */
 static bool delete_file(struct source *source, int fd, const char *name)
 {
     const struct machine *machine = source->machine;
@@ -284,7 +291,9 @@ static bool delete_file(struct source *source, int fd, const char *name)
     return !unlinkat(fd, name, 0) && !fsync(fd);
 }
 
-/* A former --secrets-dir may be one such as /etc, whose security/ has other programs' files. */
+/* Returns whether the entry is one to move or delete. At the top of a directory, those are the
+ * files that were generated from MinIO's variables. In a former --secrets-dir, only larder's own
+ * files count, because it may be a directory such as /etc, whose security/ has other files too. */
 static bool may_have_secrets(const struct source *source, const char *name)
 {
     if (*source->folder == '.')
@@ -342,6 +351,8 @@ bool secrets_dir_move(struct machine *machine)
 {
     const char *wanted = machine->members->settings[SETTING_SECRETS_DIR];
     struct disk *dir = &machine->secrets;
+
+    /* Note where the secrets are now, before `machine->secrets` changes to the wanted directory. */
     struct source source = {machine,
                             dir->path[0] ? &machine->former_secrets : secrets_home(machine),
                             secrets_folder(machine), 0};
@@ -398,7 +409,8 @@ void secrets_dir_finish(struct machine *machine)
     if (is_on && members->secured && !has_token) /* The failed write has been reported. */
         return;
 
-    /* An interrupted start, or the operator, may have left files there that are not synced. */
+    /* Sync the new place before the record names it. An interrupted start, or the operator, may
+     * have left files there that are not synced. */
     if (strcmp(members->secrets_at, machine->secrets.path) != 0 && syncfs(home->fd)) {
         output_file_error("the secrets have not moved, because larder cannot sync", home->path,
                           strerror(errno));

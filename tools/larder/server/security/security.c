@@ -45,6 +45,7 @@ static const struct {
 
 enum { SECRET_BYTES = 32, SECRET_KEY_BYTES = 20 };
 
+/* Returns the file's name on this disk, which is in security/ or in security-copy/. */
 static const char *name_on(const struct machine *machine, const struct disk *disk, enum file file)
 {
     return strcmp(secrets_folder_of(machine, disk), "security") == 0 ? files[file].name
@@ -162,6 +163,10 @@ static bool create_random(const struct machine *machine, enum file file, const c
     return store(machine, file, &content);
 }
 
+/*
+ * Puts the cluster secret into `machine->token`. It comes from --secret, or else from the token, or
+ * else from the store's own file, which is created if necessary.
+ */
 static bool prepare_secret(struct machine *machine)
 {
     const char *given = machine->members->settings[SETTING_SECRET];
@@ -228,9 +233,12 @@ bool security_keep_dropped_secret(struct machine *machine)
     return security_adopt_secret(machine);
 }
 
-/* `is_first` says that the store is only now being secured. Later, a missing file is a lost mirror,
- * which the store fills again. A root key takes the place of 'admin'. If a full disk keeps it out
- * of an existing mirror, the running store still gets it. */
+/* Sets the path of the credentials file, and gives that file its first access key. That is the root
+ * key if there is one, and otherwise a new key 'admin'.
+ *
+ * 'admin' is created only if `is_first` says that the store is only now being secured. Later, a
+ * missing file is a lost mirror, which the store fills again. If a full disk keeps the root key out
+ * of an existing mirror, the start continues, because the running store still gets the key. */
 static bool prepare_credentials(struct machine *machine, bool is_first)
 {
     const char *given = machine->members->settings[SETTING_CREDENTIALS];
@@ -305,8 +313,8 @@ static bool issue_certificate(const struct machine *machine)
     return false;
 }
 
-/* Earlier releases took the CA's dates from the clock, which may have been wrong. Returns whether
- * the CA's certificate was replaced. */
+/* Signs the CA's certificate again if its dates do not fit the clock, and returns whether it has
+ * done so. Earlier releases took those dates from a clock that may have been wrong. */
 static bool renew_ca(struct machine *machine)
 {
     struct token *token = &machine->token;
@@ -437,6 +445,8 @@ bool security_renew(struct machine *machine)
 static bool write_token(struct machine *machine)
 {
     const struct membership *members = machine->members;
+
+    /* This shallow copy borrows its buffers and lists, so it must not be freed. */
     struct token token = machine->token;
     struct buf text = BUF_INIT;
 
@@ -540,7 +550,8 @@ bool security_is_requested(const struct machine *machine)
            faccessat(secrets_home(machine)->fd, files[CREDENTIALS].name, F_OK, 0) == 0;
 }
 
-/* The token is the last file that securing a store creates. */
+/* Returns whether an earlier start has completely secured the store on this machine. The token is
+ * the last file that it creates. */
 static bool has_had_token(const struct machine *machine)
 {
     char path[FILE_PATH_SIZE];
@@ -572,7 +583,9 @@ static bool gather_files(struct machine *machine)
     return true;
 }
 
-/* New revocations make the stored token useless, so it is replaced before the record gets them. */
+/* Prepares the cluster secret, the credentials and the certificates. `last` is the token of the
+ * last start. New revocations make that token useless, so it is replaced before the record with
+ * those revocations is saved. */
 static bool prepare_files(struct machine *machine, const struct token *last, bool is_first)
 {
     struct membership *members = machine->members;
@@ -642,6 +655,10 @@ void security_refresh(struct machine *machine)
     if (machine->members->secured)
         (void)write_token(machine);
 
+    /*
+     * The other disks get copies of all files but the server's certificate. With --secrets-dir,
+     * they get only the CA's certificate.
+     */
     for (enum file file = CREDENTIALS; file <= TOKEN; file++) {
         bool has_copies = machine->secrets.path[0] ? file == CA : file != SERVER_CERT;
         if (has_copies)

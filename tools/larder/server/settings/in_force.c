@@ -1,4 +1,5 @@
-/* Describes the value of each setting (value.h) for people, and writes the report to the disks. */
+/* Describes the value of each setting (value.h) for people, and writes the report to the disks.
+ * `machine->report` is empty until the first report of a start, which also prints the warnings. */
 #include "tools/larder/server/settings/in_force.h"
 
 #include <string.h>
@@ -14,7 +15,8 @@
 #include "tools/larder/server/settings/value.h"
 #include "tools/larder/terminal/output.h"
 
-/* The result may point into `text`. The password and the query of a URL are left out. */
+/* Returns the value as people should see it, which may point into `text`. The password and the
+ * query of a URL are left out. */
 static const char *describe_value(const struct machine *machine, const struct setting_spec *setting,
                                   const char *value, struct buf *text)
 {
@@ -120,8 +122,9 @@ static void format(const struct machine *machine, const struct buf *previous, st
     json_close_object(out);
 }
 
-/* A setting can change only together with the record. A report that cannot be replaced is deleted,
- * so that no command shows outdated settings. */
+/* The report is built again only if the record's revision has changed, because a setting can change
+ * only together with the record. A report that cannot be replaced is deleted, so that no command
+ * shows outdated settings. */
 void in_force_report(struct machine *machine)
 {
     const struct membership *members = machine->members;

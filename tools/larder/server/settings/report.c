@@ -167,5 +167,7 @@ void settings_report_mark_running(int home)
 bool settings_report_is_running(const struct settings_report *report)
 {
     struct flock lock = {.l_type = F_WRLCK};
+
+    /* A lock that cannot be tested counts as held. */
     return fcntl(report->dir, F_OFD_GETLK, &lock) || lock.l_type != F_UNLCK;
 }

@@ -335,6 +335,10 @@ const char *setting_in_words(const struct setting_spec *setting, const char *val
 
 /* --- Parsing --- */
 
+/*
+ * Adds an option to the list of given options. It refuses a URL in `fallback` that has a user or a
+ * query, because the master gets that value as an argument.
+ */
 static bool note_given(void *list, const struct option_spec *option, const char *value,
                        const char *file, unsigned line)
 {

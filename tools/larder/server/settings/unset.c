@@ -65,10 +65,16 @@ void unset_begin(struct machine *machine)
     if (!home || machine->options->setup_only || !unset_read_request(home->fd, machine->unset))
         return;
 
+    /*
+     * Keep the setting if this start was given it, or cannot drop it. unset_finish() deletes the
+     * request anyway.
+     */
     const char *name = machine->unset;
     const struct setting_spec *setting = settings_find(name);
     if (!setting || setting_choice(machine, name) || *unset_find_obstacle(machine, setting))
         return;
+
+    /* The cluster secret must stay the same, so it is first copied from the operator's file. */
     if (strcmp(name, "secret") == 0 && machine->members->settings[SETTING_SECRET][0] &&
         !security_adopt_secret(machine))
         return;

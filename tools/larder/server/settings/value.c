@@ -40,6 +40,7 @@ static void ignore(struct setting_value *value, const struct given *line, const 
 
 /* --- 1. The choice --- */
 
+/* Returns the setting's line in the own file of `to`, or NULL. TO_BOTH has no own file. */
 static const struct given *find_own_line(const struct machine *machine,
                                          const struct setting_spec *setting, enum recipient to)
 {
@@ -56,6 +57,10 @@ static struct setting_value choose(const struct machine *machine,
     if (given)
         return from_line(given);
 
+    /*
+     * A line in the master's own file is the choice only for a setting that the store shares, and
+     * that has no preset to override it. Any own line hides the variable.
+     */
     const struct given *own_line = find_own_line(machine, setting, setting->to);
     if (own_line && setting_belongs_to_store(setting) && !setting->preset)
         return from_line(own_line);
@@ -92,6 +97,7 @@ const char *setting_shared_value(const struct machine *machine, enum roster_opti
     if (option == SHARED_CLIENT_KEYS && !shared)
         return members->client_keys ? "true" : choice;
 
+    /* While the store has had only one master, leaving out a BY_CLUSTER option resets it. */
     if (!roster)
         return choice;
     bool has_had_one_master = role_of(members) == ROLE_SOLE && !roster->remembers_options;
@@ -105,7 +111,8 @@ static bool is_default(const struct setting_spec *setting, const char *text)
            strcmp(setting_in_words(setting, text), setting_default(setting, &standard)) == 0;
 }
 
-/* Replaces the choice with the store's value, which may be NULL. */
+/* Replaces the choice with the store's value, which may be NULL. The origin becomes the store only
+ * if that value differs from the choice, or from the default if there is no choice. */
 static void follow_store(struct query *query, const char *stored)
 {
     struct setting_value *value = &query->value;
@@ -129,6 +136,7 @@ static void recall_shared(struct query *query, enum roster_option option)
         follow_store(query, setting_shared_value(query->machine, option));
 }
 
+/* Replaces the choice with the value in the membership record, as the start has completed it. */
 static void recall_recorded(struct query *query, enum setting setting)
 {
     const struct machine *machine = query->machine;
@@ -141,6 +149,11 @@ static void recall_recorded(struct query *query, enum setting setting)
     if (is_address && !value->line && machine->options->peers.count)
         *value = from_line(given_find(machine->options->given, "machines"));
 
+    /*
+     * Without an option or a line, the value comes from the disks if the remembered value is in
+     * force. Listening on all addresses does not count on a machine that has joined, where it is
+     * the default.
+     */
     bool applies = setting == SETTING_ADVERTISE ? own_address_is_given(machine) : *stored != 0;
     if (setting == SETTING_LISTEN)
         applies = machine->is_exposed && !(members->joined && address_is_wildcard(stored));
@@ -184,6 +197,8 @@ static void resolve_dir(struct query *query)
 {
     static const struct given arguments;
     const struct membership *members = query->machine->members;
+
+    /* Directories that are arguments have no entry, so an empty one stands for the command line. */
     if (!query->value.line)
         query->value = from_line(&arguments);
 
@@ -195,6 +210,8 @@ static void resolve_dir(struct query *query)
 static void resolve_replicas(struct query *query)
 {
     const struct membership *members = query->machine->members;
+
+    /* As in the options, 0 stands for "auto". The origin is the store if the two differ. */
     unsigned fixed = members->fixed_replicas ? members->replicas : 0;
     if (fixed != query->machine->options->replicas)
         query->value.origin = FROM_STORE;
@@ -288,6 +305,8 @@ static void resolve_tls(struct query *query)
 {
     const struct membership *members = query->machine->members;
     bool is_implied = query->machine->is_exposed || members->settings[SETTING_TLS_CERT][0];
+
+    /* The origin is the disks if the record has TLS otherwise than the other settings imply. */
     if (!query->value.line && (members->tls_declined || members->tls != is_implied))
         query->value.origin = FROM_DISK;
     query->value.text = members->tls ? "true" : "false";
@@ -338,6 +357,10 @@ static void apply_own_rule(struct query *query)
 
 /* --- 4. The recipient's own file --- */
 
+/*
+ * Decides between the value so far and a line in the recipient's own file. An argument overrides
+ * that line, so the line applies only if the recipient gets no argument.
+ */
 static void weigh_own_line(struct query *query, const struct given *own_line)
 {
     struct setting_value *value = &query->value;
