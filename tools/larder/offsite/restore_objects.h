@@ -14,13 +14,13 @@ struct restore_objects {
     uint64_t count;                /* The selected objects in TARGET. */
     uint64_t absent, absent_bytes; /* Those that the store lacks. */
     struct buf present;            /* The sorted hashes of the names that the store had. */
-    uint64_t seed;
+    uint64_t seed;                 /* The seed of those hashes. */
 };
 
 struct restore_counts {
-    uint64_t restored, identical;
-    uint64_t kept, unreadable; /* The store had these objects, and they were not replaced. */
-    uint64_t failed;
+    uint64_t restored, identical; /* An identical object was in the store already. */
+    uint64_t kept, unreadable;    /* The store had these objects, and they were not replaced. */
+    uint64_t failed;    /* These objects should have arrived, but are missing or differ. */
     uint64_t cut_short; /* The copy was interrupted while it wrote these files. */
 };
 

@@ -12,16 +12,16 @@ struct target_facts {
     /* These describe the top of TARGET. A stray folder has the name of no bucket in the store. */
     bool has_files, has_folders, has_stray_folders;
     bool is_store_empty;
-    bool takes_over;
+    bool takes_over; /* --take-over was given. */
 };
 
 enum target_verdict {
     TARGET_USABLE,
-    TARGET_VANISHED,
-    TARGET_HAS_OTHER_FILES,
-    TARGET_AWAITS_RESTORE,
+    TARGET_VANISHED,        /* TARGET is empty, although this machine has copied to it. */
+    TARGET_HAS_OTHER_FILES, /* The copy would delete them. */
+    TARGET_AWAITS_RESTORE,  /* The store is empty, and TARGET may have a copy of a lost one. */
     TARGET_OF_OTHER_STORE,
-    TARGET_MADE_BY_HAND
+    TARGET_MADE_BY_HAND /* It has no marker, but only folders with the names of buckets. */
 };
 
 enum target_verdict target_rules_judge(const struct target_facts *facts);

@@ -2,6 +2,8 @@
  * The state of `larder server`, which runs this machine's part of a store. The machine that created
  * the store is called the first machine, and the others have joined it. role.h says which of them
  * run a master. common/format/roster.h defines the *roster*, a *seat* and the *founder*.
+ * The *record* is this machine's membership record (membership.h). The *home* is the directory with
+ * the index and DIR/security (directories_home()).
  *
  * The command is a supervisor: its child processes do all the work. It makes blocking calls, and
  * has one thread apart from that of announcer.c. A start goes through the phases of `enum phase`,
@@ -149,7 +151,7 @@ struct machine {
     struct disk secrets, former_secrets;
     struct security_paths paths;
     struct buf copied[SECURITY_FILES]; /* What was last copied to the other directories. */
-    bool created_credentials;
+    bool created_credentials;          /* This start has created the access key 'admin'. */
     bool drops_secret; /* An empty --secret drops the operator's file in this start. */
     struct access_keys access_keys;
     struct root_key root_key;

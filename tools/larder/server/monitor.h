@@ -17,7 +17,7 @@ struct observation {
     bool disks_up;    /* The master uses every disk that this run has started. */
     bool all_up;      /* Every volume of the store is up. */
     bool has_grown;   /* A volume was added since the last check. */
-    bool has_foreign; /* A volume of the store is foreign. */
+    bool has_foreign; /* A volume of the store is foreign or lost. */
     size_t usable;    /* The number of volumes that are up. */
     size_t pending;   /* The number of volumes that the master may still be checking or claiming. */
     char lost[VOLUME_NAME_MAX + 1]; /* A forgotten volume that the caller must remove, or "". */

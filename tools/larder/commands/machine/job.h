@@ -12,6 +12,9 @@
  * From stage 3 until the verdict, a comment in server.conf marks a replacement or a removal as
  * *unfinished*. The same command then continues, although the disk already works, or is gone.
  *
+ * To *give up* a disk is to remove it from the store for good, with whatever is still on it. The
+ * *record* is this machine's membership record (server/disks/membership.h).
+ *
  * Functions that return false have printed an error, unless their comment says otherwise.
  */
 #ifndef LARDER_TOOLS_MACHINE_JOB_H
@@ -31,9 +34,9 @@
 
 struct job_options {
     bool dry_run, allow_loss, allow_shared, yes;
-    unsigned replicas;
-    char *listen;
-    const struct buf *token;
+    unsigned replicas;       /* The --replicas of `larder disk remove`, or 0. */
+    char *listen;            /* The --listen of `larder token`, or NULL. */
+    const struct buf *token; /* The token that `larder join` has read, or NULL. */
 };
 
 struct job {

@@ -1,6 +1,7 @@
 /*
  * Notices that a missing disk has appeared, or that a machine without the sole master has lost its
  * home directory. The machine then starts again, so that only a start decides which disks to use.
+ * The home directory is the one with the index and DIR/security (directories_home()).
  */
 #ifndef LARDER_TOOLS_DISK_WATCH_H
 #define LARDER_TOOLS_DISK_WATCH_H

@@ -28,13 +28,14 @@ struct returning {
     struct services *services;
     uint64_t files_stamp; /* It changes if a volume server stores another roster. */
     bool is_deferred;     /* The announced roster must be read again at the next check. */
+    /* These say that this run has looked for DIR/rejoining, and that step 3 is pending. */
     bool has_started, awaits_judgment;
-    enum judgment judgment;
-    uint64_t judged_ms; /* Since when `judgment` has been the same, or 0. */
-    bool is_replaced[DISKS_MAX];
-    uint64_t superseded_ms; /* Since when a volume has been superseded, or 0. */
-    bool has_advised;       /* The log says why that volume is left in place. */
-    bool has_failed_scan;
+    enum judgment judgment; /* The worst judgment of this machine's volumes at the last check. */
+    uint64_t judged_ms;     /* Since when `judgment` has been the same, or 0. */
+    bool is_replaced[DISKS_MAX]; /* An attempt to set the disk's volume aside has been made. */
+    uint64_t superseded_ms;      /* Since when a volume has been superseded, or 0. */
+    bool has_advised;            /* The log says why that volume is left in place. */
+    bool has_failed_scan;        /* The log says that the keys that need it could not be counted. */
     uint64_t scan_due_ms[DISKS_MAX]; /* When the keys that need it may be counted again. */
 };
 

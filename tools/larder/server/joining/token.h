@@ -14,6 +14,7 @@
 struct token {
     char store[IDENTITY_SIZE + 1];    /* The ID in the membership records, or "" without a token. */
     char master[VOLUME_NAME_MAX + 1]; /* A master's address, as HOST:PORT. */
+    /* These are as in struct membership. */
     bool tls, minio_root, minio_options, minio_openid, minio_openid_full;
     bool has_secrets_dir; /* The machine that wrote the token has --secrets-dir. */
     struct revocations revoked;

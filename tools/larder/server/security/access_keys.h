@@ -17,13 +17,13 @@ struct machine;
 
 /* What access_keys_sync() remembers between its calls. */
 struct access_keys {
-    bool has_looked, has_synced;
-    struct buf seen;   /* The file's content at the last call. */
-    struct buf synced; /* Its content after the last exchange with the store. */
-    uint64_t revision; /* The store's revision after that exchange. */
-    uint64_t retry_ms; /* No exchange is attempted before this time. */
-    uint64_t failing_since_ms;
-    bool has_reported; /* The present failure has been printed. */
+    bool has_looked, has_synced; /* These say that `seen` and `synced` have been set. */
+    struct buf seen;             /* The file's content at the last call. */
+    struct buf synced;           /* Its content after the last exchange with the store. */
+    uint64_t revision;           /* The store's revision after that exchange. */
+    uint64_t retry_ms;           /* No exchange is attempted before this time. */
+    uint64_t failing_since_ms;   /* When the exchanges began to fail, or 0. */
+    bool has_reported;           /* The present failure has been printed. */
 };
 
 /* If the cluster secret differs from `last`, that of the last start, this keeps the old one until

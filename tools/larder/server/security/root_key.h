@@ -21,6 +21,9 @@ struct machine;
 
 /* What an edit of the accounts has done. */
 struct root_key_outcome {
+    /* In this order: the accounts had to change, a former root key was removed, an ordinary access
+     * key had the name, the root key had another secret key, and the key is new among existing
+     * accounts. */
     bool has_changed, has_removed, has_taken_over, has_replaced_secret, has_added;
 };
 
