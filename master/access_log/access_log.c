@@ -41,7 +41,7 @@ struct stream {
     /* Only the log's thread uses these three members. */
     struct log_series files;
     uint64_t unreported; /* Dropped lines that the file does not mention yet. */
-    bool is_failing;
+    bool is_failing;     /* The last batch was not written completely, which has been reported. */
     char text[2][BUFFER_SIZE];
 };
 
@@ -52,10 +52,10 @@ static struct stream streams[ACCESS_STREAMS];
 static struct {
     pthread_mutex_t lock; /* Protects this struct and the queues. It is never held during I/O. */
     pthread_cond_t work, idle;
-    bool is_busy;   /* Some lines have not been written yet. */
-    bool is_asleep; /* The thread waits without a timeout. */
-    bool is_urgent; /* The thread must not pause. */
-    struct buf line;
+    bool is_busy;    /* Some lines have not been written yet. */
+    bool is_asleep;  /* The thread waits without a timeout. */
+    bool is_urgent;  /* The thread must not pause. */
+    struct buf line; /* The line that is being formatted. */
     uint64_t second; /* The time that `time` shows. */
     char time[ISO_TIME_TEXT];
 } queue = {.lock = PTHREAD_MUTEX_INITIALIZER};
@@ -199,7 +199,8 @@ static void report_failure(const char *name, int error)
               error == ENOSPC ? "free some space" : "check the directory and its permissions");
 }
 
-/* Marks the gap in the file. Returns false, and sets errno, if that fails. */
+/* Writes a line that says how many lines were dropped, if any were. Returns false, and sets errno,
+ * if that fails. */
 static bool report_gap(struct stream *stream)
 {
     char line[128], time[ISO_TIME_TEXT];
@@ -215,6 +216,10 @@ static bool report_gap(struct stream *stream)
     return true;
 }
 
+/*
+ * Writes the lines in `text`, and marks the gaps before and after them. `overflowed` is the number
+ * of further lines that did not fit into the buffer.
+ */
 static void write_batch(struct stream *stream, const char *text, size_t len, uint64_t overflowed)
 {
     size_t done = 0;
@@ -234,7 +239,8 @@ static void write_batch(struct stream *stream, const char *text, size_t len, uin
         (void)report_gap(stream);
 }
 
-/* The caller holds the lock, which is released during the I/O. */
+/* Writes out a stream's queued lines. The caller holds the lock, which is released during the I/O.
+ */
 static void flush(struct stream *stream)
 {
     const char *text = stream->text[stream->active];

@@ -44,6 +44,7 @@ static bool has_space(int directory, uint64_t needed)
     return false;
 }
 
+/* Renames NAME to NAME.1, NAME.1 to NAME.2, and so on, which discards the oldest generation. */
 static bool rotate(int directory, const char *name)
 {
     for (int generation = GENERATIONS - 1; generation > 0; generation--) {
@@ -57,7 +58,8 @@ static bool rotate(int directory, const char *name)
 }
 
 /* Appends as many lines as fit within `limit`, or at least one to an empty file. Returns their
- * length, or -1 on failure. A power loss may have left an incomplete line, which is ended first. */
+ * length, 0 if the file is full, or -1 on failure. A power loss may have left an incomplete line,
+ * which is ended first. */
 static ssize_t fill(int fd, uint64_t limit, const char *lines, size_t len)
 {
     struct stat info;

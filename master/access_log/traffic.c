@@ -18,6 +18,10 @@
 enum { MINUTE_MS = 60000, RING = 64, SLOTS = 2048, NAME_BYTES = 128, TEXT_MAX = 512 };
 _Static_assert(RING > (int)TRAFFIC_MINUTES && SLOTS > (int)TRAFFIC_NAMES, "both need spare places");
 
+/*
+ * The figures of one access key or bucket. The ring has its recent minutes, each at the index
+ * `number % RING`. Minutes are numbered from 1970 on.
+ */
 struct row {
     size_t len;
     char name[NAME_BYTES];
@@ -28,19 +32,19 @@ struct row {
 };
 
 struct table {
-    size_t count;
-    size_t latest; /* The row that was found last. Trying it first often saves the hash. */
-    uint64_t swept_minute;
+    size_t count;          /* The rows that have a name. Their indexes are 1 to `count`. */
+    size_t latest;         /* The row that was found last. Trying it first often saves the hash. */
+    uint64_t swept_minute; /* The last minute in which drop_unused_rows() ran. */
     uint16_t slots[SLOTS]; /* A hash table of indexes into `rows`, in which 0 marks a free slot. */
     struct row rows[1 + TRAFFIC_NAMES]; /* The first row is TRAFFIC_OTHERS. */
 };
 
 struct kept_refusal {
     struct traffic_refusal refusal;
-    struct wire_memory memory;
+    struct wire_memory memory; /* It owns the refusal's texts. */
 };
 
-static uint64_t seed, process;
+static uint64_t seed, process; /* For `process`, see struct traffic_report. */
 static pthread_mutex_t tables_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct table tables[TRAFFIC_GROUPS];
 static pthread_mutex_t refusals_lock = PTHREAD_MUTEX_INITIALIZER;
@@ -65,6 +69,7 @@ static inline uint16_t *find_slot(struct table *table, const char *name, size_t 
     }
 }
 
+/* Removes the rows that have had no request for RING minutes. */
 static void drop_unused_rows(struct table *table, uint64_t minute)
 {
     table->swept_minute = minute;
@@ -96,7 +101,8 @@ static size_t add_row(struct table *table, const char *name, size_t len, uint64_
     return table->count;
 }
 
-/* A name without a row is counted in the first row, which is TRAFFIC_OTHERS. */
+/* Adds a request's figures to the row of a name. A name without a row is counted in the first row,
+ * which is TRAFFIC_OTHERS. */
 static inline void count_in(struct table *table, const char *name, size_t len, bool may_add_row,
                             const uint64_t *figures, uint64_t minute)
 {
@@ -181,7 +187,7 @@ static struct kept_refusal describe_refusal(const struct access_entry *entry, ui
     const char **texts = kept.refusal.texts;
     for (size_t i = 0; i < REFUSED_TEXTS; i++) {
         size_t len = texts[i] ? strnlen(texts[i], TEXT_MAX) : 0;
-        /* An address from a proxy has no port. */
+        /* An address from a proxy has no port. If it ends with ']', its colons belong to IPv6. */
         bool may_have_port = len && i == REFUSED_CLIENT && texts[i][len - 1] != ']';
         const char *port = may_have_port ? memrchr(texts[i], ':', len) : NULL;
         texts[i] = copy_printable(&kept.memory, texts[i], port ? (size_t)(port - texts[i]) : len);
@@ -231,7 +237,7 @@ static void read_refusals(struct traffic_report *report)
 /* --- Reports --- */
 
 /* Adds a row's minutes to `sum` if they are from `report->since_ms` on, and to the report's last
- * hour if `for_hour` is set. */
+ * hour if `for_hour` is set. `now` is the number of the current minute. */
 static void sum_minutes(const struct row *row, uint64_t now, bool for_hour, uint64_t *sum,
                         struct traffic_report *report)
 {
@@ -244,7 +250,9 @@ static void sum_minutes(const struct row *row, uint64_t now, bool for_hour, uint
     }
 }
 
-/* If `report->since_ms` is 0, this reads the totals since each row was added. */
+/* Fills in the report's rows for one group. If `report->since_ms` is 0, they get the totals since
+ * each row was added. Every request counts in both groups, so only the buckets' rows are added to
+ * the report's last hour. */
 static void read_rows(struct traffic_report *report, enum traffic_group group, uint64_t now_ms)
 {
     const struct table *table = &tables[group];

@@ -1,6 +1,9 @@
 /*
  * The accounts in force are computed again whenever a request finds that their inputs have changed.
  * A change is therefore in force as soon as this master's index has it.
+ *
+ * A *mirror* is a --credentials file that is a copy of the stored accounts, and that an operator
+ * may have edited (SOURCE_MIRROR in account_merge.h).
  */
 #include "master/accounts/accounts.h"
 
@@ -26,7 +29,7 @@
 #include "master/context.h"
 #include "master/index/clock.h"
 
-#define PURPOSE "accounts"
+#define PURPOSE "accounts" /* The purpose (secret_cipher.h) under which the table is encrypted. */
 
 #define NOT_RECEIVED "this master has not received the store's access keys yet; try again"
 #define NOT_READ                                                                                   \
@@ -44,14 +47,15 @@
     "the cluster secret has changed, so this master accepts no access key until it has caught up " \
     "with the other masters; start them, and try again"
 
-/* The bits of the inputs. The digest of the stored accounts follows them. */
+/* The *inputs* are one number that describes the state of the stored accounts. These are its low
+ * bits, and the digest of the stored accounts follows them. */
 enum {
-    VALID = 1,
-    EXISTS = 2,
-    UNKNOWN = 4,
-    TRUSTED = 8,
-    AWAITED = 16,
-    BEHIND = 32,
+    VALID = 1,    /* It is always set, so that the inputs are never 0. */
+    EXISTS = 2,   /* The index has the settings that hold the accounts. */
+    UNKNOWN = 4,  /* Those settings are `unknown`. */
+    TRUSTED = 8,  /* See bucket_settings_trusted(). */
+    AWAITED = 16, /* See is_awaited(). */
+    BEHIND = 32,  /* See is_behind_with_new_secret(). */
     DIGEST_SHIFT = 8
 };
 
@@ -64,8 +68,8 @@ struct accounts {
     _Atomic unsigned percent_full;
     /* The lock protects the remaining members, and serializes the changes of `in_force`. */
     pthread_mutex_t lock;
-    struct buf file; /* The last content of the file that was valid and had accounts. */
-    const char *logged;
+    struct buf file;    /* The last content of the file that was valid and had accounts. */
+    const char *logged; /* Why the stored accounts were last unavailable, so it is logged once. */
     bool may_have_missed_rotation; /* The index had the previous secret, and is still behind. */
 };
 
@@ -95,6 +99,7 @@ static void report_if_mistyped(void *arg UNUSED, const struct account_line *line
                   account_name(line->account));
 }
 
+/* Logs a warning for each line that grants nothing because a mark such as '#+iam' is mistyped. */
 static void report_mistyped_marks(const struct buf *lines)
 {
     SCOPED_BUF why = BUF_INIT;
@@ -103,6 +108,10 @@ static void report_mistyped_marks(const struct buf *lines)
 
 /* --- The file --- */
 
+/*
+ * Reads the --credentials file, and has the next request compute the accounts again. If the file is
+ * invalid or empty, its previous content stays in force.
+ */
 static enum status load_file(struct master *master, bool is_reload, struct buf *why)
 {
     struct accounts *accounts = master->accounts;
@@ -160,6 +169,7 @@ void accounts_free(struct master *master)
     free(accounts);
 }
 
+/* Works like accounts_merge_file(), but the caller holds the lock. */
 static enum status merge_file(const struct master *master, struct account_table *table)
 {
     SCOPED_BUF why = BUF_INIT;
@@ -239,6 +249,10 @@ const char *accounts_read_stored(const struct master *master, struct stored_acco
 
 /* --- The accounts in force --- */
 
+/*
+ * Returns true if this master was started with --previous-secret, and has not caught up with its
+ * cluster.
+ */
 static bool is_behind_with_new_secret(const struct master *master)
 {
     return master->config->previous_secret && cluster_ready(master->cluster) == ST_LAGGING;
@@ -255,7 +269,9 @@ static uint64_t current_inputs(const struct master *master)
     return inputs;
 }
 
-/* The store may have replaced a built-in policy with a stricter one, which only a mirror shows. */
+/* Adds lines that make the built-in policies deny everything, except those that the file defines
+ * itself. This is for the time in which the stored accounts are unavailable. The store may have
+ * replaced a built-in policy with a stricter one, which only a mirror would show. */
 static void suspend_builtin_policies(const struct account_table *table, struct buf *lines)
 {
     char name[POLICY_ENTRY_SIZE];
@@ -268,6 +284,7 @@ static void suspend_builtin_policies(const struct account_table *table, struct b
     }
 }
 
+/* Logs a warning for the first entry that relies on a missing override (account_overrides.h). */
 static void report_lost_override(const struct account_table *table)
 {
     SCOPED_BUF why = BUF_INIT;
@@ -314,7 +331,8 @@ static bool compute(struct master *master)
         log_event(LOG_ERROR, "master", "event=accounts-unavailable error=\"%s\"", why);
     accounts->logged = why;
 
-    /* After a leak, this index and this file may both have the secret keys that were stolen. */
+    /* Accept no access key if this master may have missed a `larder key rotate-all`. After a leak,
+     * this index and this file may both have the secret keys that were stolen. */
     accounts->may_have_missed_rotation =
         is_behind_with_new_secret(master) &&
         (stored.needs_reencryption || accounts->may_have_missed_rotation);
@@ -322,11 +340,14 @@ static bool compute(struct master *master)
         buf_clear(&lines);
         why = NOT_CAUGHT_UP;
     }
+
+    /* Without any account in the file or in the index, the store's accounts have yet to arrive. */
     if (!why && !lines.len && !stored.number)
         why = NOT_RECEIVED;
 
     bool ok = credentials_replace(accounts->in_force, &lines, why);
-    /* Set the era last, so that no request gets the new era with an old secret key. */
+    /* Set the era (account_rotation.h) last, so that no request gets the new era with an old secret
+     * key. */
     master->key_era = account_rotation_era(&stored.table);
     account_table_free(&stored.table);
     return ok;
@@ -336,7 +357,7 @@ void accounts_refresh(struct master *master)
 {
     struct accounts *accounts = master->accounts;
     if (!master->credentials && !find_settings(master))
-        return;
+        return; /* The store is open, because it has neither a file nor stored accounts. */
     credentials_set_time(accounts->in_force, clock_latest_ms(master));
 
     if (accounts->inputs == current_inputs(master))
@@ -347,6 +368,10 @@ void accounts_refresh(struct master *master)
     if (accounts->inputs != inputs) {
         bool ok = compute(master);
         master->credentials = accounts->in_force;
+
+        /*
+         * After a failure, or if the inputs have changed meanwhile, the next request tries again.
+         */
         accounts->inputs = ok && inputs == current_inputs(master) ? inputs : 0;
     }
     (void)pthread_mutex_unlock(&accounts->lock);
@@ -404,6 +429,11 @@ static void caught_up(void *arg, enum status st UNUSED)
 bool accounts_catch_up(struct worker *worker, enum status st, void (*retry)(void *arg), void *arg)
 {
     struct cluster *cluster = worker->master->cluster;
+
+    /*
+     * Only a member of a cluster can catch up, and only the cluster secret lets it read the stored
+     * accounts.
+     */
     if ((st != ST_NO_ACCOUNT && st != ST_SIGNATURE) || !cluster || !secret_is_set() ||
         cluster_why_no_index(cluster))
         return false;

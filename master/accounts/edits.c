@@ -1,5 +1,11 @@
-/* Checks requests that change accounts, groups and policies, and applies them to the table of
- * stored accounts together with the relevant lines of the --credentials file. */
+/*
+ * Checks requests that change accounts, groups and policies, and applies them to the table of
+ * stored accounts together with the relevant lines of the --credentials file.
+ *
+ * In this file, `table` is what will be stored. `others` has the entries that are in force on this
+ * master, but will not be stored. A table that has a `size_limit` is full. account_merge.h explains
+ * the roles that the file can have, such as that of a mirror.
+ */
 #include "master/accounts/edits.h"
 
 #include <stdio.h>
@@ -37,6 +43,7 @@ bool accounts_check_policy(const char *document, const char *dialect, struct buf
     return !*problem;
 }
 
+/* Moves the entry `name` from `others` into `table`. If `others` lacks it, `table` loses it too. */
 static void move_entry(const char *name, struct account_table *table, struct account_table *others)
 {
     account_table_set(table, name, account_table_line(others, name));
@@ -95,6 +102,7 @@ static enum status apply(const struct master *master, struct account_table *tabl
     return st;
 }
 
+/* Refuses a policy that is invalid, or that a master of an earlier release could not parse. */
 static enum status check_document(const struct master *master, const char *document,
                                   const char *dialect, struct buf *why)
 {
@@ -112,6 +120,7 @@ static enum status check_document(const struct master *master, const char *docum
     return st;
 }
 
+/* Returns false, and explains in `why`, if the entry is a policy that single sign-on relies on. */
 static bool check_removal(const struct account_table *table, const char *entry, struct buf *why)
 {
     if (!web_session_relies_on(table, entry))
@@ -124,6 +133,7 @@ static bool check_removal(const struct account_table *table, const char *entry, 
     return false;
 }
 
+/* Returns false, and explains in `why`, if a master runs a release that does not know groups. */
 static bool check_groups_are_known(const struct master *master, struct buf *why)
 {
     char too_old[OLD_SERVERS_WHY];

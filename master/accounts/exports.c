@@ -11,7 +11,8 @@
 #include "master/context.h"
 #include "master/shards/old_servers.h"
 
-/* Exports have these lines, so their wording must not change. */
+/* Appends the line for one *guard*, which is a bucket setting that restricts access keys
+ * (account_export.h). Exports have these lines, so their wording must not change. */
 static void add_guard(struct buf *guards, const char *what, const char *bucket)
 {
     buf_addf(guards, EXPORT_GUARD "%s of the bucket ", what);
@@ -81,6 +82,7 @@ static enum status check_releases(const struct master *master, const struct acco
     return ST_CONDITION;
 }
 
+/* Copies the entries that an import has added into the table that will be stored. */
 static enum status store_entries(const struct master *master, const struct account_table *added,
                                  struct account_table *table, struct buf *why)
 {

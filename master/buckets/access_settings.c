@@ -8,6 +8,7 @@
 #include "common/format/xml.h"
 #include "master/buckets/policy.h"
 
+/* Returns true if the setting has been added or replaced. A removal does not count. */
 static bool has_changed(const struct bucket_settings *before, const struct bucket_settings *after,
                         enum setting setting)
 {

@@ -47,6 +47,7 @@ bool acl_add_canned(struct buf *out, const char *name, const char *owner, const 
                               "authenticated-read, bucket-owner-read or bucket-owner-full-control");
     }
 
+    /* A grant to the bucket's owner is left out if that account is also the ACL's owner. */
     bool to_other = acl->grantee != ACL_ACCOUNT || strcmp(owner, bucket_owner) != 0;
     for (size_t i = 0; to_other && i < 2 && acl->permissions[i]; i++)
         acl_add(out, acl->permissions[i], acl->grantee, bucket_owner);

@@ -40,6 +40,7 @@ const char *claim_text_find(const char *text, enum claim claim)
 {
     size_t len = strlen(claim_names[claim]);
     for (; text; text = strchr(text, '&')) {
+        /* Skip the separator before each claim but the first. */
         text += *text == '&';
         if (!strncmp(text, claim_names[claim], len) && text[len] == '=')
             return text + len + 1;

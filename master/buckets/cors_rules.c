@@ -16,6 +16,7 @@ enum {
 
 /* --- Validation --- */
 
+/* text_choice() ignores case, so this also checks that the method is in upper case. */
 static bool is_method(const char *text)
 {
     return text_choice("GET|PUT|POST|DELETE|HEAD", text, strlen(text)) >= 0 &&
@@ -145,7 +146,8 @@ static const struct xml *find(const struct xml *rule, const char *name, const ch
     return item;
 }
 
-/* No request can have more than HTTP_HEADERS_MAX headers, which also bounds the work. */
+/* Returns whether the rule allows every header in a comma-separated list. No request can have more
+ * than HTTP_HEADERS_MAX headers, so a longer list is refused, which also bounds the work. */
 static bool allows_headers(const struct xml *rule, const char *list)
 {
     for (size_t count = 1;; count++) {

@@ -15,6 +15,7 @@ const struct setting_kind deletion_mark_kind = {.parse = parse};
 bool deletion_mark_is_stale(uint64_t mark, uint64_t leading_ms, uint64_t now_ms)
 {
     uint64_t distance_ms = mark < now_ms ? now_ms - mark : mark - now_ms;
-    /* If the clock has been set back, `leading_ms` says nothing about the mark. */
+    /* A mark is also stale if it was made before this master became the leader. But if the clock
+     * has been set back since then, `leading_ms` says nothing about the mark. */
     return distance_ms > DELETION_MARK_LIFETIME_MS || (mark < leading_ms && leading_ms <= now_ms);
 }

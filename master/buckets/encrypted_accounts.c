@@ -16,6 +16,10 @@ static bool parse(const char *bucket, const char *text, size_t len UNUSED, void 
                           "These are not the store's encrypted access keys");
 }
 
+/*
+ * Refuses a table unless its BASE is the number of the current settings, so that no concurrent
+ * change is lost.
+ */
 static bool check(const struct bucket_settings *before, const struct bucket_settings *after,
                   struct setting_error *error)
 {

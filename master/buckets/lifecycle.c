@@ -30,6 +30,7 @@ static bool read_number(const struct xml *parent, const char *name, uint64_t min
     if (!text)
         return true;
 
+    /* A minus sign is skipped, so that a negative number is reported as out of range. */
     if (!decimal_parse(text + (*text == '-'), number))
         return setting_refuse(error, "MalformedXML", "<%s> must be an integer", name);
     if (*text == '-' || *number < min || *number > max)
@@ -92,6 +93,8 @@ static bool read_filter(struct lifecycle_rule *rule, const struct xml *element,
 {
     const struct xml *filter = xml_child(element, "Filter"), *all = xml_child(filter, "And");
     const struct xml *terms = all ? all : filter;
+
+    /* The rule must have exactly one of these two elements. */
     if (!filter == !xml_child(element, "Prefix"))
         return setting_refuse(error, "MalformedXML",
                               "A rule must have either <Filter> or <Prefix>. An empty <Filter> "

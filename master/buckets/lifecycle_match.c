@@ -24,6 +24,10 @@ static uint64_t after_days(uint64_t since_ms, uint64_t days, uint64_t day_ms)
     return days ? (since_ms / day_ms + days + 1) * day_ms : LIFECYCLE_NEVER;
 }
 
+/*
+ * Returns when one rule's actions make the subject expire, without regard to the rule's filter. A
+ * result of 0 means at once.
+ */
 static uint64_t due_by(const struct lifecycle_rule *rule, const struct lifecycle_subject *subject,
                        uint64_t day_ms)
 {
@@ -76,6 +80,7 @@ const char *lifecycle_common_prefix(const struct lifecycle *lifecycle, bool uplo
         if (!rule->enabled || !is_relevant)
             continue;
 
+        /* The first rule sets the common prefix, and each further rule can only shorten it. */
         size_t shared = common ? 0 : rule->prefix_len;
         while (common && shared < *len && common[shared] == rule->prefix[shared])
             shared++;

@@ -37,6 +37,8 @@ static unsigned events_named(const char *name)
     size_t len = strlen(name);
     bool is_group = len > strlen("s3:*") && !strcmp(name + len - 2, ":*");
     unsigned events = 0;
+
+    /* A group is compared up to its '*', and any other name including its NUL. */
     for (enum notification_event event = NOTIFY_PUT; event < NOTIFY_EVENTS; event++)
         if (!strncasecmp(name, event_names[event], is_group ? len - 1 : len + 1))
             events |= 1U << event;
@@ -203,6 +205,9 @@ static bool is_same(const struct notification_rule *a, const struct notification
 
 void notification_drop_repeats(struct buf *out, const char *text)
 {
+    /*
+     * The extra place holds the rule that is being compared. Beyond the limit, nothing is dropped.
+     */
     struct notification_rule kept[RULES_MAX + 1];
     struct setting_error ignored = {0};
     SCOPED_XML *root = NULL;

@@ -23,7 +23,8 @@
 #include "master/index/index.h"
 #include "master/index/trust.h"
 
-/* The list that is published if the index cannot be read or memory runs out. */
+/* The list that is published before the first load, and if the index cannot be read or memory runs
+ * out. Its digest is even, so it differs from that of every other list. */
 static struct bucket_list unreadable = {.unreadable = true, .incomplete = true, .digest = 2};
 
 bool bucket_settings_trusted(const struct master *master)
@@ -72,6 +73,7 @@ static void list_add(struct bucket_list *list, const struct bucket_settings *set
     list->digest ^= settings->digest;
 }
 
+/* A list that has been replaced, and is freed once every event loop has been visited. */
 struct retirement {
     struct loop_visit visit;
     struct bucket_list *list;
@@ -136,8 +138,9 @@ static struct bucket_settings *entry_new(const char *name, const char *copy, boo
                   "bucket are refused; upgrade this master, or run 'larder rebuild'\"",
                   name, error.why);
 
-    /* An entry without a copy counts too. Otherwise a new shard, which has no copies either, would
-     * take the equal digests to mean that the bucket has no settings. */
+    /* The entry's digest is 48 bits of the MD5 of its name and its copy. An entry without a copy
+     * counts too. Otherwise a new shard, which has no copies either, would take the equal digests
+     * to mean that the bucket has no settings. */
     for (unsigned i = 0; i < 6; i++)
         settings->digest |= (uint64_t)md5[i] << 8 * i;
     settings->digest &= ~(uint64_t)1; /* The list's digest stays odd, and so is never 0. */
@@ -147,8 +150,8 @@ static struct bucket_settings *entry_new(const char *name, const char *copy, boo
     return settings;
 }
 
-/* Adds a bucket to the list if the index has a copy of its settings or the record of their
- * object. */
+/* Adds a bucket to the list if the index has a copy of its settings or the record of their object.
+ * Returns false only if the index cannot be read or memory runs out. */
 static bool load_entry(const struct buckets *buckets, struct ldb *db, const char *name,
                        struct bucket_list *list)
 {
@@ -228,6 +231,7 @@ static int compare_names(const void *a, const void *b)
     return strcmp(a, b);
 }
 
+/* Reads the entries of all buckets, and the mark of a new shard. Returns NULL on failure. */
 static struct bucket_list *load_all(const struct buckets *buckets, struct ldb *db)
 {
     struct names names = {0};
@@ -258,6 +262,9 @@ static struct bucket_list *load_all(const struct buckets *buckets, struct ldb *d
     return list;
 }
 
+/*
+ * Returns a copy of the current list in which one bucket has been read again, or NULL on failure.
+ */
 static struct bucket_list *load_one(const struct buckets *buckets, struct ldb *db, const char *name)
 {
     const struct bucket_list *old = buckets->list;

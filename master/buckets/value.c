@@ -17,6 +17,10 @@ const struct bucket_settings *bucket_settings_hold(const struct bucket_settings 
     return settings;
 }
 
+/*
+ * CreateBucket stores the first four of these settings before the bucket's marker, so they do not
+ * show that the bucket exists. The stored accounts belong to no bucket.
+ */
 bool setting_keeps_bucket(enum setting setting)
 {
     return setting != SETTING_VERSIONING && setting != SETTING_OBJECT_LOCK &&

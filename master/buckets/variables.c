@@ -5,6 +5,7 @@
 
 #include "master/buckets/claim_text.h"
 
+/* The marks are bytes that UTF-8 never uses. A claim's mark is CLAIM_MARK plus its enum claim. */
 #define MARKS "\xfc\xfd\xfe\xff"
 enum { CLAIM_MARK = 0xfc, NAME_MARK = 0xff };
 
@@ -38,8 +39,10 @@ unsigned variables_mark(struct buf *out, const char *text)
     return claims;
 }
 
-/* Returns NULL unless the value names exactly one folder, because "ann/private" is inside another
- * person's folder. A value with "${" is not usable either, because MinIO may expand it again. */
+/* Returns the claim's first value if it can be used in a variable, and otherwise NULL. The value
+ * must name exactly one folder, because "ann/private" is inside another person's folder. It must
+ * therefore have no '/', and not only dots. A value with "${" is not usable either, because MinIO
+ * may expand it again. */
 static const char *usable_claim(const char *claims, enum claim claim, char value[CLAIM_VALUE_SIZE])
 {
     const char *at = claim_text_find(claims, claim);

@@ -44,7 +44,7 @@ static const char *const drop_causes[DROPS] = {
     [DROP_FORCED] = "the shard was removed with --force",
 };
 
-/* It belongs to the thread pool while `running` is set. */
+/* One call of scan_queue(). It belongs to the thread pool while `running` is set. */
 struct scan {
     struct pool_job job;
     bool running;
@@ -63,9 +63,9 @@ struct queue {
     struct http_client *client;
     struct webhook_target target; /* Its URL is "" if it is not configured. */
     char name[WEBHOOK_NAME_MAX + 1];
-    bool is_active; /* `position`, `window` and `finished` are valid. */
-    bool stopped, drops_all;
-    uint64_t term, reopenings;
+    bool is_active;            /* `position`, `window` and `finished` are valid. */
+    bool stopped, drops_all;   /* `drops_all` is set if it is stuck after webhooks_give_up(). */
+    uint64_t term, reopenings; /* The index's values when the queue became active. */
     struct scan_position position;
     struct scan scan;
     struct window window;
@@ -75,16 +75,18 @@ struct queue {
     size_t finished_count, removing;
     struct index_change change;
     uint64_t index_retry_ms; /* After an error, the index is left alone until this time. */
+    /* When the target last accepted an event, and when drops and failures may be logged again. */
     uint64_t accepted_ms, drop_log_ms, failure_log_ms;
-    uint64_t closes_until_ms;
-    uint64_t dropped, unlogged[DROPS];
-    char error[POST_ERROR];
+    uint64_t closes_until_ms;          /* See CLOSING_MS. */
+    uint64_t dropped, unlogged[DROPS]; /* All drops, and those that the log lacks so far. */
+    char error[POST_ERROR];            /* The cause of the last failure. */
 };
 
 static void advance(struct queue *queue, size_t batch);
 
 /* --- Ending events --- */
 
+/* Removes an event from memory, but not from the index. */
 static void forget(struct queue *queue, struct window_event *event)
 {
     if (event->call)
@@ -126,8 +128,8 @@ static bool is_stuck(const struct queue *queue)
            (queue->window.failing && loop_now_ms() - queue->accepted_ms >= STUCK_MS);
 }
 
-/* Events that are being sent are spared. Otherwise a target that is merely too slow would have
- * every POST cancelled. */
+/* Drops the oldest events while the backlog is too long or they are too old. Events that are being
+ * sent are spared. Otherwise a target that is merely too slow would have every POST cancelled. */
 static void apply_limits(struct queue *queue)
 {
     const struct master *master = queue->worker->master;
@@ -222,6 +224,7 @@ static void run_scan(void *arg)
                           &scan->loaded);
 }
 
+/* Moves the events of the last scan into the window. An inactive queue only frees them. */
 static void take_loaded(struct queue *queue)
 {
     struct window_event *event;
@@ -248,7 +251,9 @@ static void scanned(void *arg)
     advance(queue, BATCH);
 }
 
-/* New events are counted even if the window is full, so that the limit on the backlog applies. */
+/* Starts a scan if at least `batch` events can be loaded, or if a tick (`batch` is 1) finds that
+ * the index may have new events. New events are counted even if the window is full, so that the
+ * limit on the backlog applies. */
 static void begin_scan(struct queue *queue, size_t batch)
 {
     struct master *master = queue->worker->master;
@@ -316,7 +321,8 @@ static void deactivate(struct queue *queue)
         forget(queue, TAILQ_FIRST(&queue->window.events));
 }
 
-/* Returns true if this master is to send the events now. */
+/* Returns true if this master is to send the events now. It first deactivates the queue if its
+ * state has become invalid, and starts it again from the first entry once it is idle. */
 static bool activate(struct queue *queue)
 {
     struct master *master = queue->worker->master;
@@ -341,7 +347,8 @@ static bool activate(struct queue *queue)
     return true;
 }
 
-/* A scan or a removal begins only if it concerns at least `batch` events. */
+/* Starts whatever is due. A scan or a removal begins only if it concerns at least `batch` events.
+ * That is 1 at a tick, and BATCH between ticks. */
 static void advance(struct queue *queue, size_t batch)
 {
     if (!activate(queue))

@@ -12,6 +12,7 @@
 
 enum { COUNT_MAX = 16 * WINDOW_EVENTS }; /* per scan, so that sending begins early */
 
+/* Begins a cursor over one target's events, from `number` on. */
 static void begin_at(struct index_cursor *cursor, struct index *index, const char *target,
                      uint64_t number)
 {
@@ -22,7 +23,8 @@ static void begin_at(struct index_cursor *cursor, struct index *index, const cha
     cursor->prefix.failed |= !buf_ok(&start);
 }
 
-/* Stops at an error, because a cursor would skip what it cannot read. */
+/* Advances to the next event, and sets its number. Returns false at the end, and also at an error,
+ * because a cursor would skip what it cannot read. */
 static bool next_entry(struct index_cursor *cursor, uint64_t *number)
 {
     char target[WEBHOOK_NAME_MAX + 1];
@@ -32,6 +34,9 @@ static bool next_entry(struct index_cursor *cursor, uint64_t *number)
     return false;
 }
 
+/*
+ * Counts up to COUNT_MAX further events. An unchanged stamp means that the index has no new ones.
+ */
 static enum status count(struct index *index, const char *target, struct scan_position *position)
 {
     uint64_t stamp = index_notifications_stamp(index), number;

@@ -42,8 +42,8 @@ struct sender {
     uint64_t survey_due_ms;
     struct {
         struct pool_job job;
-        uint64_t stamp;
-        struct buf heads;
+        uint64_t stamp;   /* the index_notifications_stamp() before the scan */
+        struct buf heads; /* an array of struct scan_head */
         enum status st;
     } survey;
 };
@@ -78,7 +78,8 @@ static struct named_queue *find_or_add(struct sender *sender, const char *name)
     return named;
 }
 
-/* If memory runs out, the next tick tries again. */
+/* Passes the targets to the queues if they have been loaded again. If memory runs out, the old
+ * version is kept, so that the next tick tries again. */
 static void update_targets(struct sender *sender)
 {
     struct webhooks *webhooks = sender->timed.worker->master->webhooks;
@@ -152,7 +153,8 @@ static void begin_survey(struct sender *sender)
 
 /* --- The job --- */
 
-/* A target that was removed is reported for as long as it has events, or has lost some. */
+/* Publishes the queues' reports. A target that was removed is reported for as long as it has
+ * events, or has lost some. */
 static void publish(const struct sender *sender)
 {
     struct master *master = sender->timed.worker->master;

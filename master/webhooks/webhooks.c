@@ -16,7 +16,7 @@ struct webhooks {
     pthread_mutex_t lock; /* Protects the next two members. */
     struct webhook_targets targets;
     struct webhook_reports reports;
-    _Atomic uint64_t version, empty_stamp;
+    _Atomic uint64_t version, empty_stamp; /* See webhooks_version() and webhooks_note_empty(). */
     atomic_bool load_failed, has_given_up;
 };
 

@@ -26,6 +26,7 @@ void window_init(struct window *window)
     pace_init(&window->pace);
 }
 
+/* The window grows beyond its usual size only if events fail and no new event can be sent. */
 size_t window_room(const struct window *window)
 {
     bool grows =
@@ -77,9 +78,9 @@ void window_add(struct window *window, struct window_event *event)
     assert_counts(window);
 }
 
-/* The key's next event inherits the time for which the key was refused. Otherwise a key that is
- * written often would lose only one event per hour, and soon fill the window. That event is still
- * dropped only after a refusal of its own. */
+/* Removes an event. The key's next event inherits the time for which the key was refused. Otherwise
+ * a key that is written often would lose only one event per hour, and soon fill the window. That
+ * event is still dropped only after a refusal of its own. */
 void window_remove(struct window *window, struct window_event *event)
 {
     assert(!event->earlier || event->earlier->later == event);
@@ -112,14 +113,19 @@ void window_remove(struct window *window, struct window_event *event)
     free(event);
 }
 
+/*
+ * Returns the pause before the next retry of an event that has failed. It doubles with each
+ * failure.
+ */
 static unsigned pause_ms(const struct window_event *event)
 {
     return event->failures == WINDOW_PAUSES ? WINDOW_LAST_RETRY_MS
                                             : WINDOW_FIRST_RETRY_MS * (1U << event->failures) / 2;
 }
 
-/* Retries leave a quarter of the POSTs to new events, even if they all hang. The event that has
- * failed least often goes first, because it is the likeliest to succeed. */
+/* Returns a failed event whose pause is over, or NULL. Retries leave a quarter of the POSTs to new
+ * events, even if they all hang. The event that has failed least often goes first, because it is
+ * the likeliest to succeed. */
 static struct window_event *due_retry(const struct window *window, uint64_t now)
 {
     if (now < window->rest_ms ||
