@@ -262,6 +262,7 @@ enum options_result config_parse(struct config *config, int argc, char **argv)
     return result;
 }
 
+/* options_free() frees through the option table, which points into `parsed`. */
 void config_free(struct config *config)
 {
     parsed = *config;

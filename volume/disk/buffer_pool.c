@@ -2,7 +2,8 @@
  * Hands out upload buffers up to a memory limit, and caches them for reuse (see buffer_pool.h).
  *
  * Returned buffers are cached on a stack. The most recently returned one is reused first, because
- * it is the most likely to be in the CPU's caches. Unneeded buffers collect at the bottom.
+ * it is the most likely to be in the CPU's caches. Unneeded buffers collect at the bottom. Only
+ * *standard* buffers, which have `buffer_size` bytes, are cached.
  *
  * Invariant: idle <= count.
  */
@@ -21,8 +22,8 @@ struct buffer_pool {
     pthread_mutex_t lock; /* guards the members below */
     size_t available;     /* bytes that can still be handed out */
     unsigned used;        /* number of buffers of `buffer_size` that are in use */
-    unsigned count;
-    unsigned idle; /* the lowest `count` since the last buffer_pool_shrink() */
+    unsigned count;       /* number of buffers in `cached` */
+    unsigned idle;        /* the lowest `count` since the last buffer_pool_shrink() */
     void *cached[BUFFER_POOL_CACHE_MAX];
 };
 

@@ -91,7 +91,7 @@ static bool is_exact(int dir, const char *path, int if_other)
     int err = strlen(path) < sizeof parent ? 0 : ENAMETOOLONG;
     for (size_t at = 0; !err && path[at];) {
         size_t len = strcspn(path + at, "/");
-        /* The directories aa/bb are only ever created in lower case. */
+        /* The directories aa/bb need no check, because they are only ever created in lower case. */
         if (len != 2 || strspn(path + at, "0123456789abcdef") != 2)
             err = check_name(dir, parent, path + at, len, if_other);
 

@@ -47,7 +47,7 @@ enum {
     CLAIM_WAIT_MS = 5000 /* how long a claim waits for changes in progress */
 };
 
-static const struct owner nobody;
+static const struct owner nobody;     /* It has no store, so setting it removes an owner. */
 static atomic_uint_least64_t tick_ms; /* loop_now_ms() of the last owners_tick(), or 0 */
 
 /* The lock prefers writers, so that a stream of changes cannot starve a claim. */
@@ -98,7 +98,8 @@ static struct shard_owner *find_epoch(const struct disk_owner *owners, const str
     return entry;
 }
 
-/* The owner's silence does not count while this process is stalled. See owners_tick(). */
+/* Returns true if the owner holds the disk and was seen within ACTIVE_MS. Its silence does not
+ * count while this process is stalled. See owners_tick(). */
 static bool is_active(const struct shard_owner *entry)
 {
     uint64_t tick = tick_ms, now = loop_now_ms();
@@ -184,6 +185,7 @@ static enum status read_files(int root, const char *subvolume, struct shard_owne
     return st;
 }
 
+/* Writes the shard's owner file durably, or removes it if `owner` has no store. */
 static enum status write_file(int root, unsigned shard, const struct owner *owner)
 {
     SCOPED_BUF text = BUF_INIT;
@@ -290,7 +292,7 @@ static void save_one(void *arg UNUSED, struct subvolume *sub)
 {
     enum status st;
     if (subvolume_state(sub) >= SUBVOLUME_READ_ONLY)
-        return;
+        return; /* The disk is read-only or missing. */
 
     int root = subvolume_enter(sub, SUBVOLUME_READ, "owner", &st);
     if (root < 0)
@@ -306,8 +308,8 @@ void owners_save(struct subvolumes *disks)
 
 /* --- Requests from owners --- */
 
-/* Marks the owner as seen, and raises its epoch's number. The caller holds the disk_owner's
- * mutex. */
+/* Marks the owner as seen, and raises its epoch's number. Soon after a change of the disk, that
+ * number must also be saved. The caller holds the disk_owner's mutex. */
 static void note_seen(struct shard_owner *entry, const struct epoch *epoch)
 {
     entry->seen_ms = loop_now_ms();
@@ -366,7 +368,7 @@ bool owners_note_request(struct subvolumes *disks, unsigned subvolume, const str
     bool shard_has_owner = owners_report(disks, subvolume, shard, &owner, &active);
     if (!shard_has_owner)
         return true;
-    return note_request(sub, epoch);
+    return note_request(sub, epoch); /* Another request may just have made this epoch the owner. */
 }
 
 static void note_on_disk(void *arg, struct subvolume *sub)
@@ -381,7 +383,8 @@ void owners_note_health_check(struct subvolumes *disks, const struct epoch *epoc
         subvolumes_each(disks, note_on_disk, &copy);
 }
 
-/* `arg` points to the length of a stall that has just ended. */
+/* Moves the time at which each owner was seen forward by the length of a stall that has just ended.
+ * `arg` points to that length. */
 static void discount_stall(void *arg, struct subvolume *sub)
 {
     const uint64_t *stall_ms = arg;
@@ -472,6 +475,8 @@ static bool has_objects(int root, const char *path, unsigned depth, bool inside)
         return true;
 
     bool subvolume = path_subvolume(path, strlen(path)) != 0;
+
+    /* A file counts as a directory that cannot be listed, so it is an object if it is `inside`. */
     DIR *dir = disk_list(root, path, inside && !subvolume ? O_NOFOLLOW : 0);
     if (!dir && subvolume)
         return true;
@@ -536,6 +541,10 @@ static enum status inherit_owner(const struct owners_change *change, struct disk
     (void)pthread_rwlock_wrlock(&owners->changes);
     enum status st = ST_OK;
     if (!find_shard(owners, shard)) {
+        /*
+         * A disk that is too full for the owner file is inherited only if another shard's file
+         * already records the store.
+         */
         bool has_owner = owners->first != NULL;
         if (may_inherit(owners, change->root, &owner))
             st = change_owner(owners, change->root, shard, &owner, has_owner);
@@ -583,8 +592,9 @@ static enum status check_unowned(int root, const char *file)
     return st;
 }
 
-/* Decides whether the change is allowed. Returns ST_NOT_FOUND if its epoch does not own this disk.
- * The caller holds `changes`. */
+/* Decides whether the change is allowed, and notes it for its owner. Returns ST_NOT_FOUND if its
+ * epoch does not own this disk. A request without an epoch may change any file once all owners have
+ * released the disk. The caller holds `changes`. */
 static enum status check_change(const struct owners_change *change, struct disk_owner *owners)
 {
     (void)pthread_mutex_lock(&owners->lock);
@@ -676,6 +686,7 @@ static enum status check_claim(const struct disk_owner *owners, unsigned shard,
     else if (takeover)
         now = &owners->first->owner;
 
+    /* The claim must name the owner that it replaces, exactly as the disk has it now. */
     if (strcmp(now->epoch.id, claim->expected.id) != 0 ||
         now->epoch.number != claim->expected.number) {
         (void)snprintf(why, OWNERS_WHY, "its owner has changed meanwhile; it belongs to store %s",
@@ -750,6 +761,9 @@ static enum status claim_disk(struct disk_owner *owners, const struct owner_clai
         st = ST_CONFLICT;
     }
 
+    /*
+     * A takeover removes the other shards' owners. Removing an owner removes the inactive ones too.
+     */
     if (!st && (takeover || !next.store[0]))
         st = remove_others(owners, root, shard, takeover);
     if (st)

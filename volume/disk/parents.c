@@ -105,7 +105,8 @@ static void leave_users(struct parents *p)
     (void)pthread_mutex_unlock(&lock);
 }
 
-/* The caller holds the lock. */
+/* Returns true if an operation in the list is at or below the directory of `p`. The caller holds
+ * the lock. */
 static bool is_needed_by(const struct handles *list, const struct parents *p)
 {
     for (const struct parents *other = LIST_FIRST(list); other; other = LIST_NEXT(other, link))
@@ -235,7 +236,8 @@ static int create_from(struct parents *p, size_t from)
     return 0;
 }
 
-/* Tries the innermost directory first, because it is usually the only one that is missing. */
+/* Creates the missing directories of the path. It tries the innermost directory first, because that
+ * is usually the only one that is missing. */
 static enum status create_all(struct parents *p)
 {
     const char *slash = memrchr(p->path, '/', p->len);
@@ -291,6 +293,8 @@ static bool created_are_durable(const struct parents *p, const struct disk *disk
 static void finish(struct parents *p)
 {
     const struct disk *disk = subvolume_disk(p->sub);
+
+    /* `sync_all` is NULL with --sync=none, which skips every sync. */
     bool must_sync = p->creating && !p->result && !planted("skip-dir-fsync") && disk->sync_all &&
                      !created_are_durable(p, disk);
 
@@ -331,7 +335,9 @@ static void sync_removal(const struct parents *p)
         (void)subvolume_sync_error(p->sub, "-", "fsync directory", p->path, err);
 }
 
-/* Without a journal, a power failure could leave the old entry pointing to an inode that a new
+/* Removes the directory if it is empty, and returns true if it is gone.
+ *
+ * Without a journal, a power failure could leave the old entry pointing to an inode that a new
  * directory has taken over. The directory therefore stays open, which keeps its inode from being
  * reused, until the removal is durable. */
 static bool remove_directory(const struct parents *p)

@@ -29,8 +29,8 @@ bool is_disk_error(int err)
            err == EREMOTEIO || err == ESHUTDOWN || err == EILSEQ || err == ENOTRECOVERABLE;
 }
 
-/* Direct I/O passes on the block layer's own codes for a bad medium, a timeout and a broken link.
- */
+/* Classifies a failed read. Besides the errors of is_disk_error(), direct I/O passes on the block
+ * layer's own codes for a bad medium, a timeout and a broken link. */
 static enum read_result result_of_error(int err)
 {
     if (err == ENOENT)
@@ -69,15 +69,16 @@ static enum read_result read_first_block(int dir_fd, const char *path)
 struct search {
     int dir_fd;
     dev_t device;
-    const char *bad_file;
-    struct buf path; /* The current entry, and in the end the file that was read. */
+    const char *bad_file; /* The identity file, which has been tried already. */
+    struct buf path;      /* The current entry, and in the end the file that was read. */
     unsigned entries, failures;
-    bool has_unread_entry;
+    bool has_unread_entry; /* An entry has failed, or could not be tested. */
 };
 
 static enum read_result try_directory(struct search *search, unsigned depth);
 
-/* Skips what would prove nothing: another disk that is mounted here, and a file without blocks. */
+/* Tests the file or directory at `search->path`. Returns READ_EMPTY for what would prove nothing,
+ * such as another disk that is mounted here, or a file without blocks. */
 /* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX limits the recursion. */
 static enum read_result try_entry(struct search *search, unsigned depth)
 {
@@ -130,13 +131,17 @@ static enum read_result try_directory(struct search *search, unsigned depth)
         if (result == READ_FAILED) {
             failures++;
             search->failures++;
-            result = READ_UNKNOWN;
+            result = READ_UNKNOWN; /* It has been counted, so the parent must not count it again. */
         }
     }
     (void)closedir(dir);
     return result;
 }
 
+/*
+ * Searches below `directory` for a file that can be read, and stores its path in `substitute`.
+ * `failures` is the number of reads that have failed already.
+ */
 static enum read_result find_substitute(int dir_fd, const char *directory, const char *bad_file,
                                         unsigned failures, struct buf *substitute)
 {
@@ -175,7 +180,8 @@ enum read_result read_test_run(int dir_fd, const char *directory, struct buf *su
     if (result == READ_FAILED)
         return find_substitute(dir_fd, directory, identity, 1, substitute);
 
-    /* A disk can have objects before it has an identity. That is no bad sector to avoid. */
+    /* A disk can have objects before it has an identity, so test one of those. It is not kept as a
+     * substitute, because there is no bad sector to avoid. */
     SCOPED_BUF other = BUF_INIT;
     return find_substitute(dir_fd, directory, identity, 0, &other);
 }

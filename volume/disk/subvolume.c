@@ -15,10 +15,13 @@
  * as missing. If the disk may sleep, that limit and the one for stalled syncs allow for a spin-up.
  * A disk also counts as missing while it fails its read test (read_test.h).
  *
+ * Two comparisons rely on the order of an enum. `use >= SUBVOLUME_WRITE` means any kind of write,
+ * and a state from SUBVOLUME_READ_ONLY on means that the disk is read-only or missing.
+ *
  * Locks:
  * - `lock` may be taken while any other lock is held, and is never held during disk I/O.
  * - `check_lock` is held during a check. `id`, `device`, `inode`, `unreadable` and `no_attributes`
- * change only with both `check_lock` and `lock` held, so either lock is enough to read them.
+ *   change only with both `check_lock` and `lock` held, so either lock is enough to read them.
  * - `small_files` is the lock of subvolume_lock(). It is never held together with `check_lock`.
  */
 #include "volume/disk/subvolume.h"
@@ -282,6 +285,7 @@ static void evaluate(struct subvolume *sub)
  * computed at every use, because the hung thread cannot record it. The caller holds the lock. */
 static enum subvolume_state state_now(struct subvolume *sub)
 {
+    /* A hung check of another subvolume on the same file system counts too. */
     uint64_t since = sub->checking_since;
     if (since == 0 && sub->device != 0)
         since = disk_queue_check_start(subvolume_queue(sub));
@@ -360,9 +364,10 @@ static uint64_t reserve_of(const struct subvolume *sub)
     return share < max ? share : max;
 }
 
-/* Returns the part of the reserve that even SUBVOLUME_WRITE_RESERVE leaves free. Delete markers
- * must not use up the space that the deletion of versions needs. It is less than fragments leave,
- * so that they cannot use up the space for delete markers. */
+/* Returns the part of the reserve that even SUBVOLUME_WRITE_RESERVE leaves free. Delete markers,
+ * which are written that way, must not use up the space that the deletion of versions needs. This
+ * part is smaller than what a conversion or a repair leaves free, so their fragments cannot use up
+ * the space for delete markers. */
 static uint64_t last_reserve_of(const struct subvolume *sub)
 {
     const uint64_t max = 64 << 20, eighth = reserve_of(sub) / 8;
@@ -554,7 +559,7 @@ struct check {
     bool rests;   /* the disk must not be read, unless it is not the one that was last found */
     bool refused; /* something exists at the path, but must not be used */
     char id[IDENTITY_SIZE + 1];
-    uint64_t id_version;
+    uint64_t id_version; /* see read_id_version() */
     struct stat directory;
     struct statvfs fs;
     bool no_attributes, ignores_case;
@@ -618,9 +623,9 @@ static void note_open_failure(const struct subvolume *sub, struct check *check, 
     check->result = is_disk_error(err) ? IDENTITY_UNREADABLE : IDENTITY_MISMATCH;
 }
 
-/* Returns true, and logs it, if a disk without an identity must be refused because it ignores
- * case. If DIR does so too, the volume was created by an earlier release, and still needs its
- * remaining subvolumes. */
+/* Returns true, and logs it, if a disk without an identity must be refused because it ignores case.
+ * A disk that already has objects is accepted. So is any disk if DIR ignores case too, because an
+ * earlier release has then created the volume, which still needs its remaining subvolumes. */
 static bool refuse_if_ignores_case(const struct subvolume *sub, int fd, enum log_level level)
 {
     if (!letter_case_is_ignored(fd) || letter_case_is_ignored(sub->home->dir_fd) ||
@@ -686,6 +691,10 @@ static void examine(struct subvolume *sub, struct check *check, int fd)
     check->no_attributes =
         fgetxattr(fd, "user.larder.md5", NULL, 0) < 0 && (errno == EOPNOTSUPP || errno == ENOSYS);
     check->result = identity_check(fd, sub->home, sub->name, sub->id, check->level, check->id);
+
+    /*
+     * If only the identity file is on a bad sector, the disk is still the one that was last found.
+     */
     if (is_unchanged && check->result == IDENTITY_UNREADABLE) {
         (void)run_read_test(sub);
         if (sub->substitute.len)
@@ -979,6 +988,8 @@ static void update_stamp(struct subvolume *sub, int root)
 
     (void)pthread_mutex_lock(&sub->lock);
     bool is_new_failure = st && !sub->stamp_failed;
+
+    /* Only the first of a series of failures is logged. The series ends when the stamp changes. */
     sub->stamp_failed = st || (sub->stamp_failed && stamp.last == sub->stamp.last);
     sub->stamp = stamp;
     sub->stamping = false;
@@ -1037,6 +1048,10 @@ static void set_checking(struct subvolume *sub, struct disk_queue *queue, uint64
                   sub->name, (unsigned long long)took / 1000);
 }
 
+/*
+ * Makes the disk count as missing while it fails its read test. After such a failure, it stays
+ * read-only until a restart.
+ */
 static void publish_read_test(struct subvolume *sub, const struct shared_read_test *test)
 {
     (void)pthread_mutex_lock(&sub->lock);

@@ -352,8 +352,9 @@ struct subvolume *subvolumes_get(struct subvolumes *disks, unsigned index)
     return sub;
 }
 
-/* Returns false if DIR's disk is resting and DIR is unchanged. Listing DIR would wake that disk
- * once the kernel has evicted the directory's blocks. A change ends the rest. */
+/* Returns whether DIR must be searched for new subvolumes. That is skipped if DIR's disk is resting
+ * and DIR is unchanged, because listing DIR would wake the disk once the kernel has evicted the
+ * directory's blocks. The function remembers DIR's ctime, and ends the rest if that has changed. */
 static bool may_have_changed(struct subvolumes *disks)
 {
     struct subvolume *top = subvolumes_find(disks, 0);

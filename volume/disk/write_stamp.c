@@ -28,6 +28,10 @@ static enum status read_stamp(int meta, uint64_t *value)
     return st == ST_NOT_FOUND || st == ST_CORRUPT ? ST_OK : st;
 }
 
+/*
+ * Returns true if the stamp must rise now. The first stamp is due at once, and is retried every
+ * BUSY_MS. Later ones are due after new writes, once those pause or BUSY_MS has passed.
+ */
 static bool is_due(const struct write_stamp *stamp, uint64_t writes)
 {
     bool waited = !stamp->tried_ms || loop_now_ms() - stamp->tried_ms >= BUSY_MS;
@@ -74,6 +78,10 @@ enum status write_stamp_update(struct write_stamp *stamp, struct disk_queue *que
 
     enum status st = read_stamp(meta, &value);
     if (!st) {
+        /*
+         * Any other value in the file means that the disk is new to this process, or was rolled
+         * back.
+         */
         bool is_expected = value == stamp->last || (stamp->unsynced && value == stamp->unsynced);
         if (!is_expected)
             *stamp = (struct write_stamp){.found = value, .last = value};

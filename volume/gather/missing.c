@@ -1,4 +1,4 @@
-/* Sends POST /admin/damaged without blocking (missing.h). */
+/* Reports missing fragments to a master with POST /admin/damaged, without blocking (missing.h). */
 #include "volume/gather/missing.h"
 
 #include <stdlib.h>

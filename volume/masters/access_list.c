@@ -105,6 +105,7 @@ static bool has_address(const struct shard_master *master, const char *address)
     return false;
 }
 
+/* Returns true if the IP address belongs to any master. The caller holds the lock. */
 static bool is_known(const struct access_list *masters, const char *address)
 {
     for (size_t i = 0; i < masters->shard_count; i++)
@@ -290,7 +291,9 @@ static bool matches_listed(const struct access_list *masters, size_t index, cons
            belongs_to(masters, address, index);
 }
 
-/* Returns the name of the shard master that a health check comes from, or NULL if there is none. */
+/* Returns the name of the shard master that a health check comes from, or NULL if there is none.
+ * Either `advertised` is that name, or it is only the ":port", and `address` belongs to the host.
+ */
 static const char *match_shard_master(const struct access_list *masters, const char *address,
                                       const char *advertised)
 {
@@ -324,6 +327,7 @@ void access_list_note_check(struct access_list *masters, const char *peer, const
             listed = true;
         }
 
+    /* Remember a master that is not in --master as `unlisted`, if it is known in another way. */
     const char *shard = match_shard_master(masters, address, advertised);
     if (shard && !listed) {
         (void)snprintf(masters->unlisted, sizeof masters->unlisted, "%s", shard);
@@ -402,6 +406,7 @@ void access_list_trust_first(struct access_list *masters, const char *peer)
     char address[ADDRESS_SIZE];
     if (!peer_address(peer, address))
         return;
+    /* A volume that knows masters from --master or from its shards needs no first master. */
     bool is_master = access_list_resolve_peer(masters, peer);
     if (is_master || access_list_count(masters))
         return;

@@ -43,8 +43,8 @@ enum {
 struct lookups {
     struct access_list *masters;
     struct pool *pool;
-    pthread_mutex_t lock; /* guards the members below */
-    struct http_fetcher *idle[THREADS];
+    pthread_mutex_t lock;               /* guards the members below */
+    struct http_fetcher *idle[THREADS]; /* fetchers that keep their connections between lookups */
     unsigned idle_count;
     /* A hash table of what to skip for a while: files without a known MD5, and masters that hang or
      * refuse the request. A new entry replaces the one in its slot, which only costs an extra
@@ -222,7 +222,8 @@ static bool restore_headers(struct store_object *object, const char *text)
     return buf_ok(&copy) && buf_ok(&kept);
 }
 
-/* The response has the MD5 on its first line, which may be followed by the object's metadata. */
+/* Fills in the lookup from a master's response, and sets `found` if that is valid. The response has
+ * the MD5 on its first line, which may be followed by the object's metadata. */
 static void parse_response(struct lookup *lookup, const char *text, uint64_t generation)
 {
     char line[MD5_HEX + 1] = "", md5[MD5_HEX + 1];
@@ -297,6 +298,8 @@ void lookup_run(struct lookups *lookups, struct lookup *lookup)
         lookup->object->attributes.manifest[0] = '\0';
     if (lookup->found && http_fetch_header(fetcher, HEADER_UNLINKED))
         lookup->object->attributes.unlinked = true;
+
+    /* 204 means that the master has no MD5 for the file. Like a 4xx status, that is definite. */
     lookup->failed = !lookup->found && status != 204 && status / 100 != 4;
     return_fetcher(lookups, fetcher);
 }

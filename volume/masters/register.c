@@ -76,7 +76,8 @@ static void try_later(struct registration *reg)
     reg->wait_ms = reg->wait_ms * 2 < RETRY_MAX_MS ? reg->wait_ms * 2 : RETRY_MAX_MS;
 }
 
-/* Returns true if health checks have stopped since the last registration. */
+/* Returns true if health checks have stopped since the last registration. If they had timed out
+ * even before it, the result is false, because registering again would not help. */
 static bool checks_stopped(const struct registration *reg)
 {
     uint64_t checked_ms = access_list_checked_ms(reg->registrar->masters);
@@ -173,9 +174,13 @@ static void explain(char *text, size_t size, struct http_call *call, enum status
     text[strcspn(text, "\r\n")] = 0;
 }
 
-/* Returns true for a failure that is not worth a warning. One master of several is enough, and all
- * of them are briefly unavailable during an election. A master that stops no longer listens while
- * it waits for sleeping disks. */
+/* Returns true for a failure that is not worth a warning. A `status` of 0 means no response. There
+ * are three cases:
+ *
+ * - The disks may sleep, and the master has only just stopped responding. A master that stops no
+ *   longer listens while it waits for sleeping disks.
+ * - One of several masters is unavailable, and another has accepted the volume.
+ * - One of several masters has been unavailable only briefly, as all are during an election. */
 static bool is_harmless(const struct registration *reg, int status)
 {
     enum { ELECTION_MS = 10000 };
@@ -282,6 +287,8 @@ struct registrar *registrar_new(struct loop *loop, const struct config *config,
     new->client = http_client_new(loop, 1);
 
     bool ok = new->base != NULL &&new->client != NULL;
+
+    /* The last registration has no fixed master. It is the one for the shards. */
     for (size_t i = 0; i <= count && ok; i++)
         ok = add_master(new, loop, i < count ? config->masters.items[i] : "");
     if (!ok) {
