@@ -69,10 +69,10 @@ enum {
     CHECK_EVERY_MS = 1000,  /* interval between checks */
     CHECK_SLOW_MS = 2000,   /* a check that runs this long no longer delays the next one */
     CHECK_FIRST_MS = 10000, /* how long startup waits for a hung disk */
-    CHECK_STOP_MS = 2000,
-    ADMIN_RESERVE = 16,
-    IDLE_CONNECTIONS = 64, /* connections to other volume servers that a lane keeps open */
-    JOBS_PER_THREAD = 64,  /* limit on a disk's waiting jobs, per I/O thread */
+    CHECK_STOP_MS = 2000,   /* how long shutdown waits for disk checks, and for early joins */
+    ADMIN_RESERVE = 16,     /* see `admin_reserve` in struct http_server_options */
+    IDLE_CONNECTIONS = 64,  /* connections to other volume servers that a lane keeps open */
+    JOBS_PER_THREAD = 64,   /* limit on a disk's waiting jobs, per I/O thread */
     MEMORY_BUDGET_BYTES = 64 * 1024 * 1024
 };
 

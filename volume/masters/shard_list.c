@@ -2,9 +2,9 @@
  * Stores the list of the store's shards, and applies it to the disks' owners and to the access list
  * (see shard_list.h).
  *
- * The list has at most 512 KiB. When a shard has left, its owner line is removed from every disk
- * that another shard is using. On the remaining disks the line is marked as released, so that they
- * still record their store.
+ * The list has at most 512 KiB. Its NUMBER is its version, which is 0 if the store no longer has
+ * shards. When a shard has left, its owner is removed from every disk that another shard is using.
+ * On the remaining disks the owner is marked as released, so that they still record their store.
  *
  * A master whose index has no shards may post the list `STORE 0 LAST 1=`
  * (master/volumes/owners/sharing.c). That list would normally be refused, because its NUMBER is 0
@@ -105,6 +105,10 @@ bool shard_list_admits(struct shard_list *shards, const struct owner_claim *clai
     (void)pthread_mutex_lock(&shards->lock);
     bool refused = false;
     if (strcmp(list->store, claim->owner.store) == 0) {
+        /*
+         * A master without a shard counts as shard 1, and is admitted only if that is the only
+         * shard.
+         */
         if (claim->shard)
             refused = owner_has_left(list, claim->shard);
         else
@@ -169,6 +173,7 @@ static enum status replace(struct shard_list *shards, const struct owner_list *l
 struct sender {
     const char *store;
     const struct epoch *epoch;
+    /* The volume belongs to `store`; `epoch` is one of its owners; another epoch is using it. */
     bool of_store, owns, other_active;
 };
 

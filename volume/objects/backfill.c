@@ -36,8 +36,8 @@ struct backfill {
     uint64_t offset;
     struct md5 *md5;
     struct checksums *sums;
-    char late_md5[MD5_HEX + 1];
-    bool saved;
+    char late_md5[MD5_HEX + 1]; /* The result of backfill_md5(). */
+    bool saved;                 /* True if the checksums have been saved in a file. */
 };
 
 struct backfills {
@@ -152,6 +152,9 @@ void backfill_leave(struct backfill *backfill)
     (void)pthread_mutex_unlock(&all->lock);
 }
 
+/*
+ * Finishes an object whose MD5 is pending. It keeps the computed MD5, and checks the block digest.
+ */
 static enum check_result finish_pending(struct backfill *backfill, const struct store_op *op,
                                         const struct store_object *object)
 {
@@ -161,6 +164,9 @@ static enum check_result finish_pending(struct backfill *backfill, const struct 
     return check_digest(op, object, backfill->sums);
 }
 
+/*
+ * Verifies the object after its last byte has been read, and saves the checksums if it is intact.
+ */
 static enum check_result finish(struct backfill *backfill, const struct store_op *op,
                                 const struct store_object *object)
 {
@@ -172,7 +178,8 @@ static enum check_result finish(struct backfill *backfill, const struct store_op
         return result;
 
     if (!pending) {
-        /* A copy may know the MD5 from its master while other users still see it as pending. */
+        /* A local copy may know the MD5 from its master while other users of this backfill still
+         * see it as pending, so they need it too. */
         memcpy(backfill->late_md5, object->attributes.md5, sizeof backfill->late_md5);
         checksums_finish(backfill->sums, object->attributes.md5);
     }

@@ -83,6 +83,7 @@ static bool load_page(struct block_reader *reader, uint64_t number)
     return true;
 }
 
+/* Switches to the checksums of a backfill. The result tells the caller to repeat its read. */
 static enum check_result start_backfill(struct block_reader *reader)
 {
     reader->backfill = backfill_join(reader->backfills, reader->object);
@@ -141,7 +142,8 @@ enum check_result block_reader_read(struct block_reader *reader, uint64_t offset
     return CHECK_GOOD;
 }
 
-/* Asks the kernel first, because even a non-blocking read makes it fetch missing pages. */
+/* Reads a range only if all of it is in the page cache. It asks the kernel first, because even a
+ * non-blocking read makes the kernel fetch missing pages. */
 static bool read_from_cache(const struct disk *disk, int fd, uint64_t offset, char *to, size_t len)
 {
     if (disk->cached(fd, offset, len) != 1)

@@ -51,6 +51,7 @@ static bool write_all(int fd, const struct buf *output)
     return true;
 }
 
+/* Opens the draft's temporary file for appending, and creates it at the first call. */
 static int open_draft(struct checksum_draft *draft, struct subvolume *sub, int root)
 {
     const int flags = O_WRONLY | O_APPEND | O_NOFOLLOW | O_CLOEXEC;
@@ -220,7 +221,8 @@ static int open_for_reading(const struct store_op *op)
     return fd;
 }
 
-/* An object that got its MD5 late has two trailers: one with the digest, and one with the MD5. */
+/* Returns true if the file belongs to an object with this hash and size. An object that got its MD5
+ * late has two trailers: one with the digest, and one with the MD5. Either may match. */
 static bool has_trailer(int fd, const char *hash, uint64_t size)
 {
     char expected[CHECKSUM_TRAILER_MAX], found[2 * CHECKSUM_TRAILER_MAX];
@@ -322,6 +324,7 @@ void checksum_file_remove(const struct store_op *op, int root)
     (void)unlinkat(root, path, 0);
 }
 
+/* Removes the old files of one subdirectory. Returns false if `proceed` has stopped the work. */
 static bool remove_older_in(DIR *dir, uint64_t before_ms, bool (*proceed)(void *arg), void *arg)
 {
     for (const struct dirent *entry; (entry = readdir(dir));) {

@@ -1,4 +1,5 @@
-/* Keeps the deposits in a list, newest first. Most are adopted within milliseconds. */
+/* Keeps the deposits (deposits.h), which are uploads from followers that wait for the leader, in a
+ * list with the newest first. Most are adopted within milliseconds. */
 #include "volume/objects/deposits.h"
 
 #include <assert.h>
@@ -19,8 +20,8 @@ struct entry {
     char id[DEPOSIT_ID + 1];
     struct deposited upload;
     struct store_op op; /* Owns the write from the upload until the adoption. */
-    uint64_t until_ms;
-    struct pool *pool; /* The threads of the deposit's disk. */
+    uint64_t until_ms;  /* The loop_now_ms() at which the deposit expires. */
+    struct pool *pool;  /* The threads of the deposit's disk. */
     struct pool_job removal;
 };
 

@@ -41,10 +41,10 @@ struct claim {
 
 struct early_join {
     struct early_joins *joins;
-    struct key upload;
+    struct key upload; /* What the keys of the upload's parts have in common. */
     struct store_op op;
     /* These members are guarded by the lock. Only the thread changes `held`. */
-    bool dropped, ended;
+    bool dropped, ended;   /* The thread must stop, and the thread has finished. */
     uint64_t arrived_ms;   /* When the most recent part arrived. */
     uint64_t next;         /* The number of the next part to append. */
     char *waiting[WINDOW]; /* The files of parts from `next` on, by their number modulo WINDOW. */
@@ -78,6 +78,7 @@ static size_t held_count(const struct early_join *join)
     return join->held.len / sizeof(struct early_part);
 }
 
+/* Returns true if the part at `index` of the early join is this file, with the same content. */
 static bool holds(const struct early_join *join, size_t index, const struct early_part *part)
 {
     struct early_part held;
@@ -87,6 +88,10 @@ static bool holds(const struct early_join *join, size_t index, const struct earl
 
 /* --- On the early join's thread --- */
 
+/*
+ * Returns true if the disk would keep SPARE_BYTES even if the real join had to copy these parts
+ * again.
+ */
 static bool has_space(const struct early_join *join)
 {
     return subvolume_has_spare_space(join->sub, SPARE_BYTES + join->size);
@@ -128,6 +133,10 @@ static bool begin(struct early_join *join)
     return true;
 }
 
+/*
+ * Appends one part, or sets `full` if it is too large. Returns false if the early join must be
+ * dropped. That includes a file system that shares blocks, on which the real join is fast anyway.
+ */
 static bool append(struct early_join *join, const char *file)
 {
     struct store_op op = join->op;
@@ -382,8 +391,12 @@ void early_joins_note_put(struct early_joins *joins, struct subvolumes *disks,
         join = start(joins, disks, path->subvolume, &upload);
     if (join) {
         char **file = &join->waiting[number % WINDOW];
-        if (!join->arrived_ms || number == 1 || join->next > 1) /* Part 1 may never come. */
+        /* Until part 1 has been taken, other parts do not keep the early join alive, because part 1
+         * may never come. */
+        if (!join->arrived_ms || number == 1 || join->next > 1)
             join->arrived_ms = loop_now_ms();
+
+        /* A number below `next` means that a part was replaced after it had been appended. */
         if (number < join->next)
             join->dropped = true;
         else if (number < join->next + WINDOW && !*file)
@@ -413,6 +426,11 @@ struct writing *early_joins_take(struct early_joins *joins, const struct store_o
 {
     struct claim claim = {.op = op, .parts = parts, .count = count};
     (void)pthread_mutex_lock(&joins->lock);
+
+    /*
+     * Find the early join that began with parts[0], and wait until its thread has answered the
+     * claim.
+     */
     for (size_t i = 0; i < JOINS && !claim.answered; i++) {
         struct early_join *join = joins->slots[i];
         if (!join || join->dropped || join->claim || join->op.subvolume != op->subvolume ||

@@ -1,6 +1,11 @@
 /*
- * Claims and frees the places of parts (in_place.h). A lock on an upload's directory guards its
- * claims and its state. A failure to free a place is ignored, because the next sweep tries again.
+ * Claims and frees the places of parts (in_place.h). All parts of an upload are written into one
+ * *shared file*, and a part's *place* is its range in that file. The part's own file is a *stub*,
+ * which only points to the place. A *claim* is a hard link to the stub in the upload's directory,
+ * and reserves the place. The numbered rules are in in_place.h.
+ *
+ * A lock on an upload's directory guards its claims and its state. A failure to free a place is
+ * ignored, because the next sweep tries again.
  */
 #include "volume/objects/in_place.h"
 
@@ -24,7 +29,7 @@
 enum {
     MIB = 1024 * 1024,
     PART_MIN = 5 * MIB,
-    PARTS_AHEAD = 64,
+    PARTS_AHEAD = 64,     /* See in_place_fits(). */
     ALLOCATION = 8 * MIB, /* A stalled client holds at most this much more than it has sent. */
     STATE_TEXT = 48,
     UPLOAD_PATH = sizeof PART_UPLOADS "/" + MD5_HEX
@@ -95,6 +100,9 @@ int in_place_lock(const struct disk *disk, int root, const char *upload)
     return dir;
 }
 
+/*
+ * Parses the state of an open upload, which is "oPART_SIZE RETIRED". Returns false for any other.
+ */
 static bool parse_open_state(const char *text, struct upload *upload)
 {
     const char *space = strchr(text, ' ');
@@ -141,6 +149,7 @@ static unsigned number_of(const char *claim)
     return strlen(claim) == PART_DIGITS && decimal_parse(claim, &number) ? (unsigned)number : 0;
 }
 
+/* Returns true if the upload's directory can be listed, and has exactly this many claims. */
 static bool has_exactly(const struct upload *upload, size_t claims)
 {
     DIR *list = disk_list(upload->dir, ".", 0);
@@ -172,6 +181,10 @@ static void leave(const struct upload *upload, const char *name)
 
 /* --- Freeing places --- */
 
+/*
+ * Removes a claim, and frees the blocks of its place. If the stub may have had a name, the part's
+ * number is retired first (rule 2).
+ */
 static void free_place(struct upload *upload, const char *claim, bool may_have_had_name)
 {
     unsigned number = number_of(claim);
@@ -195,6 +208,7 @@ struct exception {
     bool (*is_quarantined)(const struct store_op *op);
 };
 
+/* Returns true if the part is still arriving, or if that cannot be found out. */
 static bool may_have_writer(const struct upload *upload, const char *claim)
 {
     struct stat info;
@@ -209,7 +223,8 @@ static void review(struct upload *upload, const char *claim, const struct except
     if (may_have_writer(upload, claim))
         return;
 
-    /* The claim of a part that never arrived completely is still empty. */
+    /* The claim of a part that never arrived completely is still empty (ENOMSG). A corrupt claim
+     * (ENODATA) is freed too, but its stub may have had a name. */
     struct part_stub claimed, named;
     int err = part_stub_read(upload->dir, claim, &claimed);
     if (err == ENOMSG || err == ENODATA)
@@ -217,6 +232,7 @@ static void review(struct upload *upload, const char *claim, const struct except
     if (err)
         return;
 
+    /* The place is not needed if the stub is gone, or if an ordinary file has replaced it. */
     err = part_stub_read(upload->root, claimed.path, &named);
     bool is_replaced = err == ENOMSG;
     bool is_gone = err == ENOENT && !(exception && exception->keeps(exception, claimed.path));
@@ -224,7 +240,8 @@ static void review(struct upload *upload, const char *claim, const struct except
         free_place(upload, claim, true);
 }
 
-/* If `claim` is NULL, this only removes a directory without claims. */
+/* Locks the upload `name`, and frees the place of `claim` if nobody needs it. If `claim` is NULL,
+ * this only removes a directory without claims. */
 static void lock_and_review(const struct disk *disk, int root, const char *name, const char *claim,
                             const struct exception *exception)
 {
@@ -238,6 +255,10 @@ static void lock_and_review(const struct disk *disk, int root, const char *name,
     leave(&upload, name);
 }
 
+/*
+ * Keeps a claim whose stub is another generation of the part than the file that was deleted or
+ * replaced. A claim whose path is not that of a part is corrupt, and is not kept.
+ */
 static bool is_other_generation(const struct exception *exception, const char *path)
 {
     struct part_name name;
@@ -267,9 +288,9 @@ static bool has_stub(int root, int dir, const char *claim)
            part_stub_read(root, claimed.path, &named) == 0;
 }
 
-/* Takes the lock only for a claim that seems to be stale. Reading thousands of stubs at the scrub's
- * priority can take minutes, and each part that waits for the lock occupies a thread of the disk.
- */
+/* Frees the stale places of one upload. It takes the lock only for a claim that seems to be stale.
+ * Reading thousands of stubs at the scrub's priority can take minutes, and each part that waits for
+ * the lock occupies a thread of the disk. */
 static void sweep_upload(int root, const char *name, const struct exception *exception)
 {
     const struct disk *disk = disk_of(exception->op);
@@ -313,7 +334,8 @@ void in_place_sweep(const struct store_op *op, bool (*is_quarantined)(const stru
 
 /* --- Writing a part --- */
 
-/* If claims have lost their shared file, a new file would give their stubs zeros. */
+/* Creates the shared file, if this part may set the part size and the upload has no claims. If
+ * claims have lost their shared file, a new file would give their stubs zeros. */
 static void create_shared_file(struct upload *upload, uint64_t part_size)
 {
     if (!in_place_sets_size(part_size) || !has_exactly(upload, 0))
@@ -326,7 +348,8 @@ static void create_shared_file(struct upload *upload, uint64_t part_size)
         (void)set_state(upload, OPEN, 0);
 }
 
-/* On success, the upload's descriptor of the shared file moves to the place. */
+/* Claims the part's place by linking `temp` into the upload's directory. On success, the upload's
+ * descriptor of the shared file moves to the place. Otherwise, place->fd stays -1. */
 static void claim_place(struct upload *upload, struct place *place, const char *temp)
 {
     unsigned number = place->name.number;
@@ -422,8 +445,8 @@ void in_place_end(const struct place *place)
 
 /* --- Joining --- */
 
-/* The journal has the stage ahead of the object's name, so no part is placed in the object after a
- * crash. */
+/* The stage becomes FINAL before the file is linked. The journal keeps that order, so no part is
+ * placed in the object after a crash. */
 int in_place_take(const struct disk *disk, int root, int lock, size_t count, const char *temp)
 {
     struct upload upload = load(disk, root, lock);

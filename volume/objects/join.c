@@ -19,6 +19,10 @@ static enum status add_bytes(struct join *join, const struct store_op *op,
     return local_copy_append(join->copy, op, part, 0, part->size);
 }
 
+/*
+ * Counts a part whose bytes are already where the object needs them, in a shared file (in_place.h).
+ * Only the upload of the first such part counts, because the object can continue only one file.
+ */
 static void count_if_placed(struct join *join, const struct store_op *op,
                             const struct store_object *part)
 {
@@ -48,6 +52,7 @@ static enum status add_size(struct join *join, const struct store_op *op,
     return ST_OK;
 }
 
+/* Opens the part that one line of the list names, and calls `action` on it. */
 static enum status with_part(struct join *join, const char *line, size_t len, part_action *action)
 {
     char text[MD5_HEX + 1] = "", md5[MD5_HEX + 1];
@@ -72,6 +77,7 @@ static enum status with_part(struct join *join, const char *line, size_t len, pa
     return st;
 }
 
+/* Calls `action` on each part, except for those that an early join has appended already. */
 static enum status with_each_part(struct join *join, part_action *action)
 {
     const char *list = join->list;
@@ -120,7 +126,8 @@ enum status join_take_placed(struct join *join, struct writing *writing)
     if (st != ST_NOT_FOUND)
         return st;
 
-    /* A missing part may have cut the count short. */
+    /* All parts must be copied. Measure again, because a missing part may have cut the count short.
+     */
     st = join_measure(join);
     join->placed = 0;
     join->placed_size = 0;

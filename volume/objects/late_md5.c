@@ -22,8 +22,9 @@ enum status late_md5_read_digest(const struct store_op *op, const struct store_o
     return st;
 }
 
-/* The checksums name the MD5 before the file does, and they keep naming the digest. They are
- * therefore valid for concurrent readers, and after a crash at any point. */
+/* Adds the MD5 to the block checksums, and then to the file. The checksums name the MD5 before the
+ * file does, and they keep naming the digest. They are therefore valid for concurrent readers, and
+ * after a crash at any point. */
 static enum status set_md5(const struct store_op *op, const struct store_object *object,
                            const char *digest, const char *md5)
 {
@@ -55,6 +56,8 @@ static enum status store_in(const struct store_op *op, const struct store_object
     bool has_other_md5 = attributes->md5[0] && strcmp(attributes->md5, md5) != 0;
     if (attributes->malformed || has_other_digest || has_other_md5)
         return ST_DIGEST;
+
+    /* A file without a digest was not joined with a pending MD5, so there is nothing to store. */
     if (!found[0])
         return attributes->md5[0] ? ST_OK : ST_CONFLICT;
 

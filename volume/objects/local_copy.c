@@ -46,6 +46,7 @@ enum status local_copy_open(const struct local_copy *copy, const struct store_op
     if (st)
         return st;
 
+    /* The caller's MD5 applies even if the file has none, or has only a block digest. */
     if (md5[0]) {
         memcpy(attributes->md5, md5, sizeof attributes->md5);
         attributes->digest[0] = '\0';
@@ -59,6 +60,7 @@ void local_copy_close(const struct store_op *op, const struct store_object *sour
     (void)subvolume_disk(subvolumes_find(op->disks, op->subvolume))->close(source->fd);
 }
 
+/* Converts a result to a status, and reports the source if it is corrupt or unreadable. */
 static enum status status_of(const struct range *range, enum check_result result)
 {
     if (result == CHECK_CORRUPT || result == CHECK_UNREADABLE)
@@ -225,12 +227,17 @@ enum status local_copy_append(const struct local_copy *copy, const struct store_
     if (source->size <= CHECKSUMS_ABOVE)
         return copy_small(&range);
 
+    /*
+     * Without block checksums, a complete source is verified by its MD5. In any other case, the
+     * block reader computes the checksums first.
+     */
     int checksums = checksum_file_open(op, hash, source->size);
     if (checksums < 0 && length == source->size && source->attributes.md5[0])
         return copy_by_md5(&range);
     if (checksums < 0)
         return copy_by_blocks(&range);
 
+    /* Share as many blocks as possible, and read and verify the rest. */
     enum status st = ST_OK;
     if (offset == 0 && !copy->is_reported(copy->arg, op))
         st = share_blocks(&range, checksums);

@@ -97,6 +97,7 @@ struct source {
     ssize_t names_len; /* If this is not positive, the names are unknown. */
 };
 
+/* Returns false only if the list of names shows that the file lacks the attribute. */
 static bool may_have(const struct source *file, const char *name)
 {
     return file->names_len <= 0 ||
@@ -168,6 +169,10 @@ static enum status read_separate_attributes(const struct source *file,
     return ST_OK;
 }
 
+/*
+ * Reads the Content-Type and the stored headers. A *packed* compact attribute includes both, and
+ * otherwise they have attributes of their own.
+ */
 static enum status read_headers(const struct source *file, const struct compact_content *compact,
                                 struct store_attributes *attributes, char *headers)
 {
@@ -493,6 +498,7 @@ void store_restore_attributes(const struct store_op *op, const struct store_obje
     enum status st;
     size_t len;
 
+    /* The volume needs its mark before it has an encrypted object; see format_marks.h. */
     if (stored_headers_find(object->headers, STORED_ENCRYPTED, &len)) {
         st = store_mark_volume(op, FORMAT_CLIENT_KEYS);
         if (st)

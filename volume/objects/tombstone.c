@@ -233,6 +233,7 @@ static enum status list_error(const struct tombstone_walk *walk, int err)
     return subvolume_error(walk->sub, walk->op->request, "list", buf_text(&walk->path), err);
 }
 
+/* Opens the directory at walk->path, so that the walk continues inside it. */
 static enum status descend(struct tombstone_walk *walk)
 {
     if (walk->depth == DEPTH_MAX)
@@ -270,6 +271,7 @@ enum status tombstone_walk_begin(struct tombstone_walk **walk, const struct stor
     return ST_OK;
 }
 
+/* Appends the entry `name` of the current directory if it is a tombstone, or descends into it. */
 static enum status visit(struct tombstone_walk *walk, struct buf *out, const char *name)
 {
     struct stat info;
@@ -323,6 +325,10 @@ enum status tombstone_walk_next(struct tombstone_walk *walk, struct buf *out, bo
     *more = walk->depth > 0;
     if (st)
         return st;
+
+    /*
+     * The prefix is a comma only after the first entry. Without one, the list has not been opened.
+     */
     if (!*more)
         buf_adds(out, walk->prefix[0] == ',' ? "]}\n" : "{\"tombstones\":[]}\n");
     return buf_ok(out) ? ST_OK : ST_NO_MEMORY;

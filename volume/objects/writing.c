@@ -79,13 +79,13 @@ struct writing {
     char temp[SUBVOLUME_TEMP_NAME];
     struct place place;    /* If this has a file, the data goes there, and `fd` becomes a stub. */
     bool has_placed_parts; /* True if `fd` is the shared file of an upload. */
-    bool has_just_shared;
-    bool has_temp;     /* True while the temporary file exists. */
-    bool has_md5;      /* True if the file system stored the MD5 attribute. */
-    bool direct;       /* True while writes bypass the page cache. */
-    bool pending;      /* True if the object is stored without an MD5. */
-    bool cannot_share; /* True once the file system has refused to share blocks. */
-    struct md5 *md5;   /* NULL after writing_skip_md5(). */
+    bool has_just_shared;  /* See writing_has_just_shared(). */
+    bool has_temp;         /* True while the temporary file exists. */
+    bool has_md5;          /* True if the file system stored the MD5 attribute. */
+    bool direct;           /* True while writes bypass the page cache. */
+    bool pending;          /* True if the object is stored without an MD5. */
+    bool cannot_share;     /* True once the file system has refused to share blocks. */
+    struct md5 *md5;       /* NULL after writing_skip_md5(). */
     struct checksums *sums;
     struct checksum_draft sums_file;
     uint64_t written;
@@ -167,6 +167,9 @@ enum status writing_take_placed(struct writing *w, int lock, size_t count, uint6
 
 /* --- Adding --- */
 
+/*
+ * Returns true if the object is a part that is written to its place in a shared file (in_place.h).
+ */
 static bool is_placed(const struct writing *w)
 {
     return w->place.fd >= 0;
@@ -369,6 +372,10 @@ static enum status set_attribute(struct writing *w, const char *name, const char
     return set_binary_attribute(w, name, text, strlen(text), supported);
 }
 
+/*
+ * Returns true if the file is a *sidecar*, which is an internal object that holds the lock, tags
+ * and ACL of another object.
+ */
 static bool is_sidecar(const char *file)
 {
     struct key key;
@@ -380,8 +387,9 @@ static bool is_sidecar(const char *file)
 }
 
 /* Returns true if the object must not be stored without its headers. It cannot be decoded without
- * its Content-Encoding, and a rebuild would lose its lock, tags and ACL. A sidecar has those in its
- * content too, and a rebuild marks lost tags again. */
+ * its Content-Encoding, and a rebuild would lose its *properties*, which are its lock, tags and
+ * ACL. There are two exceptions: a sidecar has the properties in its content too, and the mark for
+ * lost tags is one that a rebuild sets again. */
 static bool needs_headers(const struct writing *w, const char *headers)
 {
     SCOPED_BUF properties = BUF_INIT;
@@ -394,8 +402,10 @@ static bool needs_headers(const struct writing *w, const char *headers)
 }
 
 /* Saves the stored headers. If they do not fit, the write fails, because clients would otherwise
- * get back different metadata from what they stored. Without its label, or to an earlier release,
- * ciphertext would look like a plain object. */
+ * get back different metadata from what they stored. A file system without attributes may drop
+ * them, unless needs_headers() objects or the object is encrypted. An encrypted object also marks
+ * the volume. Without its headers, or to an earlier release, ciphertext would look like a plain
+ * object. */
 static enum status set_headers(struct writing *w, const char *headers)
 {
     enum status st = store_add_attribute(w->sub, w->fd, w->op, "user.larder.fields", headers);
@@ -446,7 +456,9 @@ static const char *type_to_store(const char *type)
     return type;
 }
 
-/* The compact attribute comes first, so that it gets the space in the inode. */
+/* Sets the MD5, size, Content-Type and stored headers. Depending on what fits, they are all packed
+ * into the compact attribute, or it has only the first two, or each is a separate attribute. The
+ * compact attribute comes first, so that it gets the space in the inode. */
 static enum status set_attributes(struct writing *w, const struct writing_end *end)
 {
     char text[COMPACT_ATTRIBUTE_SIZE], packed[COMPACT_INODE_MAX];
@@ -510,6 +522,10 @@ static enum status make_stub(struct writing *w)
     return err ? failed(w, "write the stub", err) : ST_OK;
 }
 
+/*
+ * Sets the block digest and the MD5 in `end`, and returns ST_DIGEST unless they are the expected
+ * ones. The MD5 has been computed, or is pending, or was given by the caller.
+ */
 static enum status check_digest(struct writing *w, struct writing_end *end)
 {
     checksums_digest(w->sums, end->digest);
@@ -617,8 +633,10 @@ static enum status write_out(struct writing *w)
  * ST_CONFLICT unless it has the same bytes and time, because the pull may be a late one, and the
  * file may belong to a newer object.
  *
- * A fragment is kept, because it may be sealed at any moment, and the proof will read it. Nothing
- * would read a replica before the fragments are removed, so that is replaced.
+ * Sets *keep if the existing file stays instead of being replaced. A fragment is kept, because it
+ * may be sealed at any moment, and the proof will read it. It must therefore have the right
+ * attributes too. Nothing would read a replica before the fragments are removed, so that is
+ * replaced.
  */
 static enum status check_leftover(struct writing *w, const struct stat *info,
                                   const struct writing_end *end, bool *keep)
@@ -751,6 +769,10 @@ static void publish_all(struct writing_item *list, unsigned count)
         }
 }
 
+/*
+ * Saves the block checksums of a large object, or removes those of the object that it replaces. A
+ * failure matters only if the MD5 is pending, because those checksums must be durable.
+ */
 static enum status save_checksums(struct writing *w, const struct writing_end *end)
 {
     if (w->pending) {
@@ -818,6 +840,8 @@ void writing_finish_many(struct writing_item *list, unsigned count)
         struct writing *w = list[i].writing;
         if (!list[i].result) {
             subvolume_note_written(w->sub, w->written - w->counted);
+
+            /* An ordinary file may have replaced a stub, whose place is then free. */
             if (!is_placed(w))
                 in_place_release(w->op, w->root);
             list[i].result = save_checksums(w, list[i].end);

@@ -3,11 +3,11 @@
  * /admin/name, /admin/owner and /admin/shards. larder-protocol(7) describes their formats.
  *
  * A claim without ?disk applies to the volume's own directory. It succeeds even if the disk is too
- * full to store the line, so that the new owner can remove garbage. The file then still names the
- * previous owner. A new, empty disk needs no claim: its first object gives it the owner of the
+ * full to store the owner file, so that the new owner can remove garbage. The file then still names
+ * the previous owner. A new, empty disk needs no claim: its first object gives it the owner of the
  * volume's own directory. An epoch that has released its disks cannot claim any again.
  *
- * `Larder-Owner: none` also removes the lines of inactive shards. Requests without an epoch stay
+ * `Larder-Owner: none` also removes the owners of inactive shards. Requests without an epoch stay
  * restricted until every shard has released the disk.
  */
 #include <fcntl.h>
@@ -158,7 +158,7 @@ static const char *owner_line(struct wire_memory *memory, const struct owner *ow
 
 struct seen_epoch {
     unsigned shard;
-    bool heard;
+    bool heard; /* The epoch has sent a request within the last second. */
     struct owner owner;
 };
 
@@ -171,6 +171,7 @@ struct epoch_set {
     bool failed;
 };
 
+/* Adds a disk's owner to the set, or merges it with the entry that has its shard and epoch. */
 static void collect_epoch(void *arg, const struct shard_owner *entry, bool heard)
 {
     struct epoch_set *epochs = arg;
@@ -220,6 +221,7 @@ static void add_shards(struct volume_health *report, struct service *service,
                 .owner = owner_line(memory, &epoch->owner), .heard = epoch->heard};
     }
 
+    /* Ask for the shard list again only if the sender is a master whose list would be trusted. */
     bool is_untrusted = shard_list_get(service->shards, &list);
     report->resend_list =
         is_untrusted &&
@@ -274,12 +276,15 @@ static void add_disk(struct health_check *health, struct subvolume *sub)
     if (report->has_shards)
         add_ownership(health, disk, &found);
 
-    /* A subvolume that has failed before it was found is read-only, but has no disk to test. */
+    /* Raise `read_age_ms` to cover this disk's last read test. It is at least 1, because 0 stands
+     * for an older server. A subvolume that has failed before it was found is read-only, but has no
+     * disk to test. */
     bool is_tested = found.state != SUBVOLUME_MISSING && found.device;
     uint64_t read_age_ms = is_tested ? loop_now_ms() - found.tested_ms : 0;
     if (read_age_ms >= report->read_age_ms)
         report->read_age_ms = read_age_ms + 1;
 
+    /* Add the space of each file system once. For DIR, whose name is "", see add_disks(). */
     if (!found.name[0] || found.state == SUBVOLUME_MISSING)
         return;
     bool is_new_device = add_device(health, found.device);
@@ -448,6 +453,10 @@ struct claim_request {
     char why[OWNERS_WHY];
 };
 
+/*
+ * Parses the headers of a claim. Larder-Turn has the sender's epoch, and Larder-Saw the owner that
+ * it expects to replace. Returns false if a header is missing or malformed.
+ */
 static bool read_claim(const struct http_request *req, struct claim_request *request)
 {
     struct owner_claim *claim = &request->claim;

@@ -43,7 +43,8 @@ static void delete_finish(void *arg)
     flow_free(&del->flow);
 }
 
-/* Completes a deletion that had the result `st`, and returns its final result. */
+/* Notes the deletion in the quarantine, which may hold a file from this path. `st` is the result of
+ * the deletion, and is returned unless the note fails. */
 static enum status tell_quarantine(const struct store_op *op, enum status st)
 {
     if (st && st != ST_NOT_FOUND)
@@ -59,7 +60,8 @@ static void delete_object(void *arg)
     del->flow.result = tell_quarantine(&del->flow.op, store_delete(&del->flow.op));
 }
 
-/* Yields at once, because an unlink may have to wait for the disk. */
+/* Runs a batch of DELETEs. It lets the next batch start at once, because an unlink may have to wait
+ * for the disk. */
 static void delete_objects(void *const *requests, unsigned count, struct disk_queue *queue)
 {
     _Static_assert((int)DISK_QUEUE_BATCH <= (int)STORE_DELETE_MANY, "a batch must fit in one call");
@@ -141,7 +143,8 @@ static void unlink_object(void *arg)
 {
     struct delete_request *del = arg;
     del->flow.result = store_unlink(&del->flow.op);
-    /* The response stays 404, because the master must not take that file for a replica. */
+    /* A quarantined file gets the mark too. The response stays 404, because the master must not
+     * take that file for a replica. */
     if (del->flow.result == ST_NOT_FOUND)
         (void)!quarantine_unlink(&del->flow.op);
 }

@@ -1,6 +1,8 @@
 /*
- * Handles a GET or HEAD whose query is a plan (common/format/erasure/gather_plan.h). A gatherer
- * supplies the bytes, which are either sent to the client, or hashed for a proof.
+ * Handles a GET or HEAD whose query is a *plan* (common/format/erasure/gather_plan.h), which says
+ * where the fragments of an object are. A gatherer supplies the bytes of the object or of one
+ * fragment, and they are sent to the client. For a *proof*, which checks that the fragments yield
+ * the object, only their MD5 is sent.
  *
  * The request does not access a disk directly, and fetches even local fragments over HTTP. A
  * request for a fragment's file never gathers, so servers cannot deadlock by waiting for each
@@ -45,8 +47,8 @@ struct gather {
     struct store_object object;
     const char *name; /* The part "aa/bb/NAME" of the request's path. */
     enum gather_goal goal;
-    bool votes;
-    bool started;      /* True once the response headers have been sent. */
+    bool votes;   /* True if the bytes are guessed from corrupt files (common/gather/vote.h). */
+    bool started; /* True once the response headers have been sent. */
     struct buf unsent; /* The bytes that the socket has not accepted, or a proof's last line. */
     /* For an object or a fragment: */
     uint64_t offset, length; /* The range that is being read. */
@@ -57,6 +59,9 @@ struct gather {
     bool is_sending; /* A line is on its way to the socket. */
 };
 
+/*
+ * Frees the request. If a read of the object has found a fragment missing, it reports that first.
+ */
 static void gather_free(struct gather *gather)
 {
     if (gather->gatherer && gather->goal == GATHER_OBJECT &&
@@ -87,12 +92,18 @@ static void record_failure(const struct gather *gather, enum status st, struct b
                   http_request_id(gather->flow.req), gather->flow.path->text, buf_text(why));
 }
 
+/*
+ * Ends the request after a failure. If the response has not started, a client that wants the object
+ * is redirected to a master, and any other request gets an error.
+ */
 static void fail(struct gather *gather, enum status st)
 {
     struct http_request *req = gather->flow.req;
     const char *unreachable = gatherer_unreachable(gather->gatherer);
     SCOPED_BUF why = BUF_INIT;
     record_failure(gather, st, &why);
+
+    /* The failure lasts if there are too few intact sources although all servers have responded. */
     bool lasts = st == ST_UNAVAILABLE && !gatherer_missed_source(gather->gatherer);
     pull_note_trouble(&gather->flow, lasts ? GATHER_LASTING : GATHER_PASSING);
 
@@ -166,6 +177,7 @@ static void send_opened(void *arg)
     gather_free(gather);
 }
 
+/* Sends the bytes that the socket did not accept, and then lets the gatherer continue. */
 static void send_rest(void *arg, bool alive)
 {
     struct gather *gather = arg;
@@ -181,6 +193,10 @@ static void send_rest(void *arg, bool alive)
         gatherer_resume(gather->gatherer);
 }
 
+/*
+ * Sends the gatherer's next bytes. Returns false to pause it until send_rest() has sent the
+ * remainder.
+ */
 static bool send_data(void *arg, const char *data, size_t len)
 {
     struct gather *gather = arg;
@@ -285,6 +301,10 @@ static void proof_start(struct gather *gather)
 
 /* --- The gatherer's host (common/gather/host.h) --- */
 
+/*
+ * Returns true if a source may have to spin up its disk. That is so if this volume has --wake-
+ * hours, or if a master has recently said that another volume has.
+ */
 static bool may_sources_sleep(const struct service *service)
 {
     enum { MEMORY_MS = 60000 };

@@ -176,8 +176,8 @@ static void get_close(struct get *get)
     get->blocks = NULL;
 }
 
-/* Returns true if the client was redirected to another object than the one that now has this name.
- */
+/* Returns true if the file is not the object that the client was redirected to. The redirect names
+ * that object's MD5, and another object may have taken the file's name since. */
 static bool is_other_object(const struct get *get)
 {
     char wanted[MD5_HEX + 1];
@@ -348,6 +348,10 @@ static char *new_buffer(const struct get *get)
     return malloc(get->capacity + 1); /* The extra byte avoids malloc(0). */
 }
 
+/*
+ * Chooses the size of the buffers, reserves it in the budget if possible, and allocates them. If
+ * the budget is used up, `held` stays 0. Returns false if there is no memory.
+ */
 static bool allocate_chunks(struct get *get)
 {
     bool is_planned = false;
@@ -424,6 +428,10 @@ static void get_open(void *arg)
         get_plan(get);
 }
 
+/*
+ * Records the result of a read, and sets the flow's error if the read has failed. A corrupt object
+ * counts as missing.
+ */
 static void apply_check_result(struct get *get, enum check_result check)
 {
     get->check = check;
@@ -460,9 +468,10 @@ static void check_size(struct get *get)
     }
 }
 
-/* Only a master knows whether a file that has lost its attributes is encrypted. If the lookup was
- * skipped or found nothing, the file's first bytes decide. A client is refused such a file. A
- * server gets the verdict, so that a master does not take the file for a plain object. */
+/* Detects a file that has lost its attributes, but seems to be encrypted. Only a master knows that
+ * for certain. If the lookup was skipped or found nothing, the file's first bytes decide. A client
+ * is refused such a file, and also any such file whose lookup has failed. A server gets the
+ * verdict, so that a master does not take the file for a plain object. */
 static void detect_ciphertext(struct get *get)
 {
     const struct store_op *op = &get->flow.op;
@@ -514,6 +523,7 @@ static enum check_result read_small(struct get *get)
     get->reading.from = (size_t)(get->plan.offset + get->streamed);
     get->reading.to = (size_t)(get->plan.offset + get->plan.length);
 
+    /* A held response is read into a chunk even if the object needs no verification. */
     if (get->wants_hold && is_still_verified(get))
         return check_read(&get->flow.op, &get->object, 0, get->reading.data, get->reading.to);
 
@@ -526,8 +536,9 @@ static enum check_result read_small(struct get *get)
     return result;
 }
 
-/* Direct reads start small, so that little is wasted on a client that soon disconnects, as a video
- * player does when it seeks. A hold discards its first chunk, which is therefore only one block. */
+/* Returns the size limit for the next read. Direct reads start small, so that little is wasted on a
+ * client that soon disconnects, as a video player does when it seeks. A hold discards its first
+ * chunk, which is therefore only one block. */
 static size_t next_read_max(const struct get *get)
 {
     if (get->wants_hold && !get->started)
@@ -619,6 +630,10 @@ static bool redirect_if_suspect(struct get *get)
     return redirect_to_replica(&get->flow);
 }
 
+/*
+ * Chooses the next step after a job. A response is sent from its chunk if the object is large, if
+ * the chunk is covered by the budget, or for a hold. Otherwise it is sent from the file.
+ */
 static void get_next(void *arg)
 {
     struct get *get = arg;
@@ -687,7 +702,8 @@ static void get_released(void *arg, bool alive)
     get_step_done(get);
 }
 
-/* Returns false, without starting the response, if a hold is not worthwhile or not possible. */
+/* Starts the response with its first byte, frees the buffers, and waits for the gatherer's release.
+ * Returns false, without starting the response, if a hold is not worthwhile or not possible. */
 static bool get_hold(struct get *get)
 {
     struct http_request *req = get->flow.req;
@@ -853,7 +869,8 @@ static void get_step_done(void *arg)
     }
 }
 
-/* A manifest from the index says nothing about the file, so a master must not remove other files on
+/* Tells the master that a fragment's seal is unverified, and has the scrub examine the file. A
+ * manifest from the index says nothing about the file, so a master must not remove other files on
  * that evidence. The scrub verifies and seals the fragment, which would take too long here. */
 static void disclaim_seal(const struct get *get)
 {

@@ -65,8 +65,8 @@ struct level {
     size_t capacity;   /* The number of entries allocated in `run`. */
     size_t count;      /* The number of entries in use. */
     size_t next;       /* The index of the next entry to write. */
-    bool last_run;
-    bool has_output; /* True once an entry has been written, so the next needs a comma. */
+    bool last_run;     /* True once the end of the directory has been reached. */
+    bool has_output;   /* True once an entry has been written, so the next needs a comma. */
 };
 
 struct listing {
@@ -311,7 +311,8 @@ static enum status read_run(struct listing *l, struct level *level)
 
 /* --- Reading attributes --- */
 
-/* Finds out whether the current file seems to be encrypted, but has no usable label. */
+/* Finds out whether the current file seems to be encrypted, but has no usable label (lost_label.h).
+ * If the file has lost all its attributes, its first bytes decide. */
 static void detect_lost_label(const struct listing *l, int fd, const char *name,
                               struct details *details)
 {
@@ -493,8 +494,9 @@ void listing_describe(struct store_object *object, struct buf *out)
     add_headers(&details, object->headers, out);
 }
 
-/* A file may have been copied in by hand. The listing from which a master learns of it
- * therefore marks the volume. That may fail, as on a read-only disk, which must still be listed. */
+/* Gives the volume the mark (format_marks.h) that a listed file needs. The file may have been
+ * copied in by hand, and a master learns of it from this listing. Marking may fail, as on a
+ * read-only disk, which must still be listed. */
 static void note_mark(struct listing *l, enum format_mark mark)
 {
     if (l->found_marks & mark)
@@ -503,6 +505,9 @@ static void note_mark(struct listing *l, enum format_mark mark)
     enum status ignored UNUSED = store_mark_volume(l->op, mark);
 }
 
+/*
+ * Returns true if the volume, the disk or a listed file has a mark that the client has not allowed.
+ */
 static bool is_refused(const struct listing *l)
 {
     unsigned marks = l->found_marks | subvolume_marks(l->sub) |

@@ -47,6 +47,7 @@ struct md5_request {
 
 static void md5_next(void *arg);
 
+/* Has the scrub examine the object, which seems to be corrupt. */
 static void report(const struct flow *flow)
 {
     scrub_suspect(flow->service->scrub, flow->op.subvolume, flow->op.file);

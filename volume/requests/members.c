@@ -53,6 +53,8 @@ static void respond(void *arg)
 static void body_ended(void *arg, enum status st)
 {
     struct flow *flow = arg;
+
+    /* Only a master may replace the list, so the request needs an epoch that may change DIR. */
     if (!st && !flow->op.epoch.id[0])
         st = ST_FORBIDDEN;
     if (!st && !owners_note_request(flow->service->disks, 0, &flow->op.epoch))

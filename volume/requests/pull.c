@@ -264,6 +264,7 @@ void pull_note_trouble(const struct flow *gather, enum gather_trouble trouble)
     (void)pthread_mutex_unlock(&pulls->lock);
 }
 
+/* Cancels a conversion whose master has disconnected, and otherwise checks again after CHECK_MS. */
 static void watch_master(void *arg)
 {
     struct pull *pull = arg;
@@ -356,6 +357,9 @@ static const char *target_of(const char *url)
     return path > host && *path == '/' ? path : NULL;
 }
 
+/*
+ * Returns true if the source's URL has a plan, so that the source computes the file from fragments.
+ */
 static bool source_gathers(const struct pull *pull)
 {
     return pull->url[0] != '/' && strchr(pull->url, '?');
@@ -371,6 +375,8 @@ static enum status parse_copy_from(struct pull *pull)
     char md5[MD5_HEX + 1] = "";
     struct key key;
     size_t prefix, source_prefix = 0;
+
+    /* A local copy whose MD5 is unknown has the form "- /PATH". */
     if (!strncmp(header, "- /", 3)) {
         pull->url = header + 2;
         pull->own_headers = true;
@@ -509,7 +515,8 @@ static bool has_replica(const struct pull *pull)
     if (name_parse(op.file, strlen(op.file), &key, &generation, &naming, &label))
         return false;
 
-    /* A fragment's name does not show whether the replica is named as minikeyvalue names it. */
+    /* A fragment's name does not show whether the replica is named as minikeyvalue names it, so
+     * both namings are tried for generation 0. */
     const enum naming namings[] = {naming, NAMING_MKV};
     bool found = false;
     for (size_t i = 0; i < (generation ? 1U : 2U) && !found; i++) {
@@ -564,8 +571,9 @@ static enum status begin_writing(struct pull *pull, uint64_t size)
     return st;
 }
 
-/* A range cannot be compared with the MD5 here, so the source must have verified it. Older releases
- * do that only for small objects. */
+/* Checks that the source has sent exactly the wanted range of the right object. A range cannot be
+ * compared with the MD5 here, so the source must have verified it. Older releases do that only for
+ * small objects. */
 static enum status check_range_response(const struct pull *pull, const struct http_call *source)
 {
     const char *range = http_call_header(source, "Content-Range");
@@ -585,7 +593,8 @@ static enum status check_range_response(const struct pull *pull, const struct ht
     return etag && strstr(etag, pull->expected) ? ST_OK : ST_DIGEST;
 }
 
-/* To compute a fragment, its source has to receive K others. */
+/* Sets the time by which the transfer must end. A fragment gets K times as long for its bytes,
+ * because its source may have to receive K others to compute it. */
 static void set_deadline(struct pull *pull)
 {
     struct label label = path_label(pull->flow.op.file);
@@ -670,7 +679,8 @@ static void source_ended(void *arg, struct http_call *source, enum status st)
     loop_quit(pull->fetcher->loop);
 }
 
-/* A source that sends nothing must not hold up a cancelled pull, or the server's shutdown. */
+/* Ends a fetch that has missed its deadline or was cancelled. It runs every CHECK_MS, because a
+ * source that sends nothing must not hold up a cancelled pull, or the server's shutdown. */
 static void check_fetch(void *arg)
 {
     struct fetcher *fetcher = arg;
@@ -817,12 +827,14 @@ static enum status begin_join(struct pull *pull, struct join *join, bool defers_
     if (is_too_large(pull, join->size))
         return ST_TOO_LARGE;
 
+    /* Continue an early join, unless most bytes are already in their places in a shared file. */
     bool is_mostly_placed = join->placed_size > join->size / 2;
     if (defers_md5 && join->parts > 1 && !is_mostly_placed)
         pull->writing = join_adopt(join, pull->flow.service->early_joins);
     if (pull->writing)
         return flow_admit(&pull->flow, SUBVOLUME_WRITE, join->size - join->adopted_size);
 
+    /* If a copy of the parts would not fit, the join can still succeed by sharing their blocks. */
     if (!join->placed) {
         pull->must_share = !join->is_unaligned && flow_check_space(&pull->flow, join->size);
         return begin_writing(pull, pull->must_share ? 0 : join->size);
@@ -933,6 +945,11 @@ static void pull_work(void *arg)
 
 /* --- The response --- */
 
+/*
+ * Returns true if a pull with a plan has failed for a reason that may pass, such as a busy source.
+ * A wrong MD5 counts only if the gather has reported such a reason. A failed response counts unless
+ * the gather has reported a lasting one.
+ */
 static bool has_passing_failure(const struct pull *pull)
 {
     if (!pull->plan || pull->unreachable[0])

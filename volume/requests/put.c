@@ -336,6 +336,7 @@ static char *put_space(void *arg, size_t *len)
     return chunk->data + chunk->len;
 }
 
+/* Accepts bytes of the body, and returns how many. Those after the object belong to the trailer. */
 static size_t put_received(void *arg, const char *data, size_t len)
 {
     struct put *put = arg;
@@ -350,7 +351,8 @@ static size_t put_received(void *arg, const char *data, size_t len)
     return len;
 }
 
-/* A job that is in progress does not read `end`, because it does not have the last chunk. */
+/* Parses the trailer, and adds its S3 checksum to the stored headers. This may change `end` while a
+ * job is in progress, because only the job that has the last chunk reads `end`. */
 static enum status put_read_trailer(struct put *put)
 {
     char checksum[TRAILER_CHECKSUM_TEXT + 1] = "";
@@ -445,9 +447,10 @@ static void mark_verified(struct put *put)
         verified_cache_add(put->flow.service->verified, &put->end.stored, NULL, loop_now_ms());
 }
 
-/* A slow disk keeps the ordinary chunks, because the master drops a replica that reads nothing for
- * a few seconds. A new huge page is touched here and then cached, because its first use may wait
- * for the kernel to compact memory, which must not happen on the event loop. */
+/* Decides whether the upload's next chunk may be a huge page, and makes sure that one is cached. A
+ * slow disk keeps the ordinary chunks, because the master drops a replica that reads nothing for a
+ * few seconds. A new huge page is touched here and then cached, because its first use may wait for
+ * the kernel to compact memory, which must not happen on the event loop. */
 static void prepare_huge_chunk(struct put *put, uint64_t write_ms)
 {
     struct buffer_pool *pool = put->flow.service->huge_chunks;
@@ -535,6 +538,9 @@ static void put_written(void *arg)
 
 /* --- Finishing --- */
 
+/*
+ * Records the failure. If a job is in progress, put_written() calls this function again afterwards.
+ */
 static void put_fail(struct put *put, enum status st)
 {
     put->failure = st;

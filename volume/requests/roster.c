@@ -20,6 +20,7 @@ static pthread_mutex_t writing = PTHREAD_MUTEX_INITIALIZER; /* Held during the d
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;    /* Protects `stored`. */
 static struct roster stored; /* Only its `log` and `revision` are set. */
 
+/* Returns true if the roster is newer than the one that this process has stored last. */
 static bool is_news(const struct roster *roster)
 {
     (void)pthread_mutex_lock(&lock);
@@ -33,7 +34,8 @@ struct roster_request {
     struct roster *roster;
 };
 
-/* The line in the log also wakes up the supervisor, which relays it. */
+/* Remembers the roster's version. If its `log` has changed, that is logged, which also wakes up the
+ * supervisor, because the supervisor relays this server's log. */
 static void note_stored(const struct roster *roster)
 {
     (void)pthread_mutex_lock(&lock);
@@ -46,8 +48,8 @@ static void note_stored(const struct roster *roster)
         log_event(LOG_INFO, "roster", "event=received log=%" PRIu64, roster->log);
 }
 
-/* A request does not wait for another one's write, because the senders repeat it, and would use up
- * the threads of a disk that hangs. */
+/* Stores the roster if it is still newer. A request does not wait for another one's write, because
+ * the senders repeat it, and would use up the threads of a disk that hangs. */
 static void write_file(void *arg)
 {
     struct roster_request *request = arg;

@@ -38,7 +38,7 @@ struct salvage {
     struct flow flow;
     char md5[MD5_HEX + 1];
     uint64_t size;
-    bool verifies;
+    bool verifies; /* False if a server has asked for the bytes as they are. */
     struct store_object object;
     struct response_plan plan;
     char *blocks;    /* The blocks that the response overlaps. */
@@ -46,6 +46,9 @@ struct salvage {
     size_t held;     /* The bytes taken from the memory budget. */
 };
 
+/*
+ * Reads one block. Returns false if it is unreadable, or if it must be verified and does not match.
+ */
 static bool read_block(const struct salvage *salvage, int checksums, uint64_t offset, char *to,
                        size_t len)
 {

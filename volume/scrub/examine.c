@@ -209,6 +209,8 @@ static enum examine_result read_all(struct examine *examine, struct subvolume *s
         ssize_t n = 0;
         if (same && object.size > 0)
             n = read_some(disk, object.fd, examine->buffer, object.base + offset, direct);
+
+        /* The read of a stub's bytes may have run on into the next part of the shared file. */
         if (object.is_stub && n > 0 && (uint64_t)n > object.size - offset)
             n = (ssize_t)(object.size - offset);
         int err = errno;

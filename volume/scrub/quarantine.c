@@ -60,6 +60,7 @@ static size_t id_before(const char *name, const char *suffix)
     return len > end && !strcmp(name + len - end, suffix) ? len - end : 0;
 }
 
+/* Returns the length of the ID if `name` is that of a note, and otherwise 0. */
 static size_t note_id(const char *name)
 {
     size_t len = id_before(name, UNREPORTED);
@@ -146,6 +147,10 @@ static enum status write_note(const struct store_op *op, struct subvolume *sub, 
     return st ? st : closed;
 }
 
+/*
+ * Returns true if this is the file that was examined. If that could not even be opened, its inode
+ * is unknown, and any file counts.
+ */
 static bool is_examined(const struct stat *info, const struct examine *examine)
 {
     return !examine->inode || (info->st_dev == examine->device && info->st_ino == examine->inode);
@@ -242,11 +247,14 @@ enum status quarantine_add(const struct store_op *op, const struct examine *exam
     (void)snprintf(id, QUARANTINE_ID, "%012" PRIx64 "-%x", loop_wall_ms(),
                    atomic_fetch_add(&count, 1));
 
-    /* A second check of a file that is in quarantine must not redirect that file's marks. */
+    /* If the file is in the quarantine already, a second check of it must not change the .HASH
+     * files that name it. */
     if (is_gone(op, root, examine))
         st = ST_NOT_FOUND;
     else
         st = move_with_note(op, sub, root, examine, id);
+
+    /* A corrupt file that stays in place keeps its checksums, which cannot be computed again. */
     if (st)
         checksum_file_touch(op, root);
     (void)subvolume_disk(sub)->close(root);
@@ -324,7 +332,8 @@ int quarantine_open_checksums(const struct store_op *op, const char *md5, uint64
 
 /* --- Deletions --- */
 
-/* Opens the disk's root like store_enter(), unless the quarantine is empty, which costs no I/O. */
+/* Opens the disk's root like store_enter(). If the quarantine is empty, it returns -1 with
+ * ST_NOT_FOUND instead, without any I/O. */
 static int enter_if_used(const struct store_op *op, struct subvolume **sub, enum status *st)
 {
     struct subvolume_report report = {0};
@@ -609,6 +618,10 @@ static void add_details(struct quarantine_walk *walk, const char *note, const ch
     op.file = path;
     object_name(note, note_id(note), path, name);
 
+    /*
+     * The file that .HASH.needed names is needed. Earlier files are obsolete, and so are those up
+     * to the one that .HASH.deleted names. Any other file is uncertain, and gets neither member.
+     */
     int order = compare_name(&op, walk->dir, NEEDED, name);
     if (order == 0)
         json_put_bool(out, "needed", true);
@@ -670,6 +683,10 @@ enum status quarantine_walk_next(struct quarantine_walk *walk, struct buf *out, 
     *more = entry != NULL;
     if (walk->dir && !entry && errno)
         st = subvolume_error(walk->sub, walk->op->request, "readdir", DIRECTORY, errno);
+
+    /*
+     * The prefix is a comma only after the first entry. Without one, the list has not been opened.
+     */
     if (!*more)
         buf_adds(out, walk->prefix[0] == ',' ? "]}\n" : "{\"quarantine\":[]}\n");
     if (st)

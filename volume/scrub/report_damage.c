@@ -74,7 +74,8 @@ bool report_damage(struct report_damage *reporter, unsigned subvolume, const cha
     json_close_object(&body);
     json_break(&body);
 
-    /* A volume without --master reports to the master that checks its health. */
+    /* A volume without --master reports to the master that checks its health, so `count` is then 1
+     * if there is such a master, and otherwise 0. */
     char master[ACCESS_LIST_ADDRESS];
     size_t first = reporter->current, listed = access_list_count(reporter->masters);
     size_t count = listed ? listed : access_list_live_master(reporter->masters, master);

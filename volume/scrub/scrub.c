@@ -90,8 +90,8 @@ struct scrub_disk {
     struct lane *lane;
     dev_t device;
     uint64_t used, files; /* The bytes and files in use on the file system. */
-    bool present;
-    bool loaded; /* True if the position has been read since the disk appeared. */
+    bool present;         /* True while the disk is online. */
+    bool loaded;          /* True if the position has been read since the disk appeared. */
     bool busy;
     bool is_refreshed; /* True if refresh() has no reason to wake the disk. */
     bool requested;    /* True if a forced round should start, at `requested_rate`. */
@@ -294,6 +294,8 @@ static void add_finding(struct scrub *scrub, struct scrub_disk *disk, const char
     unsigned count = 0;
     for (struct finding **link = &scrub->findings; *link; link = &(*link)->next) {
         struct finding *f = *link;
+
+        /* Suspects and the other findings are counted and compared separately. */
         if ((f->state == SUSPECT) != (state == SUSPECT))
             continue;
         if (f->disk == disk && !strcmp(f->id, id) && !strcmp(f->path, path)) {
@@ -516,15 +518,17 @@ static bool refresh(struct lane *lane, struct scrub_disk *disk, bool loaded)
 
     struct scrub_disk *reading = lane->disk;
     lane->disk = disk;
-    if (has_master(scrub) || scrub->options.hours.minutes) /* The next scan may be a day later. */
+    /* A scan is of use only if a master can get the reports. With wake hours it is made anyway,
+     * because the next scan may be a day later. */
+    if (has_master(scrub) || scrub->options.hours.minutes)
         quarantine_scan(&op, found_in_quarantine, lane);
     lane->disk = reading;
     quarantine_recount(&op);
     return true;
 }
 
-/* A resting disk is left alone, except at the start of the wake hours. That daily use also reveals
- * a disk that has begun to hang. */
+/* Calls refresh() for each of the lane's disks. A resting disk is left alone, except at the start
+ * of the wake hours. That daily use also reveals a disk that has begun to hang. */
 static void refresh_all(struct lane *lane)
 {
     struct scrub *scrub = lane->scrub;
@@ -655,6 +659,10 @@ static bool throttle(void *arg, uint64_t bytes)
     /* Reads at the old rate do not count against the new one. */
     if (disk->position.rate != old_rate)
         lane->pace = (struct scrub_pace){.free_at_us = 0};
+
+    /*
+     * After the wake hours, a file that has only just been begun is given up, and any other waits.
+     */
     if (!is_first_step)
         await_hours(lane, disk);
     bool good = may_read(lane, disk) && !is_after_hours(lane, disk);
@@ -811,6 +819,8 @@ static bool read_directory(struct lane *lane, struct scrub_disk *disk, struct bu
 
     for (int i = 0; i < count; i++) {
         const char *name = names[i]->d_name, *rest_of = NULL;
+
+        /* Compare the name with the first component of `after`, which has `first` bytes. */
         int order = after ? strncmp(name, after, first) : 1;
         if (order == 0 && !name[first] && after[first])
             rest_of = after + first + 1; /* The round stopped inside this directory. */

@@ -21,7 +21,8 @@ uint64_t scrub_pace_rate(uint64_t used, uint64_t files, uint64_t period_ms)
     return rate > SCRUB_PACE_FLOOR ? rate : SCRUB_PACE_FLOOR;
 }
 
-/* A round that has finished gets another period, in which the next one must begin. */
+/* A round that is still running is behind after one period. A round that has finished gets another
+ * period, in which the next one must begin. */
 bool scrub_pace_is_behind(bool running, uint64_t age_ms, uint64_t period_ms)
 {
     return period_ms && age_ms > (running ? 1 : 2) * period_ms;
