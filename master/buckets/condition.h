@@ -79,9 +79,11 @@ void condition_free(struct condition *condition);
 enum truth condition_test(const struct condition *condition, const struct policy_request *request);
 /* Returns whether the condition's key can have a value in a request for `action`. */
 bool condition_applies(const struct condition *condition, enum action action);
+/* Returns whether the result for `action` depends on the tags of the existing object. */
 bool condition_reads_object(const struct condition *condition, enum action action);
 bool condition_reads_encryption(const struct condition *condition);
 bool condition_reads_principal_type(const struct condition *condition);
+/* Returns whether the condition is on jwt:groups, and one of its values matches the group. */
 bool condition_names_group(const struct condition *condition, const char *group);
 /* Returns whether the condition limits clients to networks that are too small to count as
  * public. */

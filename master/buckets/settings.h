@@ -57,8 +57,8 @@ struct bucket_settings {
     /* The remaining members are private to master/buckets. */
     atomic_uint references; /* 0 for a static struct. */
     char *copy;             /* The value of the entry in the index, or NULL if there is none. */
-    uint64_t digest;
-    bool outdated; /* The copy does not match the stored object. */
+    uint64_t digest;        /* This entry's part of the digest in struct bucket_list. */
+    bool outdated;          /* The copy does not match the stored object. */
 };
 
 /* --- Looking up settings (lookup.c) --- */

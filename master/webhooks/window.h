@@ -48,7 +48,7 @@ struct window_event {
     struct pace_post post;
     /* The time and the window's `accepted` at its last failure. */
     uint64_t failed_ms, accepted_then;
-    uint64_t refused_ms;
+    uint64_t refused_ms; /* how long the target has refused its key while it accepted others */
     char stored[];
 };
 TAILQ_HEAD(window_events, window_event);

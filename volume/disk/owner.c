@@ -476,7 +476,7 @@ static bool has_objects(int root, const char *path, unsigned depth, bool inside)
 
     bool subvolume = path_subvolume(path, strlen(path)) != 0;
 
-    /* A file counts as a directory that cannot be listed, so it is an object if it is `inside`. */
+    /* For a file, this fails with ENOTDIR. The file is then an object if it is `inside`. */
     DIR *dir = disk_list(root, path, inside && !subvolume ? O_NOFOLLOW : 0);
     if (!dir && subvolume)
         return true;

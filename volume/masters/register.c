@@ -76,8 +76,10 @@ static void try_later(struct registration *reg)
     reg->wait_ms = reg->wait_ms * 2 < RETRY_MAX_MS ? reg->wait_ms * 2 : RETRY_MAX_MS;
 }
 
-/* Returns true if health checks have stopped since the last registration. If they had timed out
- * even before it, the result is false, because registering again would not help. */
+/*
+ * Returns true if health checks have stopped since the last registration. If they had timed out
+ * even before it, the result is false, so one outage causes only one extra registration.
+ */
 static bool checks_stopped(const struct registration *reg)
 {
     uint64_t checked_ms = access_list_checked_ms(reg->registrar->masters);

@@ -88,10 +88,7 @@ static bool holds(const struct early_join *join, size_t index, const struct earl
 
 /* --- On the early join's thread --- */
 
-/*
- * Returns true if the disk would keep SPARE_BYTES even if the real join had to copy these parts
- * again.
- */
+/* Returns true if the free space above the reserve covers SPARE_BYTES plus the size of the file. */
 static bool has_space(const struct early_join *join)
 {
     return subvolume_has_spare_space(join->sub, SPARE_BYTES + join->size);

@@ -34,6 +34,7 @@ struct place {
     const struct disk *disk;
     int root;
     struct part_name name;
+    /* Where the place begins in the shared file, its size, and how much of it has blocks so far. */
     uint64_t offset, size, allocated;
 };
 

@@ -103,7 +103,7 @@ static void fail(struct gather *gather, enum status st)
     SCOPED_BUF why = BUF_INIT;
     record_failure(gather, st, &why);
 
-    /* The failure lasts if there are too few intact sources although all servers have responded. */
+    /* The failure lasts if too few sources are usable, and none was merely busy or out of reach. */
     bool lasts = st == ST_UNAVAILABLE && !gatherer_missed_source(gather->gatherer);
     pull_note_trouble(&gather->flow, lasts ? GATHER_LASTING : GATHER_PASSING);
 

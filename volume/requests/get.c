@@ -468,10 +468,12 @@ static void check_size(struct get *get)
     }
 }
 
-/* Detects a file that has lost its attributes, but seems to be encrypted. Only a master knows that
+/*
+ * Detects a file that has lost its attributes, but seems to be encrypted. Only a master knows that
  * for certain. If the lookup was skipped or found nothing, the file's first bytes decide. A client
- * is refused such a file, and also any such file whose lookup has failed. A server gets the
- * verdict, so that a master does not take the file for a plain object. */
+ * is refused the file if it seems to be encrypted, or if the lookup has failed. A server gets the
+ * verdict, so that a master does not take the file for a plain object.
+ */
 static void detect_ciphertext(struct get *get)
 {
     const struct store_op *op = &get->flow.op;
