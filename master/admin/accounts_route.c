@@ -127,6 +127,7 @@ static void add_policies(const struct account_table *table, struct buf *out)
     char name[POLICY_ENTRY_SIZE];
     json_open_array(out, "policies");
 
+    /* Groups and the sign-in secret also have the names of policy entries, and are left out. */
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
         if (!entry->line || !policy_entry_name(entry->name) || group_entry_name(entry->name) ||
             !strcmp(entry->name, WEB_SECRET_ENTRY))
@@ -148,6 +149,10 @@ static void add_policies(const struct account_table *table, struct buf *out)
     json_close_array(out);
 }
 
+/*
+ * Adds the access keys, policies and groups, after merging this master's credentials file into
+ * `table`. An access key from a separate file is in force, but is not stored.
+ */
 static void add_list(const struct master *master, struct account_table *table, struct buf *out)
 {
     bool is_separate = master->config->credentials_role == SOURCE_SEPARATE;
@@ -252,8 +257,10 @@ static enum status merge_file(void *arg, struct account_table *table, struct buf
     return account_merge(table, &editing->body, (enum account_source)editing->source, why);
 }
 
-/* Returns false if the request's key era has ended. Each attempt checks again, because the change
- * that has overtaken it may be a rotation. */
+/*
+ * Returns false if all secret keys were rotated after the request was authenticated (key_era.h).
+ * Each attempt checks again, because the change that has overtaken it may be a rotation.
+ */
 static bool check_era(const struct editing *editing, struct buf *why)
 {
     accounts_refresh(editing->change.worker->master);
@@ -296,6 +303,10 @@ static void describe_import(struct account_import_report report, struct buf *out
     wire_end_line(&wire);
 }
 
+/*
+ * Logs a successful change, and writes the body of the response. A merge gets the lines of a
+ * credentials file, and every other change gets JSON.
+ */
 static void describe_result(const struct editing *editing, const struct account_table *table,
                             struct buf *out)
 {
@@ -351,7 +362,8 @@ static void edited(void *arg, enum status st, const char *why, const struct acco
 {
     struct editing *editing = arg;
     SCOPED_BUF out = BUF_INIT;
-    accounts_refresh(editing->change.worker->master); /* End the era for waiting requests. */
+    /* After a rotation, this makes the requests that are still waiting fail check_era(). */
+    accounts_refresh(editing->change.worker->master);
 
     bool is_file = editing->change.edit == merge_file;
     if (is_file && !st && table->size_limit) { /* Only the file's removals have been stored. */
@@ -370,7 +382,10 @@ static void edited(void *arg, enum status st, const char *why, const struct acco
     editing_free(editing);
 }
 
-/* Returns NULL, or what is wrong with the request. */
+/*
+ * Decrypts and parses the body, and chooses the function that will edit the accounts. Returns NULL,
+ * or what is wrong with the request.
+ */
 static const char *parse(struct editing *editing, const struct buf *text)
 {
     struct http_request *req = editing->req;
@@ -406,12 +421,16 @@ static const char *parse(struct editing *editing, const struct buf *text)
     editing->change.edit = merge_file;
     if (!input_text(req, "merge", &source))
         editing->source = text_choice(ACCOUNT_SOURCES, buf_text(&source), source.len);
-    /* The response has all secret keys, so only the cluster secret may open it. */
+    /*
+     * An unknown word gives -1, and is refused like SOURCE_SEPARATE. The response has all secret
+     * keys, so only the cluster secret may open it.
+     */
     if (editing->source <= SOURCE_SEPARATE || !is_encrypted(req))
         return "?merge must be 'mirror' or 'import', and needs ?sealed";
     return NULL;
 }
 
+/* Responds to a request that only validates a policy, and stores nothing. */
 static void check_policy(struct editing *editing)
 {
     SCOPED_BUF out = BUF_INIT, why = BUF_INIT;
@@ -426,6 +445,7 @@ static void check_policy(struct editing *editing)
     editing_free(editing);
 }
 
+/* Starts the change once the body has been read. If `discards` is set, `text` is NULL. */
 static void begin(struct worker *worker, struct http_request *req, enum status st,
                   const struct buf *text, int discards)
 {

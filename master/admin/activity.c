@@ -20,7 +20,7 @@ enum { TICK_MS = 250 };
 struct activity {
     struct timed_job timed;
     /* What the last tick saw. */
-    uint64_t sequence, reach;
+    uint64_t sequence, reach; /* index_sequence() and volumes_reach_stamp(). */
     int64_t revision;
     bool was_idle;
 };
@@ -49,7 +49,10 @@ void activity_note_request(const struct http_head *head)
         idle_note_work();
 }
 
-/* Returns the name of a volume on the machine of another master that leads, or NULL. */
+/*
+ * Returns the name of a volume on the leader's machine, or NULL unless another master leads. An
+ * idle follower checks only this volume, the sentinel, at the full rate (health_check.c).
+ */
 static const char *find_sentinel(const struct master *master)
 {
     char leader[CLUSTER_ADDRESS_MAX];

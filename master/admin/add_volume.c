@@ -102,7 +102,9 @@ struct join {
     bool clears_zone;        /* ?zone is present and empty. */
     struct zoning own;       /* The options of the server at `address`. */
     struct registry_change change;
-    const char *event; /* The event to log when the change is recorded. */
+    /* The event to log when the change is recorded. It is NULL before the change is submitted, and
+     * while move() removes a duplicate entry. */
+    const char *event;
     struct loop_timer *timer;
     unsigned probes; /* The number of failed checks; see retry_or_refuse(). */
     uint64_t arrived_ms, recorded_ms;
@@ -145,6 +147,7 @@ static bool read_parameter(struct join *join, const char *name,
     size_t query_len;
     const char *query = http_request_query(join->req, &query_len);
     long len = key_query(query, query_len, name, text, sizeof text);
+    /* A length of -1 means that the parameter is absent. */
     if (len == -1)
         return true;
 
@@ -198,7 +201,10 @@ static void submit(struct join *join, const char *name, const char *event,
     registry_submit(join->worker->master->registry, &join->change);
 }
 
-/* A volume that was removed cannot register itself again; only an operator can add it back. */
+/*
+ * Returns true if a volume that was removed tries to register itself again. Only an operator can
+ * add it back.
+ */
 static bool is_barred(const struct join *join)
 {
     return join->registers && join->id[0] &&
@@ -217,6 +223,10 @@ static bool requests_zoning(const struct join *join)
     return join->clears_zone || join->requested.zone[0] || join->requested.weight;
 }
 
+/*
+ * Sets the volume's zone and weight from the request, and then from the volume server's own
+ * options, which take precedence.
+ */
 static void apply_zoning(const struct join *join, struct volume_facts *facts)
 {
     if (join->clears_zone)
@@ -241,7 +251,10 @@ static enum status decide_new(void *arg, bool known, struct volume_facts *facts)
         (join->id[0] && volumes_with_id(volumes, join->id, name)) || is_barred(join))
         return ST_CONFLICT;
 
-    /* See stale_awaits_check(). */
+    /*
+     * A volume that was given up, and is added again while its server is down, may still have its
+     * old files. They count as stale until a server passes a health check (stale_awaits_check()).
+     */
     facts->local.left_behind = facts->removed && !facts->local.drained && !join->responds &&
                                trust_may_judge_volumes(join->worker->master);
 
@@ -519,7 +532,10 @@ static void join_probed_old(struct join *join, const struct volume_report *repor
                     join->old_address);
 }
 
-/* Returns the first write stamp of the server's process, or 0. */
+/*
+ * Returns the first write stamp of the server's process, or 0. Each process writes a new stamp at
+ * its start (volume/disk/write_stamp.h), so the stamp tells two processes apart.
+ */
 static uint64_t first_stamp(const struct volume_report *report)
 {
     return report->subvolume_count ? report->subvolumes[0].stamps.first : 0;
@@ -562,7 +578,10 @@ static void join_probed_again(struct join *join, const struct volume_report *rep
         retry_or_refuse(join);
 }
 
-/* A stall prolongs a copy's first second, so both addresses must report the same stamp too. */
+/*
+ * Moves the volume if both addresses report the same first stamp. The check in join_probed_again()
+ * is not enough, because a second process that has stalled may still be in its first second.
+ */
 static void join_compare_stamps(struct join *join, const struct volume_report *report,
                                 enum status st UNUSED)
 {

@@ -58,6 +58,10 @@ static bool is_authentic(struct http_request *req)
     return !secret_is_set() || secret_has_signed(http_request_head(req));
 }
 
+/*
+ * Tells a checking master that it must fail its readiness probe (crowding.h). If it has been warned
+ * before, its check says for how long it has been failing.
+ */
 static void warn_of_crowding(struct http_request *req)
 {
     const char *reply = http_request_header(req, HEADER_CROWDING);
@@ -67,6 +71,11 @@ static void warn_of_crowding(struct http_request *req)
     http_reply_header(req, HEADER_CROWDING, "1");
 }
 
+/*
+ * Responds with 200 while the process runs. The masters of a cluster also use this route to check
+ * each other (peer_check.h). Such a check has a large padding header, which the response repeats,
+ * so that large packets are tested in both directions.
+ */
 void admin_health(struct worker *worker, struct http_request *req)
 {
     const char *padding = http_request_header(req, HEADER_PADDING);
@@ -84,6 +93,7 @@ void admin_health(struct worker *worker, struct http_request *req)
         http_reply_header(req, HEADER_PADDING, padding);
     }
 
+    /* Tell `larder server` that this master is idle, so that it can check less often. */
     if (http_request_header(req, HEADER_ROUTINE) && idle_now() && is_authentic(req))
         http_reply_header(req, HEADER_IDLE, "1");
 
@@ -245,6 +255,10 @@ struct damage {
     enum naming naming;
 };
 
+/*
+ * Flags the record. If another shard has the key, or the shard is unknown, route_to_shard()
+ * responds instead. `shard` is 0 for this shard.
+ */
 static void damage_located(void *arg, enum status st, unsigned shard)
 {
     struct damage *damage = arg;

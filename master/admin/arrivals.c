@@ -21,6 +21,7 @@
 #include "master/volumes/disks.h"
 #include "master/volumes/volumes.h"
 
+/* An arrival tries to lock its key for twice as long as another arrival can hold it. */
 enum { JOBS_MAX = 4096, PAUSE_MS = 50, TRIES = 2 * ARRIVAL_MS / PAUSE_MS };
 
 struct job {
@@ -28,7 +29,7 @@ struct job {
     struct arrival arrival;
     struct http_request *req;
     struct loop_message retry;
-    struct loop_timer *hold;
+    struct loop_timer *hold; /* Releases the lock ARRIVAL_MS after the response. */
 };
 
 static atomic_uint job_count;
@@ -61,6 +62,10 @@ static void committed(void *arg, enum status st)
         loop_timer_set(job->hold, ARRIVAL_MS);
 }
 
+/*
+ * Adds the announced files to the record's garbage, and flags the key for the janitor. Returns
+ * ST_CONDITION if the files hold another object than the record's.
+ */
 static enum status add_intent(struct locked_record *entry, const struct arrival *arrival)
 {
     struct record *rec = &entry->rec;
@@ -98,6 +103,7 @@ static void try_lock(void *arg)
         locked_record_commit(&job->entry, false, committed, job);
 }
 
+/* Parses the query. Returns false if it is invalid, or names no disk of the store. */
 static bool read_arrival(struct volumes *volumes, struct http_request *req, struct arrival *arrival)
 {
     SCOPED_BUF location = BUF_INIT, code = BUF_INIT, md5 = BUF_INIT;

@@ -77,6 +77,9 @@ static struct machine_state *machine_of(const struct availability *availability,
     return same_host;
 }
 
+/*
+ * Adds the host of `address` to the list of hosts outside the roster, unless it is listed already.
+ */
 static void add_unlisted(struct availability *availability, const char *address)
 {
     size_t len = address_host_length(address);
@@ -132,6 +135,10 @@ static void survey_volumes(struct availability *availability, struct volumes *vo
     (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
+/*
+ * Returns whether the replicas are complete, and are spread well enough to survive the loss of a
+ * zone.
+ */
 static enum replica_state assess_replicas(const struct census_report *census,
                                           const struct survival *survival, unsigned wanted)
 {
@@ -175,6 +182,10 @@ static enum master_state state_in_cluster(struct cluster *cluster, const char *a
     return MASTER_DOWN;
 }
 
+/*
+ * Returns the state of the master on a machine. Outside a cluster, only the founder runs a master.
+ * In a cluster, the states come from etcd, so they are unknown without a quorum.
+ */
 static enum master_state state_of_master(const struct availability *availability,
                                          struct cluster *cluster,
                                          const struct roster_machine *entry)
@@ -186,6 +197,10 @@ static enum master_state state_of_master(const struct availability *availability
     return availability->quorum ? state_in_cluster(cluster, entry->address) : MASTER_UNKNOWN;
 }
 
+/*
+ * Returns the state of the machine's member of etcd. A machine that is meant to run such a member
+ * has a "seat" in the roster.
+ */
 static enum seat_state state_of_seat(const struct availability *availability,
                                      struct cluster *cluster, const struct roster_machine *entry)
 {
@@ -206,6 +221,11 @@ static enum seat_state state_of_seat(const struct availability *availability,
 
 /* --- The verdict --- */
 
+/*
+ * Returns true if the store would stop if this machine failed. That is so if the machine runs the
+ * only master, if too few volumes would remain for a write, or if etcd would lose its quorum. The
+ * states from MASTER_FOLLOWER on are those of a cluster's serving masters.
+ */
 static bool is_critical(const struct availability *availability,
                         const struct machine_state *machine, unsigned min_replicas)
 {
@@ -219,8 +239,11 @@ static bool is_critical(const struct availability *availability,
             (machine->master >= MASTER_FOLLOWER && availability->masters == 1));
 }
 
-/* Surveys the machines of the roster, which alone count as masters and members of etcd. Returns
- * true if the store depends on any one of them, or is about to lose a seat. */
+/*
+ * Sets the state of each machine in the roster. It recounts `masters` and `healthy`, because only
+ * those machines count. Returns true if the store depends on any one machine, or if a machine with
+ * a member of etcd is leaving.
+ */
 static bool survey_machines(struct availability *availability, struct master *master)
 {
     bool depends = false;
@@ -229,7 +252,7 @@ static bool survey_machines(struct availability *availability, struct master *ma
         struct machine_state *machine = &availability->machines[i];
         machine->master = state_of_master(availability, master->cluster, machine->entry);
         machine->seat = state_of_seat(availability, master->cluster, machine->entry);
-        availability->masters += machine->master >= MASTER_SINGLE;
+        availability->masters += machine->master >= MASTER_SINGLE; /* These states serve clients. */
         availability->healthy += machine->seat == SEAT_UP;
     }
 
@@ -241,6 +264,7 @@ static bool survey_machines(struct availability *availability, struct master *ma
     return depends;
 }
 
+/* Takes the mode and the list of machines from the roster. Returns false if memory runs out. */
 static bool adopt_roster(struct availability *availability, const struct master *master)
 {
     const struct roster *roster = availability->roster;
@@ -269,6 +293,10 @@ bool availability_assess(struct availability *availability, struct master *maste
         .replicas = assess_replicas(census, survival, master->config->replicas),
         .rotating = input->rotating,
         .sharded = shards_active(master->shards)};
+
+    /*
+     * There is nothing to report if the roster could not be read, or for a lone master without one.
+     */
     if (!input->is_read || (!roster && !master->cluster))
         return true;
 

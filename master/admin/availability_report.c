@@ -32,12 +32,17 @@ static bool is_single(const struct machine_state *machine)
     return machine->master == MASTER_SINGLE;
 }
 
+/*
+ * Returns true if no volume, master or member of etcd on the machine is known to run. The states up
+ * to MASTER_DOWN are those in which no master is known to run.
+ */
 static bool is_offline(const struct machine_state *machine)
 {
     return machine->has_volumes && !machine->responds && machine->master <= MASTER_DOWN &&
            machine->seat != SEAT_UP;
 }
 
+/* Returns true if a dissolving cluster still waits for this machine to stop its master. */
 static bool has_not_stopped(const struct machine_state *machine)
 {
     return !is_single(machine) && !machine->entry->stopped;
@@ -62,6 +67,7 @@ static bool list_machines(const struct availability *availability, machine_test 
 
 /* --- The statement --- */
 
+/* Appends the statement for a cluster that has no roster, because it was set up by hand. */
 static void state_manual(const struct availability *availability, struct buf *text)
 {
     const char *subject = availability->sharded ? "this shard" : "the store";
@@ -114,6 +120,7 @@ static void note_obstacles(const struct availability *availability, struct store
              buf_text(&availability->unlisted));
 }
 
+/* Says why the store has a single master, and what would make it form a cluster. */
 static void note_single(const struct availability *availability, struct store_status *status)
 {
     const struct roster *roster = availability->roster;
@@ -213,6 +220,7 @@ static void note_cluster(const struct availability *availability, struct store_s
         note_replicas(availability, status);
 }
 
+/* Adds the notes for a cluster that has no roster, because it was set up by hand. */
 static void note_manual(const struct availability *availability, struct store_status *status)
 {
     note(status, "%u of the %u members of etcd in --cluster %s healthy.", availability->healthy,
@@ -249,6 +257,7 @@ static void add_notes(const struct availability *availability, struct store_stat
     if (rotating)
         note(status, "This master's index is on a rotating disk, whose slow syncs can stall a "
                      "cluster. Prefer an SSD. Some virtual disks only claim to rotate.");
+    /* A last note about the disk counts as one disclaimer, which needs --verbose on a terminal. */
     status->availability.statement.disclaimers = rotating;
 }
 

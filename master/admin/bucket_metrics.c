@@ -1,4 +1,7 @@
-/* Chooses the buckets that get metrics, from the ledger and the census, and prints them. */
+/*
+ * Chooses the buckets that get metrics, and prints them. The figures come from the census, and from
+ * the ledger, which tracks the usage of the buckets that have quotas.
+ */
 #include "master/admin/bucket_metrics.h"
 
 #include <stdlib.h>
@@ -28,14 +31,19 @@ struct row {
     bool known[FIGURES];
 };
 
+/*
+ * The buckets that have been chosen so far. `rows` is cut back to the best BUCKETS_MAX whenever it
+ * is full, so the memory stays bounded however many buckets there are.
+ */
 struct choice {
     size_t count;
     struct row rows[2 * BUCKETS_MAX];
-    struct totals_row page[PAGE_ROWS];
+    struct totals_row page[PAGE_ROWS]; /* A buffer for reading the census's totals. */
 };
 
 /* --- Choosing --- */
 
+/* Orders the buckets with quotas first, and then the largest first. */
 static int by_rank(const void *left, const void *right)
 {
     const struct row *a = left, *b = right;
@@ -135,6 +143,7 @@ static void print_metric(const struct choice *choice, enum figure figure, unsign
 
         buf_addf(out, "%s{bucket=\"", name);
         key_encode(out, row->bucket, strlen(row->bucket));
+        /* The quota applies to all shards together, so it gets no shard label. */
         if (shard && figure != QUOTA)
             buf_addf(out, "\",shard=\"%u", shard);
         buf_addf(out, "\"} %" PRIu64 "\n", row->figures[figure]);

@@ -57,11 +57,11 @@ struct checkpoint {
     uint64_t block_start_ms;    /* The time at which the current block was started. */
     char id[IDENTITY_SIZE + 1]; /* The ID of the snapshot to resume, or "" to take a new one. */
     struct snapshot *snapshot;
-    struct checkpoint_position point;
-    struct buf after;   /* The last key that was read. */
-    struct buf entries; /* The encoded entries of the current block. */
-    uint64_t count;     /* The number of entries in the current block. */
-    struct buf block;
+    struct checkpoint_position point; /* The totals and the checksum of the blocks so far. */
+    struct buf after;                 /* The last key that was read. */
+    struct buf entries;               /* The encoded entries of the current block. */
+    uint64_t count;                   /* The number of entries in the current block. */
+    struct buf block;                 /* The bytes to send next. */
     /* The checkpoint includes the INDEX_DISKS entries: what this master last saw of the disks. */
     bool with_disks;
     bool started; /* The response headers have been sent. */
@@ -154,6 +154,10 @@ static enum status open_snapshot(struct checkpoint *checkpoint)
     return st;
 }
 
+/*
+ * Adds an index entry to the current block. If the block is full, it returns false to end the scan,
+ * and clears `last`, because this entry is left for another block.
+ */
 static bool add_entry(void *arg, const char *key, size_t key_len, const char *value,
                       size_t value_len)
 {

@@ -123,6 +123,7 @@ static enum status stray_tombstone_drop(struct worker *worker, const struct key 
     return st;
 }
 
+/* Stores a report of bad replicas in the key's record. */
 static void findings_store(struct worker *worker, struct http_request *req, const struct key *key)
 {
     uint64_t generation = 0;
@@ -139,6 +140,7 @@ static void findings_store(struct worker *worker, struct http_request *req, cons
         http_reply_status(req, ST_NO_MEMORY, NULL);
 }
 
+/* Handles the query with tombstone=LOCATION. */
 static void findings_drop(struct worker *worker, struct http_request *req, const struct key *key)
 {
     SCOPED_BUF location = BUF_INIT;
@@ -156,6 +158,7 @@ static bool read_label(struct http_request *req, struct label *label)
     return !input_text(req, "label", &text) && label_parse(buf_text(&text), text.len, label);
 }
 
+/* Handles the query with extra=LOCATION. */
 static void findings_remove(struct worker *worker, struct http_request *req, const struct key *key)
 {
     struct volumes *volumes = worker->master->volumes;

@@ -41,7 +41,7 @@ struct keys {
     struct pager pager;
     /* Another master requested the page in order to merge it, so it is sent as rows (merge.h). */
     bool rows;
-    bool only_work;
+    bool only_work; /* The request has ?work, and lists only the keys that have pending work. */
     uint64_t limit;
     uint64_t count;   /* The number of keys in the page so far. */
     struct buf names; /* The keys of the page, each followed by a NUL. Keys never contain a NUL. */
@@ -149,6 +149,10 @@ static void add_bad_replicas(struct buf *out, const char *name, const struct rec
     json_close_array(out);
 }
 
+/*
+ * Returns true if the object seems to be encrypted, but the label that identifies its encryption
+ * key is lost (lost_label.h).
+ */
 static bool has_lost_label(struct index *index, const struct key *key, const struct record *rec)
 {
     SCOPED_BUF text = BUF_INIT;
@@ -242,6 +246,7 @@ static bool collect_work(void *arg, const char *bytes, size_t len, const struct 
     return collect_key(arg, bytes, len, rec);
 }
 
+/* Appends a row, which is a key with its record as JSON, in the format of the response. */
 static void add_row(struct keys *keys, const struct entry_op *row)
 {
     if (keys->rows) {
@@ -253,6 +258,10 @@ static void add_row(struct keys *keys, const struct entry_op *row)
     }
 }
 
+/*
+ * Adds a row that the merge of the shards' pages has produced. If the page is full, saves the row's
+ * key as the start of the next page, and returns false to end the merge.
+ */
 static bool add_merged_row(void *arg, const struct entry_op *row)
 {
     struct keys *keys = arg;
@@ -323,6 +332,10 @@ static enum status keys_read(void *arg)
     return add_records(keys, master);
 }
 
+/*
+ * Empties the page before the shards' pages are merged into it, and sets the path that requests
+ * those pages.
+ */
 static void prepare_merge(void *arg, struct buf *path)
 {
     struct keys *keys = arg;

@@ -34,8 +34,13 @@ static bool has_leaving_replica(const struct last_replicas *last, const struct r
     return false;
 }
 
+/*
+ * What the leaving volumes hold of an object: no useful file, only files that cannot be read now,
+ * or at least one that can.
+ */
 enum holding { HOLDS_NONE, HOLDS_UNREADABLE, HOLDS_READABLE };
 
+/* Returns what `holding` becomes if the leaving volumes also have a file at `location`. */
 static enum holding with_file(enum holding holding, struct volumes *volumes, const char *location)
 {
     return holding == HOLDS_READABLE || volume_readable(volumes_state(volumes, location))
@@ -114,6 +119,7 @@ static void count_record(struct last_replicas *last, struct volumes *volumes,
     if (holding == HOLDS_NONE || record_is_acknowledged_loss(rec))
         return;
 
+    /* Find the files that would stay. */
     struct replica_counts counts =
         count_replicas(volumes, (const char *const *)rec->locations, rec->location_count, rec);
     uint64_t staying = 0;
@@ -124,6 +130,10 @@ static void count_record(struct last_replicas *last, struct volumes *volumes,
         staying |= (uint64_t)stays << i;
     }
 
+    /*
+     * The object survives if the staying files can be read. If one of the files is assumed to be
+     * missing, and it is not known which, the object needs one file to spare.
+     */
     unsigned strength =
         form_strength(rec->labels, rec->location_count, counts.candidates & staying);
     if (strength > (replica_counts_hide_loss(&counts) ? 1U : 0))
@@ -171,6 +181,9 @@ enum status last_replicas_add(struct last_replicas *last, const struct master *m
     else if (has_key)
         st = index_get_all(master->index, &key, &rec);
 
+    /*
+     * A record counts if it names a leaving volume, and a work entry counts if the record does not.
+     */
     bool counts = !st && has_leaving_replica(last, &rec) != is_work;
     if (counts && !is_work && has_key && index_may_be_suspect(master->index, &key))
         st = add_work(master, &key, &rec);

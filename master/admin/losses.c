@@ -114,6 +114,11 @@ static uint64_t files_on_removed(struct volumes *volumes, const struct record *r
     return files;
 }
 
+/*
+ * Acknowledges the loss only if the repair found no source, the record has too few intact files,
+ * and no file can still appear from an offline volume or the garbage list. Otherwise, it sets
+ * `refusal`.
+ */
 static void repair_ended(void *arg, enum status st, size_t copied UNUSED, uint64_t bytes UNUSED)
 {
     struct loss *loss = arg;

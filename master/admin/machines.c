@@ -27,10 +27,10 @@ struct exchange {
     struct http_request *req;
     struct pool_job job;
     enum status st;
-    struct buf stored;
-    struct buf given; /* The body of a PUT, or the name to resolve. */
+    struct buf stored; /* The stored roster, or the response for a resolved name. */
+    struct buf given;  /* The body of a PUT, or the name to resolve. */
     /* The remaining members are for a PUT. */
-    uint64_t term;
+    uint64_t term; /* The term in which the roster was read. The commit fails in any other term. */
     struct index_change change;
 };
 
@@ -140,6 +140,7 @@ static void respond(void *arg, enum status st)
     finish(exchange);
 }
 
+/* Returns true if the request's ?log and ?revision are those of the stored roster. */
 static bool is_expected(const struct exchange *exchange)
 {
     uint64_t log = 0, revision = 0;
@@ -151,6 +152,7 @@ static bool is_expected(const struct exchange *exchange)
     return matches;
 }
 
+/* Stores the new roster if the stored one is the roster that the client expects. */
 static void compare(void *arg)
 {
     struct exchange *exchange = arg;

@@ -26,15 +26,18 @@
 
 enum { BROADCAST_MS = 4000 };
 
+/*
+ * REGISTER announces a copy and its schedule. REPORT also says, with ?age, when it last succeeded.
+ */
 enum operation { LIST, REGISTER, REPORT, FORGET };
 
 struct offsite_request {
     struct worker *worker;
     struct http_request *req;
     enum operation operation;
-    struct offsite_copy given;
-    bool is_changing; /* This request has set `change_in_progress`. */
-    uint64_t term;
+    struct offsite_copy given; /* The copy that the query describes. */
+    bool is_changing;          /* This request has set `change_in_progress`. */
+    uint64_t term; /* The term in which the list was read. The commit fails in any other term. */
     struct pool_job job;
     enum status st; /* The result of the job. */
     struct offsite_copies copies;
@@ -260,7 +263,8 @@ static const char *parse_change(struct offsite_request *request)
         return NULL;
     }
 
-    given->age_seconds = UINT64_MAX; /* An empty parameter is refused too. */
+    /* An empty parameter leaves this value in place, which is then refused as too large. */
+    given->age_seconds = UINT64_MAX;
     if (!input_number(req, "age", &given->age_seconds) || given->age_seconds >= given->registered)
         return "'age' must be the number of seconds since the copy was complete";
     given->last_success = given->registered - given->age_seconds;

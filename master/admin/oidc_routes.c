@@ -58,6 +58,7 @@ struct signing_in {
     struct exchange exchange;
 };
 
+/* Sends the console the temporary access keys of the person who has signed in. */
 static void send_key(struct http_request *req, const struct exchange *exchange)
 {
     const struct session_key *key = &exchange->key, *tools = &exchange->tools_key;

@@ -155,6 +155,7 @@ static struct reconcile *reconcile_new(struct worker *worker, struct http_reques
     return reconcile;
 }
 
+/* Commits the change that marks the index as restored (?begin), or that clears the mark (?end). */
 static void change_state(struct reconcile *reconcile, bool restored)
 {
     log_event(LOG_WARN, "reconcile", "event=%s", restored ? "begun" : "ended");
@@ -209,6 +210,11 @@ static bool lacks_owners(struct master *master)
     return checked < volumes_members(master->volumes);
 }
 
+/*
+ * Handles ?begin. It repeats itself through the timer until no other master is active and all
+ * owners are known, or until WAIT_MS has passed. After that time, only an active master makes it
+ * fail.
+ */
 static void reconcile_begin(void *arg)
 {
     struct reconcile *reconcile = arg;
@@ -242,6 +248,10 @@ static void reconcile_begin(void *arg)
     change_state(reconcile, true);
 }
 
+/*
+ * Continues ?end on a shard, after a batch of other shards' entries has been dropped. ST_BUSY means
+ * that more such entries remain.
+ */
 static void reconcile_end(void *arg, enum status st)
 {
     struct reconcile *reconcile = arg;
@@ -348,8 +358,10 @@ static enum status keep_meta(struct reconcile *reconcile, const struct key *key,
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
 
-/* Adds one record to the index change. "value" and "work" are the record's two encoded index
- * entries, and either may be null. */
+/*
+ * Adds one record to the index change. "value" and "work" are the record's two encoded index
+ * entries, and either may be null. Returns ST_CONFLICT if the key belongs to another shard.
+ */
 static enum status add_record(struct reconcile *reconcile, const struct json *json)
 {
     const char *name = json_text(json_member(json, "key"));
@@ -368,6 +380,10 @@ static enum status add_record(struct reconcile *reconcile, const struct json *js
     if (!st)
         index_change_record(&reconcile->change, &key, &rec);
 
+    /*
+     * With "known", the index keeps its own metadata for the version. A record without "value"
+     * loses its metadata.
+     */
     const char *encoded = value ? json_text(json_member(json, "meta")) : NULL;
     bool reread = !value || json_bool(json_member(json, "reread"), false);
     if (!st && value && json_bool(json_member(json, "known"), false))
@@ -450,6 +466,7 @@ void reconcile_start(struct worker *worker, struct http_request *req)
     }
 }
 
+/* Ends ?begin on a shard, once shards_seek() has started to find out which keys it has. */
 static void reconcile_sought(void *reconcile, enum status st)
 {
     reconcile_finish(reconcile, st,

@@ -46,6 +46,7 @@ struct replica {
     char location[VOLUME_NAME_MAX + DISK_MAX + 1];
 };
 
+/* Returns true if the record lists a file at this location, and that file has exactly this name. */
 static bool is_recorded(const struct replica *replica, const struct record *rec)
 {
     return record_has_file(rec, (struct object_file){replica->location, replica->label}) &&
@@ -115,6 +116,7 @@ static void describe(const struct replica *replica)
         http_text_reply(req, 200, "text/plain", &text);
 }
 
+/* Responds once the key's shard is known. `shard` is 0 for this shard, and after a failure. */
 static void located(void *arg, enum status st, unsigned shard)
 {
     struct replica *replica = arg;

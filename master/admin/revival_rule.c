@@ -1,12 +1,17 @@
 /* The conditions under which a version or a sidecar may return. See revival_rule.h. */
 #include "master/admin/revival_rule.h"
 
+/*
+ * Returns true if the store's record describes the offered object. A record without an MD5 is
+ * compared only by its generation.
+ */
 static bool is_same(const struct record *present, const struct record *offered)
 {
     return present->generation == offered->generation &&
            (!present->md5[0] || !strcmp(present->md5, offered->md5));
 }
 
+/* Returns true if the part has a retention or a legal hold, or if its lock cannot be parsed. */
 static bool may_be_locked(const struct revival_part *part)
 {
     struct object_lock lock;
@@ -16,6 +21,7 @@ static bool may_be_locked(const struct revival_part *part)
            lock.retention.mode != RETENTION_NONE;
 }
 
+/* Returns why the version `rec` may not return, or NULL if it may or the store has it already. */
 static const char *version_refusal(const struct record *rec, const struct revival_facts *facts)
 {
     if (facts->version && is_same(facts->version, rec))
@@ -38,7 +44,11 @@ static const char *version_refusal(const struct record *rec, const struct reviva
     return NULL;
 }
 
-/* A sidecar overrides its version's retention, so it obeys the rule for an admin's change. */
+/*
+ * Returns true if adding the sidecar could weaken the retention of a version that the store has. A
+ * sidecar overrides its version's retention, so it obeys the rule for an admin's change. If the
+ * version's own retention is unknown, the result is true.
+ */
 static bool may_lift_retention(const struct revival_part *sidecar,
                                const struct revival_facts *facts)
 {
@@ -51,6 +61,7 @@ static bool may_lift_retention(const struct revival_part *sidecar,
            !retention_may_change(&facts->retention, &lock.retention, facts->now_ms, true);
 }
 
+/* Returns why the sidecar, which holds a version's tags, lock and ACL, may not return, or NULL. */
 static const char *sidecar_refusal(const struct revival *revival, const struct revival_facts *facts)
 {
     bool has_own_version = revival->version.rec.location_count;

@@ -26,7 +26,10 @@
 
 enum { PAUSE_MS = 50, TRIES = 200 };
 
-/* The keys in the order in which they are locked. An internal object has only the first. */
+/*
+ * The keys in the order in which they are locked. OWN is the object's own key, and the others are
+ * the history keys that the revival may use. An internal object has only the first.
+ */
 enum slot { OWN, NULL_VERSION, NUMBERED_VERSION, SIDECAR, SLOTS };
 
 struct job {
@@ -138,7 +141,10 @@ void revivals_start(struct worker *worker, struct http_request *req, const struc
 
 /* --- Step 2: locking the keys --- */
 
-/* No numbered version has generation 0, and no shard would own the key of such a version. */
+/*
+ * Returns true if the slot has yet to be locked. NUMBERED_VERSION is skipped for generation 0,
+ * because no numbered version has that generation, and no shard would own such a key.
+ */
 static bool needs_lock(const struct job *job, size_t slot)
 {
     return !job->slots[slot].locked && (slot != NUMBERED_VERSION || job->revival.generation);
@@ -178,6 +184,10 @@ static void note_generation(struct revival_facts *facts, uint64_t generation)
         facts->newest = generation;
 }
 
+/*
+ * Adds a version that the store has to the facts. It becomes `facts->version` if it has the ID of
+ * the offered version or, if only a sidecar is offered, that sidecar's generation.
+ */
 static void note_version(const struct job *job, const struct locked_record *slot,
                          struct revival_facts *facts)
 {
@@ -203,6 +213,10 @@ static void note_version(const struct job *job, const struct locked_record *slot
     facts->retention = lock.retention;
 }
 
+/*
+ * Collects what the store has for the key. Returns ST_LAGGING if the bucket's settings are unknown,
+ * and ST_BUSY if the bucket is being deleted.
+ */
 static enum status gather_facts(const struct job *job, struct revival_facts *facts)
 {
     const struct key *key = &job->slots[OWN].key;
@@ -231,6 +245,10 @@ static enum status gather_facts(const struct job *job, struct revival_facts *fac
     facts->has_versioning = settings->versioning != VERSIONING_NEVER;
     facts->has_lock = settings->text[SETTING_OBJECT_LOCK];
 
+    /*
+     * The slots do not cover the other numbered versions. Find the newest of them, and the newest
+     * whose generation is not above the revival's.
+     */
     struct version_id newest, nearest;
     enum status st = index_version_before(job->master->index, key, UINT64_MAX, &newest);
     if (!st) {
@@ -289,6 +307,10 @@ static void decide(struct job *job)
 
 /* --- Step 4: storing the records --- */
 
+/*
+ * Adds the part's record to the change, under the key of `slot`. All its files are marked as
+ * missing until an arrival brings them (arrivals.c).
+ */
 static void add_part(struct job *job, enum slot slot, struct revival_part *part)
 {
     struct locked_record *own = &job->slots[OWN];
@@ -310,6 +332,10 @@ static void committed(void *arg, enum status st)
     job_free(job);
 }
 
+/*
+ * Stores the parts that the store lacks. The version goes to the object's own key, unless the key
+ * has other versions or the version is a delete marker. It then goes to its history key.
+ */
 static void commit(struct job *job, const struct revival_facts *facts)
 {
     struct locked_record *own = &job->slots[OWN];

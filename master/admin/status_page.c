@@ -59,8 +59,9 @@ struct page_request {
     struct worker *worker;
     struct http_request *req;
     void (*respond)(struct page_request *request); /* It must call release() after responding. */
+    /* A copy of `read` if the job was done in time, and otherwise zero. */
     struct availability_input input;
-    unsigned references;
+    unsigned references;        /* One for the response, and one while the job is on the pool. */
     struct loop_timer *timeout; /* NULL once `respond` has been called. */
     struct pool_job job;
     bool wants_roster;
@@ -80,6 +81,10 @@ static void release(struct page_request *request)
     free(request);
 }
 
+/*
+ * Responds with whatever has been read. It runs when the job is done or after ROSTER_MS, whichever
+ * comes first.
+ */
 static void stop_waiting(void *arg)
 {
     struct page_request *request = arg;
@@ -88,6 +93,7 @@ static void stop_waiting(void *arg)
     request->respond(request);
 }
 
+/* Estimates how many more bytes the store can accept. Returns false if there is no estimate. */
 static bool make_forecast(struct master *master, struct forecast *forecast)
 {
     const struct config *config = master->config;
@@ -111,6 +117,7 @@ static void read_input(void *arg)
         request->has_forecast = make_forecast(master, &request->forecast);
 }
 
+/* Runs when the job is done. If the timeout has come first, it only drops the job's reference. */
 static void input_read(void *arg)
 {
     struct page_request *request = arg;
@@ -229,6 +236,7 @@ static void measure_capacity(struct master *master, const struct census_report *
     struct volumes *volumes = master->volumes;
     uint64_t objects;
     uint64_t bytes;
+    /* The number of stored replicas, with each erasure-coded object counted once. */
     uint64_t copies = census->count.coded;
     *capacity = (struct capacity){.object_bytes = census->bytes};
     changes_sizes(master->changes, &objects, &bytes);
@@ -328,6 +336,7 @@ static void add_requests(const struct master *master, struct status_requests *re
     requests->connections = sum.connections;
     requests->total = sum.requests;
     requests->refused = sum.refused;
+    /* The index is the status class, from 2xx to 5xx. */
     for (int i = 2; i < 6; i++)
         requests->responses[i] = sum.responses[i];
 }
@@ -346,6 +355,9 @@ static void reply_status(const struct page_request *request, const struct shard_
 {
     struct master *master = request->worker->master;
     const struct config *config = master->config;
+    /*
+     * With ?part, another master wants this shard's share of a combined status (status_shards.h).
+     */
     bool part = http_request_has(request->req, "part");
     SCOPED_STATUS status = {.has_shard = shards_active(master->shards)};
     SCOPED_BUF text = BUF_INIT;
@@ -516,6 +528,7 @@ static void add_survival_metrics(struct master *master, const struct availabilit
 
     add_metrics(out, shard, always, sizeof always / sizeof *always);
     for (size_t i = 0; i < sizeof if_known / sizeof *if_known; i++)
+        /* An unknown number is -1, which the cast has turned into UINT64_MAX. */
         if (if_known[i].value != UINT64_MAX)
             add_metrics(out, shard, &if_known[i], 1);
 }

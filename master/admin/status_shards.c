@@ -138,7 +138,10 @@ void status_merge_survival(const struct shard_statuses *shards, const struct cen
         survival_set_unknown(survival, "not known yet: the shards are changing");
 }
 
-/* Adds a shard's background work. The lowest values start with those of the first shard. */
+/*
+ * Adds a shard's background work. A round or a finish counts only when every shard has reached it,
+ * so those members take the lowest value. `is_first` resets them before the first shard.
+ */
 static void add_work(struct store_status *sum, const struct store_status *shard, bool is_first)
 {
     if (is_first) {
@@ -210,6 +213,7 @@ void status_add_problems(const struct shard_statuses *shards, struct health *hea
     }
 }
 
+/* Returns a shard's condition. A shard that did not respond has an empty `part`, so it is down. */
 static enum shard_condition state_of(const struct shard_map *map, unsigned name,
                                      const struct status_part *part)
 {

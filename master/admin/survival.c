@@ -35,6 +35,10 @@ struct survival survival_assess(struct master *master, const struct census_repor
     struct redundancy_outlook outlook =
         redundancy_get_outlook(master->volumes, config->replicas, config->min_replicas);
 
+    /*
+     * Find the lowest redundancy among new objects and stored keys. `any` is false if there are no
+     * keys, and no object can be stored.
+     */
     const struct census_count *counts[] = {&census->count, &census->internal};
     struct redundancy weakest = outlook.new_objects;
     bool any = weakest.volumes > 0;
@@ -130,7 +134,10 @@ static const char *why_no_failure(const struct census_report *census, const stru
     return "some objects are, or would be, stored on only one volume";
 }
 
-/* Appends the statement for a store that survives the failure of at least one volume. */
+/*
+ * Appends the statement for a store that survives the failure of at least one volume. A negative
+ * number is unknown. "Parts" are the disks, or the volumes if the disks are unknown.
+ */
 static void add_statement(struct buf *out, const struct survival *survival)
 {
     const char *zone = zone_word(survival);
@@ -219,6 +226,7 @@ static void add_notes(struct store_status *status, const struct survival *surviv
         add_note(status, "Surviving means losing no data.");
     }
     add_note(status, note_on_masters(survival));
+    /* The disclaimers are the notes on what surviving means and on the masters, which come last. */
     status->survives.statement.disclaimers = survival->volumes > 0 ? 2 : 1;
 }
 

@@ -96,6 +96,7 @@ struct totals_request {
     struct worker *worker;
     struct http_request *req;
     struct buf prefix, start;
+    /* How many figures the client may see, counted from the first of enum totals_figure. */
     uint64_t shown;
 };
 
@@ -148,6 +149,7 @@ static void shards_responded(void *request, const struct shard_responses *all)
     else if (all->why[0])
         refuse(request, ST_SHARD_UNAVAILABLE, all->why);
     else
+        /* A master that has not joined the store yet reports only its own totals. */
         reply(request, all->map->self ? all : NULL);
 }
 
@@ -220,6 +222,9 @@ void totals_page_admin(struct worker *worker, struct http_request *req)
  * delimiter, to hide what is in the folders. */
 void totals_page_list(struct worker *worker, struct http_request *req)
 {
+    /*
+     * The first figure that a listing does not reveal is also the number of figures that it does.
+     */
     struct totals_request *request =
         request_new(worker, req, http_request_has(req, "versions") ? TOTAL_PARTS : TOTAL_VERSIONS);
     if (!request)

@@ -21,6 +21,7 @@
 
 enum { LOOKUP_MS = 1000, PART_MS = 2000, PART_BYTES_MAX = 4 << 20 };
 
+/* Another master's share of the report. */
 struct part {
     struct page *page;
     const char *address;
@@ -34,7 +35,7 @@ struct page {
     struct worker *worker;
     struct http_request *req;
     uint64_t minutes;
-    size_t part_count, pending;
+    size_t part_count, pending; /* The masters that were asked, and those yet to respond. */
     struct part *parts;
     struct traffic_report sum; /* Its memory also holds the parts. */
 };
@@ -103,6 +104,10 @@ static void received(void *arg, struct http_call *call, enum status st)
     respond_if_complete(part->page);
 }
 
+/*
+ * Requests the part of the master at `address`, unless that is this master or has been asked
+ * already.
+ */
 static void ask(struct page *page, const char *address)
 {
     struct wire_memory *memory = &page->sum.memory;

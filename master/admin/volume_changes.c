@@ -82,8 +82,9 @@ struct volume_change {
     struct http_request *req;
     enum action action;
     char name[VOLUME_NAME_MAX + 1];
-    size_t disk;            /* The disk to give up, as numbered by disks_number(), or 0 for none. */
-    unsigned drain_changes; /* How often a drain had been started or stopped on arrival. */
+    size_t disk; /* The disk to give up, as numbered by disks_number(), or 0 for none. */
+    unsigned
+        drain_changes; /* The volume's count of drain starts and stops when the request came. */
     struct flush_loops flush;
     struct pool_job job;
     struct volume_keys count;
@@ -166,8 +167,11 @@ static bool has_work_on(const struct record *rec, const char *volume)
     return involved;
 }
 
-/* Counts a key whose record lists the volume. No repair can move the files of an acknowledged loss,
- * so a drain does not wait for them. */
+/*
+ * Counts a key whose record lists the volume. No repair can move the files of an acknowledged loss,
+ * so a drain does not wait for them. Such a key counts as a "remnant" instead, if a file of it may
+ * still be on the volume.
+ */
 static void count_listed(struct volume_change *change, const char *name, size_t len)
 {
     struct index *index = change->worker->master->index;
@@ -187,7 +191,10 @@ static void count_listed(struct volume_change *change, const char *name, size_t 
     change->count.remnants += has_file;
 }
 
-/* Counts one index entry if it is a record or a work entry that involves the volume. */
+/*
+ * Counts one index entry if it is a record or a work entry that involves the volume. Returns false
+ * to end the scan after an error.
+ */
 static bool count_entry(void *arg, const char *key, size_t len, const char *value, size_t value_len)
 {
     struct volume_change *change = arg;
@@ -195,6 +202,8 @@ static bool count_entry(void *arg, const char *key, size_t len, const char *valu
     if (*change->last.leaving)
         change->st =
             last_replicas_add(&change->last, change->worker->master, key, len, value, value_len);
+
+    /* Most entries do not contain the volume's name, and need not be decoded. */
     if (change->st || !memmem(value, value_len, change->name, strlen(change->name)))
         return !change->st;
 
@@ -234,6 +243,10 @@ static void count_keys(void *arg)
     index_snapshot_free(snapshot);
 }
 
+/*
+ * Returns true if every shard must count. That is so in a store with shards, unless the request is
+ * itself such a count of one shard (?own).
+ */
 static bool is_for_all_shards(const struct volume_change *change)
 {
     return shards_active(change->worker->master->shards) &&
@@ -278,6 +291,7 @@ static void reply_count(struct volume_change *change)
     free(change);
 }
 
+/* Removes the volume for ?lost, unless it can still be read and has the last replica of a key. */
 static void give_up_unless_needed(struct volume_change *change)
 {
     if (change->last.readable)
@@ -355,6 +369,9 @@ static void change_summed(void *arg, const struct shard_responses *all)
 static void count_on_shards(struct volume_change *change)
 {
     struct shards *shards = change->worker->master->shards;
+    /*
+     * A removal needs every shard to know of the drain. `unaware` is a shard that does not, or 0.
+     */
     unsigned unaware = change->action == ACTION_REMOVE ? shards_with_old_volumes(shards, true) : 0;
     char why[SHARDS_WHY];
 
@@ -442,7 +459,10 @@ static bool gives_up_readable(const struct volume_change *change)
            volume_readable(volumes_state(master->volumes, change->name));
 }
 
-/* Chooses the volumes whose last replicas are counted. Returns false if the query is invalid. */
+/*
+ * Chooses the volumes whose last replicas are counted: the volume that is given up while it is
+ * readable, or those in the ?leaving of a count. Returns false if the query is invalid.
+ */
 static bool choose_leaving(struct volume_change *change)
 {
     size_t len;
@@ -570,6 +590,11 @@ static const char *obstacle_to_repair(const struct volume_change *change)
 {
     const struct master *master = change->worker->master;
     size_t keeping = volumes_keeping(master->volumes);
+
+    /*
+     * No other volume can take the replicas or fragments of a single disk if each already has a
+     * file of every object.
+     */
     if (change->disk && keeping <= master->config->replicas)
         return "every other volume already has a replica. Replace the disk, or add a volume; "
                "see larder-disks(7), 'Replace a disk'";

@@ -12,6 +12,10 @@
 
 /* --- Combining the shards --- */
 
+/*
+ * Adds one shard's figures for a target to the entry of that name, which is created if necessary. A
+ * new target is ignored if `sum` is full.
+ */
 static void add_to_sum(struct webhook_reports *sum, const struct status_webhook *target)
 {
     const char *name = target->name, *error = target->error;
@@ -57,6 +61,7 @@ void webhook_status_compare(const struct shard_statuses *shards, struct health *
     struct webhook_reports sum;
     sum_shards(shards, &sum);
     for (const struct webhook_report *report = sum.list; report < sum.list + sum.count; report++) {
+        /* A shard that has the target, and one that lacks it, or 0. */
         unsigned with = 0, without = 0;
         for (size_t i = 0; i < shards->count; i++) {
             if (!shards->all->list[i].json)

@@ -99,6 +99,7 @@ bool health_is_ready(const struct health *health)
 
 void health_summary(const struct health *health, char text[HEALTH_TEXT])
 {
+    /* These are in the order of enum health_effect. */
     static const char *const prefixes[] = {
         "ready",
         "ready, but ",
@@ -150,6 +151,8 @@ void health_merge_shard(struct health *health, const struct status_problems *pro
             continue;
 
         enum health_effect effect = problem->refuses;
+
+        /* One shard has only some of the keys, so it cannot refuse the requests for all of them. */
         if (effect >= HEALTH_WRITES)
             effect = effect == HEALTH_ALL ? HEALTH_SOME_KEYS : HEALTH_SOME_WRITES;
 
@@ -343,6 +346,7 @@ static void check_cluster(struct master *master, struct health *health)
     struct cluster *cluster = master->cluster;
     enum status st = cluster_ready(cluster);
     char trouble[ETCD_PROBLEM_MAX];
+    /* If this master has no readable index at all, `why_void` says why. */
     const char *why_void = st ? cluster_why_no_index(cluster) : NULL;
     bool no_etcd = st && !cluster_reaches_etcd(cluster);
     enum health_effect unusable = master->config->stale_reads ? HEALTH_WRITES : HEALTH_ALL;
@@ -385,6 +389,9 @@ static void check_index(struct master *master, struct health *health)
     uint64_t reserve = master->config->reserve_bytes;
     struct statvfs disk;
     char trouble[ETCD_PROBLEM_MAX];
+    /*
+     * A follower sends its writes to the leader, so trouble with its own index disk refuses none.
+     */
     enum health_effect unwritable = master_may_write(master) ? HEALTH_WRITES : HEALTH_WARNING;
 
     if (statvfs(path, &disk))
@@ -529,6 +536,7 @@ static void add_place(struct volume_summary *summary, const struct volume *volum
 {
     const char *dir = volume->dir, *last = strrchr(dir, '/');
 
+    /* `larder server` keeps a volume in the subdirectory "volume" of the operator's directory. */
     bool is_below = has_roster && last && last > dir && strcmp(last, "/volume") == 0;
     if (summary->place_count == NAMES_MAX)
         return;
@@ -540,6 +548,7 @@ static void add_place(struct volume_summary *summary, const struct volume *volum
                volume->facts.address);
 }
 
+/* Returns the group of a disk, which is its enum volume_state, STALLED or GIVEN_UP. */
 static int group_of(const struct volume *volume, const struct subvolume_report *disk)
 {
     if (disks_is_given_up(volume, disk->name))
@@ -554,7 +563,8 @@ static void summarize_disks(struct volume_summary *summary, const struct volumes
                             const struct volume *volume)
 {
     enum volume_state root = VOLUME_UP;
-    enum volume_state worst = VOLUME_UP;
+    enum volume_state worst = VOLUME_UP; /* The states are ordered from best to worst. */
+    /* Of the disks that placement uses, those that are reported, and those that refuse writes. */
     size_t reported = 0;
     size_t unwritable = 0;
     /* Disks that hold objects, and how many of them are stalled. */
@@ -582,6 +592,7 @@ static void summarize_disks(struct volume_summary *summary, const struct volumes
     summary->writable += unwritable == 0;
     summary->partly_writable += unwritable > 0 && unwritable < volumes->subvolumes;
 
+    /* If all disks have the problem, name the volume. Otherwise, name the single disks. */
     bool stalled = stalling && stalling == holding;
     /* This volume responds, so it is not called down even if all of its disks are. */
     bool all_unwritable = unwritable >= volumes->subvolumes;
@@ -893,7 +904,11 @@ static bool any_is_down(struct volumes *volumes)
     return down;
 }
 
-/* Returns PROBLEM_CODE_NONE if a repair alone can restore the replicas. */
+/*
+ * Returns the problem code for `short_of_replicas` keys that are readable but lack a file. It is
+ * PROBLEM_CODE_NONE if a repair alone can restore the replicas, because bad replicas have been
+ * reported, or because all missing replicas were lost on working disks ("doubtful").
+ */
 static enum problem_code code_of_shortage(const struct census_count *count,
                                           uint64_t short_of_replicas)
 {
@@ -944,6 +959,10 @@ static void report_fragments(const struct census_count *count, const char *what,
             what, count->crowded ? ", or have too many in one zone" : "");
 }
 
+/*
+ * Returns the advice for keys without any available replica. `down` is the result of any_is_down().
+ * A "doubtful" key has a replica that was lost or corrupted on a working disk.
+ */
 static const char *advice_for_no_replica(const struct census_count *count, bool down)
 {
     if (count->doubtful && down)
@@ -974,6 +993,10 @@ static const char *advice_for_few_replicas(const struct census_count *count,
            "replicas are recreated on volumes that do not have the object yet";
 }
 
+/*
+ * Reports the unreadable and the under-replicated keys of one count. `what` names those keys in the
+ * messages. `none` counts the keys without any replica, which `below` includes.
+ */
 static void report_replicas(const struct census_count *count, const char *what, unsigned wanted,
                             bool down, struct health *health)
 {
@@ -1002,6 +1025,7 @@ void health_of_replicas(struct volumes *volumes, const struct census_report *cen
 {
     bool down = any_is_down(volumes);
     report_replicas(&census->count, "objects", wanted, down, health);
+    /* The census counts unlinked objects among the internal keys if they are erasure-coded. */
     bool has_unlinked = census->internal.coded && census->count.unlinked;
     report_replicas(&census->internal,
                     has_unlinked ? "buckets, upload parts, old versions and unlinked objects"
@@ -1134,6 +1158,7 @@ void health_of_master(struct master *master, struct health *health)
         check_shard(master, &view, health);
     check_index(master, health);
     health_of_sickness(master, health);
+    /* A shard that has sent away all its keys only redirects clients, so it needs no volumes. */
     if (!sharded || !view.emptied)
         check_volumes(master, health);
     else

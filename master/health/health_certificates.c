@@ -20,6 +20,7 @@ struct expiring {
     uint64_t first; /* The earliest expiry, as a Unix time. */
 };
 
+/* Adds a server to the list. `expires` is 0 unless its certificate is about to expire. */
 static void add_server(struct expiring *expiring, uint64_t expires, const char *kind,
                        const char *name)
 {

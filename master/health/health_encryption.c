@@ -1,12 +1,18 @@
-/* Adds findings about undeclared volumes (undeclared.h) in a store that should be encrypted. */
+/*
+ * Adds findings about volumes without --encrypted-disks (undeclared.h) in a store that should be
+ * encrypted.
+ */
 #include "common/base/buf.h"
 #include "master/context.h"
 #include "master/health/health.h"
 #include "master/volumes/undeclared.h"
 #include "master/volumes/volumes_state.h"
 
-/* Appends the name of the first undeclared volume, and the number of the others. A volume that is
- * down, or is not used yet, does not count. */
+/*
+ * Appends the name of the first undeclared volume, and the number of the others. A volume that is
+ * down, or is not used yet, does not count. With `only_with_variable`, a volume counts only if
+ * MINIO_KMS_AUTO_ENCRYPTION is on there.
+ */
 static void name_undeclared(struct volumes *volumes, bool only_with_variable, struct buf *out)
 {
     size_t count = 0;
@@ -27,7 +33,11 @@ static void name_undeclared(struct volumes *volumes, bool only_with_variable, st
         buf_addf(out, " and %zu more", count - 1);
 }
 
-/* Only the advice names the bucket, because /admin/ready shows the problem to everyone. */
+/*
+ * Encryption is expected of every volume if a bucket has default encryption, and otherwise only of
+ * those with MINIO_KMS_AUTO_ENCRYPTION. Only the advice names the bucket, because /admin/ready
+ * shows the problem to everyone.
+ */
 void health_of_encryption(const struct master *master, struct health *health)
 {
     SCOPED_BUF names = BUF_INIT, advice = BUF_INIT;

@@ -23,6 +23,10 @@ code_set health_lasting_codes(const struct master *master)
     if (!index_has_fragments(master->index))
         return 0;
 
+    /*
+     * If conversion can finish, all objects end up with the configured code. A code without data
+     * fragments means a conversion back to replicas, which leaves no code at all.
+     */
     bool can_convert = config->converts && (!config->erasure.data ||
                                             code_fit_is_possible(master->volumes, config->erasure,
                                                                  config->replicas, why));
@@ -81,6 +85,7 @@ static void check_zones(const struct master *master, struct health *health)
         machine_layout_get(master->volumes, replicas).spreads ? stored_codes(master) : 0;
 
     for (struct code code; code_set_take(&codes, &code);) {
+        /* The result is 1 if the loss of a single zone makes an object unreadable. */
         if (zone_sizes_redundancy(&all, code) != 1)
             continue;
 

@@ -5,8 +5,10 @@
 #include "master/health/health.h"
 #include "master/oidc/issuer.h"
 
+/* The time after the master's start during which a missing sign-in secret is not reported. */
 enum { SECRET_GRACE_MS = 10000 };
 
+/* Adds a finding if an issuer cannot be used. Only an extra issuer has an `id`. */
 static void check_availability(const struct master *master, const struct oidc_options *options,
                                struct health *health)
 {
@@ -22,6 +24,10 @@ static void check_availability(const struct master *master, const struct oidc_op
             "the OpenID Connect issuer cannot be used: %s", buf_text(&why));
 }
 
+/*
+ * Adds a finding if the issuer or its keys are reached by plain HTTP. `strict` lacks the option
+ * that permits HTTP, so that such a URL fails the check.
+ */
 static void check_transport(const struct master *master, const struct oidc_options *options,
                             struct health *health)
 {

@@ -12,15 +12,22 @@
 #define LINK_ADVICE                                                                                \
     "Check the network between the two machines: the firewall, the MTU and the TLS certificates"
 
-/* A leader that is cut off may still be reachable from here. If it reaches too few volumes, it is
- * either replaced soon, or this master reports the same volumes as down. */
+/*
+ * Returns true if this sickness of the leader makes the writes through this master fail. A leader
+ * that is cut off does not count, because it may still be reachable from here. Nor does a leader
+ * that reaches too few volumes: it is either replaced soon, or this master reports the same volumes
+ * as down.
+ */
 static bool stops_leader(enum sickness_kind kind)
 {
     return kind == SICK_DISK_FULL || (sickness_stops_writes(kind) && kind != SICK_CUT_OFF);
 }
 
-/* Returns true if health.c, or health_of_sickness() itself, says the same in this master's own
- * words. */
+/*
+ * Returns true if another finding already covers the sickness of `other`. That is so for this
+ * master's own sickness, unless it has a slow disk or is cut off, and for a lack of volumes that
+ * this master shares. `own` is this master's sickness.
+ */
 static bool is_reported(const struct cluster_master *other, bool is_self, enum sickness_kind own)
 {
     enum sickness_kind kind = other->sickness.kind;

@@ -8,6 +8,10 @@
 #include "master/repair/janitor.h"
 #include "master/volumes/volumes_state.h"
 
+/*
+ * Adds findings for the volumes whose scrub is behind, and for the first volume whose wake hours
+ * differ from `audit`, the hours in which the master's audit runs.
+ */
 static void check_volumes(struct volumes *volumes, struct wake_hours audit, struct health *health)
 {
     const struct volume *behind = NULL, *different = NULL;
