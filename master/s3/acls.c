@@ -41,6 +41,9 @@ static struct acl acl_in(const struct buf *text)
     return (struct acl){buf_text(text), text->len};
 }
 
+/*
+ * Returns the object's ACL. It is empty if the object has none, or the bucket has ACLs turned off.
+ */
 static struct acl object_acl(const struct s3 *s3, const struct stored *object)
 {
     struct acl acl = {0};
@@ -126,6 +129,10 @@ static bool has_acl_header(const struct s3 *s3)
     return s3_nonempty_header(s3, "x-amz-acl") || has_grant_header(s3);
 }
 
+/*
+ * Returns false, and sets `error`, if the ACL names an account that is not an access key of this
+ * store. The owner is not checked.
+ */
 static bool grantees_exist(const struct s3 *s3, struct acl acl, const char *owner,
                            struct setting_error *error)
 {
@@ -203,7 +210,7 @@ static bool read_acl(struct s3 *s3, const struct xml *document, struct acl previ
     return false;
 }
 
-/* An object needs no stored ACL if its owner's FULL_CONTROL is the only grant. */
+/* Returns true if the owner's FULL_CONTROL is the only grant. Such an ACL need not be stored. */
 static bool is_default(struct acl acl)
 {
     struct acl_grant grant;
@@ -231,6 +238,7 @@ bool s3_collect_acl(struct s3 *s3, struct buf *lines)
 
     const struct bucket_settings *settings = s3_settings(s3);
     enum acl_use use = bucket_acl_use(settings);
+    /* While the bucket has not chosen whether it uses ACLs, an upload's x-amz-acl has no effect. */
     bool ignored = use == ACLS_UNDECIDED && !has_grant_header(s3);
     SCOPED_BUF acl = BUF_INIT;
 
@@ -240,6 +248,10 @@ bool s3_collect_acl(struct s3 *s3, struct buf *lines)
     if (!read_acl(s3, NULL, (struct acl){0}, &acl))
         return false;
 
+    /*
+     * An account whose policies in MinIO's dialect do not let it share the object gets a private
+     * object instead of a refusal.
+     */
     if (!ignored && use != ACLS_OFF && !s3_may_share(s3, ACTION_PutObjectAcl, NULL)) {
         ignored = true;
         if (!acl_is_private(acl_in(&acl)))
@@ -314,7 +326,10 @@ bool s3_collect_bucket_access(struct s3 *s3, struct settings_change *change, str
 
 /* --- PutBucketAcl and PutObjectAcl --- */
 
-/* Returns false if it has refused the request. */
+/*
+ * Refuses a private ACL, and returns false, if the credentials file would keep the object or the
+ * bucket public anyway.
+ */
 static bool check_effect(struct s3 *s3, struct acl acl)
 {
     if (!acl_is_private(acl) || !s3_credentials_make_public(s3))
@@ -325,8 +340,10 @@ static bool check_effect(struct s3 *s3, struct acl acl)
     return false;
 }
 
-/* An account that may write to the bucket but not change its settings may still confirm that a
- * bucket without an ACL is private, as some clients do. */
+/*
+ * Stores a bucket's ACL. An account that may write to the bucket but not change its settings may
+ * still confirm that a bucket without an ACL is private, as some clients do.
+ */
 static void change_bucket_acl(struct s3 *s3, const struct xml *document)
 {
     struct acl previous = bucket_acl(s3_settings(s3));
@@ -346,8 +363,10 @@ static void change_bucket_acl(struct s3 *s3, const struct xml *document)
         s3_fail(s3, ST_DENIED, NULL);
 }
 
-/* An account that may write objects but not read them must not be able to make them readable. The
- * same goes for one whose policy keeps it from reading. */
+/*
+ * Returns true if the sender may write the object but not read it, or if its policy keeps it from
+ * reading. Such an account must not be able to make the object readable.
+ */
 static bool is_write_only(const struct s3 *s3, const struct stored *object)
 {
     if ((account_policy_text(s3->signer.account) || account_has_policies(s3->signer.account)) &&

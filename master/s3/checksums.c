@@ -50,6 +50,10 @@ static bool open_payload(struct s3 *s3, bool of_body)
     return s3_check(s3, st, why);
 }
 
+/*
+ * Returns why the body must be refused, which is that all secret keys have been rotated since the
+ * request began (key_era.h). Otherwise returns NULL.
+ */
 static const char *why_late(void *arg)
 {
     const struct s3 *s3 = arg;

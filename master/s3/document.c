@@ -24,9 +24,10 @@ struct document {
     struct buf path;
     size_t bytes, bytes_max;
     unsigned depth;
-    bool malformed;
+    bool malformed; /* The body was too large, or the parser has refused it. */
 };
 
+/* Extends the path. Returns false if the element is not allowed there. */
 static bool element_started(void *arg, const char *name, const char *type UNUSED)
 {
     struct document *doc = arg;

@@ -35,7 +35,10 @@ enum {
     UPLOADS = PUTS_DATA | BEGINS_OR_COMPLETES
 };
 
-/* The first row that has a header applies to all operations that do not use that header. */
+/*
+ * The first row that has a header applies to all operations that do not use that header. The kinds
+ * of operations in `refused_by` refuse it, and all others drop it.
+ */
 static const struct {
     const char *headers;
     unsigned refused_by;
@@ -91,7 +94,10 @@ static unsigned kinds_of(const struct s3_operation *op)
     return is_read(op) ? 0 : CHANGES_STORE;
 }
 
-/* A read changes nothing, but it could seem to confirm an encryption or a condition. */
+/*
+ * Returns true if the header could ask for something that the operation must not ignore. A read
+ * changes nothing, but it could seem to confirm an encryption or a condition.
+ */
 static bool could_matter(const struct s3_operation *op, const struct http_header *header)
 {
     static const char in_reads[] = "x-amz-server-side-encryption* x-amz-if-* " SOURCE_KEYED;
@@ -109,7 +115,10 @@ enum header_verdict s3_judge_header(const struct s3_operation *op, const struct 
         allow_list_has_header(repeated_headers, header))
         return HEADER_KEPT;
 
-    /* If a request has an encryption key of its own, that of a source was not sent in its place. */
+    /*
+     * Drop the encryption key of a copy's source if the request also has its own key. The client
+     * has then not sent the source's key in place of the object's.
+     */
     const char *own_key = http_head_header(head, S3_CLIENT_KEY "key");
     if (own_key && *own_key && allow_list_has_header(SOURCE_KEYED, header))
         return HEADER_DROPPED;

@@ -18,6 +18,7 @@
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
 
+/* Returns the sender's name for the log, or NULL if the sender is anonymous or unknown. */
 static const char *name_sender(const struct s3 *s3)
 {
     const struct account *account = s3->signer.account;
@@ -182,6 +183,9 @@ static void count_request(const struct s3 *s3, const struct http_trace *trace)
 void s3_log_request(const struct s3 *s3)
 {
     const struct http_trace *trace = http_request_trace(s3->req);
+    /*
+     * A health probe is never counted, and is logged only if it was tried as the read of an object.
+     */
     if (s3->probe && !s3->operation)
         return;
     if (!trace->is_passed_on && !s3->probe)

@@ -76,6 +76,7 @@ bool s3_may_be_minio_object(const struct s3 *s3)
     return !s3_is_from_admin_client(s3) && !s3->head->query_len && s3->head->method != HTTP_POST;
 }
 
+/* Returns true if the request has a header of the allow list (allow_list.h), with a value. */
 static bool has_header(const struct s3 *s3, const char *list)
 {
     for (size_t i = 0; i < s3->head->header_count; i++)
@@ -91,8 +92,11 @@ static bool points_into_zip(const struct s3 *s3)
     return s3_parameter(s3, "prefix", &path) && strstr(buf_text(&path), ".zip/");
 }
 
-/* MinIO has no keys with the segment "..", so mc trusts every key as a path. An uploader could
- * otherwise make `mc mirror` write outside its target, to any file or bucket. */
+/*
+ * Returns true if mc reads or copies a key with the segment "..". MinIO has no such keys, so mc
+ * trusts every key as a path. An uploader could otherwise make `mc mirror` write outside its
+ * target, to any file or bucket.
+ */
 static bool would_mislead_mc(const struct s3 *s3)
 {
     bool is_mc = header_has(s3, "User-Agent", " mc/") || header_has(s3, "User-Agent", " mc.exe/") ||

@@ -14,6 +14,7 @@
 enum {
     TIME_DIGITS = 12,
     OBJECT_MAX = 1 + KEY_BUCKET_MAX + 1 + KEY_MAX,
+    /* The position of the letter that tells buckets, uploads and parts apart in an internal key. */
     KIND = sizeof KEY_INTERNAL - 1
 };
 

@@ -85,7 +85,10 @@ static size_t count_entries(const struct removal *removal, const char *key)
     return count;
 }
 
-/* The window counts entries, so this may be called after the runs have taken all of them. */
+/*
+ * Starts a batch for the next key's entries, and returns false if it starts none. The window counts
+ * entries, so this may be called after the runs have taken all of them.
+ */
 static bool start_run(void *arg, size_t i UNUSED)
 {
     struct removal *removal = arg;

@@ -161,6 +161,7 @@ void s3_xml_begin(struct s3 *s3, const char *root)
     buf_addf(&s3->xml, "<%s xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">", root);
 }
 
+/* Appends `opening`, which is "<" or "</", the name, and ">". */
 static void add_tag(struct buf *out, const char *opening, const char *name)
 {
     char *at = buf_extend(out, strlen(opening) + strlen(name) + 1);
@@ -245,6 +246,10 @@ static void blank_sent(void *arg, bool alive UNUSED)
         loop_timer_set(s3->timer, SILENCE_MS);
 }
 
+/*
+ * Keeps the client waiting. The first call sends a 200 and the XML declaration, and each later call
+ * sends a space.
+ */
 static void send_blank(void *arg)
 {
     struct s3 *s3 = arg;

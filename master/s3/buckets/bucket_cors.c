@@ -25,8 +25,11 @@ static void add_list(struct s3 *s3, const char *header, const struct xml *rule, 
         http_reply_header(s3->req, header, list.data);
 }
 
-/* Returns whether a rule allows the request. As in S3, Access-Control-Request-Method takes the
- * place of the method even if the request is not a preflight. */
+/*
+ * Adds the headers of the first rule that allows the request, and returns whether there is such a
+ * rule. As in S3, Access-Control-Request-Method takes the place of the method even if the request
+ * is not a preflight.
+ */
 static bool apply_rules(struct s3 *s3, const struct xml *rules, const char *origin)
 {
     const char *method = s3_header(s3, REQUEST_METHOD);
@@ -70,6 +73,10 @@ static void respond_to_preflight(struct s3 *s3, const struct bucket_settings *se
         s3_respond(s3, 200);
 }
 
+/*
+ * Returns whether the bucket's rules allow the request's origin. If `rules` is NULL, --cors
+ * decides.
+ */
 static bool allows_origin(const struct s3 *s3, const struct xml *rules)
 {
     bool any_origin;
@@ -98,6 +105,10 @@ bool s3_cors_respond(struct s3 *s3)
         return true;
     }
 
+    /*
+     * A store without access keys must itself refuse changes from other sites, and requests that
+     * may result from DNS rebinding.
+     */
     if (!master->credentials && cors_is_foreign_change(s3->req) && !allows_origin(s3, rules)) {
         s3_refuse(s3, S3_AccessDenied, CORS_FOREIGN_CHANGE);
         return true;

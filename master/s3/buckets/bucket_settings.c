@@ -51,6 +51,7 @@ void s3_refuse_setting(struct s3 *s3, const struct setting_error *error)
 #undef S3_CODE
     };
 
+    /* Find the S3 error by its name. `codes` is in the order of enum s3_error. */
     enum s3_error found = S3_InvalidArgument;
     for (size_t i = 1; i < sizeof codes / sizeof codes[0]; i++)
         if (!strcmp(codes[i], error->code))
@@ -97,6 +98,11 @@ const char *s3_quota_denial(const struct s3 *s3, const struct settings_change *c
     if ((!cleared && !change->text[SETTING_QUOTA]) ||
         account_may(s3->signer.account, RIGHT_ADMIN, "/", 1))
         return NULL;
+
+    /*
+     * A restore of an offsite copy may set the quota while it keeps the bucket closed
+     * (restore_key.h).
+     */
     if (account_is_restore_key(s3->signer.account) &&
         restore_policy_closes(s3_settings(s3)->text[SETTING_POLICY]))
         return NULL;
@@ -199,6 +205,7 @@ static size_t body_received(void *arg, const char *data, size_t len)
     return len;
 }
 
+/* Returns true if the text is valid UTF-8, is not empty, and has no NUL. */
 static bool is_utf8_text(const struct buf *text)
 {
     size_t at = 0;

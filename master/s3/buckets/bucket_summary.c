@@ -38,8 +38,8 @@ struct summary {
     struct row *rows;
     size_t count;
     bool truncated;
-    const char *last_prefix; /* The greatest of the rows. "/a-b/" sorts before "/a/". */
-    char start[TOTALS_PREFIX_MAX + 1];
+    const char *last_prefix;           /* The greatest of the rows. "/a-b/" sorts before "/a/". */
+    char start[TOTALS_PREFIX_MAX + 1]; /* The `start` of the next page of totals. */
     struct totals_page page;
     /* These members describe all pages of totals so far. */
     bool complete, listed, current;
@@ -60,8 +60,10 @@ static bool allows(const struct summary *summary, enum action action, const stru
     return s3_allows(summary->s3, action, row->prefix, strlen(row->prefix));
 }
 
-/* A bucket that was empty or absent in outdated totals may have been filled since, and must not
- * look empty. */
+/*
+ * Returns true if the bucket's figures are known well enough to report. A bucket that was empty or
+ * absent in outdated totals may have been filled since, and must not look empty.
+ */
 static bool is_counted(const struct summary *summary, const struct row *row)
 {
     bool had_data = false;
@@ -114,7 +116,10 @@ static bool write_anonymous(struct credentials *credentials, const char *prefix,
     return writes;
 }
 
-/* This follows access_decide(), but a Deny does not count, because it may cover only some keys. */
+/*
+ * Lists the reasons why the bucket is public, and says whether everyone may write to it. This
+ * follows access_decide(), but a Deny does not count, because it may cover only some keys.
+ */
 static void write_public(struct credentials *credentials, const struct bucket_settings *settings,
                          const char *prefix, struct buf *out)
 {
@@ -290,8 +295,10 @@ static void buckets_found(struct s3 *s3, const struct listed_bucket *buckets, si
     read_totals(summary);
 }
 
-/* A policy's conditions would take a parameter such as "prefix" for that of a listing, and might
- * then reveal the totals of the whole bucket. */
+/*
+ * Refuses all other parameters, and lists the buckets. A policy's conditions would take a parameter
+ * such as "prefix" for that of a listing, and might then reveal the totals of the whole bucket.
+ */
 static void start(struct s3 *s3)
 {
     struct parameter parameter;
@@ -302,7 +309,10 @@ static void start(struct s3 *s3)
         }
     }
 
-    /* A bucket is the first of those whose names start with its name. */
+    /*
+     * With ?name, only one bucket is wanted. It is the first of those whose names start with that
+     * name.
+     */
     s3_find_buckets_eager(s3, "name", "after", s3_has_parameter(s3, "name") ? 1 : PAGE,
                           buckets_found);
 }

@@ -60,12 +60,13 @@ void s3_change_marker(struct s3 *s3, bool exists, edit_done *done)
 struct search {
     struct s3 *s3;
     struct catalog page;
-    bool will_mark;
+    bool will_mark;     /* See s3_find_bucket_eager(). */
     struct key bucket;  /* If this is not empty, its bucket's deletion mark counts like a key. */
     enum status marker; /* The result of looking up the bucket marker. */
     void (*found)(struct s3 *s3, enum status st);
 };
 
+/* Reports the result, and frees the search. A bucket with a deletion mark still exists. */
 static void search_end(struct search *search, enum status st)
 {
     if (st == ST_NOT_FOUND && search->bucket.len &&
@@ -98,6 +99,7 @@ static void searched(void *arg, enum status st)
 
     if (!st && search->page.next.len && search->will_mark)
         search->s3->bucket_unmarked = true;
+    /* Without any key, the bucket is missing, unless the index may be outdated (ST_LAGGING). */
     search_end(search, st || search->page.next.len ? st : trust_miss(search->s3->worker->master));
 }
 
@@ -136,6 +138,7 @@ static struct key *witness_of(struct worker *worker, const char *key)
     return worker->witnesses ? &worker->witnesses[hash] : NULL;
 }
 
+/* Returns true if the cached witness belongs to the key's bucket, and still exists. */
 static bool has_witness(struct worker *worker, const struct key *key)
 {
     const struct key *witness = witness_of(worker, key->bytes);
@@ -329,6 +332,7 @@ static void creation_clear(void *state)
     buf_free(&creation->acl);
 }
 
+/* Responds to CreateBucket. A marker that exists already (ST_EXISTS) counts as a success. */
 static void created(void *arg, enum status st, const char *why, const char *md5 UNUSED)
 {
     struct s3 *s3 = arg;
@@ -343,6 +347,10 @@ static void settings_confirmed(struct s3 *s3)
     created(s3, ST_OK, NULL, NULL);
 }
 
+/*
+ * Runs when the marker has been written. If the bucket was created with settings, it first checks
+ * that no other request has removed them meanwhile.
+ */
 static void marked(void *arg, enum status st, const char *why, const char *md5)
 {
     struct s3 *s3 = arg;
@@ -358,8 +366,11 @@ static void mark_created(struct s3 *s3)
     s3_change_marker(s3, true, marked);
 }
 
-/* The settings are written first, so that the bucket never exists without them. Even an empty
- * change is passed on, because it may have to outrank a failed one. */
+/*
+ * Stores the new bucket's settings, after its leftovers have been removed. They are written before
+ * the marker, so that the bucket never exists without them. Even an empty change is passed on,
+ * because it may have to outrank a failed one.
+ */
 static void store_settings(struct s3 *s3, enum status st)
 {
     const struct creation *creation = s3->state;
@@ -372,6 +383,10 @@ static void create(struct s3 *s3)
     s3_remove_leftovers(s3, store_settings);
 }
 
+/*
+ * Creates the bucket, unless the first label of the host name is an existing bucket. `st` is the
+ * result of looking up that other bucket.
+ */
 static void create_unless_in_host(struct s3 *s3, enum status st)
 {
     if (st == ST_NOT_FOUND || st == ST_LAGGING)
@@ -398,9 +413,12 @@ static void create_missing(struct s3 *s3, enum status st)
     bool has_settings = !settings_change_is_void(&creation->settings, s3_settings(s3));
     struct key in_host;
 
-    /* ST_LAGGING means that the master cannot confirm that the bucket is missing, for example in a
+    /*
+     * ST_LAGGING means that the master cannot confirm that the bucket is missing, for example in a
      * new store. Writing the marker is safe whether or not the bucket exists. If the index accepts
-     * no writes, that write simply fails. */
+     * no writes, that write simply fails. But the request fails at once if it would change settings
+     * that the bucket may already have.
+     */
     if (!st && has_settings)
         s3_refuse(s3, S3_BucketAlreadyOwnedByYou, NULL);
     else if (st != ST_NOT_FOUND && (st != ST_LAGGING || (has_settings && s3_settings(s3)->number)))

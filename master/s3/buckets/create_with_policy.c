@@ -21,6 +21,7 @@
 #include "master/s3/s3.h"
 #include "master/shards/settings_copies.h"
 
+/* The state of a request that creates a bucket with a policy. */
 struct opening {
     struct leftovers leftovers;
     char *policy;
@@ -53,7 +54,10 @@ static void mark_if_missing(struct s3 *s3, enum status st)
         s3_refuse(s3, S3_BucketAlreadyOwnedByYou, NULL);
 }
 
-/* The bucket is looked up again, because a native PUT creates it without a marker. */
+/*
+ * Runs when the leftovers are gone and the settings have a number. The bucket is looked up again,
+ * because a native PUT creates it without a marker.
+ */
 static void prepared(struct s3 *s3, enum status st UNUSED)
 {
     struct opening *opening = s3->state;
@@ -61,6 +65,10 @@ static void prepared(struct s3 *s3, enum status st UNUSED)
     s3_find_bucket_eager(s3, &s3->key, false, mark_if_missing);
 }
 
+/*
+ * Returns whether the bucket may have its name. A restore of an offsite copy, which is recognized
+ * by its policy, may also create buckets whose names only the native API allows.
+ */
 static bool accepts_name(const struct s3 *s3, const char *policy)
 {
     char name[KEY_BUCKET_MAX + 1];
@@ -69,7 +77,11 @@ static bool accepts_name(const struct s3 *s3, const char *policy)
                                          : s3_is_valid_bucket_name(s3);
 }
 
-/* Creates nothing while the policy is certain to fail, so that a later attempt can succeed. */
+/*
+ * Starts to create the bucket if it is missing. If it exists with the same policy, the request is a
+ * repetition, and succeeds. Nothing is created while the policy is certain to fail, so that a later
+ * attempt can succeed.
+ */
 static void open_missing(struct s3 *s3, enum status st)
 {
     const struct opening *opening = s3->state;

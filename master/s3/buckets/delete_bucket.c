@@ -71,6 +71,7 @@ static enum status replace_mark(struct deletion *deletion, uint64_t from, uint64
 
 /* --- Giving up --- */
 
+/* Sends the error that give_up() has saved, or BucketNotEmpty if that is ST_OK. */
 static void refuse(void *arg, enum status st UNUSED, const struct setting_error *error UNUSED)
 {
     const struct deletion *deletion = arg;
@@ -159,8 +160,10 @@ static bool needs_mark(const struct deletion *deletion)
     return !deletion->mark && !deletion->cannot_mark && has_settings(deletion->s3);
 }
 
-/* Deletes the bucket marker. The checks are repeated first, because the settings may have changed
- * since the request began. */
+/*
+ * Deletes the bucket marker. `searched` is ST_NOT_FOUND if the bucket is empty. The checks are
+ * repeated first, because the settings may have changed since the request began.
+ */
 static void delete_marker(struct s3 *s3, enum status searched)
 {
     struct deletion *deletion = s3->state;
@@ -206,9 +209,13 @@ static void uploads_listed(void *arg, enum status st)
     removal_start(&deletion->removal);
 }
 
-/* Without a mark, objects may have arrived while the uploads were aborted. With a mark, one search
- * is not enough either. It lists objects and then noncurrent versions, so it misses a version that
- * becomes current in between, because its delete marker is removed. */
+/*
+ * Continues with the next page of uploads. After the last page, it searches the bucket again,
+ * unless it had neither uploads nor a mark. Without a mark, objects may have arrived while the
+ * uploads were aborted. With a mark, one search is not enough either. It lists objects and then
+ * noncurrent versions, so it misses a version that becomes current in between, because its delete
+ * marker is removed.
+ */
 static void page_aborted(void *arg, enum status st)
 {
     struct deletion *deletion = arg;
@@ -234,6 +241,10 @@ static void abort_uploads(struct deletion *deletion)
 
 /* --- Step 1 --- */
 
+/*
+ * Continues after a search of the bucket. `searched` is ST_NOT_FOUND if the bucket is empty, and
+ * ST_OK if it is not.
+ */
 static void delete_if_empty(struct s3 *s3, enum status searched)
 {
     struct deletion *deletion = s3->state;
@@ -245,7 +256,10 @@ static void delete_if_empty(struct s3 *s3, enum status searched)
         abort_uploads(deletion);
 }
 
-/* If an earlier release stores the settings, only a bucket without object lock can be deleted. */
+/*
+ * Searches the bucket again once the mark is stored. If an earlier release stores the settings,
+ * there is no mark, and only a bucket without object lock can be deleted.
+ */
 static void mark_stored(void *arg, enum status st, const struct setting_error *error)
 {
     struct deletion *deletion = arg;
@@ -263,6 +277,10 @@ static void mark_stored(void *arg, enum status st, const struct setting_error *e
         s3_search_contents(deletion->s3, delete_if_empty);
 }
 
+/*
+ * Stores a mark, whose value is the current time. The values up to DELETION_MARK_CANCELLED have
+ * special meanings, and are avoided.
+ */
 static void store_mark(struct deletion *deletion)
 {
     uint64_t now_ms = loop_wall_ms();
@@ -301,7 +319,10 @@ static void absence_confirmed(struct s3 *s3, enum status st)
         s3_refuse(s3, S3_NoSuchBucket, NULL);
 }
 
-/* An earlier deletion may have failed before its last step. */
+/*
+ * Removes the bucket's leftovers, because an earlier deletion may have failed before that last
+ * step.
+ */
 static void absence_recorded(void *s3, enum status st, const char *why, const char *md5 UNUSED)
 {
     if (st == ST_NOT_FOUND || st == ST_CONDITION || s3_check(s3, st, why))

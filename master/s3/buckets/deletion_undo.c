@@ -30,7 +30,7 @@ struct deletion_undo {
     struct timed_job timed;
     char bucket[KEY_BUCKET_MAX + 1]; /* The last bucket that this pass has worked on, or "". */
     uint64_t leading_ms;             /* The time of the first tick as the leader, or 0. */
-    uint64_t unmarked;               /* The last state of the table that had no mark. */
+    uint64_t unmarked; /* The value of buckets->changes when a pass last found no mark. */
 };
 
 static void step_ended(void *arg, enum status st UNUSED, const struct setting_error *error UNUSED)
@@ -55,7 +55,10 @@ static enum status remove_mark(struct deletion_undo *undo)
                                  DELETION_MARK_CANCELLED, DELETION_MARK_NONE, mark_removed, undo);
 }
 
-/* A full store may be unable to write the marker, and must still be able to delete the bucket. */
+/*
+ * Removes the mark once the marker exists. A lack of space is ignored, because a full store may be
+ * unable to write the marker, and must still be able to delete the bucket.
+ */
 static void marker_written(void *arg, enum status st, const char *why UNUSED,
                            const char *md5 UNUSED)
 {

@@ -48,11 +48,15 @@ static bool check_conditions(struct s3 *s3)
     return false;
 }
 
+/* Ends the request after step 4. `st` is ST_NOT_FOUND if the bucket has been deleted meanwhile. */
 static void end_if_found(struct s3 *s3, enum status st)
 {
     const struct guarded *guarded = s3->state;
 
-    /* A DeleteBucket may have deleted the marker before this request wrote it. */
+    /*
+     * A required setting also counts as lacking if the bucket has a deletion mark, because that
+     * DeleteBucket may have deleted the marker before this request wrote it.
+     */
     bool lacks_setting = guarded->required && s3_settings(s3)->text[SETTING_DELETING];
     for (enum setting i = 0; i < SETTING_COUNT; i++)
         lacks_setting |= guarded->required >> i & 1 && !s3_settings(s3)->text[i];
@@ -99,7 +103,10 @@ static void attempt(struct guarded *guarded)
         s3_find_bucket_eager(s3, &s3->key, false, store_if_found);
 }
 
-/* The first step is overtaken if the settings have a number already. */
+/*
+ * Continues after step 1, which is a conditional change of nothing. That change is overtaken if the
+ * settings have a number already, which is no error.
+ */
 static void numbered(void *arg, enum status st, const struct setting_error *error)
 {
     struct guarded *guarded = arg;
@@ -108,6 +115,7 @@ static void numbered(void *arg, enum status st, const struct setting_error *erro
         attempt(guarded);
 }
 
+/* Starts a guarded change. `required` has a bit for each setting that must exist afterwards. */
 static void start(struct s3 *s3, const struct settings_change *change, unsigned required,
                   void (*then)(struct s3 *s3))
 {
@@ -137,6 +145,7 @@ static void start(struct s3 *s3, const struct settings_change *change, unsigned 
     guarded->may_repeat = true;
     guarded->change.is_conditional = true;
     guarded->change.may_drop_condition = !s3_is_conditional(s3);
+    /* Step 1 is needed only if the change stores a document. */
     if (!settings->unknown && settings_change_stores(&copy))
         (void)s3_start_settings_change(s3, &nothing, numbered, guarded);
     else

@@ -8,6 +8,7 @@
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
 
+/* Handles the result of the change. If another change came first, the removal starts over. */
 static void removed(void *arg, enum status st, const struct setting_error *error)
 {
     struct leftovers *leftovers = arg;
@@ -24,7 +25,10 @@ static void removed(void *arg, enum status st, const struct setting_error *error
     }
 }
 
-/* The condition spares the settings of a bucket that has been created since the lookup. */
+/*
+ * Removes the leftovers if the lookup has not found the bucket. The change is conditional, so that
+ * it spares the settings of a bucket that has been created since the lookup.
+ */
 static void remove_if_missing(struct s3 *s3, enum status st)
 {
     struct leftovers *leftovers = s3->state;
@@ -49,6 +53,11 @@ void s3_remove_leftovers(struct s3 *s3, leftovers_done *done)
     struct leftovers *leftovers = s3->state;
     leftovers->number = s3_settings(s3)->number;
     leftovers->done = done;
+
+    /*
+     * Even without leftovers, a deletion advances an existing number, and `needs_number` creates a
+     * first one.
+     */
     bool changes_number = leftovers->number ? leftovers->ends_deletion : leftovers->needs_number;
     if (s3_settings_keep_bucket(s3) || changes_number)
         s3_find_bucket_eager(s3, &s3->key, false, remove_if_missing);

@@ -100,9 +100,12 @@ static int compare_buckets(const void *a, const void *b)
 {
     const struct listed_bucket *one = a, *other = b;
     int order = strcmp(one->name, other->name);
+
+    /* An entry without a creation time counts as 1, and so sorts after an entry with one. */
     return order ? order : !one->created_ms - !other->created_ms;
 }
 
+/* Adds the buckets that only their settings keep visible (leftovers.h). */
 static void add_kept_buckets(struct listing *listing)
 {
     const struct bucket_list *list = listing->s3->worker->master->buckets->list;
@@ -134,6 +137,9 @@ static void finish(struct listing *listing)
 
 static void page_read(void *arg, enum status st);
 
+/*
+ * Starts the listing of the current phase. `prefix` and `from` are the beginnings of bucket names.
+ */
 static void read_first_page(struct listing *listing, const char *prefix, const char *from)
 {
     struct catalog *page = &listing->page;
@@ -257,6 +263,10 @@ static void send_buckets(struct s3 *s3, const struct listed_bucket *buckets, siz
 {
     const struct buf *prefix = &((const struct listing *)s3->state)->prefix;
     bool with_regions = has_parameters(s3); /* As in S3. */
+    /*
+     * An empty list is denied unless the policies allow listing all buckets. "//" stands for no
+     * particular bucket.
+     */
     if (!count && !with_regions && account_has_policies(s3->signer.account) &&
         !s3_policies_show(s3, "//", 2)) {
         s3_fail(s3, ST_DENIED,
@@ -290,7 +300,7 @@ static void send_buckets(struct s3 *s3, const struct listed_bucket *buckets, siz
 
 void s3_list_buckets(struct s3 *s3)
 {
-    uint64_t max = UINT64_MAX;
+    uint64_t max = UINT64_MAX; /* This value means that the request sets no limit. */
     if (!input_number(s3->req, "max-buckets", &max))
         s3_refuse(s3, S3_InvalidArgument, NULL);
     else if (!max || (max > MAX_BUCKETS_LIMIT && max != UINT64_MAX))

@@ -130,6 +130,7 @@ static void add_request(const struct list *list)
                      list->url_encode);
     if (list->kind == V2 && s3_has_parameter(s3, "continuation-token"))
         s3_xml(s3, "ContinuationToken", buf_text(&list->token));
+    /* VERSIONS and UPLOADS have a second marker. */
     if (list->kind >= VERSIONS)
         s3_xml(s3, list->kind == UPLOADS ? "UploadIdMarker" : "VersionIdMarker",
                buf_text(&list->token));
@@ -141,7 +142,11 @@ static void add_request(const struct list *list)
         s3_xml(s3, "EncodingType", "url");
 }
 
-/* Appends the elements that the client needs to request the page after `last`. */
+/*
+ * Appends the elements that the client needs to request the page after `last`. V1 has a NextMarker
+ * only if there is a delimiter, or if `last` does not appear in the response. Its clients otherwise
+ * continue after the last key.
+ */
 static void add_continuation(const struct list *list, const struct catalog_entry *last)
 {
     struct s3 *s3 = list->s3;
@@ -227,6 +232,9 @@ static bool set_start(struct list *list)
          * "g" does that, because "g" sorts after every hexadecimal upload ID. */
         buf_addf(start, "\1%s", list->token.len ? list->token.data : "g");
 
+    /*
+     * Move the start just past the marker. Appending a NUL gives the first key that sorts after it.
+     */
     if (list->page.versions)
         catalog_start_after(&list->page, 0);
     else
@@ -255,8 +263,11 @@ static bool parse_request(struct list *list)
     return valid;
 }
 
-/* The ID "null" does not tell where the version sorts, so it was looked up. If it has been deleted,
- * the listing repeats the key's versions rather than miss one. */
+/*
+ * Continues a listing whose version-id-marker is "null". That ID does not tell where the version
+ * sorts, so it was looked up. If it has been deleted, the listing repeats the key's versions rather
+ * than miss one.
+ */
 static void null_version_found(void *arg, enum status st)
 {
     struct list *list = arg;

@@ -11,13 +11,19 @@
 
 #define ROOT "<NotificationConfiguration>"
 
-/* `text` is well-formed, or empty. */
+/*
+ * Returns true if the text is empty, or if the root element closes at once. `text` must be
+ * well-formed unless it is empty.
+ */
 static bool has_no_rules(const char *text)
 {
     return !*text || (!strncmp(text, ROOT, strlen(ROOT)) && strchr(text + 1, '<')[1] == '/');
 }
 
-/* A rule may keep a target that has since been removed, so that the other rules can be edited. */
+/*
+ * Returns true if the target is configured, or if a stored rule names it. A rule may thus keep a
+ * target that has since been removed, so that the other rules can be edited.
+ */
 static bool is_known(const struct s3 *s3, const char *target)
 {
     const struct notification_rules *old = s3_settings(s3)->parsed[SETTING_NOTIFICATION];
@@ -65,8 +71,10 @@ static bool is_stored(const struct s3 *s3, const char *text)
     return settings_change_is_void(&change, s3_settings(s3));
 }
 
-/* Tools send an empty document to a bucket without rules, so a request that changes nothing needs
- * only the write permission. `mc event add --ignore-existing` appends its rule even if it exists.
+/*
+ * Stores the rules without repetitions, because `mc event add --ignore-existing` appends its rule
+ * even if it exists. A request that changes nothing needs only the write permission, because tools
+ * send an empty document to a bucket without rules.
  */
 static void document_read(struct s3 *s3, const char *text)
 {

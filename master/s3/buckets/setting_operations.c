@@ -26,6 +26,10 @@
 #define GET_PUT(name)  ACTION_Get##name, ACTION_Put##name
 #define GET_ONLY(name) ACTION_Get##name, S3_NO_ACTION
 
+/*
+ * For each setting, the actions that read and delete it, and what a GET gets while it is not
+ * configured. That is either `error`, or a document with `root` and `content`.
+ */
 static const struct unset_setting {
     const char *parameter;
     enum action get, remove;
@@ -160,6 +164,7 @@ void s3_delete_setting(struct s3 *s3)
     if (setting != SETTING_COUNT)
         change.text[setting] = "";
 
+    /* A setting that has a default document cannot be deleted, and neither can the object lock. */
     if (!unset || unset == S3_ObjectLockConfigurationNotFoundError)
         s3_refuse(s3, S3_NotImplemented, NULL);
     else if (is_configured(s3) && !s3_allows_fully(s3))
@@ -201,7 +206,10 @@ static bool repeats_policy(const struct s3 *s3, const char *text)
     return stored && !strcmp(text, stored);
 }
 
-/* A change that has no effect is not validated, so BlockPublicPolicy would miss this case. */
+/*
+ * Returns true if the request repeats a stored policy that BlockPublicPolicy forbids. A change that
+ * has no effect is not validated, so that block would otherwise miss this case.
+ */
 static bool repeats_blocked_policy(const struct s3 *s3, const char *text)
 {
     return public_access_blocks_policy(s3_settings(s3)) && repeats_policy(s3, text);

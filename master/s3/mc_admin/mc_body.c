@@ -129,6 +129,10 @@ static bool read_quota(uint64_t *quota, int64_t bytes)
     return !bytes || *quota == (uint64_t)bytes;
 }
 
+/*
+ * Stores one member in `body`. Returns false if its value is malformed, or asks for something that
+ * larder lacks, such as a rate limit.
+ */
 static bool read_field(struct mc_body *body, enum field field, const struct json *value)
 {
     const char **strings[] = {[ACCESS_KEY] = &body->access_key,
@@ -162,6 +166,7 @@ static bool read_field(struct mc_body *body, enum field field, const struct json
         return is_list_of_strings(value);
     case REMOVES:
         body->removes = json_bool(value, false);
+        /* A value that is not a boolean yields each default in turn, and is refused. */
         return body->removes || !json_bool(value, true);
     default:
         *strings[field] = text;

@@ -32,11 +32,11 @@ struct run {
     struct mc_call call;
     const struct mc_command *command;
     struct buf encrypted; /* The body of the request, and later that of the response. */
-    struct pool_job job;
+    struct pool_job job;  /* Derives `key` on a thread. */
     struct mc_key key;
     bool has_key;
-    struct accounts_change storing;
-    enum s3_error error; /* Why translate() has returned ST_BAD_REQUEST, or S3_OK. */
+    struct accounts_change storing; /* The change that stores the accounts. */
+    enum s3_error error;            /* Why translate() has returned ST_BAD_REQUEST, or S3_OK. */
 };
 
 static void forget_result(struct mc_call *call)
@@ -63,6 +63,9 @@ static void run_clear(void *state)
     buf_free(&run->encrypted);
 }
 
+/*
+ * Returns true if the command reads or changes the accounts, and not a quota or the store's state.
+ */
 static bool is_on_accounts(const struct run *run)
 {
     return run->command->operation.target == ON_STORE && !(run->command->flags & MC_STATUS);
@@ -93,6 +96,10 @@ static void respond(struct run *run, enum status st, const char *why)
 
 /* --- 3. The command --- */
 
+/*
+ * Runs the command's translation against the current accounts. Returns ST_BAD_REQUEST, and sets
+ * `error`, if the translation refuses the command.
+ */
 static enum status translate(struct run *run, struct buf *why)
 {
     struct mc_call *call = &run->call;
@@ -127,6 +134,8 @@ static enum status edit(void *arg, struct account_table *table, struct buf *why)
     struct run *run = arg;
     enum status st = translate(run, why);
     table->changed = true;
+
+    /* This "error" stores the table too. stored() still reports it to the client. */
     if (st == ST_BAD_REQUEST && run->error == S3_XMinioAdminPolicyChangeAlreadyApplied)
         return ST_OK;
 
@@ -206,6 +215,10 @@ static void perform(struct run *run)
 
 /* --- 2. The encryption key --- */
 
+/*
+ * Computes the encryption key from the sender's secret key, on a thread. An encrypted request has
+ * supplied the key's parameters. Otherwise, new parameters are chosen for the response.
+ */
 static void derive(void *arg)
 {
     struct run *run = arg;

@@ -11,8 +11,11 @@
 
 #define ALLOW_ALL "{\"Effect\":\"Allow\",\"Action\":[\"s3:*\"],\"Resource\":[\"arn:aws:s3:::*\"]}"
 
-/* A policy is often named after an issuer's group, which may have spaces or letters beyond ASCII.
- * It then gets the name under which a claim finds it. */
+/*
+ * Returns the name under which a policy is stored. A policy is often named after an issuer's group,
+ * which may have spaces or letters beyond ASCII. It then gets the alias under which a claim finds
+ * it.
+ */
 static const char *stored_name(const char *name, char alias[POLICY_ALIAS_SIZE])
 {
     for (const unsigned char *at = (const unsigned char *)name; *at; at++)
@@ -29,6 +32,7 @@ static const char *find_policy(struct mc_call *call, const char *name)
     buf_addf(&entry, POLICY_ENTRY "%s", stored_name(name, alias));
     call->out.failed |= !buf_ok(&entry);
 
+    /* Groups and the sign-in secret also have the names of policy entries, but are no policies. */
     bool exists = strcmp(buf_text(&entry), WEB_SECRET_ENTRY) != 0 &&
                   !group_entry_name(buf_text(&entry)) && mc_find_entry(call, buf_text(&entry));
     return exists ? call->found.details[DETAIL_DOCUMENT] : NULL;
@@ -65,6 +69,7 @@ enum s3_error mc_show_policy(struct mc_call *call)
     if (!document)
         return S3_XMinioAdminNoSuchPolicy;
 
+    /* With ?v=2, the client wants the document wrapped in an object with its name. */
     if (!s3_has_parameter(call->s3, "v")) {
         buf_adds(&call->out, document);
         return S3_OK;
@@ -161,6 +166,10 @@ void mc_merge_policies(struct mc_call *call, const char *user, struct buf *out)
     json_begin(out);
     json_put_text(out, "Version", "2012-10-17");
     json_open_array(out, "Statement");
+    /*
+     * An access key with permissions is shown as allowing everything if it may list and write all
+     * keys, and otherwise as allowing nothing.
+     */
     if (mc_find_key(call, user) == MC_USER)
         add_statements_of_user(call, out);
     else if (call->found.permissions & RIGHT_LIST && call->found.permissions & RIGHT_WRITE &&
@@ -205,6 +214,10 @@ static enum s3_error assign(struct mc_call *call, struct holder holder, struct b
     return mc_change_key(call, ACCOUNT_UPDATE, holder.name);
 }
 
+/*
+ * Sets the policies that the query names, for a user or a group. With `keeps_old`, they are added
+ * to the existing policies.
+ */
 static enum s3_error assign_from_query(struct mc_call *call, bool is_group, bool keeps_old)
 {
     struct holder holder = {buf_text(&call->subject), is_group};

@@ -101,6 +101,10 @@ static void put_access_keys(struct mc_call *call, const struct pair *pairs, size
     json_close_object(out);
 }
 
+/*
+ * Returns true if the listing includes the user: one that ?users names, any user with ?all, and
+ * otherwise only the sender.
+ */
 static bool lists_user(const struct mc_call *call, const char *user)
 {
     if (s3_has_parameter(call->s3, "users"))

@@ -92,6 +92,7 @@ enum s3_error mc_remove_service(struct mc_call *call)
 static void describe(struct buf *out, const struct account_text *service)
 {
     json_put_text(out, "parentUser", service->details[DETAIL_PARENT]);
+    /* Only a disabled account has a stored status. */
     json_put_text(out, "accountStatus", service->details[DETAIL_STATUS] ? "off" : "on");
     json_put_bool(out, "impliedPolicy", !service->details[DETAIL_DOCUMENT]);
     json_put_text(out, "name", service->details[DETAIL_NAME]);

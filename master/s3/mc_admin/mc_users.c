@@ -69,6 +69,7 @@ enum s3_error mc_add_user(struct mc_call *call)
     if (error != S3_XMinioAdminNoSuchUser)
         return error;
 
+    /* An empty list of policies is what makes the access key a user; see mc_find_key(). */
     account_text_set(&call->change.wanted, DETAIL_POLICIES, "");
     return mc_change_key(call, ACCOUNT_ADD, name);
 }
@@ -95,7 +96,10 @@ enum s3_error mc_set_user_status(struct mc_call *call)
     return mc_change_key(call, ACCOUNT_UPDATE, name);
 }
 
-/* Splits the user's list of groups in place. */
+/*
+ * Appends a user as a JSON object. Only a disabled user has a stored status. The function splits
+ * the user's list of groups in place.
+ */
 static void describe(struct buf *out, const char *member, struct account_text *user)
 {
     json_open_object(out, member);

@@ -47,13 +47,14 @@ struct expiry {
     struct removal removal;
     pthread_mutex_t lock; /* Protects `ended` and `overflowed`. */
     struct buf ended;     /* The marker keys of uploads that have ended, each followed by a NUL. */
-    bool overflowed;
-    struct buf taken; /* The earlier contents of `ended`, which are now being processed. */
-    size_t taken_at;
-    unsigned batched; /* The number of uploads listed since the last deletion. */
-    uint64_t due_ms;  /* When the next periodic scan is due, from loop_now_ms(). */
+    bool overflowed;      /* `ended` was full, so an upload is missing from it. */
+    struct buf taken;     /* The earlier contents of `ended`, which are now being processed. */
+    size_t taken_at;      /* The position in `taken` of the next upload. */
+    unsigned batched;     /* The number of uploads listed since the last deletion. */
+    uint64_t due_ms;      /* When the next periodic scan is due, from loop_now_ms(). */
 };
 
+/* Returns true if the upload is older than --abandon-after, and its marker is on this shard. */
 static bool is_abandoned(const struct expiry *expiry, const struct key *upload)
 {
     const struct master *master = expiry->timed.worker->master;
@@ -131,6 +132,10 @@ static void begin_scan(struct catalog *page, const char *prefix, const char *sta
     buf_adds(&page->start, start);
 }
 
+/*
+ * Sets up the listing of the parts of the next upload in `taken`. Their common prefix is a part's
+ * key up to its last slash.
+ */
 static void begin_next_upload(struct expiry *expiry)
 {
     const char *marker = expiry->taken.data + expiry->taken_at;
@@ -144,6 +149,10 @@ static void begin_next_upload(struct expiry *expiry)
     begin_scan(&expiry->page, parts.bytes, parts.bytes);
 }
 
+/*
+ * Lists the next page. If `page.start` is empty, the scan has ended, and the next ended upload
+ * follows, if there is one.
+ */
 static void read_next_page(void *arg, enum status st UNUSED)
 {
     struct expiry *expiry = arg;

@@ -17,6 +17,7 @@ struct part_cursor part_cursor_begin(const struct meta *meta)
     if (!dash)
         return (struct part_cursor){.runs = ""};
 
+    /* The header has the form "MD5-COUNT UPLOAD_ID RUNS". */
     uint64_t count = strtoull(dash + 1, &end, 10);
     return (struct part_cursor){.count = count <= PARTS_MAX ? count : 0,
                                 .runs = end + strnlen(end, 1 + UPLOAD_ID)};

@@ -107,6 +107,10 @@ struct restore ciphertext_restore(const struct s3 *s3, struct buf *lines, const 
     bool has_name = is_valid && cipher_label_has_name(&label, &s3->key);
     bool is_permitted = text && s3_sees_ciphertext(s3, s3->key.bytes, s3->key.len);
 
+    /*
+     * Without the permission, metadata that is no label for this object's name is ordinary
+     * metadata.
+     */
     if (!has_name && !is_permitted)
         return (struct restore){0};
 
@@ -139,6 +143,7 @@ struct restore ciphertext_restore(const struct s3 *s3, struct buf *lines, const 
 
 /* --- Comparing a body with its label --- */
 
+/* Compares the first bytes of the body with the label, and then ends the body for the sink. */
 static void check_ended(void *arg, enum status st)
 {
     struct label_check *check = arg;

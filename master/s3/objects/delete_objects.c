@@ -113,6 +113,10 @@ static bool read_version(const struct deleting *deleting, struct version_id *id)
            (id->kind == VERSION_NULL || s3_is_versioned(deleting->s3, &deleting->s3->key));
 }
 
+/*
+ * Handles the end of an <Object>. It adds the key to the removal, or an <Error> to the response.
+ * Returns false if the whole document must be refused as malformed.
+ */
 static bool add_object(struct deleting *deleting)
 {
     struct s3 *s3 = deleting->s3;

@@ -73,6 +73,10 @@ enum status encrypting_wrap(struct encrypting *encrypting, struct s3 *s3, struct
     return put->source ? ST_OK : ST_NO_MEMORY;
 }
 
+/*
+ * Masks a checksum with the client's key, or unmasks it, which is the same operation. Returns no
+ * checksum if that fails.
+ */
 static struct checksum_value toggle_mask(const struct cipher_label *label, const struct s3 *s3,
                                          struct checksum_value value)
 {

@@ -78,6 +78,10 @@ static size_t body_received(void *arg, const char *data, size_t len)
         const char *piece = NULL;
         size_t piece_len = 0;
         at += multipart_next(&file->parser, data + at, len - at, &piece, &piece_len);
+        /*
+         * If too much follows the file, body_ended() gets ST_OK, and its check_end() reports the
+         * error.
+         */
         if (multipart_overflows(&file->parser) || post_file_exceeds(file, file->size + piece_len)) {
             body_ended(file, file->error ? ST_TOO_LARGE : ST_OK);
             return len;

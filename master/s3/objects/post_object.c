@@ -95,8 +95,10 @@ static void add_expanded(struct buf *out, const char *value, const struct buf *f
     buf_add(out, value, strlen(value) + 1);
 }
 
-/* A field may be repeated only with the same value, so that the policy and the upload cannot see
- * different ones. */
+/*
+ * Copies the form's fields to `fields`, with ${filename} expanded. A field may be repeated only
+ * with the same value, so that the policy and the upload cannot see different ones.
+ */
 static bool expand_fields(struct s3 *s3)
 {
     struct post_object *post = s3->post;
@@ -138,6 +140,7 @@ const char *post_object_credential(const struct s3 *s3)
     return credential ? credential : field(s3, "AWSAccessKeyId");
 }
 
+/* Checks the form's signature of version 4 or 2, and sets s3->signer. An unsigned form passes. */
 static bool check_signature(struct s3 *s3)
 {
     static const char *const v4[] = {"x-amz-signature", "x-amz-credential", "x-amz-algorithm",
@@ -165,6 +168,7 @@ static bool check_signature(struct s3 *s3)
         return refuse_field(s3, S3_InvalidArgument, v4[1],
                             "must be KEY/DAY/REGION/s3/aws4_request, with the day of x-amz-date, "
                             "and x-amz-algorithm must be AWS4-HMAC-SHA256");
+    /* Temporary access keys begin with "ASIA". */
     if ((st == ST_SIGNATURE || st == ST_NO_ACCOUNT) &&
         strncmp(signature.credential, "ASIA", 4) == 0)
         return s3_check(s3, st,
@@ -206,7 +210,7 @@ static bool check_policy(struct s3 *s3)
 
 /* --- The PUT --- */
 
-/* Unlike key_encode(), this leaves nothing but unreserved characters. */
+/* Percent-encodes a value for a query. Unlike key_encode(), it also encodes slashes. */
 static void add_query_value(struct buf *out, const char *text)
 {
     while (*text) {
@@ -295,7 +299,10 @@ static bool translate_field(struct s3 *s3, const struct http_header *given)
     return add_header(s3, given->name, given->value);
 }
 
-/* A key in a header would be ignored, and the file would be stored as plain text. */
+/*
+ * Refuses an encryption key that is sent only as a header. That header would be ignored, and the
+ * file would be stored as plain text.
+ */
 static bool check_place_of_key(struct s3 *s3)
 {
     const char *name = S3_CLIENT_KEY "key", *in_form = field(s3, name);
@@ -321,6 +328,7 @@ static bool build_put(struct s3 *s3)
             return false;
 
     const char *key = field(s3, "key");
+    /* If the host name has the bucket, the path begins only with the slash. */
     key_encode(&post->path, s3->key.bytes, s3->host_bucket[0] ? 1 : s3->bucket_len);
     key_encode(&post->path, key, strlen(key));
     if (!check_memory(s3, &post->headers) || !check_memory(s3, &post->path))
@@ -358,8 +366,10 @@ static void refuse_body(struct s3 *s3, enum multipart_result result)
     s3_refuse(s3, file->error, file->why);
 }
 
-/* The last byte before the file is not accepted. The body is thus certain to pause, and it cannot
- * end before the next sink takes over. */
+/*
+ * Collects the body until the fields are complete. The last byte before the file is not accepted.
+ * The body is thus certain to pause, and it cannot end before the next sink takes over.
+ */
 static size_t fields_received(void *arg, const char *data, size_t len)
 {
     struct s3 *s3 = arg;
@@ -383,7 +393,10 @@ static size_t fields_received(void *arg, const char *data, size_t len)
     return body->len - before;
 }
 
-/* If the connection closes during the pause, the next sink is told again. */
+/*
+ * Refuses a body that ends before the file. If the connection closes during the pause, nothing is
+ * done here, because the next sink is told again.
+ */
 static void fields_ended(void *arg, enum status st)
 {
     struct s3 *s3 = arg;

@@ -32,6 +32,7 @@ void receipt_encode(struct buf *out, const struct receipt *receipt)
     json_close_object(out);
 }
 
+/* Returns false if the checksum is malformed or has an unknown algorithm. It may be absent. */
 static bool read_checksum(struct checksum_value *checksum, const struct json *json)
 {
     const char *name = string_member(json, "algorithm"), *value = string_member(json, "checksum");

@@ -43,7 +43,10 @@ static bool check_bucket(struct s3 *s3)
                   "PutObjectLockConfiguration");
 }
 
-/* `mode` and `until` are both NULL for no retention. `malformed` is the error for bad syntax. */
+/*
+ * Checks a retention, and encodes it into `text`. `mode` and `until` must be given together, and
+ * are both NULL for no retention. `malformed` is the error for bad syntax.
+ */
 static bool read_retention(struct s3 *s3, const char *mode, const char *until,
                            enum s3_error malformed, char text[RETENTION_TEXT])
 {
@@ -103,6 +106,7 @@ bool s3_collect_lock(struct s3 *s3, struct buf *lines)
     return s3_check(s3, st, NULL);
 }
 
+/* Returns true if the retention has this mode, and lasts at least until this date. */
 static bool retention_covers(const struct retention *retention, const char *mode, const char *until)
 {
     uint64_t until_ms;

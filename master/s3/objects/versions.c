@@ -56,6 +56,10 @@ static void refuse_missing_version(struct s3 *s3, enum status st)
     s3_refuse(s3, st == ST_NOT_FOUND ? S3_NoSuchBucket : S3_NoSuchVersion, NULL);
 }
 
+/*
+ * Refuses the read of a delete marker. As in S3, that is a 405 if the request names the marker's
+ * version, and otherwise a 404.
+ */
 static void refuse_marker(struct s3 *s3, const struct stored *marker)
 {
     char date[DATE_SIZE];
@@ -98,7 +102,10 @@ void s3_version_header(const struct s3 *s3, struct version_id id)
         http_reply_header(s3->req, "x-amz-version-id", version_id_text(id, text));
 }
 
-/* S3 reports no ID for an object that is stored while versioning is suspended. */
+/*
+ * S3 reports no ID for an object that is stored while versioning is suspended. After an early 200
+ * (s3_may_take_long()), the headers have been sent already.
+ */
 void s3_changed_headers(const struct s3 *s3)
 {
     if (s3->started)
@@ -118,7 +125,9 @@ bool s3_bypasses_governance(const struct s3 *s3, const char *key, size_t len)
            s3_allows(s3, ACTION_BypassGovernanceRetention, key, len);
 }
 
-/* Even a bucket whose versioning is suspended gets delete markers, which old servers cannot handle.
+/*
+ * Stores the setting. The first time, all servers must support versions. That is so even for
+ * suspending, because such a bucket also gets delete markers, which old servers cannot handle.
  */
 static void versioning_read(struct s3 *s3, const char *text)
 {
