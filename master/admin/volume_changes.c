@@ -83,8 +83,8 @@ struct volume_change {
     enum action action;
     char name[VOLUME_NAME_MAX + 1];
     size_t disk; /* The disk to give up, as numbered by disks_number(), or 0 for none. */
-    unsigned
-        drain_changes; /* The volume's count of drain starts and stops when the request came. */
+    /* How often the volume's drain had been started or stopped when the request arrived. */
+    unsigned drain_changes;
     struct flush_loops flush;
     struct pool_job job;
     struct volume_keys count;

@@ -12,9 +12,10 @@
 /* These are allow lists (allow_list.h) of headers that belong together. */
 #define CONDITIONS "If-Match If-None-Match If-Unmodified-Since "
 /* An operation that uses these headers verifies the checksum, or refuses an unknown algorithm. */
-#define CHECKSUMS    "x-amz-checksum-* x-amz-trailer "
-#define IMPORTING    IMPORT_HEADER " "
-#define LOCKING      S3_LOCK_MODE " " S3_LOCK_UNTIL " " S3_LOCK_LEGAL_HOLD " "
+#define CHECKSUMS "x-amz-checksum-* x-amz-trailer "
+#define IMPORTING IMPORT_HEADER " "
+#define LOCKING   S3_LOCK_MODE " " S3_LOCK_UNTIL " " S3_LOCK_LEGAL_HOLD " "
+/* The encryption key (SSE-C) of the object, and that of a copy's source. */
 #define KEYED        S3_CLIENT_KEY "algorithm " S3_CLIENT_KEY "key " S3_CLIENT_KEY "key-MD5 "
 #define SOURCE_KEYED S3_SOURCE_KEY "algorithm " S3_SOURCE_KEY "key " S3_SOURCE_KEY "key-MD5 "
 #define COPYING                                                                                    \

@@ -1,6 +1,7 @@
 /*
  * Stores a bucket's settings only while the bucket exists. leftovers.h explains the race with
- * DeleteBucket. A change takes these steps:
+ * DeleteBucket. The *number* of a bucket's settings rises with every change, and is 0 if there has
+ * never been one. A change takes these steps:
  *
  * 1. If the bucket has never had settings, it gets empty ones, so that they have a number. In
  *    either case, all shards receive the number.

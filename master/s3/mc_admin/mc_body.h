@@ -28,7 +28,7 @@ struct mc_body {
     uint64_t expires_ms; /* It may be EXPIRES_NEVER. */
     uint64_t quota;
     const struct json *members; /* A list of strings that is not empty. */
-    bool removes;
+    bool removes;               /* The members are removed from the group instead of added. */
 };
 
 /* Fills in a zeroed struct. Returns false and appends to `why` if the text is malformed, or sets a

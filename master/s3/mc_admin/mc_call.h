@@ -65,6 +65,7 @@ static inline const char *mc_detail(const struct mc_call *call, enum account_det
 
 /* --- mc_users.c --- */
 
+/* What an access key is to MinIO: a user has policies, and a service account has a parent. */
 enum mc_kind { MC_MISSING, MC_USER, MC_SERVICE, MC_KEY_WITH_PERMISSIONS };
 
 /* These functions set call->found: to any entry of the table, to an access key, or to a user. */

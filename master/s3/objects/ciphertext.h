@@ -1,6 +1,7 @@
 /*
  * The permission `ciphertext` lets an S3 client back up and restore encrypted objects without their
- * encryption keys. The client reads the stored bytes, and gets the label as user metadata.
+ * encryption keys. The client reads the stored bytes, and gets the object's label
+ * (common/encryption/cipher_label.h) as user metadata.
  *
  * A write whose metadata has a label for the object's own name is a *restore*, and needs the
  * permission. A label for another name is ordinary metadata to access keys without the permission,
@@ -26,6 +27,7 @@ const char *ciphertext_header_name(const char *name);
 /* Returns whether a request's header is a label, which the limit on user metadata ignores. */
 bool ciphertext_is_label(const char *name, const char *value) MUST_CHECK;
 
+/* The verdict on a write. `why` explains `error`. A zeroed struct means an ordinary write. */
 struct restore {
     enum s3_error error;
     char why[OLD_SERVERS_WHY + 64];

@@ -13,7 +13,7 @@ struct encrypting {
     struct cipher_label label;
     unsigned char id[OBJECT_ID_SIZE]; /* The ID in the frames. */
     unsigned part;                    /* The caller sets the number of a part. */
-    uint64_t arrived;
+    uint64_t arrived; /* The bytes that have reached the source; see struct put_operation. */
     struct http_source *source; /* The caller frees it with cipher_source_free(). */
 };
 

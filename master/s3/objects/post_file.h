@@ -18,7 +18,7 @@ struct post_file {
     const struct http_body_sink *sink; /* NULL once its `end` has been called. */
     void *arg;
     bool *freed; /* Set while the sink's `data` runs, to detect that it has freed the file. */
-    bool begun;
+    bool begun;  /* The byte before the file has been skipped. */
     uint64_t size;
 };
 
