@@ -27,6 +27,8 @@ bool account_details_parse_word(char *details[DETAIL_COUNT], char *word)
         if (strcmp(name, account_detail_names[i]) != 0 || details[i])
             continue;
         details[i] = word;
+
+        /* An empty value is valid only as a list of policies. */
         return *word || i == DETAIL_POLICIES;
     }
     return false;
@@ -48,7 +50,8 @@ static void add_words(struct buf *line, char *const details[DETAIL_COUNT])
     }
 }
 
-/* A member's status stays in the disguise, so that an earlier release can disable the member. */
+/* Writes the disguise of a group or a member first, and then the real details. A member's status
+ * stays in the disguise, so that an earlier release can disable the member. */
 void account_details_add_words(struct buf *line, const char *name,
                                char *const details[DETAIL_COUNT])
 {
@@ -67,8 +70,9 @@ void account_details_add_words(struct buf *line, const char *name,
     add_words(line, rest);
 }
 
-/* An earlier release may have narrowed the supposed service account with a document. A user cannot
- * have one, so it is disabled instead. */
+/* Keeps only the status. An earlier release takes a member for a service account, and may have
+ * restricted it with a document. A user cannot have a document, so that member is disabled instead.
+ */
 bool account_details_remove_disguise(const char *name, char *details[DETAIL_COUNT])
 {
     static char disabled[] = STATUS_DISABLED;
@@ -87,6 +91,7 @@ bool account_details_replace_permissions(char *const details[DETAIL_COUNT])
     return details[DETAIL_POLICIES] || details[DETAIL_PARENT] || details[DETAIL_DOCUMENT];
 }
 
+/* Returns whether `text` is NULL, or valid UTF-8 of at most `max` bytes. */
 static bool is_text(const char *text, size_t max)
 {
     size_t left = text ? strlen(text) : 0;
@@ -103,6 +108,7 @@ static bool is_text(const char *text, size_t max)
     return true;
 }
 
+/* Returns NULL, or what is wrong with a comma-separated list of at most `max` names. */
 static const char *check_list(const char *list, size_t max, const char *too_long)
 {
     char entry[POLICY_ENTRY_SIZE];

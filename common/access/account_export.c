@@ -18,6 +18,7 @@
 /* An entry can refer only to entries of earlier kinds. */
 enum kind { POLICY, GROUP, USER, SERVICE_ACCOUNT, KINDS };
 
+/* Returns whether `word` follows a space in the line, before its comment. */
 static bool has_word(const char *line, const char *word)
 {
     size_t len = strlen(word);
@@ -27,6 +28,7 @@ static bool has_word(const char *line, const char *word)
     return false;
 }
 
+/* Returns whether an entry is neither exported nor imported. */
 static bool is_omitted(const struct account_entry *entry)
 {
     return !entry->line || strcmp(entry->name, WEB_SECRET_ENTRY) == 0 ||
@@ -39,7 +41,7 @@ static bool is_same_text(const char *a, const char *b)
     return a && b ? strcmp(a, b) == 0 : a == b;
 }
 
-/* The result is also true if memory runs out. */
+/* Returns whether a service account has this parent. The result is also true if memory runs out. */
 static bool has_children(const struct account_table *table, const char *parent)
 {
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
@@ -57,7 +59,10 @@ void account_export(const struct account_table *table, const char *guards, struc
 {
     buf_addf(out, EXPORT_HEADING "\n%s", guards);
 
-    /* The root's name may equal its secret key, so it appears only if other lines have it too. */
+    /*
+     * The root access key is omitted, but a comment names it if it has service accounts. Its name
+     * may equal its secret key, so the name must not appear unless their lines show it anyway.
+     */
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
         if (!is_omitted(entry))
             buf_addf(out, "%s\n", entry->line);
@@ -73,9 +78,9 @@ void account_export(const struct account_table *table, const char *guards, struc
 
 struct importing {
     struct account_import *import;
-    const char *text; /* The file in UTF-8. */
-    struct account_table saved;
-    struct account_table *table;
+    const char *text;            /* The file in UTF-8. */
+    struct account_table saved;  /* The entries of the file. */
+    struct account_table *table; /* The entries of the store, including those added so far. */
 };
 
 static size_t line_length(const char *line)
@@ -99,8 +104,8 @@ static bool has_line(const char *text, const char *line)
     return false;
 }
 
-/* Compares a policy or a group. A policy may be built in, and a name may be missing on both sides.
- */
+/* Returns whether a policy or a group is the same in the file as in the store. A built-in policy
+ * counts as present. A name that is missing on both sides counts as the same. */
 static bool has_same_details(const struct importing *importing, const char *entry)
 {
     SCOPED_ACCOUNT_TEXT before = {0}, now = {0};
@@ -148,6 +153,7 @@ static bool check_policies_and_groups(const struct importing *importing,
     return check_policies(importing, holder, why);
 }
 
+/* Returns whether `name` was the root access key of the exported store. */
 static bool was_root(const struct importing *importing, const char *name)
 {
     SCOPED_BUF note = BUF_INIT;
@@ -161,7 +167,8 @@ static const char *after_secret(const char *line)
     return line + account_line_length(line, ACCOUNT_SECRET);
 }
 
-/* With another secret key, the parent may be another person. That does not matter if the former
+/* Checks that the parent `name` of a service account means the same as in the exported store. If
+ * its secret key differs, the parent may be another person. That does not matter if the former
  * parent had every permission, like the first access key of each store. */
 static bool check_parent(const struct importing *importing, const char *name, struct buf *why)
 {
@@ -183,7 +190,8 @@ static bool check_parent(const struct importing *importing, const char *name, st
     return false;
 }
 
-/* A new entry must not change what the store's own access keys may do. */
+/* Checks that nothing in the store refers to the new entry's name yet, because a new entry must not
+ * change what the store's own access keys may do. */
 static bool check_name_is_unused(const struct importing *importing, const char *name,
                                  enum kind kind, struct buf *why)
 {
@@ -240,7 +248,8 @@ static void import_entry(struct importing *importing, const struct account_entry
     const struct account_entry *known = account_table_find(importing->table, entry->name);
     SCOPED_BUF why = BUF_INIT;
 
-    /* A credentials file removes an access key without revoking its secret key. */
+    /* The name counts too, because a credentials file can remove an access key without revoking its
+     * secret key. */
     bool was_removed = known && !known->line && kind >= USER;
 
     if (known && known->line) {
@@ -277,7 +286,8 @@ static enum status import_kind(struct importing *importing, enum kind kind)
     return ST_OK;
 }
 
-/* A truncated line could have lost its prefixes, and would then cover all buckets. */
+/* Checks that the file is a complete export, and that the store has its guards. Even `force` does
+ * not accept a truncated export, because a line that has lost its prefixes covers all buckets. */
 static bool check_file(const struct account_import *import, const char *text, struct buf *why)
 {
     if (has_line(text, EXPORT_HEADING) && !has_line(text, EXPORT_END)) {

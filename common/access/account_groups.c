@@ -11,7 +11,8 @@
 
 /* --- Listing --- */
 
-/* Doubles the array whenever its count is a power of two. */
+/* Appends a copy of `name`. The array grows whenever its count is 0 or a power of two, so the list
+ * needs no member for its capacity. */
 static void append(struct group_names *list, const char *name, struct wire_memory *memory)
 {
     if (!(list->count & (list->count - 1))) {
@@ -112,6 +113,7 @@ static void set_listed(struct account_text *text, enum account_detail detail, co
     account_text_set(text, detail, buf_text(&list));
 }
 
+/* Checks the details of a group or a member, and puts its new line into the table. */
 static enum status save(const struct editing *editing, const char *entry,
                         const struct account_text *text)
 {
@@ -164,7 +166,8 @@ static enum status set_members(const struct editing *editing)
     return st;
 }
 
-/* A policy that the group has need not exist, so that a lost policy can be detached. */
+/* Attaches the policies to the group, or detaches them. Returns false if one does not exist. Those
+ * in `old`, the group's former list, need not exist, so that a lost policy can be detached. */
 static bool set_policies(const struct editing *editing, struct account_text *group, const char *old,
                          const struct group_names *policies, bool attaches)
 {
@@ -178,7 +181,8 @@ static bool set_policies(const struct editing *editing, struct account_text *gro
     return true;
 }
 
-/* Like a policy's line, a group's line has a secret key that nobody is told. */
+/* Creates the group or changes it. Like a policy's line, a group's line has a secret key that
+ * nobody is told. */
 static enum status set_group(const struct editing *editing, const char *entry)
 {
     const struct group_change *change = editing->change;
@@ -223,7 +227,8 @@ static enum status remove_group(const struct editing *editing, const char *entry
     return ST_OK;
 }
 
-/* A new group would unlock the members of a lost one, without the Deny that it may have had. */
+/* Checks the name of a new group. It is refused if accounts still name it as their group. Their
+ * group has been lost, and a new one would unlock them without the Deny that it may have had. */
 static bool check_new_name(const struct editing *editing, const char *entry)
 {
     if (strcmp(editing->change->name, "none") == 0) {

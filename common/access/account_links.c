@@ -23,6 +23,10 @@ static void explain_use(const char *used, const char *user, struct buf *why)
                  user, policy_entry_name(used));
 }
 
+/*
+ * Returns false, and appends the reason to `why`, if a line of the table refers to the policy or
+ * group `used`. With `by_groups`, only the lines of groups and their members count.
+ */
 static bool check_unused(const char *used, const struct account_table *table, bool by_groups,
                          struct buf *why)
 {
@@ -140,7 +144,7 @@ void account_links_remove_children(struct account_table *table, const char *pare
             continue;
 
         table->failed |= account_request_find(table, entry->name, &child) != ST_OK;
-        const char *own = child.details[DETAIL_PARENT];
+        const char *own = child.details[DETAIL_PARENT]; /* This entry's own parent. */
         if (own && (parent ? strcmp(own, parent) == 0 : is_removed(table, own)))
             account_table_set(table, entry->name, NULL);
     }

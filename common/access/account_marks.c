@@ -27,6 +27,9 @@ static const char *after_mark(const char *at, const char *mark)
     return at;
 }
 
+/*
+ * Returns whether the text starts with some spelling of "expires=", or of a detail's name and '='.
+ */
 static bool starts_with_detail(const char *at)
 {
     for (enum account_detail i = 0; i < DETAIL_COUNT; i++) {
@@ -44,8 +47,9 @@ static const char *next_word(const char *at)
     return skip_ignored(at);
 }
 
-/* Returns whether the text starts with details, of which one restricts the access key. Others, such
- * as "name=Bill" or "status=active", may well be a comment, and ignoring them grants nothing. */
+/* Returns whether the text starts with details, of which one restricts the access key. An expiry
+ * date does so only if `counts_expiry` is set. Other details, such as "name=Bill" or
+ * "status=active", may well be a comment, and ignoring them grants nothing. */
 static bool starts_with_restriction(const char *at, bool counts_expiry)
 {
     static const char *const restrictions[] = {
@@ -70,8 +74,11 @@ static bool introduces_details(const char *at)
     if (*at != '#')
         return false;
 
-    /* The mark's name may be missing, or be any other word. But people note dates in their
-     * comments, as in "# contract expires=2030-01-01". */
+    /*
+     * A restriction counts even if the mark's name is missing, or is any other word. An expiry date
+     * counts only if no space follows the '#', because people note dates in their comments, as in
+     * "# contract expires=2030-01-01".
+     */
     bool counts_expiry = !text_space(at + 1);
     const char *first = skip_ignored(at + 1);
     if (starts_with_restriction(first, counts_expiry) ||
@@ -100,6 +107,7 @@ static bool misspells_prefix(const char *at, const char *mark)
     return ends_word && !text_equals(at, (size_t)(rest - at), mark);
 }
 
+/* Returns whether the word starts a mistyped mark, which the parser would take for a prefix. */
 static bool starts_false_prefix(const char *word)
 {
     return (*word == '+' && after_mark(word, CREDENTIALS_KEYS_MARK)) ||

@@ -4,6 +4,8 @@
  * Revisions order only the changes of one history. A mirror from the other side of a takeover may
  * have any revision, so a revision can be a reason to refuse an edit, but never shows that there is
  * one.
+ *
+ * account_stamp.h defines a mirror's *stamp* and *base*.
  */
 #include "common/access/account_merge.h"
 
@@ -39,7 +41,7 @@ struct merge {
      * had. A table that has removed or revoked anything is not taken for such a new one. */
     bool is_of_lost_table;
     bool has_revoked_root; /* The mirror's root key is ignored, so the stored one stays. */
-    size_t accounts;
+    size_t accounts;       /* The number of accounts in the file so far. */
 };
 
 bool account_line_is_root(const char *line)
@@ -48,6 +50,7 @@ bool account_line_is_root(const char *line)
     return last_word && strcmp(last_word + 1, ACCOUNT_ROOT_MARK) == 0;
 }
 
+/* Adds the name to those for which the table has not followed the file. */
 static void refuse(const struct merge *merge, const char *name)
 {
     struct buf *names = &merge->table->refused;
@@ -55,19 +58,29 @@ static void refuse(const struct merge *merge, const char *name)
         buf_addf(names, "%s'%s'", names->len ? ", " : "", name);
 }
 
+/*
+ * Returns whether the table has changed this name since the mirror was written. A name without an
+ * entry may have been removed and forgotten as late as the table's horizon.
+ */
 static bool has_changed_since_stamp(const struct merge *merge, const char *name)
 {
     const struct account_entry *entry = account_table_find(merge->table, name);
     return (entry ? entry->revision : merge->table->horizon) > merge->stamp.revision;
 }
 
-/* The store has not made this change, so only the file's side had it. */
+/* Handles a difference between the mirror and the table that does not apply. If the store has
+ * changed that name since, the mirror is merely outdated. Otherwise the name is reported, because
+ * the mirror has a change that the store never made. */
 static void refuse_unless_outdated(const struct merge *merge, const char *name)
 {
     if (!has_changed_since_stamp(merge, name))
         refuse(merge, name);
 }
 
+/*
+ * Returns whether the entry is a policy that no file may remove, because the built-in policy of the
+ * same name would take its place for someone.
+ */
 static bool must_stay(const struct account_table *table, const char *name)
 {
     return web_session_relies_on(table, name) || account_links_group_relies_on(table, name);
@@ -75,12 +88,17 @@ static bool must_stay(const struct account_table *table, const char *name)
 
 /* --- A file without a stamp --- */
 
+/* Returns whether the entry still has the line that a file without a stamp gave it. */
 static bool is_as_imported(const struct account_entry *entry)
 {
     return entry->line && (entry->imported == account_line_digest(entry->line, ACCOUNT_LINE) ||
                            entry->imported == account_overrides_digest(entry->line));
 }
 
+/*
+ * Returns whether `line` would bring back a revoked secret key. It does not if the stored account
+ * has that secret key now. The anonymous account has no secret key.
+ */
 static bool revives_secret(const struct merge *merge, const char *name, const char *line)
 {
     const char *stored = account_table_line(merge->table, name);
@@ -88,12 +106,15 @@ static bool revives_secret(const struct merge *merge, const char *name, const ch
            !(stored && account_lines_match(stored, line, ACCOUNT_SECRET));
 }
 
-/* Notes a line, and returns whether it is to be applied. The names of a store's first mirror count
- * as listed, so that an imported file can take that mirror's place. */
+/* Records the digest of a line in its entry, and returns whether the line is to be applied. That is
+ * so if it differs from the last import, and revives no revoked secret key. The names of a store's
+ * first mirror count as listed, so that an imported file can take that mirror's place. */
 static bool import_line(const struct merge *merge, const char *name, const char *line)
 {
     struct account_table *table = merge->table;
     struct account_entry *entry = account_table_find(table, name);
+
+    /* A mirror without a stamp does not bring back a removed account. */
     if (merge->source == SOURCE_MIRROR && entry && !entry->line)
         return false;
     entry = account_table_find_or_add(table, name);
@@ -116,8 +137,8 @@ static bool import_line(const struct merge *merge, const char *name, const char 
     return is_new;
 }
 
-/* An imported file may add a line again that it has removed itself, but not one that was removed or
- * replaced by other means. */
+/* Removes an entry that the imported file had before, but has no longer. The file may later add
+ * that line again, unless it had been removed or replaced by other means. */
 static void import_absence(const struct merge *merge, struct account_entry *entry)
 {
     if (merge->source != SOURCE_IMPORT || !entry->was_listed)
@@ -174,7 +195,8 @@ static void replace_secret(const struct merge *merge, const char *name, const ch
         account_table_set(merge->table, name, rotated.data);
 }
 
-/* A new secret key revokes the old one, so it applies even if the account has changed otherwise. */
+/* Applies an edited line if the account is still as the editor saw it. Otherwise only the line's
+ * secret key may apply, because a new secret key revokes the old one. */
 static void request_edit(const struct merge *merge, const char *name, const char *line)
 {
     const char *stored = account_table_line(merge->table, name);
@@ -191,6 +213,11 @@ static void request_edit(const struct merge *merge, const char *name, const char
         refuse(merge, name);
 }
 
+/*
+ * Handles a line of a mirror. If it differs from the table, it is an edit, or replaces the stored
+ * line, or is ignored; see enum rules. The mirror of a lost table adds the names that this table
+ * lacks.
+ */
 static void mirror_line(const struct merge *merge, const char *name, const char *line)
 {
     const struct account_entry *entry = account_table_find(merge->table, name);
@@ -206,7 +233,9 @@ static void mirror_line(const struct merge *merge, const char *name, const char 
         refuse_unless_outdated(merge, name);
 }
 
-/* A removal applies to the secret key that the editor saw, whatever else has changed since. */
+/* Handles a stored account that the mirror lacks. If the mirror's base had it, the editor has
+ * removed it. That removal applies to the secret key that the editor saw, whatever else has changed
+ * since. */
 static void mirror_absence(const struct merge *merge, const struct account_entry *entry)
 {
     if (merge->has_revoked_root && account_line_is_root(entry->line))
@@ -236,6 +265,10 @@ static bool replaces_table(const struct merge *merge)
            (table->is_doubtful || account_table_is_provisional(table));
 }
 
+/*
+ * Sets `is_known` and `is_of_lost_table`. The table counts as a new one if it has no trace of a
+ * removal, and all its entries are newer than the mirror.
+ */
 static void examine_history(struct merge *merge)
 {
     const struct account_table *table = merge->table;
@@ -262,13 +295,19 @@ static enum rules choose_rules(const struct merge *merge)
     return merge->is_known ? RULES_REVISIONS : RULES_NONE;
 }
 
+/*
+ * Returns whether the line may be stored. In a full table, it may only replace a line that is at
+ * least as long.
+ */
 static bool has_space_for(const struct account_table *table, const char *name, const char *line)
 {
     const char *stored = account_table_line(table, name);
     return !table->size_limit || (stored && strlen(line) <= strlen(stored));
 }
 
-/* Returns whether a line without groups would replace a member that the file has not written. */
+/* Returns whether a file without a stamp would take a member out of its groups with this line,
+ * which has none. That does not count if the same file wrote the stored line, or if the line has
+ * not changed since the last import. */
 static bool ends_membership(const struct merge *merge, const char *name, const char *line)
 {
     const struct account_entry *entry = account_table_find(merge->table, name);
@@ -283,8 +322,9 @@ static bool ends_membership(const struct merge *merge, const char *name, const c
     return account_request_find(merge->table, name, &stored) || stored.details[DETAIL_GROUPS];
 }
 
-/* Every start of `larder server` writes its root key into the mirror, so a revoked one is no
- * request. That program reports it. */
+/* Applies one line under the chosen rules. A revoked root key is ignored without a refusal, because
+ * every start of `larder server` writes its root key into the mirror, and that program reports it.
+ */
 static void merge_line(struct merge *merge, const struct account *given,
                        struct account_text *account, const char *line)
 {
@@ -313,8 +353,9 @@ static void merge_line(struct merge *merge, const struct account *given,
     }
 }
 
-/* An earlier release may have changed the parts of a line that its details replace, or stored a
- * mistyped mark. The stored line would then never equal the normalized one of a mirror. */
+/* Rewrites the stored line of `name` in its normalized form, so that it can be compared with the
+ * file's line `given`. An earlier release may have changed the parts of a line that its details
+ * replace, or stored a mistyped mark. The two lines would then never be equal. */
 static void normalize_stored(struct account_table *table, const char *name, const char *given)
 {
     const char *stored = account_table_line(table, name);
@@ -335,6 +376,7 @@ static void normalize_stored(struct account_table *table, const char *name, cons
         account_table_import(table, name, line.data);
 }
 
+/* Handles one account of the file, and marks its entry as `in_file`. */
 static void merge_account(void *arg, const struct account_line *given)
 {
     struct merge *merge = arg;
@@ -367,6 +409,10 @@ static void merge_account(void *arg, const struct account_line *given)
     table->failed |= !buf_ok(&line);
 }
 
+/*
+ * Handles the entries that the file lacks: either the overrides (account_overrides.h), or all the
+ * others.
+ */
 static void merge_absences(const struct merge *merge, bool of_overrides)
 {
     for (struct account_entry *entry = merge->table->first; entry; entry = entry->next) {

@@ -27,6 +27,7 @@ static void list_overrides(const struct account_table *table, const struct accou
     }
 }
 
+/* Brings DETAIL_OVERRIDES up to date in one line. Returns false if memory runs out. */
 static bool update_entry(struct account_table *table, const char *name)
 {
     SCOPED_ACCOUNT_TEXT account = {0};
@@ -53,6 +54,7 @@ static bool update_entry(struct account_table *table, const char *name)
     return buf_ok(&line);
 }
 
+/* Returns whether the entry has a line that has changed since the last commit. */
 static bool has_changed(const struct account_table *table, const struct account_entry *entry)
 {
     return entry->line && entry->revision > table->revision;

@@ -18,7 +18,8 @@
     "action|access_key|secret_key|permissions|prefixes|expires|rotate|force|"                      \
     "policy|policies|parent|status|name|description|dialect|document|groups"
 
-/* A mistyped member, such as "prefix", must not give access to all keys. */
+/* Clears the flag at `arg` if the member is unknown. A mistyped member, such as "prefix", must not
+ * give access to all keys. The second test refuses upper case, which text_choice() would accept. */
 static void check_member(void *arg, const char *name, const struct json *value UNUSED)
 {
     bool *all_known = arg;
@@ -158,6 +159,9 @@ static void count_account(void *arg, const struct account_line *line)
     census->key_managers += account_may(line->account, RIGHT_KEYS, "/", 1);
 }
 
+/*
+ * Adds the table's accounts to `census`. Returns false if a line is invalid, or if memory runs out.
+ */
 static bool count(struct census *census, const struct account_table *table, struct buf *why)
 {
     SCOPED_BUF lines = BUF_INIT;
@@ -182,9 +186,8 @@ static bool read_old(const struct account_request *request, const char *present,
     return true;
 }
 
-/* With `force`, adding the same account again succeeds, so that a client can repeat its request. A
- * new account does not adopt the service accounts that an earlier one of its name has left behind.
- */
+/* Adds, changes or removes the entry. With `force`, adding the same account again succeeds, so that
+ * a client can repeat its request. */
 static enum status edit(const struct account_request *request, struct account_table *table,
                         struct buf *why)
 {
@@ -214,6 +217,10 @@ static enum status edit(const struct account_request *request, struct account_ta
         st = ST_CONDITION;
     }
 
+    /*
+     * A removed account takes its service accounts with it. A new account does not adopt those that
+     * an earlier one of its name has left behind.
+     */
     if (!st && (!present || request->action == ACCOUNT_REMOVE))
         account_links_remove_children(table, name);
     if (!st && !(present && request->action == ACCOUNT_ADD))
@@ -224,8 +231,8 @@ static enum status edit(const struct account_request *request, struct account_ta
     return st;
 }
 
-/* A request need not stem from account_request_parse(), so nothing in it may add words to a line.
- */
+/* Returns NULL, or why the request is invalid. It need not stem from account_request_parse(), so
+ * this checks again that its name and secret key cannot add words to a line. */
 static const char *check_request(const struct account_request *request)
 {
     const struct account_text *wanted = &request->wanted;

@@ -28,6 +28,10 @@ static void count_member(void *count, const char *name UNUSED, const struct json
     ++*(size_t *)count;
 }
 
+/*
+ * Returns whether the request has the table's revision, and a secret key for exactly those access
+ * keys that `others` does not hide.
+ */
 static bool is_current(const struct json *request, const struct account_table *table,
                        const struct account_table *others)
 {
@@ -46,7 +50,8 @@ static bool is_current(const struct json *request, const struct account_table *t
     return given == needed && json_unsigned(request, ROTATION_REVISION) == table->revision;
 }
 
-/* Copies the former line to `old`. Returns ST_BAD_REQUEST if the secret key is invalid or old. */
+/* Gives the entry a new secret key, and keeps the former line in `old` for revoke_old(). Returns
+ * ST_BAD_REQUEST if the secret key is invalid, revoked or unchanged. */
 static enum status replace_secret(struct account_table *table, const struct account_entry *entry,
                                   const char *secret, struct account_table *old)
 {

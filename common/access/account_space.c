@@ -12,8 +12,9 @@ enum { GENERATED_SECRET_MAX = 40 }; /* mc generates secret keys of this length. 
 unsigned account_space_percent(const struct account_table *table, size_t limit)
 {
     size_t size = 0;
+    /* The samples stand for the numbers before a stored line (account_table.c), and its newline. */
     for (const struct account_entry *entry = table->first; entry; entry = entry->next)
-        if (entry->line) /* These are the numbers before the line, and the line's end. */
+        if (entry->line)
             size += strlen(entry->line) + sizeof "1234567890123 0 0 " +
                     (entry->imported ? sizeof "234567890123456789" : 0);
     return (unsigned)(size * 100 / limit);
@@ -47,7 +48,8 @@ size_t account_space_demand(const struct account_table *table)
     return demand;
 }
 
-/* An ordinary user stays, because an admin may extend it. */
+/* Returns whether the entry is a service account that expired long ago, and has not changed since
+ * the last commit. An ordinary user stays, because an admin may extend it. */
 static bool is_obsolete(const struct account_table *table, const struct account_entry *entry,
                         uint64_t now_ms)
 {

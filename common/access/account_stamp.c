@@ -25,6 +25,10 @@ static const char *read_stamp(const char *line, bool may_be_mistyped, uint64_t *
     return has_digests || !may_be_mistyped ? at : NULL;
 }
 
+/*
+ * Finds the stamp with the lowest revision, and returns the text after that revision. If there is
+ * none, `*oldest` is 0.
+ */
 static const char *find_oldest(const char *text, bool may_be_mistyped, uint64_t *oldest)
 {
     const char *rest = "";
@@ -66,6 +70,8 @@ static int by_number(const void *a, const void *b)
 bool account_stamp_parse(struct account_stamp *stamp, const char *text)
 {
     const char *at = find_stamp(text, &stamp->revision);
+
+    /* Each digest takes at least a space and one digit. */
     stamp->digests = calloc(strcspn(at, "\r\n") / 2 + 1, sizeof *stamp->digests);
     if (!stamp->digests)
         return false;

@@ -17,12 +17,13 @@
 #include "common/base/hashes/crypto.h"
 #include "common/base/text.h"
 
+/* The revision of an entry that has changed since the last commit. */
 #define UNCOMMITTED UINT64_MAX
 
 enum {
     REMOVALS_MAX = 2000, /* The number of removed names and secret keys that the table remembers. */
     REVOCATION_SIZE = sizeof "#0123456789abcdef",
-    STEP_SPREAD = 1000
+    STEP_SPREAD = 1000 /* See next_revision(). */
 };
 
 /* --- Lines --- */
@@ -44,6 +45,8 @@ uint64_t account_line_digest(const char *line, enum account_part part)
     unsigned char digest[SHA256_SIZE];
     if (!crypto_digest(CRYPTO_SHA256, line, account_line_length(line, part), digest))
         return 0;
+
+    /* The lowest bit is set, so that no digest is 0. */
     return big_endian_decode(digest, sizeof(uint64_t)) | 1;
 }
 
@@ -121,6 +124,7 @@ void account_table_import(struct account_table *table, const char *name, const c
     table->failed |= line && !entry->line;
 }
 
+/* Writes and returns "#DIGEST", the name of the entry that revokes the secret key of this line. */
 static const char *name_revocation(const char *line, char name[REVOCATION_SIZE])
 {
     (void)snprintf(name, REVOCATION_SIZE, "#%016" PRIx64,
@@ -211,6 +215,10 @@ bool account_table_parse(struct account_table *table, const char *text)
     return ok;
 }
 
+/*
+ * Returns whether the entry records a removal or a revocation that the stored form may drop. A name
+ * that the last imported file had stays, and so does a lasting revocation.
+ */
 static bool is_forgettable(const struct account_entry *entry)
 {
     return !entry->line && !entry->was_listed && !(*entry->name == '#' && entry->imported);
@@ -218,6 +226,7 @@ static bool is_forgettable(const struct account_entry *entry)
 
 size_t account_table_spare_revocations(const struct account_table *table, size_t limit)
 {
+    /* The samples stand for the numbers before a stored line, without and with a digest. */
     const size_t numbers = sizeof "1234567890123 0 0 ", digest = sizeof "234567890123456789";
     size_t size = 2 * numbers, spare = REMOVALS_MAX;
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
@@ -248,6 +257,10 @@ static uint64_t forget_until(const struct account_table *table, size_t kept)
     return low;
 }
 
+/*
+ * Appends the stored form with at most `removals` forgettable entries, and raises the table's
+ * horizon to cover those that it leaves out.
+ */
 static void format(struct account_table *table, size_t removals, struct buf *out)
 {
     uint64_t forgotten = forget_until(table, removals);
@@ -266,8 +279,9 @@ bool account_table_is_provisional(const struct account_table *table)
     return !table->revision || table->revision == table->horizon + 1;
 }
 
-/* A step of one marks a provisional table. If the clock is behind, the steps vary, so that the two
- * sides of a takeover are unlikely to arrive at the same revision. */
+/* Returns the revision for a commit, which is normally the time. A step of exactly one marks a
+ * provisional table, so all other steps are larger. If the clock is behind, the steps vary, so that
+ * the two sides of a takeover are unlikely to arrive at the same revision. */
 static uint64_t next_revision(const struct account_table *table, uint64_t now_ms)
 {
     if (table->follows_mirror)

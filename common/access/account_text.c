@@ -66,6 +66,7 @@ void account_text_mark_permissions(struct account_text *account)
         buf_adds(&account->prefixes, " " DETAILS_PREFIX);
     }
 
+    /* A mark is a prefix, so an account that covers all keys now needs an explicit "/". */
     if (account->permissions & RIGHT_CIPHERTEXT) {
         account->permissions &= ~(unsigned)RIGHT_CIPHERTEXT;
         buf_addf(&account->prefixes, "%s " CREDENTIALS_CIPHERTEXT_MARK,
@@ -89,6 +90,10 @@ static bool gives_permissions(const struct account_text *wanted)
     return wanted->permissions && wanted->permissions != RIGHT_POLICY;
 }
 
+/*
+ * Returns NULL, or why the account cannot switch in this way between having permissions, policies
+ * and a parent. `old` has no permissions if the account is new.
+ */
 static const char *check_change_of_kind(const struct account_text *wanted,
                                         const struct account_text *old)
 {
@@ -116,6 +121,10 @@ static const char *check_change_of_kind(const struct account_text *wanted,
     return NULL;
 }
 
+/*
+ * Returns NULL, or the reason for a refusal if the account would be in a group without having a
+ * list of policies.
+ */
 static const char *check_membership(const struct account_text *wanted,
                                     const struct account_text *old)
 {
@@ -129,8 +138,6 @@ static const char *check_membership(const struct account_text *wanted,
                  "its groups, add '--group none'";
 }
 
-/* An account with only the metrics permission has no prefixes, which would otherwise mean all keys.
- */
 const char *account_text_check_change(const struct account_text *wanted,
                                       const struct account_text *old)
 {
@@ -141,6 +148,10 @@ const char *account_text_check_change(const struct account_text *wanted,
     if (why || wanted->details[DETAIL_POLICIES])
         return why;
 
+    /*
+     * An account with only the metrics permission has no prefixes. With any other permission,
+     * having no prefixes means all keys.
+     */
     if (permissions == RIGHT_METRICS && wanted->prefixes.len)
         return "the metrics permission alone covers no keys, so it takes no buckets or prefixes";
     if (permissions != RIGHT_METRICS && old->permissions == RIGHT_METRICS && !wanted->prefixes.len)
@@ -149,7 +160,9 @@ const char *account_text_check_change(const struct account_text *wanted,
     return NULL;
 }
 
-/* Returns whether the account has any details after the change. */
+/* Fills `details` with pointers to the values after the change, and returns whether there are any.
+ * The dialect is replaced together with the document, and giving permissions removes the policies.
+ * The value "enabled" clears the status. "" clears the other details, except the policies. */
 static bool combine_details(char *details[DETAIL_COUNT], const struct account_text *wanted,
                             const struct account_text *old)
 {
@@ -198,6 +211,8 @@ void account_text_compose(struct buf *line, const char *name, const struct accou
     buf_addf(line, "%s ", name);
     credentials_add_secret(line, anonymous ? "-" : secret);
     buf_addc(line, ' ');
+
+    /* The keys permission is written as a mark after the prefixes. */
     credentials_add_permissions(line, marked.permissions & ~(unsigned)RIGHT_KEYS);
     add_expiry(line, ',', has_details ? DETAILS_GUARD_MS : expires_ms);
     buf_adds(line, buf_text(&marked.prefixes));
@@ -267,6 +282,10 @@ static bool parse_permissions(struct account_text *account, const struct json *l
     return !list || json_is_list(list);
 }
 
+/*
+ * Reads the prefixes, and turns the marks among them back into permissions. The other permissions
+ * must have been read already.
+ */
 static bool parse_prefixes(struct account_text *account, const struct json *list)
 {
     char bytes[KEY_MAX];
@@ -326,6 +345,7 @@ static bool parse_details(struct account_text *account, const struct json *json)
         }
     }
 
+    /* Undo what account_text_mark_permissions() does to RIGHT_POLICY. */
     if (account_details_replace_permissions(account->details) &&
         strcmp(buf_text(&account->prefixes), " " DETAILS_PREFIX) == 0) {
         account->permissions = RIGHT_POLICY;

@@ -131,6 +131,10 @@ static void add_values(struct buf *out, const struct http_head *head, const char
     }
 }
 
+/*
+ * Appends the canonical path, a newline, and the canonical query without the signature itself.
+ * Returns false if the path or the query is invalid.
+ */
 static bool add_target(struct buf *out, const struct http_head *head)
 {
     char path[HTTP_URI_MAX];

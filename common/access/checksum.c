@@ -240,6 +240,7 @@ enum status checksum_end(struct checksum *sum, struct checksum_value *result)
     unsigned char bytes[SHA256_SIZE];
     size_t size = algorithms[sum->algorithm].size;
     if (!sum->hash) {
+        /* A CRC of 32 bits is shifted, so that it lands in the first four bytes. */
         uint64_t big_endian = htobe64(size == 4 ? sum->crc << 32 : sum->crc);
         memcpy(bytes, &big_endian, sizeof big_endian);
     } else if (!crypto_hash_end(sum->hash, bytes)) {

@@ -102,6 +102,7 @@ bool credentials_edit_line(struct buf *out, const struct buf *content, unsigned 
 
     buf_add(out, file.bytes, from);
     if (line) {
+        /* The file's last line may lack its line ending. */
         if (from > file.start && unit_at(&file, from - file.width) != file.separator)
             add_encoded(out, &file, file.line_ending);
         add_encoded(out, &file, line);

@@ -47,6 +47,8 @@ struct digests {
 static bool read_value(char base64[DIGEST_TEXT], size_t size, const char *text)
 {
     size_t digits = (size * 8 + 5) / 6, len = strspn(text, "0123456789abcdefABCDEF");
+
+    /* Try the hexadecimal form first. `digits` is the length of the base64 without its padding. */
     if (size == sizeof(uint32_t) && len && len <= 2 * size && strchr(", \t", text[len])) {
         uint32_t crc = htobe32((uint32_t)strtoul(text, NULL, 16));
         (void)base64_encode(base64, &crc, size);
@@ -204,6 +206,8 @@ static enum status check_one(struct digests *digests, size_t algorithm)
         text[base64_encode(text, bytes, algorithms[algorithm].size)] = 0;
         actual = text;
     }
+
+    /* Only the length of `expected` is compared, because it has no padding. */
     return strncmp(expected, actual, strlen(expected)) == 0 ? ST_OK : ST_CHECKSUM;
 }
 

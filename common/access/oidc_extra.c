@@ -50,6 +50,10 @@ static bool set(const struct option_spec *option, const char *value)
     return *text != NULL;
 }
 
+/*
+ * Applies a word such as "audience=A" to the option of the same name, here --oidc-audience. A flag
+ * must not have a value, and every other option must have one.
+ */
 static bool apply_word(struct oidc_options *extra, const char *word, struct buf *why)
 {
     const struct option_spec specs[] = {OIDC_OPTION_SPECS(*extra)};
@@ -96,6 +100,7 @@ static bool read_item(struct oidc_options *extra, const char *item, struct buf *
     return true;
 }
 
+/* Derives the issuer's `id` from its URL and its client ID. */
 static bool set_id(struct oidc_options *extra, struct buf *why)
 {
     unsigned char digest[SHA256_SIZE];
@@ -125,7 +130,10 @@ static bool add_item(struct oidc_options *options, const char *item, struct buf 
     if (!read_item(added, item, why) || !set_id(added, why))
         return false;
 
-    /* An item with the URL and client ID of an earlier one adds to that one. */
+    /*
+     * An item with the URL and client ID of an earlier one adds to that one. The new element is
+     * freed, and the item is read again into the earlier element.
+     */
     for (struct oidc_options *same = options->next; same != added; same = same->next)
         if (!strcmp(same->id, added->id)) {
             oidc_extra_free(last);

@@ -92,8 +92,8 @@ bool oidc_options_allow_url(const struct oidc_options *options, const char *url)
                                 (is_http_on_loopback(options->issuer) && is_http_on_loopback(url)));
 }
 
-/* Keycloak names itself by the host that each client has called, and its path tells realms apart.
- */
+/* With --oidc-other-address, the same path on any host is enough. Keycloak names itself by the host
+ * that each client has called, and its path tells realms apart. */
 bool oidc_options_name_issuer(const struct oidc_options *options, const char *announced,
                               const char *iss)
 {
@@ -129,6 +129,7 @@ void oidc_normalize_issuer(char *url)
 
 /* --- Checks --- */
 
+/* Removes the white space around a text option. If nothing is left, the option becomes NULL. */
 static void trim(char **option)
 {
     const char *text = *option ? text_trim(*option) : "";
@@ -167,8 +168,8 @@ static bool check_urls(const struct oidc_options *options, struct buf *why)
     return true;
 }
 
-/* A subject cannot have a plain '=', because the list's commas would then split a name such as
- * "CN=a,OU=b" into two valid items. */
+/* Checks the options that name policies. A subject cannot have a plain '=', because the list's
+ * commas would then split a name such as "CN=a,OU=b" into two valid items. */
 static bool check_grants(const struct oidc_options *options, struct buf *why)
 {
     for (size_t i = 0; i < options->policies.count; i++) {

@@ -21,13 +21,13 @@
 enum proof { NO_PROOF, BODY_HASH, CHUNK_SIGNATURES, TRAILER_SIGNATURE, ALL_SIGNED };
 
 struct payload {
-    struct http_source source;
+    struct http_source source; /* It comes first, so that a source can be cast to its payload. */
     struct http_request *req;
     struct http_source *origin; /* If not NULL, it supplies the body instead of `req`. */
     /* The caller's sink, or NULL once its `end` has been called. */
     const struct http_body_sink *sink;
     void *arg;
-    bool begun;
+    bool begun;  /* The caller has started to read the source. */
     bool *freed; /* Set while the sink's `data` runs, to detect that it has freed the payload. */
     uint64_t delivered; /* The number of bytes that the sink has consumed. */
     bool framed;        /* The body is aws-chunked. */
@@ -45,6 +45,10 @@ struct payload {
     const char *why; /* An explanation of the error that the sink received, or NULL. */
 };
 
+/*
+ * Checks the signature of the chunk that has just ended, or of the trailers. This also resets the
+ * hash for the bytes that follow.
+ */
 static enum status check_signature(struct payload *p, bool trailer)
 {
     unsigned char digest[SHA256_SIZE];
@@ -69,6 +73,8 @@ static enum status read_trailing_checksum(struct payload *p, const char *name, c
 static enum status handle_trailer(struct payload *p)
 {
     const char *name = p->chunk.name, *value = p->chunk.value;
+
+    /* No trailer may follow the trailers' signature. */
     if (p->proof == ALL_SIGNED)
         return ST_INCOMPLETE;
 
@@ -97,6 +103,7 @@ static enum status handle_framing(struct payload *p, char byte)
 {
     switch (aws_chunk_next(&p->chunk, byte)) {
     case AWS_CHUNK_MORE:
+        /* Refuse a chunk that would exceed the announced length, before the sink gets any of it. */
         return p->source.length >= 0 && p->chunk.left > (uint64_t)p->source.length - p->delivered
                    ? ST_INCOMPLETE
                    : ST_OK;
@@ -117,6 +124,7 @@ static enum status check_body(struct payload *p)
     if (lacks_chunks || has_wrong_length || lacks_trailer)
         return ST_INCOMPLETE;
 
+    /* In a signed body, trailers have arrived without their signature. */
     if (p->proof == TRAILER_SIGNATURE)
         return ST_SIGNATURE;
     if (p->proof == BODY_HASH) {
@@ -228,7 +236,8 @@ static void source_resume(struct http_source *source)
 
 /* --- Headers that describe the body --- */
 
-/* Determines from x-amz-content-sha256 how the body is framed and signed. */
+/* Determines from x-amz-content-sha256 how the body is framed and signed. Chunk signatures are
+ * verified only if the request itself was authenticated with a version 4 signature. */
 static enum status read_proof(struct payload *p, const struct http_head *head)
 {
     const char *form = http_head_header(head, "x-amz-content-sha256");
@@ -297,6 +306,7 @@ static enum status read_checksum(struct payload *p, const struct http_head *head
         return ST_BAD_REQUEST;
     }
 
+    /* A single body cannot have a composite checksum. */
     if (p->expected.value.parts)
         return ST_CHECKSUM;
     return checksum_begin(&p->checksum, p->expected.value.algorithm);

@@ -59,6 +59,8 @@ static void add_strict_json(struct buf *out, const char *text)
         }
 
         quoted ^= *at == '"';
+
+        /* Drop a comma that precedes a closing bracket or brace. */
         const char *next = !quoted && *at == ',' ? at + 1 + strspn(at + 1, SPACE) : "";
         if (*next != ']' && *next != '}')
             buf_addc(out, *at);
@@ -106,7 +108,8 @@ static void check_expiration(struct check *c, const char *text, uint64_t now_ms)
 
 /* --- Conditions --- */
 
-/* A Content-Type may be a list, of which browsers use the last item. Every item must match. */
+/* Returns whether the value of the field `name` starts with `prefix`. A Content-Type may be a list,
+ * of which browsers use the last item, so each of its items must start with `prefix`. */
 static bool starts_with(const char *name, const char *value, const char *prefix)
 {
     bool is_list = !strcasecmp(name, "Content-Type");
@@ -122,8 +125,8 @@ static bool starts_with(const char *name, const char *value, const char *prefix)
     return false;
 }
 
-/* A missing field counts as empty. The message is logged, so it hides an encryption key and its
- * MD5. */
+/* Checks one condition, and notes that its field is covered. A missing field counts as empty. The
+ * message is logged, so it hides an encryption key and its MD5. */
 static void match(struct check *c, bool exact, const char *name, const char *expected)
 {
     const char *value = multipart_field(c->fields, name);
@@ -178,6 +181,10 @@ static void limit_size(struct check *c, const struct json *condition)
         c->verdict->max_size = max;
 }
 
+/*
+ * Applies a condition in the form of a list. Returns false only if the list has no known form, and
+ * not if the condition is unmet.
+ */
 static bool check_list(struct check *c, const struct json *condition)
 {
     enum { EQ, STARTS_WITH, RANGE };
@@ -215,6 +222,7 @@ static void check_conditions(struct check *c, const struct json *conditions)
     }
 }
 
+/* Refuses the form if it has a field that needs a condition, but has none. */
 static void check_coverage(struct check *c)
 {
     struct http_header field;

@@ -39,6 +39,7 @@ static const char *const ticket_kinds[] = {
 
 /* --- What is signed --- */
 
+/* The parts of a request that a proof covers. */
 struct subject {
     const char *kind, *method, *path, *query;
     size_t path_len, query_len;
@@ -47,6 +48,7 @@ struct subject {
     uint64_t until; /* The expiry time, in seconds since 1970. */
 };
 
+/* Describes a request for a signature that is made now, and so expires in LIFETIME_S. */
 static struct subject subject_of(const struct http_head *head)
 {
     return (struct subject){.kind = "request",
@@ -59,6 +61,7 @@ static struct subject subject_of(const struct http_head *head)
                             .until = loop_wall_ms() / 1000 + LIFETIME_S};
 }
 
+/* Returns whether a request's signature covers the header with this name. */
 static bool is_covered(const char *name)
 {
     if (strncasecmp(name, HEADER_PREFIX, 7) == 0)
@@ -112,7 +115,8 @@ static bool split_ticket(const char *query, size_t *len, char proof[PROOF_SIZE])
     return true;
 }
 
-/* No text that prove() signs begins with this prefix. */
+/* Derives a key as the HMAC of "derive PURPOSE". No text that prove() signs begins with "derive",
+ * so a proof can never reveal such a key. */
 static bool derive(const unsigned char from[SHA256_SIZE], const char *purpose,
                    unsigned char derived[SECRET_DERIVED_SIZE])
 {
@@ -157,6 +161,7 @@ void secret_add_ticket(struct buf *url, enum ticket_for target, const struct htt
     if (split_ticket(s.query, &s.query_len, proof) && strtoull(proof, NULL, 10) < s.until)
         s.until = strtoull(proof, NULL, 10);
 
+    /* Describe the request that `url` stands for, without any ticket that `url` has already. */
     s.kind = ticket_kinds[target];
     s.headers = NULL;
     s.path = strchrnul(url->data + strlen("https://"), '/');
@@ -175,8 +180,9 @@ void secret_add_ticket(struct buf *url, enum ticket_for target, const struct htt
     buf_addf(url, "%c" TICKET "%s", s.query_len ? '&' : '?', proof);
 }
 
-/* The holder is a second parameter of the ticket's name, because older masters refuse a write with
- * an unknown parameter. secret_add_ticket() replaces the empty ticket that follows it. */
+/* The holder is stored as a second parameter with the ticket's name, "larder-ticket=for.NAME",
+ * because older masters refuse a write with an unknown parameter. An empty ticket follows it, which
+ * secret_add_ticket() replaces. */
 #define HOLDER TICKET "for."
 
 void secret_add_holder(struct buf *url, const char *access_key)
@@ -220,6 +226,8 @@ const char *secret_refusal(const struct http_head *head, enum ticket_for server)
     char given[PROOF_SIZE] = "", expected[PROOF_SIZE] = "";
     const char *signature = http_head_header(head, HEADER_SIGNATURE);
     struct subject s = subject_of(head);
+
+    /* A proof is also accepted if the sender's clock is up to LIFETIME_S ahead. */
     uint64_t now = s.until - LIFETIME_S, latest = s.until + LIFETIME_S;
 
     if (signature) {

@@ -63,7 +63,8 @@ bool web_session_relies_on(const struct account_table *table, const char *entry)
     return web_session_grants_to_subject(policy) || web_session_may_claim(policy);
 }
 
-/* The result is safe in a log. A '/' is encoded, so that ${aws:username} names a single folder. */
+/* Appends at most `max` bytes of the text, percent-encoded so that the result is safe in a log. A
+ * '/' is encoded too, so that ${aws:username} names a single folder. */
 static void add_encoded(struct buf *out, const char *text, size_t max)
 {
     for (size_t i = 0; i < max && text[i]; i++)
@@ -157,6 +158,11 @@ static void add_policy(struct buf *list, const char *name)
         buf_addf(list, "%s%s", list->len ? "," : "", name);
 }
 
+/*
+ * Lists the policies that the identity gets now: those in `claimed` that the options still allow,
+ * and those of its subject and its role. Only the main issuer's claim counts. `list` is marked as
+ * failed if too many policies are claimed.
+ */
 static void add_policies(struct buf *list, const struct oidc_options *issuer, const char *subject,
                          const char *audience, char *claimed)
 {
@@ -189,6 +195,10 @@ static bool make_salt(char salt[SHA256_HEX + 1], const struct oidc_options *issu
     return ok;
 }
 
+/*
+ * Returns the options of the extra issuer `id`, or of the main issuer if `id` is NULL. Returns NULL
+ * if there is no such issuer.
+ */
 static const struct oidc_options *find_issuer(const char *id)
 {
     const struct oidc_options *issuer = options && id ? options->next : options;
@@ -210,6 +220,10 @@ struct account *web_session_open(struct credentials *credentials, const char *de
     SCOPED_BUF words = BUF_INIT, principal = BUF_INIT, display_name = BUF_INIT, policies = BUF_INIT;
     buf_adds(&words, description);
 
+    /*
+     * Split the description (web_session.h). `audience` points to the rest, and so ends at the last
+     * word.
+     */
     char *audience = buf_ok(&words) ? words.data : NULL;
     char *id = strsep(&audience, " ");
     const char *kind = strsep(&id, "@");

@@ -52,7 +52,8 @@ static void add_denial(struct buf *cause, const char *verb, const char *path,
              user_name(info->st_uid, owner), (unsigned)info->st_mode & 0777);
 }
 
-/* ProtectHome= covers these directories with one that has no permissions, so chmod cannot help. */
+/* Recognizes a directory that systemd hides from the service. ProtectHome= covers such a directory
+ * with one that has no permissions, so chmod cannot help. */
 static bool explain_hidden(const char *path, const struct stat *info, struct buf *cause)
 {
     bool is_home = !strcmp(path, "/root") || !strcmp(path, "/home") || !strcmp(path, "/run/user");
@@ -97,7 +98,8 @@ struct diagnosis {
     struct buf *cause, *remedy;
 };
 
-/* A container's host does not know the names of the container's users. */
+/* Appends advice with this user's numeric ID, because a container's host does not know the names of
+ * the container's users. */
 static void add_user_id(const struct diagnosis *d)
 {
     buf_addf(d->remedy, "; for a container, give the host's directory to user %u",
@@ -203,6 +205,10 @@ static bool explain_access(const struct diagnosis *d, const char *path, unsigned
     return found;
 }
 
+/*
+ * Examines a data directory that exists. If the program keeps its files in `subdir`, only that
+ * subdirectory is searched. If it is missing, only the data directory itself is checked.
+ */
 static bool explain_present(const struct diagnosis *d, const char *subdir)
 {
     char path[PATH_MAX];

@@ -32,7 +32,12 @@ static bool has_file_extension(const char *text)
     return false;
 }
 
-/* A secret in base64 can have slashes, but it has capitals too, and starts with no file's name. */
+/*
+ * Returns whether the text can safely be shown as a path. That is so if it is too short for a
+ * secret, has a file's extension, is an absolute path in lower case, or starts with the name of an
+ * existing file or directory. A slash alone proves nothing, because a secret in base64 can have
+ * one.
+ */
 static bool is_surely_path(const char *text)
 {
     if (strlen(text) < SHORTEST_SECRET || has_file_extension(text))

@@ -12,7 +12,8 @@
 #include "common/base/loop.h"
 #include "common/base/nanoseconds.h"
 
-/* inotify reports a truncate() like a write, but no close follows. */
+/* inotify reports a truncate() like a write, but no close follows. The file then seems to be open
+ * for writing until 'touch' opens and closes it. */
 #define POSTPONED_ADVICE                                                                           \
     "is reloaded when that process closes it; if there is no such process, run 'touch' on the "    \
     "file"

@@ -29,11 +29,12 @@ enum { TRACKED_MAX = 8, READS_MAX = 256 };
 struct source {
     int watch;               /* The watch descriptor, or 0 if there is none. */
     char name[NAME_MAX + 1]; /* The file's name if a directory is watched, and otherwise "". */
-    bool is_written;
+    bool is_written;         /* The last event was a write, so the file is still open. */
 };
 
-/* Only the directory reveals the first writes to a new file. Only the file itself can be watched if
- * its directory is unreadable, or if it is mounted into a container. */
+/* Each file is watched both directly and through its directory. Only the directory reveals the
+ * first writes to a new file. Only the file itself can be watched if its directory is unreadable,
+ * or if it is mounted into a container. */
 enum { OF_FILE, OF_DIRECTORY, SOURCES };
 
 struct tracked {
@@ -88,7 +89,8 @@ static bool is_in_use(int watch)
     return false;
 }
 
-/* inotify returns the same descriptor for as long as `path` names the same file. */
+/* Makes the source watch `path`, and forgets its state if that is another file than before. inotify
+ * returns the same descriptor for as long as `path` names the same file. */
 static void aim(struct source *source, const char *path, const char *name)
 {
     int old = source->watch;
@@ -115,7 +117,8 @@ static bool update_stat(struct tracked *file)
            now->st_ctim.tv_sec != old.st_ctim.tv_sec || now->st_ctim.tv_nsec != old.st_ctim.tv_nsec;
 }
 
-/* While the file is missing, its former directory stays watched. */
+/* Aims the sources at the file that the path names now, and applies the pending events. While the
+ * file is missing, its former directory stays watched. */
 static void update(struct tracked *file)
 {
     char real[PATH_MAX], name[NAME_MAX + 1];
@@ -147,7 +150,8 @@ static struct tracked *find(const char *path)
 
 enum writers { WRITERS_UNKNOWN, WRITERS_NONE, WRITERS_SOME };
 
-/* These file systems also refuse a lease if their server has not delegated the file. */
+/* Returns whether the file may be on a network file system. A lease proves nothing there, because
+ * it is also refused if the server has not delegated the file. */
 static bool is_remote(int fd)
 {
     struct statfs info;
@@ -157,8 +161,9 @@ static bool is_remote(int fd)
     return type == NFS_SUPER_MAGIC || type == CIFS_SUPER_MAGIC || type == SMB2_SUPER_MAGIC;
 }
 
-/* A writer that arrives during the lease causes a signal. The default, SIGIO, would end this
- * process, but SIGURG is ignored. */
+/* Takes a read lease for a moment, to find out whether the file has writers. A writer that arrives
+ * during the lease causes a signal. The default, SIGIO, would end this process, so SIGURG is
+ * chosen, which is ignored. */
 static enum writers try_lease(const char *path)
 {
     int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);

@@ -34,8 +34,8 @@ enum { OPTIONS_MAX = 128 };
 static bool was_set[OPTIONS_MAX]; /* Which options have been set, indexed like the option table. */
 
 /* The state of the functions in options_trace.h. */
-static const struct option_trace *tracing;
-static bool only_traces;
+static const struct option_trace *tracing; /* NULL unless one of those functions is running. */
+static bool only_traces;                   /* Values are reported, but not checked or stored. */
 
 /* Returns how many options the command line accepts. */
 static size_t count_listed(const struct option_program *program)
@@ -251,6 +251,7 @@ static bool add_verbatim(struct option_list *list, const char *value)
     return true;
 }
 
+/* Warns if an option that takes any text gets a second, different value; see options.h. */
 static void warn_if_replaced(const struct option_program *program, const struct option_spec *option,
                              const char *where, const char *value)
 {
@@ -399,7 +400,8 @@ static char *clean_value(const struct option_program *program, const struct opti
 }
 
 /* Applies one line of a config file. The line has the form "name = value", or for a flag just
- * "name" or "no-name". Returns false after printing an error. */
+ * "name" or "no-name". With `subset`, an unknown name is ignored. Returns false after printing an
+ * error. */
 static bool config_line(const struct option_program *program, char *line, const char *origin,
                         unsigned number, bool subset)
 {
@@ -481,6 +483,8 @@ static bool config_lines(const struct option_program *program, const char *text,
         *stop = 0;
         bool has_backslash = stop > line && stop[-1] == '\\';
         ok = config_line(program, line, origin, number, subset);
+
+        /* If a bad line follows a backslash, add a second message with the probable cause. */
         if (!ok && follows_backslash)
             ok = fail(program, origin,
                       "a backslash does not continue a line; write the whole value on one line");
@@ -716,8 +720,12 @@ static enum options_result parse_arguments(const struct option_program *program,
             return OPTIONS_BAD;
         }
 
-        /* The user means "verbose", and must not be told that the command has succeeded. Only the
-         * commands of `larder`, whose names have a space, have work to do without arguments. */
+        /*
+         * Refuse "-v" if the program would otherwise have done something. getopt takes it for
+         * --version, but the user means "verbose", and must not be told that the command has
+         * succeeded. Only the commands of `larder`, whose names have a space, have work to do
+         * without arguments.
+         */
         bool has_work = argc > 2 || strchr(program->name, ' ');
         if (code == CODE_VERSION && has_work && strcmp(argv[optind - 1], "-v") == 0) {
             (void)fprintf(

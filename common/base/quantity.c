@@ -142,6 +142,7 @@ const char *quantity_parse(enum quantity kind, const char *text, size_t len, uns
         if (!add_scaled(&sum, &number, scale))
             return quantity_too_large;
 
+        /* Nothing may follow a number without a unit. */
         at = skip_spaces(at, end);
         if (at == word && at < end)
             return malformed;

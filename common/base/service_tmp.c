@@ -31,7 +31,10 @@ bool service_tmp_contains(const char *path)
     if (!find_mount(path, &id))
         return false;
 
-    /* Only this table has the source of a bind mount. */
+    /*
+     * systemd mounts a directory named systemd-private-* over /tmp. Only this table has the source
+     * of such a bind mount.
+     */
     FILE *table = fopen("/proc/self/mountinfo", "re");
     if (!table)
         return false;

@@ -198,7 +198,8 @@ enum text_encoding text_encoding_of(const char *text, size_t len, size_t *mark_l
         *mark_len = 2;
         return bytes[0] == 0xfe ? TEXT_UTF16_BE : TEXT_UTF16_LE;
     }
-    if (!bytes[0] != !bytes[1]) /* An ASCII character in UTF-16 has one zero byte. */
+    /* An ASCII character in UTF-16 has exactly one zero byte. */
+    if (!bytes[0] != !bytes[1])
         return bytes[0] ? TEXT_UTF16_LE : TEXT_UTF16_BE;
     return TEXT_BYTES;
 }
@@ -229,6 +230,8 @@ size_t text_space(const char *at)
         return 2;
     if (c[0] == 0xe2 && c[1] == 0x80 && ((c[2] >= 0x80 && c[2] <= 0x8b) || c[2] == 0xaf))
         return 3; /* U+2000 to U+200B, U+202F */
+
+    /* These are U+3000, the ideographic space, and U+FEFF, a byte order mark. */
     return strncmp(at, "\xe3\x80\x80", 3) == 0 || strncmp(at, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
 }
 

@@ -18,7 +18,9 @@
 
 enum {
     MAGIC_SIZE = 8,
-    VERSION = 1, /* The marks are added. The layout is the same, but older releases refuse it. */
+    /* The stream's version is this number plus the index's marks. The layout is always the same,
+     * but a release that does not know one of the marks refuses the version. */
+    VERSION = 1,
     START_SIZE = MAGIC_SIZE + 4, /* The magic string and the version. */
     FRAME_SIZE = 1 + 4,          /* A block's type and length. */
     HEAD_SIZE = 2 * IDENTITY_SIZE + 8 + 8,
@@ -167,6 +169,9 @@ static enum status fault(struct checkpoint_reader *reader, size_t at, const char
     return ST_CORRUPT;
 }
 
+/*
+ * Checks the magic string and the version, from which it sets the marks and the start of the chain.
+ */
 static enum status check_start(struct checkpoint_reader *reader, const char *bytes)
 {
     uint64_t version = big_endian_decode(bytes + MAGIC_SIZE, 4);

@@ -38,7 +38,7 @@ struct fetch_state {
     uint64_t block_ms; /* loop_now_ms() at the last block, or at the start of the fetch. */
     uint64_t offset;   /* The reader's offset at block_ms. */
     /* The remaining members describe the current attempt. */
-    int http;
+    int http;         /* The HTTP status code, or 0 if no response has arrived. */
     enum status sent; /* The result of the HTTP request. */
     enum status read; /* The result of the checkpoint reader. */
     bool stopped;
@@ -84,6 +84,7 @@ static bool check_timeout(struct fetch_state *state)
     return loop_now_ms() - state->block_ms >= state->timeout_ms;
 }
 
+/* Asks the caller's `stopped` callback, and remembers if it has ever returned true. */
 static bool asked_to_stop(struct fetch_state *state)
 {
     const struct checkpoint_fetch *spec = state->spec;
@@ -128,6 +129,7 @@ static void fetch_done(void *arg, struct http_call *call, enum status st)
     loop_stop(state->loop);
 }
 
+/* Makes one request, and returns when it has ended. The results are in `state`. */
 static void attempt(struct fetch_state *state)
 {
     const struct checkpoint_fetch *spec = state->spec;

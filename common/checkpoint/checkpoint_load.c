@@ -280,12 +280,16 @@ static enum status put_restore_entries(struct checkpoint_load *load)
     if (!st && load->head.store[0])
         st = put(load, INDEX_STORE, strlen(INDEX_STORE), load->head.store, IDENTITY_SIZE);
 
-    /* The store had come this far, so the master distrusts a clock that is far from it. */
+    /*
+     * Record the backup's time as the last trusted time. The store had come this far, so the master
+     * distrusts a clock that is far from it.
+     */
     len =
         snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64, load->head.made_ms, load->head.made_ms);
     if (!st && load->head.made_ms)
         st = put(load, INDEX_CLOCK, strlen(INDEX_CLOCK), text, (size_t)len);
 
+    /* INDEX_ID gets only the backup's marks. The first master adds a new ID (index_keys.h). */
     char id[FORMAT_MARKS_TEXT];
     if (!st && *format_marks_text(load->head.marks, ' ', id))
         st = put(load, INDEX_ID, strlen(INDEX_ID), id, strlen(id));

@@ -107,6 +107,7 @@ void cipher_label_add(struct buf *lines, const struct cipher_label *label)
     add_line(lines, STORED_ENCRYPTED, label);
 }
 
+/* Appends the upload's label with this layout and its seal, as the stored header `header`. */
 static bool add_joined(struct buf *lines, const char *header, struct cipher_label label,
                        const struct buf *layout)
 {
@@ -156,6 +157,7 @@ bool cipher_label_parse(struct cipher_label *label, const char *text)
         !read_word(&text, label->name, sizeof label->name))
         return false;
 
+    /* A fourth word is the layout key if it ends the line, and the seal if a layout follows it. */
     if (*text != ' ')
         return true;
     if (!read_word(&text, word, sizeof word))
@@ -194,6 +196,8 @@ uint64_t meta_client_size(const struct meta *meta)
     uint64_t size;
     if (!meta_is_encrypted(meta))
         return meta->stored_size;
+
+    /* A layout starts with the plain size. Without a layout, the object has a single segment. */
     if (cipher_label_read(&label, meta) && label.layout && decimal_next(&label.layout, &size))
         return size;
     return segment_plain_size(meta->stored_size);
@@ -219,7 +223,7 @@ bool cipher_label_segments(const struct cipher_label *label, uint64_t stored,
 enum cipher_verdict cipher_label_verify(const struct cipher_label *label,
                                         const struct client_key *key, const struct key *name)
 {
-    struct cipher_label own = *label;
+    struct cipher_label own = *label; /* It receives the values that this client's key yields. */
     if (!derive_check(label, key, own.check) ||
         !crypto_equal(own.check, label->check, sizeof own.check))
         return CIPHER_OTHER_KEY;

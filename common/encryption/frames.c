@@ -75,8 +75,9 @@ bool frame_read_head(struct frame_head *head, const unsigned char *frame)
            (head->is_last ? head->length <= FRAME_TEXT : head->length == FRAME_TEXT);
 }
 
-/* A frame has no magic number, but its ID and salt are 32 random bytes. Those have fewer than 20
- * different values with a probability below one in a hundred million. */
+/* A frame has no magic number, but its ID and salt are 32 random bytes, so this counts their
+ * different values. Random bytes have fewer than 20 with a probability below one in a hundred
+ * million. A first frame that is not full must also be the entire file. */
 bool frames_are_likely(const unsigned char *start, int64_t size)
 {
     struct frame_head head;
@@ -90,6 +91,7 @@ bool frames_are_likely(const unsigned char *start, int64_t size)
                             (head.is_last && (int64_t)head.length + FRAME_OVERHEAD == size));
 }
 
+/* Derives the key of the segment whose salt is in `frames`, and gives it to the cipher. */
 static bool begin_segment(struct frames *frames, bool encrypts)
 {
     const struct derivation how = {"larder frames 1", frames->salt, sizeof frames->salt,
@@ -101,6 +103,7 @@ static bool begin_segment(struct frames *frames, bool encrypts)
     return ok;
 }
 
+/* Encrypts or decrypts the next frame in place, and advances the position in the segment. */
 static bool transform(struct frames *frames, unsigned char *frame, size_t len, bool encrypts)
 {
     EVP_CIPHER_CTX *cipher = frames->cipher;
@@ -152,6 +155,11 @@ void frames_expect(struct frames *frames, const struct frame_span *span)
     frames->index = span->index;
 }
 
+/*
+ * Returns whether a frame with this head may come next. It must have the object's ID. Without a
+ * layout, a new segment needs a higher part number. With a layout, the frame must have the
+ * predicted part number, and must fit the segment's size if that is known.
+ */
 static bool is_expected(const struct frames *frames, const struct frame_head *head)
 {
     const struct segment *segment = &frames->expected.segment;
@@ -184,6 +192,7 @@ bool frames_open(struct frames *frames, unsigned char *frame)
     frames->part = head.part;
     frames->state = IN_SEGMENT;
     if (head.is_last) {
+        /* The part number 0 means a single PUT, which has only one segment. */
         bool continues = frames->has_layout ? segments_next(&frames->expected) : head.part != 0;
         frames->state = continues ? BETWEEN_SEGMENTS : AFTER_LAST;
         frames->index = 0;

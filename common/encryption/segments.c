@@ -104,7 +104,10 @@ bool segments_read_layout(struct segment_cursor *cursor, const char *layout, uin
     if (cursor->has_size)
         return plain_sum == size && stored_sum == stored;
 
-    /* Each part adds at most one frame's overhead, which is what `stored_sum` has counted. */
+    /*
+     * Without sizes, only bounds can be checked. Each part adds at most one frame's overhead, and
+     * `stored_sum` is the total of those, because every segment has counted as empty.
+     */
     return size < stored && stored <= segment_stored_size(size) + stored_sum;
 }
 

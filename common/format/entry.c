@@ -98,6 +98,7 @@ bool entry_op_uses_versions(const struct entry_op *op)
     return op->value_len && op->value[0] == 'L' && contains(op->value, op->value_len, " version ");
 }
 
+/* A record or work that has a fragment starts with "L2" or "W2" (record.h). */
 bool entry_op_uses_fragments(const struct entry_op *op)
 {
     if (!op->value || op->value_len < 3 || op->key_len < 2)
@@ -107,6 +108,9 @@ bool entry_op_uses_fragments(const struct entry_op *op)
     return memcmp(op->key, INDEX_WORK, 2) == 0 && memcmp(op->value, "W2\n", 3) == 0;
 }
 
+/*
+ * Returns true if the operation stores the metadata of an object that a client's key has encrypted.
+ */
 static bool uses_client_keys(const struct entry_op *op)
 {
     return op->value && op->key_len > strlen(INDEX_META) &&
@@ -138,7 +142,8 @@ uint64_t entry_long_skip(const struct entry *entry)
     return last > entry->first ? last : 0;
 }
 
-/* Returns the digit that follows the magic string, which depends on the entry's features. */
+/* Returns the digit that follows the magic string. It names the newest feature that the entry
+ * uses, so that a release without that feature refuses the entry. */
 static char format_of(const struct entry *entry)
 {
     if (entry_long_skip(entry))

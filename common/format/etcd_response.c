@@ -15,6 +15,11 @@ static bool parse_number(const struct json *object, const char *name, int64_t *t
     const struct json *value = json_member(object, name);
     const char *text = json_text(value);
     char *end;
+
+    /*
+     * A missing member and a plain integer are valid too. Only an integer gives the same result
+     * with both fallbacks.
+     */
     if (!text) {
         *to = json_int(value, 0);
         return !value || json_int(value, -1) == *to;

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+/* Item N is the name of the mark 1 << N. */
 static const char *const names[] = {"versions", "fragments", "client-keys"};
 enum { NAMES = sizeof names / sizeof *names };
 

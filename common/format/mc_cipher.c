@@ -97,6 +97,7 @@ static bool convert(struct stream *stream, bool encrypts, const void *from, size
     return ok;
 }
 
+/* Starts a stream, and computes the tag of fragment 0, which is part of all associated data. */
 static bool begin(struct stream *stream, const struct mc_key *key, const void *nonce)
 {
     *stream = (struct stream){.key = key};
@@ -179,6 +180,10 @@ static bool pass_fragment(struct mc_download *download, unsigned char mark)
 bool mc_download_add(struct mc_download *download, const char *data, size_t len)
 {
     for (size_t taken; len; data += taken, len -= taken) {
+        /*
+         * A full buffer is decrypted only once more bytes arrive, because it might be the last
+         * fragment.
+         */
         if (download->len == sizeof download->bytes && !pass_fragment(download, 0))
             return false;
 

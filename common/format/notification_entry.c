@@ -117,6 +117,7 @@ static void put_metadata(struct buf *out, const char *headers)
         if (!strcmp(name, TYPE_HEADER)) {
             type = value;
         } else {
+            /* `name` points into `copy`, so this only makes the pointer writable. */
             capitalize_words(copy.data + (name - copy.data));
             json_put_text(out, name, value);
         }
@@ -151,8 +152,9 @@ static void put_identity(struct buf *out, const char *member)
     json_close_object(out);
 }
 
-/* An entry has nothing about its request, but typed parsers require these members. Receivers may
- * detect repeats by the request ID, so each event has its own. */
+/* Writes the members that describe the request. An entry has no such information, but typed parsers
+ * require these members. Receivers may detect repeats by the request ID, so each event has its own.
+ */
 static void put_request(struct buf *out, uint64_t time_ms, const char *sequencer)
 {
     char id[2 * HEX_DIGITS + 1];

@@ -64,6 +64,10 @@ static const char *parse_clock(const char *date, const char *clock, uint64_t *ms
     if (!strcasecmp(zone, "UTC") || !strcasecmp(zone, "GMT"))
         zone = "Z";
 
+    /*
+     * Complete the text to the form of iso_time_parse(). An hour needs two digits, and a zone such
+     * as "+01" needs minutes.
+     */
     (void)snprintf(iso, sizeof iso, "%.*sT%s%.*s%s%s%s", DATE_LENGTH, date, hours == 1 ? "0" : "",
                    (int)len, clock, rest, zone, strlen(zone) == 3 ? ":00" : "");
     if (!iso_time_parse(iso, ms))

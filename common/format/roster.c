@@ -154,6 +154,10 @@ bool roster_put(struct roster *roster, const struct roster_machine *machine)
     if (!copy.volumes)
         return false;
 
+    /*
+     * The old address of a machine that has moved becomes a former one. An address that is in use
+     * again stops being one.
+     */
     if (entry && strcmp(entry->address, machine->address) != 0 &&
         roster_guess_volume(entry, address))
         add_former(roster, address);
@@ -315,6 +319,7 @@ struct roster *roster_read(const struct json *json)
     for (size_t i = 0; i < json_count(machines) && ok; i++)
         ok = read_machine(roster, json_item(machines, i));
 
+    /* The founder may have left the store only while all machines run masters. */
     if (ok && (roster->mode == ROSTER_CLUSTER || roster_find(roster, roster->founder)))
         return roster;
     roster_free(roster);

@@ -51,6 +51,7 @@ static const char *take_time(const char **text, unsigned *minute_of_day)
     if (!digits)
         return "it needs a start and an end, each as HH or HH:MM";
 
+    /* Three digits, as in 230, leave one for the hour, and are refused below. */
     unsigned hour = take_number(text, digits == 4 || digits == 2 ? 2 : 1), minute = 0;
     bool has_colon = **text == ':';
     (void)skip(text, (const char *const[]){":", "h", NULL});

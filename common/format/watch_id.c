@@ -30,6 +30,8 @@ bool watch_id_parse(struct watch_id *id, const char *text)
             return false;
         id->positions[id->count++] = (struct watch_position){id->last, seen};
     } while (*text++ == '-');
+
+    /* The loop has stepped past the last character, which must be the NUL. */
     return !text[-1];
 }
 

@@ -27,7 +27,7 @@ struct xml_stream {
     void *arg;
     struct buf text;  /* The text since the last tag. */
     struct buf names; /* The distinct names seen so far, each followed by a NUL. */
-    size_t pending;
+    size_t pending;   /* The bytes that have arrived since an element last ended. */
     unsigned depth;
     bool rejected;
 };

@@ -18,11 +18,12 @@ struct zip_stream {
     zip_visitor *visit;
     void *arg;
     enum part part;
-    size_t have, need; /* Bytes of the current part. */
+    size_t have, need; /* How many bytes of the current part have arrived, and how many it has. */
     z_stream inflater;
     char header[HEADER_SIZE], name[ZIP_NAME_MAX + 1], start[ZIP_START_MAX], discarded[16 * 1024];
 };
 
+/* Begins the next part, which has `size` bytes. Returns false if it is too long to be collected. */
 static bool expect(struct zip_stream *zip, enum part part, size_t size)
 {
     zip->part = part;
@@ -52,11 +53,16 @@ void zip_stream_free(struct zip_stream *zip)
     free(zip);
 }
 
+/* Returns the 16-bit number at this offset of the entry's header. */
 static size_t field(const struct zip_stream *zip, size_t at)
 {
     return (uint8_t)zip->header[at] | (size_t)(uint8_t)zip->header[at + 1] << 8;
 }
 
+/*
+ * Passes the entry to the visitor, and prepares to skip its descriptor, which has 64-bit sizes if
+ * the entry is large.
+ */
 static bool end_entry(struct zip_stream *zip)
 {
     size_t len = zip->inflater.total_out;
@@ -70,6 +76,7 @@ static bool end_entry(struct zip_stream *zip)
     return expect(zip, DESCRIPTOR, field(zip, FLAGS_AT) & HAS_DESCRIPTOR ? size : 0);
 }
 
+/* Inflates the bytes that have arrived. It keeps the first ZIP_START_MAX, and discards the rest. */
 static bool read_content(struct zip_stream *zip)
 {
     z_stream *z = &zip->inflater;
@@ -107,6 +114,10 @@ static bool read_framing(struct zip_stream *zip)
         return end_entry(zip);
     }
 
+    /*
+     * A header's signature starts either the central directory or an entry. The extra field is
+     * collected together with the name.
+     */
     if (!memcmp(zip->header, "PK\1\2", 4))
         return expect(zip, DIRECTORY, 0);
     if (memcmp(zip->header, "PK\3\4", 4) != 0)

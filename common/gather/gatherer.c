@@ -22,7 +22,8 @@
  *
  * In a vote (vote.h), the inputs are all sources that have not failed.
  *
- * A set of sources is a bit mask, in which bit N stands for source N of the plan.
+ * A set of sources is a bit mask, in which bit N stands for source N of the plan. A loop visits its
+ * members with first_of(), and `rest &= rest - 1` removes that first member.
  */
 #include "common/gather/gatherer.h"
 
@@ -53,7 +54,7 @@ enum {
 };
 
 struct piece {
-    unsigned number;
+    unsigned number;      /* The number of the fragment. */
     uint64_t offset, end; /* The part of the fragment that has yet to be delivered. */
     struct stream *streams[GATHER_SOURCES_MAX];
     struct stream *successors[GATHER_SOURCES_MAX]; /* These exist only while the read is paused. */
@@ -76,11 +77,11 @@ struct gatherer {
     enum phase phase;
     unsigned allowed; /* The sources that may be used. */
     unsigned doubted; /* The sources that have failed or stalled, and are tried last. */
-    bool opens_ahead;
+    bool opens_ahead; /* All pieces are opened before the first byte is delivered. */
     unsigned park_after_ms;
     struct piece pieces[CODE_DATA_MAX];
-    size_t current, count;
-    struct buf decoded;
+    size_t current, count; /* The piece that is being delivered, and the number of pieces. */
+    struct buf decoded;    /* The bytes that were last computed or voted on. */
     struct vote vote;
 };
 
@@ -188,6 +189,10 @@ static bool may_hold(const struct gatherer *gatherer)
            atomic_load(host->streams_held) < host->streams_held_max;
 }
 
+/*
+ * Opens a stream for each of these sources that has none. Without memory from the budget, a later
+ * piece gets a held stream if that is allowed. Otherwise the stream is opened all the same.
+ */
 static enum status open_streams(struct gatherer *gatherer, struct piece *piece, unsigned sources)
 {
     const struct gather_host *host = &gatherer->context.host;
@@ -281,6 +286,10 @@ static enum status supply(struct gatherer *gatherer, struct piece *piece)
 
 /* --- Parking --- */
 
+/*
+ * Frees the memory of a read whose receiver has stalled. Each flowing stream gets a held successor.
+ * If it cannot have one, it is closed, unless it has memory from the budget.
+ */
 static void park(struct gatherer *gatherer)
 {
     for (size_t i = gatherer->current; i < gatherer->count; i++) {
@@ -442,6 +451,10 @@ static bool settle(struct gatherer *gatherer, struct piece *piece)
     return inputs;
 }
 
+/*
+ * Opens the inputs of the first piece, or of all pieces if the read opens ahead. Calls `opened`
+ * once they all have bytes.
+ */
 static void step_opening(struct gatherer *gatherer)
 {
     bool is_open = true;
@@ -472,6 +485,9 @@ static void step_opening(struct gatherer *gatherer)
     }
 }
 
+/*
+ * Delivers the pieces in order, until it must wait for a source or the receiver, or the read ends.
+ */
 static void step_delivering(struct gatherer *gatherer)
 {
     enum status st = ST_OK;
@@ -508,6 +524,10 @@ static void step(void *arg)
         step_delivering(gatherer);
 }
 
+/*
+ * Parks a read that is paused. In the other phases, it schedules a step, which also notices stalls.
+ * Reads call it directly to start these steps.
+ */
 static void timer_fired(void *arg)
 {
     struct gatherer *gatherer = arg;
@@ -521,6 +541,10 @@ static void timer_fired(void *arg)
 
 /* --- The interface --- */
 
+/*
+ * Sets the sources that may be used, which excludes those that the host refuses. A proof also
+ * leaves out the first M data fragments, so that it has to use all the parity.
+ */
 static void allow_sources(struct gatherer *gatherer)
 {
     struct stream_context *context = &gatherer->context;

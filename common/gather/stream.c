@@ -41,8 +41,8 @@ struct stream {
     size_t read;      /* The bytes at the start of `bytes` that have been read. */
     uint64_t read_ms; /* The loop_coarse_ms() at which the stream was opened or last read. */
     uint64_t longest_wait_ms;
-    bool has_yielded;
-    bool salvages;
+    bool has_yielded; /* The gatherer has read at least one byte. */
+    bool salvages;    /* The stream asks only for the intact blocks of the file. */
     bool is_held;
     bool is_paused;
 };
@@ -76,6 +76,7 @@ uint64_t stream_wait_ms(const struct stream *stream)
     return unread(stream) || stream->is_paused ? 0 : loop_coarse_ms() - stream->read_ms;
 }
 
+/* Reports the wait that ends now to the table of slow sources. */
 static void note_wait(struct stream *stream)
 {
     const struct stream_context *context = stream->context;
@@ -219,6 +220,7 @@ static bool take_metadata(const struct stream *stream)
     return true;
 }
 
+/* Appends bytes to the unread ones, and tells the gatherer. Returns false if memory runs out. */
 static bool keep(struct stream *stream, const char *data, size_t len)
 {
     if (stream->read) {
@@ -243,6 +245,7 @@ static bool add_padding(struct stream *stream)
     return keep(stream, zeros, stream->padding);
 }
 
+/* Notes that `len` bytes have been read. The first read ends a hold. */
 static void advance(struct stream *stream, size_t len)
 {
     stream->offset += len;
@@ -312,6 +315,11 @@ static void source_ended(void *arg, struct http_call *call, enum status st)
     struct stream_context *context = stream->context;
     int status = http_call_status(call);
 
+    /*
+     * A large fragment may be corrupt if its source has refused it or has broken off. It has block
+     * checksums, so its intact blocks can be salvaged. ST_CLOSED means that this side has ended the
+     * call.
+     */
     bool refused_or_broke_off =
         status == 404 || status == 500 || (status == 206 && st != ST_CLOSED);
     if (stream->expected && fragment_size(stream) > CHECKSUMS_ABOVE && refused_or_broke_off)
@@ -321,6 +329,7 @@ static void source_ended(void *arg, struct http_call *call, enum status st)
     else
         context->unavailable |= 1U << stream->source;
 
+    /* Record why the source has failed, unless source_data() has done so already. */
     if (st == ST_UNAVAILABLE) {
         const char *why = http_call_why(call);
         (void)fail(stream, why[0] ? why : "its server cannot be reached");

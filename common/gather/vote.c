@@ -23,7 +23,7 @@ static unsigned wanted_number(const struct gather_plan *plan)
 /* Collects one ballot from each source of the wanted fragment, and computes one from each group of
  * other fragments. A group is K consecutive fragments, wrapping around. If there are more than K
  * other fragments, each is therefore left out of at least one group. `space` receives the computed
- * ballots, and has inputs->len bytes for each input. */
+ * ballots, and has inputs->len bytes for each input. Returns false if there is no ballot. */
 static bool collect(struct ballots *ballots, const struct gather_plan *plan,
                     const struct vote_inputs *inputs, unsigned char *space)
 {
@@ -39,6 +39,7 @@ static bool collect(struct ballots *ballots, const struct gather_plan *plan,
         seen |= 1U << inputs->numbers[i];
     }
 
+    /* Exactly K other fragments form one group, and fewer form none. */
     size_t groups = count > code.data ? count : count == code.data;
     for (size_t group = 0; group < groups; group++, space += inputs->len) {
         unsigned char *bytes[CODE_DATA_MAX];
@@ -106,6 +107,10 @@ enum status vote_count(struct vote *vote, const struct gather_plan *plan,
         ok = choose(vote, &ballots, choices, inputs, out);
     free(space);
 
+    /*
+     * An attempt whose `choices` has more bits than the file has ties would only repeat an earlier
+     * one.
+     */
     bool is_last = inputs->offset + inputs->len == label_file_size(label, plan->manifest.size);
     bool is_repeated = is_last && choices >> vote->ties;
     return ok && !is_repeated ? ST_OK : ST_UNAVAILABLE;

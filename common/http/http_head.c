@@ -277,6 +277,10 @@ static enum status parse_request_line(struct http_head *head, char *line, size_t
 
 /* --- Headers --- */
 
+/*
+ * Returns whether the header holds a list of entity tags: If-Match or If-None-Match, also with the
+ * prefix x-amz-copy-source-. Testing the first letter avoids most comparisons.
+ */
 static bool is_tag_list(const char *name)
 {
     static const char copy_source[] = "x-amz-copy-source-";
@@ -300,6 +304,8 @@ static bool join_repeated(struct http_head *head, char *line, const char *value)
         return false;
 
     memcpy(copy, value, len);
+
+    /* `end` is the end of the earlier value, computed from `line` so that it is writable. */
     char *end = line - (line - head->headers[i].value) + strlen(head->headers[i].value);
     memmove(end + len, end, (size_t)(line - end));
     *end = ',';

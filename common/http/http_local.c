@@ -35,8 +35,9 @@ static bool exists(struct sockaddr_un *name, const char *address, unsigned numbe
     return make_name(name, address, number) && !access(name->sun_path, F_OK);
 }
 
-/* Another user who can write to the directory could link a name to the wrong server's socket. This
- * is checked for each connection, because the directory may be removed and created again. */
+/* Returns whether only this user can write to the directory, and sets errno if not. Another user
+ * could link a name to the wrong server's socket. This is checked for each connection, because the
+ * directory may be removed and created again. */
 static bool is_directory_private(void)
 {
     struct stat info;
@@ -98,7 +99,8 @@ bool http_local_choose(struct sockaddr_un *chosen, const char *address)
 }
 
 /* A client can send a whole request before the server accepts the connection, which a TLS handshake
- * would prevent. If that client has given up, its write must not be carried out (invariant 8). */
+ * would prevent. If that client has given up, its write must not be carried out (invariant 8 in
+ * larder-design(7)). poll() reports that hangup although no events are requested. */
 bool http_local_approve(int socket)
 {
     const int size = SEND_BUFFER;

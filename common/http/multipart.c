@@ -17,7 +17,8 @@
 /* --- Headers --- */
 
 /* Appends a quoted string to `out`, and returns its end. Browsers do not escape a backslash, but
- * other clients escape a quote with one. */
+ * other clients escape a quote with one. A quote after a backslash therefore ends the string only
+ * if it also ends the parameter. */
 static const char *read_quoted(const char *at, struct buf *out)
 {
     for (at++; *at && *at != '"'; at++) {
@@ -301,6 +302,10 @@ enum multipart_result multipart_end(struct multipart *form)
     if (!buf_ok(&form->tail))
         return MULTIPART_NO_MEMORY;
 
+    /*
+     * Parse what follows the file. Finding another file is an error. Finding none is the expected
+     * result, which find_file() reports as MULTIPART_FILE_COUNT.
+     */
     form->parsed = 0;
     enum multipart_result result = find_file(form, buf_text(&form->tail), len, NULL, &part);
     part_free(&part);

@@ -21,6 +21,7 @@ void arrival_write(struct buf *url, const struct arrival *arrival)
 
 bool arrival_is_valid(const struct arrival *arrival)
 {
+    /* Fragments have the bits 1 to K+M, and a replica has bit 0. */
     uint64_t possible = arrival->code.data ? (2U << code_fragments(arrival->code)) - 2 : 1;
     return arrival->files && !(arrival->files & ~possible);
 }

@@ -84,7 +84,8 @@ void group_change_write(struct buf *out, const struct group_change *change)
     wire_change(&wire, &copy);
 }
 
-/* A mistyped "remove_members" must not look like a success. */
+/* Clears the flag at `arg` if the member is unknown, is in upper case, or has the wrong type. A
+ * mistyped "remove_members" must not look like a success. */
 static void check_member(void *arg, const char *name, const struct json *value)
 {
     bool *all_known = arg;
@@ -104,6 +105,8 @@ const char *group_change_parse(struct group_change *change, const struct buf *bo
     wire_change(&wire, change);
 
     json_each(memory->json, check_member, &all_known);
+
+    /* An unknown action has been read as the first one, so its text is compared again. */
     if (strcmp(string_member(memory->json, "action"), actions[change->action]) != 0)
         return "send a JSON object with an 'action' (add, update or remove) and a 'group'";
     if (!all_known)

@@ -64,6 +64,8 @@ void offsite_copies_assess(struct offsite_copies *copies, uint64_t now)
     for (size_t i = 0; i < copies->count; i++) {
         struct offsite_copy *copy = &copies->list[i];
         uint64_t since = copy->last_success ? copy->last_success : copy->registered;
+
+        /* Until its first success, a continuous copy gets the longer limit too. */
         bool reports_hourly = copy->schedule == OFFSITE_CONTINUOUS && copy->last_success;
         uint64_t limit = reports_hourly ? CONTINUOUS_LIMIT : NIGHTLY_LIMIT;
 
@@ -98,6 +100,7 @@ static void wire_offsite_copy(struct wire *wire, struct offsite_copy *copy)
     wire_flag(wire, "overdue", &copy->overdue);
     wire_close(wire);
 
+    /* The reader leaves an invalid name empty, so that wire_offsite_copies() skips the copy. */
     if (!wire->out && offsite_name_is_valid(name))
         (void)snprintf(copy->name, sizeof copy->name, "%s", name);
 }

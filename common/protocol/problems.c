@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+/* These are in the order of enum health_effect. */
 static const char *const effects[] = {
     "", "nothing", "some reads", "some writes", "some reads and writes", "writes", "all", NULL};
 

@@ -35,6 +35,7 @@ static void wire_statement(struct wire *wire, struct status_statement *statement
     wire_uint(wire, "disclaimers", &statement->disclaimers);
 }
 
+/* Writes or reads a number of failures, for which -1 is null in the JSON. */
 static void wire_failures(struct wire *wire, const char *name, int64_t *count)
 {
     bool is_known = *count >= 0;
@@ -313,6 +314,7 @@ enum cluster_role cluster_role_read(const struct json *member)
     return wire_choice(&wire, "role", CLUSTER_ROLE_OTHER, roles);
 }
 
+/* The writer passes on `members_json`. The reader takes only each member's address and role. */
 static void wire_members(struct wire *wire, struct status_cluster *cluster)
 {
     struct status_texts *addresses = &cluster->member_addresses;

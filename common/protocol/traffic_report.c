@@ -28,6 +28,8 @@ static void wire_rows(struct wire *wire, const char *name, struct traffic_rows *
 static void wire_minutes(struct wire *wire, struct traffic_report *report)
 {
     size_t count = TRAFFIC_MINUTES;
+
+    /* The minutes are in a fixed array, so the list that the reader allocates is not used. */
     (void)!wire_open_list(wire, "minutes", report->minutes, &count, 1);
     for (size_t i = 0; i < count && i < TRAFFIC_MINUTES; i++) {
         wire_open(wire, NULL);
@@ -118,6 +120,7 @@ static int by_name(const void *left, const void *right)
     return strcmp(a->name, b->name);
 }
 
+/* Sorts the rows by name, and sums up those with the same name. */
 static void merge_rows(struct traffic_rows *rows)
 {
     size_t last = 0;
@@ -155,6 +158,9 @@ static int newest_first(const void *left, const void *right)
     return (a->time_ms < b->time_ms) - (a->time_ms > b->time_ms);
 }
 
+/*
+ * Sorts the refusals, newest first, joins those that are alike, and keeps at most TRAFFIC_REFUSALS.
+ */
 static void merge_refusals(struct traffic_report *report)
 {
     struct traffic_refusal *list = report->refusals;
@@ -193,6 +199,7 @@ void traffic_report_add(struct traffic_report *sum, const struct traffic_report 
 
 /* --- Ranking --- */
 
+/* Sorts by descending figure, and then by name. TRAFFIC_OTHERS comes last. */
 static int by_figure(const void *left, const void *right, void *arg)
 {
     const struct traffic_row *a = left, *b = right;

@@ -31,6 +31,7 @@ bool trailer_parse(struct trailer *trailer, const char bytes[TRAILER_SIZE])
         !hex_copy(trailer->digest, bytes + MD5_HEX, BLOCK_DIGEST_HEX))
         return false;
 
+    /* Formatting the fields again yields the CRC that the bytes must have. */
     char intact[TRAILER_SIZE];
     trailer_format(trailer, intact);
     return memcmp(intact, bytes, TRAILER_SIZE) == 0;

@@ -54,6 +54,8 @@ static void wire_disk_owner(struct wire *wire, struct disk_health *disk)
     bool has_stamps = disk->stamps.first != 0;
     if (wire_optional(wire, "stamps", &has_stamps)) {
         size_t count = 0;
+
+        /* The stamps are a list of three numbers with fixed meanings, so no array is needed. */
         (void)!wire_open_list(wire, "stamps", NULL, &count, 1);
         wire_uint(wire, NULL, &disk->stamps.found);
         wire_uint(wire, NULL, &disk->stamps.first);
@@ -84,6 +86,7 @@ static void wire_disk(struct wire *wire, struct disk_health *disk)
     wire_uint(wire, "errors", &disk->errors);
     wire_uint(wire, "quarantined", &disk->quarantined);
 
+    /* The member "attributes" is sent only if it is false. */
     if (wire_optional(wire, "attributes", &is_sent)) {
         wire_bool(wire, "attributes", &attributes);
         disk->no_attributes = !attributes;

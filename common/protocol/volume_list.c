@@ -193,6 +193,10 @@ const struct listed_volume *volume_list_by_id(const struct volume_list *list, co
     return NULL;
 }
 
+/*
+ * Returns a volume with this address. The search continues after a lost or foreign one, in case
+ * another matches too.
+ */
 static const struct listed_volume *find_address(const struct volume_list *list, const char *address,
                                                 bool exactly)
 {

@@ -42,6 +42,8 @@ unsigned form_strength(const struct label *labels, size_t count, uint64_t files)
     for (uint64_t form; (form = form_next(labels, count, &files, &code));) {
         unsigned have = form_count(labels, count, form, code);
         unsigned needed = code.data ? code.data : 1;
+
+        /* The form's strength is have - needed + 1. This test avoids a negative number. */
         if (have >= needed + best)
             best = have - needed + 1;
     }

@@ -112,6 +112,8 @@ static bool parse_source(const struct parameter *from, struct gather_plan *plan)
 
     at += MD5_HEX + 2;
     char *known = plan->manifest.fragments[number - 1];
+
+    /* All sources of one fragment must give the same MD5. */
     size_t address_len = (size_t)(text + len - at), count = plan->count;
     if (!is_address(at, address_len) || (known[0] && strcmp(known, md5) != 0))
         return false;
@@ -121,6 +123,10 @@ static bool parse_source(const struct parameter *from, struct gather_plan *plan)
     return plan->count > count;
 }
 
+/*
+ * Parses "proof" or "fragment". A plan may have only one of them, and neither if its sources are
+ * replicas.
+ */
 static bool parse_goal(const struct parameter *goal, struct gather_plan *plan)
 {
     uint64_t number;
@@ -163,6 +169,7 @@ bool gather_plan_parse(const char *query, size_t len, struct gather_plan *plan)
             ok = parse_vote(&parameter, plan);
     }
 
+    /* A vote can guess only one file, which is a fragment or a replica. */
     bool has_one_piece =
         plan->goal == GATHER_FRAGMENT || code_equal(plan->manifest.code, REPLICAS_AS_CODE);
     return ok && (!plan->vote || has_one_piece);

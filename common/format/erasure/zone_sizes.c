@@ -31,11 +31,13 @@ unsigned zone_sizes_redundancy(const struct zone_sizes *sizes, struct code code)
 bool zone_sizes_accept(const struct zone_sizes *usable, const struct zone_sizes *all,
                        struct code code)
 {
+    /* `above[0]` is the number of zones that have a volume. */
     return zone_sizes_redundancy(usable, code) >= (all->above[0] > 1 ? 2 : 1);
 }
 
 /* Returns the acceptable code that is most like `code`, or NO_CODE. It prefers fewer data fragments
- * to fewer parity fragments, because with less parity the store survives fewer failures. */
+ * to fewer parity fragments, because with less parity the store survives fewer failures. The loops
+ * count upwards, so the last acceptable code wins. */
 static struct code similar_code(const struct zone_sizes *usable, const struct zone_sizes *all,
                                 struct code code, unsigned replicas)
 {

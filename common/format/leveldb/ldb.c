@@ -52,9 +52,9 @@ enum { URGING_LOOKUPS = 150 };
 struct ldb {
     leveldb_t *db; /* NULL until the database has been opened successfully. */
     leveldb_options_t *options;
-    leveldb_readoptions_t *read; /* The options for ldb_get(), which fills the cache. */
-    leveldb_readoptions_t *read_once;
-    leveldb_writeoptions_t *write; /* The options for a write that is not synced. */
+    leveldb_readoptions_t *read;      /* The options for ldb_get(), which fills the cache. */
+    leveldb_readoptions_t *read_once; /* The options for a read that does not fill the cache. */
+    leveldb_writeoptions_t *write;    /* The options for a write that is not synced. */
     leveldb_writeoptions_t *write_sync;
     leveldb_cache_t *cache;
     leveldb_filterpolicy_t *filter;
@@ -72,7 +72,7 @@ struct ldb_snapshot {
 struct ldb_iter {
     leveldb_iterator_t *iter;
     struct ldb_gaps *gaps;
-    uint64_t horizon;
+    uint64_t horizon;    /* From ldb_gaps_horizon(). */
     struct buf from;     /* The smallest key that the current step can reach. */
     struct buf next_gap; /* No gap was known between `from` and this key. Empty if there is none. */
     uint64_t stepped_us; /* When the last step ended. */
@@ -423,7 +423,7 @@ enum status ldb_write(struct ldb *db, struct ldb_batch *batch, bool sync, char *
     return convert_error(text, error);
 }
 
-/* A log that has disappeared is in a table by now. */
+/* Syncs one log file. A log that has disappeared needs no sync, because it is in a table by now. */
 static enum status sync_log(int dir_fd, const char *name)
 {
     struct stat info;
@@ -458,8 +458,9 @@ static enum status sync_logs(const char *path)
     return st;
 }
 
-/* After a failed sync, Linux may treat the unwritten pages as clean, so that a second sync succeeds
- * without writing them. The memtable still has their content. */
+/* If the sync fails, this writes the memtable to a table, because it still has the content of the
+ * logs. Another sync would not help: Linux may treat the unwritten pages as clean, and then
+ * succeeds without writing them. */
 enum status ldb_sync(struct ldb *db)
 {
     enum status st = sync_logs(db->path);
@@ -566,6 +567,7 @@ static void end_step(struct ldb_iter *iter)
     if (!weight || !buf_ok(&iter->from) || ldb_iter_status(iter))
         return;
 
+    /* At the end of the database, the range extends to "\xff". */
     size_t len = 1;
     const char *to = ldb_iter_valid(iter) ? ldb_iter_key(iter, &len) : "\xff";
     ldb_gaps_report(iter->gaps, iter->horizon, &iter->from, to, len, weight);
@@ -593,6 +595,8 @@ void ldb_iter_next(struct ldb_iter *iter)
     const struct buf *gap = &iter->next_gap;
     size_t len;
     const char *key = ldb_iter_key(iter, &len);
+
+    /* The smallest key after the current one is that key with a zero byte appended. */
     buf_clear(from);
     buf_add(from, key, len);
     buf_addc(from, '\0');

@@ -44,11 +44,11 @@ struct gap_set {
 struct ldb_gaps {
     pthread_mutex_t lock; /* Protects the other members. */
     struct gap_set candidates, confirmed;
-    uint64_t tick;
+    uint64_t tick;       /* A counter that rises whenever a gap is added or grows. */
     unsigned writes;     /* The number of writes in progress. */
     uint64_t write_tick; /* The tick at which `writes` was last 0. */
     bool overlapped;     /* Since then, writes have overlapped, so their order is unknown. */
-    struct buf scratch;
+    struct buf scratch;  /* The result of key_after(). */
 };
 
 /* --- Sets of gaps --- */
@@ -87,6 +87,10 @@ static size_t find(const struct gap_set *set, struct bound key)
     return low;
 }
 
+/*
+ * Returns whether the gap `i` exists, and starts at or before `key`. For the result of find(), that
+ * means that the gap contains `key`.
+ */
 static bool starts_by(const struct gap_set *set, size_t i, struct bound key)
 {
     return i < set->count && compare(set->list[i]->from, key) <= 0;
@@ -234,6 +238,10 @@ void ldb_gaps_free(struct ldb_gaps *gaps)
 uint64_t ldb_gaps_horizon(struct ldb_gaps *gaps)
 {
     (void)pthread_mutex_lock(&gaps->lock);
+
+    /*
+     * A write in progress may be invisible to the iterator, and so may all that has happened since.
+     */
     uint64_t horizon = gaps->writes ? gaps->write_tick : gaps->tick;
     (void)pthread_mutex_unlock(&gaps->lock);
     return horizon;
@@ -277,6 +285,11 @@ void ldb_gaps_report(struct ldb_gaps *gaps, uint64_t horizon, const struct buf *
     (void)pthread_mutex_lock(&gaps->lock);
     for (size_t i = find(set, start); i < set->count && compare(set->list[i]->from, end) < 0;) {
         is_new = false;
+
+        /*
+         * This iterator may have missed a write from before the candidate appeared, so it cannot
+         * confirm it.
+         */
         if (set->list[i]->tick > horizon) {
             i++;
             continue;
@@ -325,6 +338,8 @@ void ldb_gaps_put(struct ldb_gaps *gaps, const char *key, size_t len)
 void ldb_gaps_deleted(struct ldb_gaps *gaps, const char *key, size_t len)
 {
     (void)pthread_mutex_lock(&gaps->lock);
+
+    /* After overlapping writes, another one may have stored the key again. */
     if (!gaps->overlapped) {
         join(gaps, &gaps->candidates, (struct bound){key, len});
         join(gaps, &gaps->confirmed, (struct bound){key, len});

@@ -64,6 +64,10 @@ static void hide_punctuation(char *host, size_t len)
             host[i] = '_';
 }
 
+/*
+ * Lets libcurl validate the URL, and sets the address's scheme and port. The scheme stays "" unless
+ * the user has typed one.
+ */
 static const char *parse_with_libcurl(struct address *address, const char *text, bool has_scheme)
 {
     char *scheme = NULL, *port = NULL;
@@ -129,6 +133,10 @@ static const char *parse_authority(struct address *address, const char *text, si
     if (has_empty_port && !(flags & ADDRESS_EXTRAS))
         return bad_port;
 
+    /*
+     * libcurl checks a host's punctuation only for an IPv6 address or with ADDRESS_STRICT_HOST, and
+     * never in a volume's name.
+     */
     bool is_strict = ipv6 || (flags & ADDRESS_STRICT_HOST);
     if ((flags & STORED_NAME) || !is_strict)
         hide_punctuation(host, len);
@@ -138,6 +146,10 @@ static const char *parse_authority(struct address *address, const char *text, si
     return parse_with_libcurl(address, url, scheme != 0);
 }
 
+/*
+ * Returns NULL if the scheme matches the process's use of TLS. A volume's name may have "http://"
+ * even with TLS.
+ */
 static const char *check_scheme(const char *scheme, unsigned flags)
 {
     if (!*scheme || (flags & ADDRESS_ANY_SCHEME))

@@ -107,6 +107,10 @@ const char *origin_domain(const char *text, char domain[ORIGIN_SIZE])
     return normalize_name(domain);
 }
 
+/*
+ * Parses the host of a URL or a Host header, and normalizes its name. Returns false if the text is
+ * NULL or invalid.
+ */
 static bool read_host(struct address *address, const char *text)
 {
     if (!text || address_parse(address, text, strlen(text), ADDRESS_ANY_SCHEME | ADDRESS_PATH))
@@ -146,6 +150,10 @@ static bool is_in_domain(const char *name, const char *domain)
     return true;
 }
 
+/*
+ * Returns whether the name could be in the public DNS. An IP address, a name without a dot, and a
+ * name in a private domain cannot.
+ */
 static bool is_public_name(const char *name)
 {
     static const char *const private_domains[] = {"localhost", "localdomain", "local",
@@ -162,7 +170,8 @@ static bool is_public_name(const char *name)
 
 bool origin_may_be_rebound(const char *origin, const char *host)
 {
-    /* Browsers accept more characters in a name than larder does. */
+    /* A Host header that larder cannot parse may be such a name too, because browsers accept more
+     * characters in a name than larder does. */
     struct address page, server;
     if (!read_host(&server, host))
         return host != NULL;
@@ -179,6 +188,7 @@ bool origin_is_within(const char *host, const char *url)
     if (!read_host(&given, host) || !read_host(&known, url))
         return false;
 
-    /* A machine's short name, such as "store", may also be a top-level domain. */
+    /* A name without a dot never matches, because a machine's short name, such as "store", may also
+     * be a top-level domain. */
     return strchr(known.host, '.') && is_in_domain(given.host, known.host);
 }

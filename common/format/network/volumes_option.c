@@ -12,6 +12,7 @@ char **volumes_option_repeat(int *argc, char **argv)
     char **all = calloc(2 * (size_t)*argc + 1, sizeof *all);
     int count = 0;
     for (int i = 0; all && i < *argc; i++) {
+        /* The previous argument is a volume if the one before it is the option. */
         const char *before = count > 2 ? all[count - 2] : "";
         bool follows_volume = !strcmp(before, option) || !strcmp(before, "--volumes");
         if (follows_volume && argv[i][0] != '-' && strchr(argv[i], ':'))

@@ -37,6 +37,7 @@ enum { ALGORITHMS = sizeof algorithms / sizeof *algorithms };
 
 /* --- The text form --- */
 
+/* A leading zero in CREATED marks an object that was written without an epoch. */
 static void format_text(char text[COMPACT_ATTRIBUTE_SIZE], const char *md5, uint64_t size,
                         bool has_epoch, uint64_t created)
 {

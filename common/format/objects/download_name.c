@@ -29,6 +29,10 @@ static long decode_key(char key[KEY_CAPACITY], const char *name, size_t len)
         return -1;
     text[end] = 0;
 
+    /*
+     * Turn the name back into plain base64: drop the suffix after '.', remove each "-/", and
+     * replace '_' with '/' (name.h).
+     */
     size_t kept = strcspn(text, ".-_");
     for (size_t i = kept; i < (size_t)end && text[i] != '.'; i++) {
         if (text[i] == '-')

@@ -66,6 +66,7 @@ void meta_etag(const struct meta *meta, const char *md5, char etag[META_ETAG])
     const char *tag = multipart_tag ? multipart_tag : md5;
     len = strspn(tag, "0123456789abcdef-");
 
+    /* Without a usable MD5 or multipart ETag, the time and the size make up the ETag. */
     if (len && len <= META_ETAG - sizeof "\"\"")
         memcpy(mempcpy(mempcpy(etag, "\"", 1), tag, len), "\"", 2);
     else

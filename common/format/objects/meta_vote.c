@@ -39,6 +39,7 @@ static bool has_line(const char *lines, const char *line, size_t len)
     return false;
 }
 
+/* Returns whether `candidate` has the size of `voter`, and all its headers. */
 static bool supports(const struct meta_votes *votes, const struct meta_vote *voter,
                      const struct meta_vote *candidate)
 {
@@ -49,7 +50,11 @@ static bool supports(const struct meta_votes *votes, const struct meta_vote *vot
     if (strcmp(line, theirs) == 0)
         return true;
 
-    /* A copy of a replica without attributes must not outvote an original that has returned. */
+    /*
+     * A replica whose only header marks its tags as lost supports every replica that has headers.
+     * It is a copy of a replica without attributes, and must not outvote an original that has
+     * returned.
+     */
     if (strcmp(line, LOST_TAGS_LINE) == 0)
         return *theirs != 0;
 
@@ -59,7 +64,8 @@ static bool supports(const struct meta_votes *votes, const struct meta_vote *vot
     return true;
 }
 
-/* Returns a number that is highest for the winner. */
+/* Returns a number that is highest for the winner. Intact attributes outweigh any amount of
+ * support. The planted fault inverts that preference. */
 static size_t rank(const struct meta_votes *votes, const struct meta_vote *candidate)
 {
     bool is_preferred = candidate->has_attributes != planted("prefer-bare-replica");
@@ -69,8 +75,9 @@ static size_t rank(const struct meta_votes *votes, const struct meta_vote *candi
     return support;
 }
 
-/* A file without attributes is a copy, unless it has generation 0 and may be minikeyvalue's. If
- * only copies of a version are left, its generation tells the time. */
+/* Returns the object's time, which is the earliest among the replicas. If the winner has
+ * attributes, a file without any is a copy and does not count, unless it has generation 0 and may
+ * be minikeyvalue's. If only copies of a version are left, its generation tells the time. */
 static uint64_t earliest_time(const struct meta_votes *votes, const struct meta_vote *winner,
                               const struct record *rec)
 {

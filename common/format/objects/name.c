@@ -284,6 +284,8 @@ static bool split_generation(const char *text, size_t *len, uint64_t *generation
 
     size_t digits = (size_t)(text + *len - (dot + 1));
     *len = (size_t)(dot - text);
+
+    /* dot[digits] is the last character, which may be the letter of a naming. */
     for (enum naming each = NAMING_VERSION; each <= NAMING_NULL_MARKER; each++)
         if (dot[digits] == namings[each].letter[0])
             *naming = each;

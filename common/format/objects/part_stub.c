@@ -104,8 +104,8 @@ int part_open_upload(int root, const char *upload)
     return descend(dir, upload);
 }
 
-/* A client's part may begin like a stub, so the content decides only for a file that was copied
- * without its attributes. */
+/* Works like part_stub_read() for an open file. A client's part may begin like a stub, so the
+ * attributes decide. The content decides only for a file that was copied without them. */
 static int read_open_stub(int fd, struct part_stub *stub)
 {
     bool is_marked = fgetxattr(fd, PART_STUB_ATTRIBUTE, NULL, 0) >= 0;
@@ -137,7 +137,10 @@ int part_stub_read(int dir, const char *path, struct part_stub *stub)
 static int check_place(int upload, int shared, const struct part_name *name,
                        const struct part_stub *stub, uint64_t size)
 {
-    /* A release removes the claim and then looks for readers, so one side notices the other. */
+    /*
+     * Announce the read before checking the claim. Whoever frees the place removes the claim and
+     * then looks for readers, so one side notices the other.
+     */
     (void)part_announce_use(shared, name->number, PART_READING);
     struct part_stub claim = {0};
     int err = part_stub_read(upload, name->claim, &claim);
@@ -151,6 +154,10 @@ static int check_place(int upload, int shared, const struct part_name *name,
     return is_owner && (uint64_t)info.st_size >= stub->offset + size ? 0 : ENODATA;
 }
 
+/*
+ * Opens the upload's shared file as *shared, if the stub's bytes are still in it. Returns 0 or an
+ * errno.
+ */
 static int open_place(int root, const struct part_name *name, const struct part_stub *stub,
                       uint64_t size, int *shared)
 {
@@ -173,6 +180,8 @@ int part_stub_follow(int root, const char *path, int fd, uint64_t size, int *sha
 {
     *shared = -1;
     *offset = 0;
+
+    /* A small part is never written in place. */
     if (size <= CHECKSUMS_ABOVE)
         return 0;
 

@@ -100,6 +100,10 @@ bool object_lock_read(struct object_lock *lock, const char *lines)
 
     const char *text = stored_headers_find(lines, PROPERTY_LEGAL_HOLD, &len);
     if (text) {
+        /*
+         * The words are in the order of enum legal_hold, and an unknown one yields
+         * LEGAL_HOLD_UNSET.
+         */
         lock->hold = (enum legal_hold)(text_choice("OFF|ON", text, len) + 1);
         if (!lock->hold)
             return false;
@@ -119,6 +123,8 @@ const char *object_lock_refusal(const struct object_lock *lock, uint64_t now_ms,
     if (lock->hold == LEGAL_HOLD_ON)
         return "the version cannot be deleted, because it is under a legal hold. Turn the hold off "
                "first";
+
+    /* A version may be deleted exactly if its retention may be removed. */
     if (retention_may_change(&lock->retention, &(struct retention){0}, now_ms, bypass))
         return NULL;
     if (lock->retention.mode == RETENTION_COMPLIANCE)

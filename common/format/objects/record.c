@@ -494,6 +494,11 @@ unsigned record_violations(const struct record *rec, const struct key *key)
         violations |= 1U << 1;
     if (lists_current_replica_as_garbage(rec, key))
         violations |= 1U << 3;
+
+    /*
+     * The tombstone of an object's own key covers only null versions, while that of a history key
+     * covers any naming.
+     */
     struct version_parts parts;
     if (rec->has_tombstone && rec->tombstone >= rec->generation &&
         (naming_is_null(rec->naming) || version_key_split(key->bytes, key->len, &parts)))

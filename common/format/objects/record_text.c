@@ -263,6 +263,8 @@ static enum status decode_work_line(struct record *rec, char *rest, bool has_lab
         valid = decimal_parse(rest, &rec->bad.corrupt);
     } else if (strcmp(word, "since") == 0) {
         valid = decimal_parse(rest, &rec->since);
+
+        /* "since 0" marks an acknowledged loss; see record_encode_work(). */
         rec->loss_acknowledged |= valid && !rec->since;
     } else if (strcmp(word, "md5-pending") == 0) {
         valid = decimal_parse(rest, &rec->md5_pending);
@@ -290,8 +292,11 @@ bool record_encode_work(const struct record *rec, struct buf *out)
     if (rec->has_tombstone)
         buf_addf(out, "tombstone %llu\n", (unsigned long long)rec->tombstone);
 
-    /* The work includes the number of replicas, so that the janitor can find the most urgent keys
-     * without reading their versions. Unlike a replica, a missing fragment stays in the record. */
+    /*
+     * The work includes the number of replicas, so that the janitor can find the most urgent keys
+     * without reading their versions. Unlike a replica, a missing fragment stays in the record, so
+     * bad files are left out of the count if the object has fragments.
+     */
     uint64_t left =
         record_bad_bits(rec) && record_has_fragments(rec) ? ~record_bad_bits(rec) : ALL_FILES;
     if (rec->under_replicated)
@@ -303,8 +308,11 @@ bool record_encode_work(const struct record *rec, struct buf *out)
     if (rec->bad.corrupt)
         buf_addf(out, "corrupt %llu\n", (unsigned long long)rec->bad.corrupt);
 
-    /* No release up to 1.3.0 writes this line, and they would refuse a new word. They accept this
-     * line, and drop it when they change the record, so the loss is then merely reported again. */
+    /*
+     * The line "since 0" marks an acknowledged loss. Releases up to 1.3.0 would refuse a new word,
+     * but they accept this line, and never write it. They drop it when they change the record, so
+     * the loss is then merely reported again.
+     */
     if (repair && record_is_acknowledged_loss(rec))
         buf_adds(out, "since 0\n");
     if (repair && rec->since)

@@ -74,6 +74,10 @@ enum status version_sidecar_key(struct key *to, const struct key *key, uint64_t 
     return version_key(to, key, (struct version_id){VERSION_SIDECAR, generation});
 }
 
+/*
+ * Parses the TAIL of a history key, whose digits must be in lower case. Only a sidecar and the null
+ * version can have generation 0.
+ */
 static bool parse_tail(const char *tail, struct version_id *id)
 {
     uint64_t inverted = 0;

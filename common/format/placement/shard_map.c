@@ -107,6 +107,10 @@ const char *shard_position_of(const char *key, size_t *len)
 
 void shard_position_after(char to[SHARD_POSITION], const char *key, size_t len)
 {
+    /*
+     * The byte 2 sorts just after the byte 1, which separates a key from the tail of its history
+     * keys.
+     */
     (void)stpcpy(mempcpy(to, key, len), "\2");
 }
 
@@ -171,11 +175,13 @@ unsigned shard_map_owner(const struct shard_map *map, const char *key, size_t le
     if (route.from == route.to)
         return route.to;
 
+    /* The destination serves a moving key once it has received that key. */
     if (map->self == route.to) {
         const struct shard *source = shard_map_find(map, route.from);
         return source && shard_is_before(key, len, source->taken) ? route.to : route.from;
     }
 
+    /* The source serves the key until it sends it. Any other shard asks the destination. */
     if (map->self != route.from || shard_is_before(key, len, map->given))
         return route.to;
     return shard_is_before(key, len, map->sent) ? 0 : route.from;

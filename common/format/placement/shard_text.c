@@ -121,6 +121,10 @@ static void read_position(struct parser *parser, const char *name, char to[SHARD
     parser->bad |= (long)strlen(to) != len || strcmp(to, SHARD_END) > 0;
 }
 
+/*
+ * Checks that the shards' names ascend, that `given` is not beyond `sent`, and that at most one
+ * shard joins or leaves. That shard must be in the list, and not alone there.
+ */
 static bool is_valid(const struct shard_map *map)
 {
     for (size_t i = 0; i < map->count; i++)

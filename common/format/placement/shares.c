@@ -51,6 +51,7 @@ static int compare_shares(const void *a, const void *b)
     return order ? order : strcmp(x->name, y->name);
 }
 
+/* Sorts the volumes by zone, and sets the zones' sizes, `each`, `extra` and `rivals`. */
 static void group_zones(struct store *store)
 {
     struct share *list = store->list, *first = list;
@@ -132,6 +133,10 @@ static uint64_t find_divisor(const struct store *store, struct share *zone, uint
     return greatest(divisor, 1);
 }
 
+/*
+ * Sets each volume's target. The weights are scaled to 64 bits. One divisor then gives each zone
+ * its part of the replicas, and another divides that part within the zone.
+ */
 static void set_targets(const struct store *store)
 {
     struct share *list = store->list;

@@ -93,6 +93,10 @@ static void send_all_alone(struct http_batch *batch)
     batch_free(batch);
 }
 
+/*
+ * Ends all remaining calls with `st`, and frees the batch. If `carrier` is not NULL, they get its
+ * reason for the failure.
+ */
 static void fail_all(struct http_batch *batch, enum status st, const struct http_call *carrier)
 {
     for (unsigned i = 0; i < batch->count; i++) {
@@ -152,6 +156,11 @@ void http_batch_remove(struct http_call *call)
             (void)take_call(batch, i);
 
     bool is_write = strncmp(call->request.data, "GET ", 4) != 0 && !is_head(call);
+
+    /*
+     * Nothing more is needed if the batch has not been sent, or if a read leaves it while other
+     * calls remain.
+     */
     if (!batch->carrier || (batch->remaining && !is_write))
         return;
     batch->carrier->repeatable = false;
@@ -298,6 +307,7 @@ static bool start_carrier(struct http_batch *batch)
     return true;
 }
 
+/* Stops further calls from joining the batch. */
 static void close_batch(struct http_batch *batch)
 {
     LIST_REMOVE(batch, entry);
@@ -309,6 +319,10 @@ static void depart(void *arg)
     struct http_batch *batch = arg;
     close_batch(batch);
 
+    /*
+     * A single call needs no carrier. The calls are also sent alone if the carrier cannot be
+     * started.
+     */
     bool started = false;
     if (batch->remaining >= 2)
         started = start_carrier(batch);

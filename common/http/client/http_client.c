@@ -111,6 +111,9 @@ struct http_call *http_call_start(struct http_client *client, const struct http_
         (http_is_harmless_to_repeat(spec) || planted("resend-changes")) && !streams_body(spec);
     LIST_INSERT_HEAD(&client->calls, call, entry);
 
+    /*
+     * An invalid URL leaves the origin empty, so that the transfer later fails with ST_BAD_REQUEST.
+     */
     const char *target = split_url(spec->url, call->origin);
     if (target)
         write_request(call, target);
@@ -224,5 +227,6 @@ const char *http_call_why(const struct http_call *call)
 
 enum http_fault http_call_fault(const struct http_call *call)
 {
+    /* A call without a recorded fault has simply got no connection. */
     return call->fault ? call->fault : HTTP_FAULT_UNREACHABLE;
 }

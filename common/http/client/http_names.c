@@ -74,6 +74,10 @@ static void put_preferred_first(struct name *name)
     if (!found || found == list)
         return;
 
+    /*
+     * `list` starts with a comma, so the addresses before the preferred one can follow it as they
+     * are. The rest of the list stays in place.
+     */
     size_t before = (size_t)(found - list), len = strlen(name->preferred);
     memcpy(mempcpy(name->addresses, name->preferred, len), list, before);
 }

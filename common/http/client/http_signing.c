@@ -15,6 +15,7 @@ static _Thread_local void *override_arg;
 
 void http_signing_add(struct http_signer *signer)
 {
+    /* Append the signer, unless it is registered already. */
     struct http_signer **link = &signers;
     while (*link && *link != signer)
         link = &(*link)->next;

@@ -25,9 +25,9 @@ struct http_socket {
     /* The socket is from http_sockets_open(), so its watch may stay after it is released.
      * http_sockets_forget() removes the watch when the socket is closed. */
     bool ours;
-    bool released; /* libcurl does not need the socket's events at the moment. */
-    int port;      /* The local port, or 0 if it has not been looked up yet. */
-    const void *user;
+    bool released;    /* libcurl does not need the socket's events at the moment. */
+    int port;         /* The local port, or 0 if it has not been looked up yet. */
+    const void *user; /* The transfer for which the socket was last watched, or NULL. */
     struct loop_watch *watch;
     bool readable, writable; /* The events that `watch` waits for. */
 };
@@ -143,6 +143,7 @@ void http_sockets_limit_receive_buffer(int fd)
         (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof size);
 }
 
+/* Returns the socket's local port, which is looked up once and then remembered. */
 static int port_of(struct http_socket *entry)
 {
     union {

@@ -76,10 +76,10 @@ enum {
 
 enum stage {
     RESOLVING, /* libcurl has the handle in all stages except this one. */
-    QUEUED,
+    QUEUED,    /* libcurl has yet to choose or open a connection. */
     CONNECTING,
     HANDSHAKING,
-    EXCHANGING
+    EXCHANGING /* The request is being sent, or the response received. */
 };
 
 /* The state of one call, which is reset when the transfer is reused. */
@@ -197,6 +197,10 @@ static void set_running(struct http_transfers *all, unsigned running)
                             (long)all->max_idle + (running ? running - 1 : 0));
 }
 
+/*
+ * Returns whether `now.fd` is still this transfer's socket. libcurl may have closed it, or given
+ * the connection to another transfer.
+ */
 static bool has_socket(const struct http_transfer *transfer)
 {
     return http_sockets_is_used_by(&transfer->all->sockets, transfer->now.fd, transfer);
@@ -209,6 +213,7 @@ static void leave_libcurl(struct http_transfer *transfer)
     if (transfer->now.stage == RESOLVING)
         return;
 
+    /* libcurl may close a connecting socket without its close callback (http_sockets.h). */
     if (transfer->now.stage == CONNECTING && has_socket(transfer))
         http_sockets_forget(&transfer->all->sockets, transfer->now.fd);
     (void)curl_multi_remove_handle(transfer->all->multi, transfer->easy);
@@ -245,6 +250,7 @@ bool http_transfer_has_reached_server(const struct http_transfer *transfer)
     return !ioctl(transfer->now.fd, SIOCOUTQ, &unacknowledged) && !unacknowledged;
 }
 
+/* Discards the collected bytes, and keeps their buffer as the spare one. */
 static void drop_received(struct http_transfer *transfer)
 {
     if (transfer->received.len)
@@ -279,7 +285,10 @@ static void release(struct http_transfer *transfer, bool clean)
     loop_timer_clear(transfer->timer);
     loop_later_clear(all->loop, &transfer->later);
 
-    /* This includes a cancelled call, because some callers have timeouts of their own. */
+    /*
+     * A host that has not responded may have a new address, so it is looked up again. This includes
+     * a cancelled call, because some callers have timeouts of their own.
+     */
     if (!clean && transfer->now.address && !transfer->call->response.status)
         http_names_expire(transfer->host);
 
@@ -375,6 +384,7 @@ static void handle_result(struct http_transfer *transfer, CURLcode code)
     if (now->failure || code == CURLE_OUT_OF_MEMORY) {
         finish(transfer, now->failure ? now->failure : ST_NO_MEMORY);
     } else if (now->stale || (now->socket_error && evict_idle_connection(transfer))) {
+        /* Try the same address again, after a stale connection or once a descriptor is free. */
         now->next_address = now->address;
         try_next_address(transfer);
     } else if (now->socket_error) { /* The failure is local, not the server's. */
@@ -452,7 +462,8 @@ static bool has_unseen_progress(const struct http_transfer *transfer)
            poll(&socket, 1, 0) > 0;
 }
 
-/* A quick call cannot have met congestion, so it is spared the system call. */
+/* Samples the connection for congestion, at most once per HTTP_CONGESTED_RTT_MS. A quick call
+ * cannot have met congestion, so it is spared the system call. */
 static void sample_congestion(struct http_transfer *transfer)
 {
     struct progress *now = &transfer->now;
@@ -472,8 +483,10 @@ bool http_call_check_congestion(struct http_call *call)
     return http_host_is_congested(call->transfer->host);
 }
 
-/* Returns whether a timeout that expired at `due` is extended. A request that changes something
- * keeps its overall deadline, because a lease or a claim may depend on it. */
+/* Returns whether a timeout that expired at `due` is extended, because the host is congested
+ * (http_congestion.h). It also updates `unacked_ms`. Any call may wait for its last address to
+ * connect and for a handshake, but only a read may wait after that. A request that changes
+ * something keeps its overall deadline, because a lease or a claim may depend on it. */
 static bool waits_for_congestion(struct http_transfer *transfer, uint64_t due)
 {
     struct progress *now = &transfer->now;
@@ -532,8 +545,9 @@ static void timer_fired(void *arg)
 
 /* --- libcurl's callbacks for one transfer --- */
 
-/* Returns whether libcurl may send the request. If a reused connection turns out to be closed,
- * libcurl repeats the request whatever its method, which is not always safe. */
+/* Returns whether libcurl may send the request, and fails the call if that would be a forbidden
+ * repeat. If a reused connection turns out to be closed, libcurl repeats the request whatever its
+ * method, which is not always safe. */
 static bool may_send(struct http_transfer *transfer)
 {
     if (transfer->now.attempts && !transfer->call->repeatable)
@@ -549,7 +563,10 @@ static curl_socket_t on_open_socket(void *arg, curlsocktype kind UNUSED, struct 
     if (!may_send(transfer))
         return CURL_SOCKET_BAD;
 
-    /* libcurl connects to the changed address, but pools the connection under the first one. */
+    /*
+     * Replace the server's first Unix socket with a random one. libcurl connects to the changed
+     * address, but pools the connection under the first one.
+     */
     if (now->is_local && !http_local_choose((void *)&to->addr, authority(transfer))) {
         enter(transfer, CONNECTING);
         return CURL_SOCKET_BAD;
@@ -615,6 +632,7 @@ static bool is_stale(struct http_transfer *transfer, int local_port)
            http_sockets_is_stale(&transfer->all->sockets, local_port);
 }
 
+/* libcurl calls this just before it sends the request, on a new or a reused connection. */
 static int on_connected(void *arg, char *address, char *local_address UNUSED, int port UNUSED,
                         int local_port)
 {
@@ -626,6 +644,7 @@ static int on_connected(void *arg, char *address, char *local_address UNUSED, in
     if (now->is_local && now->stage == CONNECTING && !http_local_approve(now->opened_fd))
         return CURL_PREREQFUNC_ABORT; /* libcurl closes the connection. */
 
+    /* Only a new connection has a connect deadline. Its address is tried first from now on. */
     if (now->address && now->connect_deadline_ms)
         http_names_prefer(transfer->host, address);
     now->connect_deadline_ms = 0;
@@ -660,6 +679,7 @@ static size_t on_read(char *to, size_t size, size_t count, void *arg)
         return CURL_READFUNC_PAUSE;
     }
 
+    /* `read` has aborted the call, or the body has ended before its announced length. */
     if (len > max || (!len && spec->body_length >= 0)) {
         reset_on_close(transfer);
         fail_later(transfer, ST_CLOSED);
@@ -667,6 +687,7 @@ static size_t on_read(char *to, size_t size, size_t count, void *arg)
     }
     now->unread -= len;
 
+    /* Announce the size of the next write, so that its TLS records can be sent together. */
     const struct curl_tlssessioninfo *tls = NULL;
     if (!curl_easy_getinfo(transfer->easy, CURLINFO_TLS_SSL_PTR, &tls) &&
         tls->backend == CURLSSLBACKEND_OPENSSL && tls->internals)
@@ -674,6 +695,7 @@ static size_t on_read(char *to, size_t size, size_t count, void *arg)
     return len;
 }
 
+/* Limits the socket's receive buffer if a long response is about to be streamed to the caller. */
 static void limit_if_long(struct http_transfer *transfer)
 {
     const struct http_call *call = transfer->call;
@@ -770,6 +792,10 @@ static void watch_socket(struct http_transfer *transfer)
         fail_later(transfer, ST_NO_MEMORY);
 }
 
+/*
+ * Passes the collected bytes to the caller, and then pauses or resumes the transfer. The body of a
+ * proxy's 407 is dropped.
+ */
 static void deliver(struct http_transfer *transfer)
 {
     struct http_call *call = transfer->call;
@@ -809,6 +835,10 @@ static void run(struct http_transfers *all, curl_socket_t fd, int events)
     int running;
     all->in_libcurl = true;
     (void)curl_multi_socket_action(all->multi, fd, events, &running);
+
+    /*
+     * Lift the limit of evict_idle_connection(), now that libcurl has started the waiting transfer.
+     */
     if (all->evicting && fd == CURL_SOCKET_TIMEOUT) {
         all->evicting = false;
         (void)curl_multi_setopt(all->multi, CURLMOPT_MAX_TOTAL_CONNECTIONS, 0L);
@@ -866,6 +896,10 @@ static int on_watch_socket(CURL *easy, curl_socket_t fd, int what, void *arg, vo
     return 0;
 }
 
+/*
+ * Does what must not happen inside libcurl's callbacks: it ends a failed transfer, or unpauses a
+ * paused one.
+ */
 static void run_later(void *arg)
 {
     struct http_transfer *transfer = arg;

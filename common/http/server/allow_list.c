@@ -42,6 +42,7 @@ static bool turns_on(const struct parameter *flag)
            value_is(flag, "y", 1) || value_is(flag, "on", 2) || value_is(flag, "1", 1);
 }
 
+/* Returns whether an entry of the list matches the item. allow_list.h has the forms of an entry. */
 static bool find(const char *list, const struct parameter *item,
                  int (*compare)(const char *, const char *, size_t))
 {
@@ -118,6 +119,8 @@ static const char *ambiguous_parameter(const struct http_head *head)
 
             if (!first.name)
                 first = next;
+
+            /* The list "versionId= " matches an empty versionId. */
             if (allow_list_has("versionId= ", &next) || next.value_len != first.value_len ||
                 memcmp(next.value, first.value, next.value_len) != 0)
                 return targets[i];

@@ -190,6 +190,10 @@ static void save_input(struct http_conn *conn, const char *bytes, size_t len)
     http_conn_abort(conn);
 }
 
+/*
+ * Returns whether the socket should be watched for input. During a request, that is only while the
+ * sink takes the body. After the response, the rest of the body is read to be discarded.
+ */
 static bool wants_input(const struct http_conn *conn)
 {
     if (conn->phase == HTTP_PHASE_REQUEST)
@@ -233,6 +237,7 @@ static char *sink_space(const struct http_conn *conn, size_t *limit)
     if (len > req->left)
         len = (size_t)req->left;
 
+    /* A TLS read needs space for complete records, so a small space is not used. */
     if (!space || (conn->tls && len < HTTP_READ_MAX))
         return NULL;
     *limit = len;
@@ -305,6 +310,10 @@ static void on_readable(void *arg, bool readable UNUSED, bool writable UNUSED)
         conn->len = got;
     }
 
+    /*
+     * `conn->input` may point into a shared buffer now, so whatever is left afterwards must be
+     * copied.
+     */
     run(conn);
     size_t left = conn->len;
     if (got && left) {
@@ -388,6 +397,7 @@ static void begin_request(struct http_conn *conn, size_t len, enum status refusa
     enum status st = http_head_parse(&req->head, req->bytes.data, len);
     req->is_valid = !st;
 
+    /* Clear the trace. Of its texts, only the first bytes need clearing. */
     memset(&req->trace, 0, offsetof(struct http_trace, user) + 1);
     req->trace.detail[0] = req->trace.reason[0] = 0;
     req->trace.denial.action = NULL;
@@ -408,6 +418,8 @@ static void begin_request(struct http_conn *conn, size_t len, enum status refusa
         log_event(LOG_DEBUG, "http", "request=%s peer=%s refused=\"%s\"", req->id, conn->peer,
                   status_text(st));
         req->body = HTTP_BODY_BROKEN;
+
+        /* A plain request to a TLS port is told to use https://. */
         bool plain = !conn->tls && http_peer_needs_tls(conn->peer) && !http_conn_is_embedded(conn);
         if (plain)
             http_reply_header(req, HEADER_TLS, "required");
@@ -430,7 +442,8 @@ void http_conn_refuse(struct http_conn *conn, enum status st)
     begin_request(conn, 0, st);
 }
 
-/* --- Steps --- */
+/* --- Steps. Each returns true if it has made progress, which includes closing the connection. ---
+ */
 
 static bool handshake(struct http_conn *conn)
 {
@@ -485,6 +498,7 @@ static bool serve(struct http_conn *conn)
         return true;
     }
 
+    /* If the client is gone, a sink that still waits for the body must be told. */
     if (alive)
         return http_body_step(req);
     if (req->body != HTTP_BODY_READING && req->body != HTTP_BODY_FULL)
@@ -514,6 +528,10 @@ static bool finish(struct http_conn *conn)
     end_embedding(conn, true);
     end_tls(conn, true);
 
+    /*
+     * Close at once if no more input can arrive. Otherwise linger, so that no reset loses the
+     * response.
+     */
     bool input_has_ended = conn->eof || (req->body == HTTP_BODY_DONE && !conn->len);
     if (input_has_ended) {
         http_conn_close(conn);

@@ -8,14 +8,24 @@
 #include "common/format/network/scheme.h"
 #include "common/http/server/http_request.h"
 
+/*
+ * Returns whether a browser has sent the request directly, over plain HTTP, and to a name other
+ * than localhost.
+ */
 static bool is_from_browser_without_tls(const struct http_request *req)
 {
-    /* A proxy drops or rewrites this header, and decides for itself which names it serves. */
+    /*
+     * A browser sends exactly this value. A proxy drops or rewrites the header, and decides for
+     * itself which names it serves.
+     */
     const char *connection = url_scheme_is_tls() ? NULL : http_request_header(req, "Connection");
     if (!connection || strcmp(connection, "keep-alive") != 0)
         return false;
 
-    /* A browser sends this header only over TLS or to localhost. Node.js always sends it. */
+    /*
+     * This header rules such a browser out, because a browser sends it only over TLS or to
+     * localhost. Node.js always sends it.
+     */
     if (http_request_header(req, "Sec-Fetch-Mode"))
         return false;
     return http_request_header(req, "Origin") || http_request_header(req, "Accept-Language") ||

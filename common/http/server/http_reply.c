@@ -202,7 +202,10 @@ void http_reply_status(struct http_request *req, enum status st, const char *det
     if (status == 503 && !has_header(req, "Retry-After: "))
         http_reply_header(req, "Retry-After", "1");
 
-    /* A DELETE or UNLINK that fails for lack of volumes may already have hidden the key. */
+    /*
+     * Say if the change may have been made despite the error. A DELETE or UNLINK that fails for
+     * lack of volumes may already have hidden the key.
+     */
     enum http_method method = http_request_head(req)->method;
     bool is_removal = method == HTTP_DELETE || method == HTTP_UNLINK;
     if (st == ST_OUTCOME_UNKNOWN || (st == ST_UNAVAILABLE && is_removal))
@@ -399,6 +402,7 @@ static ssize_t send_some(struct http_output *out, int socket)
     return sendmsg(socket, &message, MSG_NOSIGNAL);
 }
 
+/* Removes `sent` bytes from the output, first from the text and then from the block or file. */
 static void advance(struct http_output *out, size_t sent)
 {
     size_t text = out->text.len - out->sent;

@@ -41,6 +41,10 @@ static uint64_t paused_ms(const struct http_conn *conn, uint64_t now)
     return conn->blocked || (reading && conn->socket >= 0) ? now - conn->since : 0;
 }
 
+/*
+ * Ends a request whose client has stalled. If it is the body that has stalled, the sink gets
+ * ST_TIMEOUT, so that the handler can still respond.
+ */
 static void abort_paused(struct http_conn *conn, const char *why)
 {
     log_event(LOG_INFO, "http", "request=%s peer=%s error=\"%s\"", conn->request.id,
