@@ -76,6 +76,7 @@ void account_details_add_words(struct buf *line, const char *name,
 bool account_details_remove_disguise(const char *name, char *details[DETAIL_COUNT]) MUST_CHECK;
 /* Returns NULL, or why the entry `name` cannot have these details. */
 const char *account_details_check(const char *name, char *const details[DETAIL_COUNT]) MUST_CHECK;
+/* Returns whether policies, a parent or a document take the place of the account's permissions. */
 bool account_details_replace_permissions(char *const details[DETAIL_COUNT]) MUST_CHECK;
 
 /* Returns the name of the policy that an entry holds, or NULL if the entry is an access key. It

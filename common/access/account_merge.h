@@ -1,5 +1,6 @@
 /*
- * The rules by which a credentials file changes the stored accounts (account_table.h).
+ * The rules by which a credentials file changes the stored accounts (account_table.h). A *mirror*
+ * is a credentials file to which `larder server` writes a copy of those accounts.
  *
  * The table is the only source of truth. A mirror that nobody has edited changes nothing, whatever
  * its age and origin, and an edit is a request that the table may refuse. The exception is a table

@@ -15,8 +15,8 @@
  *   stream = "LARDERCP" VERSION(4) H-block D-block... E-block
  *   block  = TYPE(1) LENGTH(4) PAYLOAD CHAIN(16)
  *
- * VERSION is 1, or 2 if versioning has been used. LENGTH is the size of the payload, which is at
- * most 16 MiB. TYPE is one of these letters, which determines the payload:
+ * VERSION is 1 plus the index's marks (format_marks.h). LENGTH is the size of the payload, which is
+ * at most 16 MiB. TYPE is one of these letters, which determines the payload:
  *
  *   H  ID(32) STORE(32) SEQUENCE(8) MADE(8)
  *   D  one or more entries, each KEYLEN(2) VALUELEN(4) KEY VALUE

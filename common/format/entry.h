@@ -26,8 +26,9 @@ struct entry {
     uint64_t first; /* The sequence number of the first change, at least 1. */
     uint32_t count; /* The number of changes, at least 1. */
     uint64_t term;  /* The term of the leader that appended the entry. */
-    unsigned char token[ENTRY_TOKEN];
-    const char *ops; /* The operations, as written by entry_add_op(). */
+    unsigned char
+        token[ENTRY_TOKEN]; /* Random bytes by which a leader recognizes its own append. */
+    const char *ops;        /* The operations, as written by entry_add_op(). */
     size_t ops_len;
 };
 

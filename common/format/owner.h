@@ -101,6 +101,7 @@ void owner_write_list(const struct owner_list *list, struct buf *out);
 /* Returns the shard's entry, or NULL if the shard is not in the list. */
 const struct owner_shard *owner_find_shard(const struct owner_list *list, unsigned shard);
 
+/* Returns whether the shard has left the store: its name has been assigned, but is not listed. */
 static inline bool owner_has_left(const struct owner_list *list, unsigned shard)
 {
     return shard <= list->last_name && !owner_find_shard(list, shard);

@@ -89,7 +89,7 @@ struct roster {
     char seats[ROSTER_SEATS][IDENTITY_SIZE + 1]; /* The machines' IDs, or all "". */
     char failure[ROSTER_REASON_SIZE]; /* Why the last attempt to form a cluster failed, or "". */
     unsigned replicas;
-    bool fixed_replicas;
+    bool fixed_replicas; /* The operator chose the number, so it does not rise with the disks. */
     /* More than one machine has run a master. From then on, leaving out an option does not reset
      * it. */
     bool remembers_options;

@@ -1,4 +1,4 @@
-/* A set of erasure codes. */
+/* A set of erasure codes, which has one bit for each pair of K and M. */
 #ifndef LARDER_COMMON_CODE_SET_H
 #define LARDER_COMMON_CODE_SET_H
 

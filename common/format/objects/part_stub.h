@@ -1,7 +1,8 @@
 /*
  * Names and reads the parts of a multipart upload that were written in place. The file of such a
  * part is a *stub*, and its bytes are in the upload's *shared file*; see larder-files(5), 'Parts in
- * place'. volume/objects/in_place.h writes them.
+ * place'. volume/objects/in_place.h writes them. A part's *place* is its range in the shared file.
+ * A *claim* is a file in the upload's directory that says which stub has that place.
  */
 #ifndef LARDER_COMMON_PART_STUB_H
 #define LARDER_COMMON_PART_STUB_H

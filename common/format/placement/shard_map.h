@@ -202,7 +202,7 @@ struct shard_report {
     char old_master[SHARD_ADDRESS]; /* a master of the sender's cluster that is too old, or "" */
     /* The digest of the sender's copy of the first shard's volume list, or 0 if it has no copy. */
     uint64_t volumes_digest;
-    uint64_t owning_ms;
+    uint64_t owning_ms; /* the sender's index_owning_ms() */
     /* The digest of the sender's bucket settings, or 0 if its release has none. */
     uint64_t buckets_digest;
 };

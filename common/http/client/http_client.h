@@ -46,6 +46,7 @@ enum http_fault {
     HTTP_FAULT_SIGNATURE
 };
 
+/* These functions rely on the order of enum http_fault. */
 static inline bool http_fault_is_rejection(enum http_fault fault)
 {
     return fault >= HTTP_FAULT_HANDSHAKE;
