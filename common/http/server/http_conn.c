@@ -442,8 +442,9 @@ void http_conn_refuse(struct http_conn *conn, enum status st)
     begin_request(conn, 0, st);
 }
 
-/* --- Steps. Each returns true if it has made progress, which includes closing the connection. ---
- */
+/* --- Steps --- */
+
+/* Each step returns true if it has made progress, which includes closing the connection. */
 
 static bool handshake(struct http_conn *conn)
 {
