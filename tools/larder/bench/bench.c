@@ -368,6 +368,9 @@ static int run_bench(const struct benchplan *plan, bool json)
     /* A client has a connection to each server that it is redirected to. */
     client_raise_fd_limit();
     for (unsigned i = 0; good && i < threads; i++) {
+        /*
+         * Divide the clients evenly. The first workers get one more each if there is a remainder.
+         */
         unsigned share = plan->clients / threads + (i < plan->clients % threads);
         workers[i] = worker_new(&run, i, share);
         good = workers[i];
@@ -413,6 +416,7 @@ static bool parse_number(const char *name, const char *text, uint64_t *number)
     else if (*end == 'm' || *end == 'M')
         unit = 1000000;
 
+    /* The text must end after the digits, or one character later if it has a suffix. */
     good = good && end[unit > 1] == 0 && value < UINT64_MAX / unit;
     if (!good)
         output_error("bench: --%s: '%s' is not a valid number; use a form such as 1000, 10k or 1M",
@@ -474,6 +478,7 @@ static bool make_plan(struct settings *settings, const char *url)
         !parse_number("seed", settings->seed, &plan->seed))
         return false;
 
+    /* Without --size, a read cannot know the size, unless its own cycle has written the object. */
     plan->any_size = !settings->size && plan->op != BENCH_CYCLE;
     bool writes = plan->op == BENCH_PUT || plan->op == BENCH_CYCLE;
     if (plan->random && !plan->keys && writes) {

@@ -50,9 +50,9 @@ enum {
     /* The most redirects per step, as in curl. Two shards may redirect to each other until both
      * have seen that a key has moved. */
     HOPS_MAX = 50,
-    PAUSE_NS = 100 * 1000 * 1000,
-    PIECES = 8,  /* The most buffers per send. Each holds up to 1 MiB. */
-    SAMPLE = 64, /* One operation in this many gets the expensive checks. */
+    PAUSE_NS = 100 * 1000 * 1000, /* The pause after some failures; see fail(). */
+    PIECES = 8,                   /* The most buffers per send. Each holds up to 1 MiB. */
+    SAMPLE = 64,                  /* One operation in this many gets the expensive checks. */
     /* Sampling skips the MD5 of larger objects, because computing it would delay all clients. */
     SAMPLE_MD5_MAX = 4 * 1024 * 1024,
     /* The size limit for a list response. A master ends a page after 8 MiB. */
@@ -84,6 +84,7 @@ struct benchclient {
     uint64_t number;   /* The number of the operation. */
     int step;          /* The step within a cycle, or 0 for other operations. */
     int hops;          /* The number of redirects followed in this step. */
+    /* When the operation was due, and when its current step began. */
     uint64_t intended_ns, step_ns;
     uint64_t until_ns; /* The operation's deadline, or the end of the pause. */
     /* The request consists of `head` (the request line and headers) and, for a PUT, the object. */
@@ -521,6 +522,7 @@ static void request_send(struct benchclient *client)
         if (sent >= 0) {
             client->sent += (uint64_t)sent;
         } else if (errno != EINTR) {
+            /* On a new connection, an error before the first byte means that connecting failed. */
             if (errno != EAGAIN && !conn->used && client->sent == 0)
                 no_connection(client, errno);
             else if (errno != EAGAIN)

@@ -225,6 +225,7 @@ static size_t feed_unchunked(struct response_parser *parser, const char *data, s
     return len;
 }
 
+/* Consumes the next piece of a chunked body, and returns the number of bytes consumed. */
 static size_t feed_chunks(struct response_parser *parser, const char *data, size_t len)
 {
     size_t used, piece_len = 0;

@@ -30,8 +30,10 @@ struct job {
     const struct bucket_options *options;
     struct client *client;
     char bucket[KEY_BUCKET_MAX + 1];
-    struct bucket_values wanted;
-    bool has_changes;
+    struct bucket_values wanted; /* The settings that the options give. */
+    bool has_changes;            /* The options give at least one setting. */
+    /* The result for standard output, a remark for standard error, and the reason for a failure,
+     * which begins with ": ". */
     struct buf out, note, why;
     const char *action; /* What failed, as in "could not ACTION BUCKET". */
 };
@@ -47,6 +49,7 @@ static void add_figure(struct buf *out, uint64_t figure, const char *mark,
     if (figure != BUCKET_NO_FIGURE)
         format(&cell, figure);
 
+    /* The column of counts is wider than the columns of sizes. */
     buf_addf(out, " %*s", format == progress_number ? 12 : 8, buf_text(&cell));
     out->failed |= !buf_ok(&cell);
 }
@@ -72,6 +75,8 @@ static void bucket_table_add(struct buf *out, const struct bucket_list *list)
     for (size_t i = 0; i < list->count; i++) {
         const struct bucket_summary *bucket = &list->items[i];
         const char *versioning = buckets_versioning_name(bucket->versioning);
+
+        /* The mark "~" shows that a figure may not be exact. */
         const char *mark = list->is_current && !bucket->has_unsized ? "" : "~";
 
         buf_addf(out, "%-*s", (int)width, bucket->name);
@@ -204,6 +209,7 @@ static void add_text(struct buf *out, const struct shown_settings *settings,
             continue;
         }
 
+        /* The ACL's usual text would mislead if the access key 'anonymous' opens the bucket. */
         if (by_account && !strcmp(text, "private\n"))
             text = "only the owner, but the access key 'anonymous' needs no ACL\n";
 
@@ -258,6 +264,7 @@ static struct xml *parse_setting(const struct shown_settings *settings, const ch
     return NULL;
 }
 
+/* Returns whether a public ACL on an object would take effect in this bucket. */
 static bool may_heed_acls(const struct shown_settings *settings)
 {
     struct xml *ownership = parse_setting(settings, "ownershipControls");
@@ -304,8 +311,8 @@ static bool show_bucket(struct job *job)
 
 /* --- Changing --- */
 
-/* A name that is taken is an error, because the expiry that was meant for a new bucket would
- * destroy the objects of the existing one. */
+/* Creates the bucket. A name that is taken is an error, because an expiry that was meant for a new
+ * bucket would destroy the objects of the existing one. */
 static bool create_bucket(struct job *job)
 {
     bool exists;
@@ -357,7 +364,8 @@ static bool remove_bucket(struct job *job)
 
 /* --- The command line --- */
 
-/* Accepts NAME, /NAME/ and s3://NAME. */
+/* Copies the bucket's name from NAME, /NAME/ or s3://NAME. Prints an error and returns false for
+ * anything else, such as a path with more than the name between its two slashes. */
 static bool read_name(const char *text, char bucket[KEY_BUCKET_MAX + 1])
 {
     SCOPED_BUF folder = BUF_INIT;
@@ -370,6 +378,7 @@ static bool read_name(const char *text, char bucket[KEY_BUCKET_MAX + 1])
     return good;
 }
 
+/* Sets `wanted` and `has_changes` from the options. Prints an error if they are invalid. */
 static bool read_changes(struct job *job)
 {
     for (enum bucket_field field = 0; field < BUCKET_FIELDS; field++) {
@@ -435,7 +444,8 @@ static bool keep_trying(struct job *job, bool (*attempt)(struct job *job))
     return true;
 }
 
-/* `larder bucket list` lists the buckets, unless the store has a bucket of that name. */
+/* Returns whether the name is meant as a subcommand: `larder bucket list` lists the buckets, unless
+ * the store has a bucket of that name. Finding that out takes a request. */
 static bool means_list(const struct job *job)
 {
     return !job->options->create && !job->options->remove && !job->has_changes &&

@@ -46,6 +46,10 @@ static void print_row(const struct setting_row *row)
         say("%s\n", *row->place ? row->place : setting_origin_name(row->origin));
 }
 
+/*
+ * Prints the settings that have their default if `defaults` is set, and otherwise the rest. Unless
+ * `name` is NULL, it prints only that setting.
+ */
 static void print_rows(const struct settings_report *report, const char *name, bool defaults)
 {
     for (size_t i = 0; i < json_count(report->rows); i++) {
@@ -62,8 +66,9 @@ static bool names_file(const struct settings_report *report, const char *setting
     return strcmp(basename(setting_row_read(find_row(report, setting)).value), basename(file)) == 0;
 }
 
-/* Returns whether the server could start with this file. The files of the master and the volume
- * server need only be readable, because only those programs can check their lines. */
+/* Returns whether the server could start with this file, and prints any mistake in its lines. The
+ * files of the master and the volume server need only be readable, because only those programs can
+ * check their lines. */
 static bool is_usable(const struct settings_report *report, const char *file)
 {
     return given_stamp(file) &&
@@ -71,6 +76,7 @@ static bool is_usable(const struct settings_report *report, const char *file)
             names_file(report, "volume-config", file) || server_check_config(file));
 }
 
+/* Warns if the server is not running, or if a configuration file has changed since its start. */
 static void warn_if_outdated(const struct settings_report *report)
 {
     if (!settings_report_is_running(report)) {
@@ -79,6 +85,7 @@ static void warn_if_outdated(const struct settings_report *report)
         return;
     }
 
+    /* Compare each file's stamp, which changes with its settings, to the stamp in the report. */
     const char *changed = "";
     for (size_t i = 0; i < json_count(report->rows); i++) {
         struct setting_row row = setting_row_read(json_item(report->rows, i));
@@ -129,6 +136,8 @@ static bool announce(const struct settings_report *report, const struct setting_
         say("%s\n", setting->effect);
 
     say("This machine's servers will restart.\n");
+
+    /* Name the other settings for which the store overrides this machine's own value. */
     for (size_t i = 0; i < json_count(report->rows); i++) {
         struct setting_row other = setting_row_read(json_item(report->rows, i));
         if (other.origin != FROM_STORE || !*other.place)
@@ -143,6 +152,7 @@ static bool announce(const struct settings_report *report, const struct setting_
     return is_harmless;
 }
 
+/* Returns whether the server could drop the setting now. If not, it prints the reason. */
 static bool can_unset(const struct settings_report *report, const struct setting_row *row)
 {
     if (!settings_report_is_running(report))
@@ -160,12 +170,17 @@ static bool can_unset(const struct settings_report *report, const struct setting
     return false;
 }
 
+/* Returns whether the server has yet to carry out a request to drop this setting. */
 static bool is_pending(const struct settings_report *report, const char *name)
 {
     char pending[SETTING_NAME_SIZE];
     return unset_read_request(report->dir, pending) && strcmp(pending, name) == 0;
 }
 
+/*
+ * Waits until the server has handled the request, prints the setting's new value, and returns the
+ * exit status.
+ */
 static int await_server(struct settings_report *report, const char *name)
 {
     for (uint64_t until_ms = loop_now_ms() + UNSET_MS; is_pending(report, name);) {
@@ -233,6 +248,10 @@ static int unset(struct settings_report *report, const char *name,
 
 /* --- The command --- */
 
+/*
+ * Appends a directory of the store that `larder server` runs here. `store` is the value of --store,
+ * or NULL. Prints an error and returns false if there is no such directory.
+ */
 static bool find_directory(const char *store, struct buf *dir)
 {
     if (!store)

@@ -35,8 +35,8 @@ struct console_options {
     char *listen;
     struct option_list names;
     enum option_switch tls;
-    struct http_tls_files files;
-    struct file_watch certificate;
+    struct http_tls_files files;   /* --tls-cert and --tls-key. */
+    struct file_watch certificate; /* Detects changes to those two files. */
 };
 
 static bool is_set(const char *variable)
@@ -102,6 +102,7 @@ static void format_url(char url[ADDRESS_URL_SIZE], const struct web_options *web
     (void)snprintf(url, ADDRESS_URL_SIZE, "%s://%s/", web->tls ? "https" : "http", address);
 }
 
+/* Serves requests until a signal arrives. With TLS, another thread reloads the certificate. */
 static int run_server(struct web *web, struct console_options *options)
 {
     pthread_t renewer;
@@ -121,9 +122,12 @@ static int run_server(struct web *web, struct console_options *options)
     return EXIT_OK;
 }
 
+/* Starts to listen, prints the console's URL, and serves requests. Returns the exit status. */
 static int serve(struct console *console, struct console_options *options, const char *listen)
 {
     char url[ADDRESS_URL_SIZE];
+
+    /* With --login, any Host header is accepted if a proxy or other machines connect. */
     const struct web_options settings = {
         .listen = listen,
         .port = options->port,

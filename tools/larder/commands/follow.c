@@ -17,6 +17,14 @@
  * (follow_history.h), and a deletion also needs a 404 from the source. Otherwise objects are only
  * added, until a comparison finds that nothing would be lost, or an option allows the loss. If
  * a reboot is the only reason for doubt, that applies only to some keys (follow_withheld.h).
+ *
+ * This file uses these terms:
+ *
+ * - A *gap* is a period whose changes the watch may not have reported.
+ * - The source is in *doubt* while its history is not known to be unbroken.
+ * - A *survey* is the master's own listing of the source, which each comparison takes.
+ * - The *stamp* is the file of --stamp. The target has every change up to its modification time.
+ * - A *job* is another command that runs the copy, such as `larder offsite`.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -135,6 +143,7 @@ static void job_before_copy(const struct follower *follower, const struct buf *n
 
 /* --- The watch's thread --- */
 
+/* Makes the next event or heartbeat report a gap. */
 static void expect_gap(struct follower *follower)
 {
     pthread_mutex_lock(&follower->lock);
@@ -142,7 +151,7 @@ static void expect_gap(struct follower *follower)
     pthread_mutex_unlock(&follower->lock);
 }
 
-/* The caller holds the lock. */
+/* Records the time of an event or heartbeat, and any gap before it. The caller holds the lock. */
 static void note_arrival(struct follower *follower)
 {
     follower->news.has_gap |= !follower->is_continuous;
@@ -173,6 +182,10 @@ static void add_event(struct news *news, char kind, const char *name)
     }
 }
 
+/*
+ * Adds a change that the watch has reported to the news. It always returns true, so that the watch
+ * continues.
+ */
 static bool on_change(void *arg, const struct json *json)
 {
     struct follower *follower = arg;
@@ -224,7 +237,8 @@ static void *watch(void *arg)
 
 /* --- The source's history --- */
 
-/* The master's history proves nothing if rclone reads another store. */
+/* Returns the verdict on the source's history. An unbroken history counts as unknown if the master
+ * and rclone list different keys, because it proves nothing if rclone reads another store. */
 static enum history_verdict current_verdict(const struct follower *follower)
 {
     enum history_verdict verdict = follower->history.verdict;
@@ -239,14 +253,16 @@ static bool follows_others(const struct follower *follower)
            follower->withheld.is_known;
 }
 
+/* Keeps --allow-deletions and --allow-empty from applying again; see history_spend(). */
 static void spend_options(struct follower *follower)
 {
     follower->is_starting = false;
     history_spend(&follower->history);
 }
 
-/* Checks the history before a decision that depends on it. Another store can accept the watch's
- * position as one of its own, so a change counts as a gap, both now and when the watch resumes. */
+/* Checks the history before a decision that depends on it, and returns false if that is impossible
+ * at present. Another store can accept the watch's position as one of its own, so a new reason for
+ * doubt counts as a gap, both now and when the watch resumes. */
 static bool update_history(struct follower *follower)
 {
     bool is_checked = history_check(&follower->history, false);
@@ -260,9 +276,10 @@ static bool update_history(struct follower *follower)
     return is_checked;
 }
 
-/* Returns whether the decisions since update_history() still hold. Every change to the target
- * passes through here. A long copy is not ended just because the master does not respond,
- * for the source itself refuses the downloads once it has left the epochs that were checked. */
+/* Checks the history again, and returns whether the decisions since update_history() still hold.
+ * Every change to the target passes through here, and `is_running` is set while rclone makes it. A
+ * long copy is not ended just because the master does not respond, for the source itself refuses
+ * the downloads once it has left the epochs that were checked. */
 static bool may_change(void *arg, bool is_running)
 {
     struct follower *follower = arg;
@@ -275,6 +292,7 @@ static bool may_change(void *arg, bool is_running)
     bool is_checked = history_check(history, is_running);
     bool may = (is_checked || is_running) && !history->has_changed;
 
+    /* Set the epochs for the next run of rclone. A run in progress must end if they differ. */
     if (!follower->listings_disagree)
         history_add_epochs(history, &epochs);
     bool is_same = !strcmp(buf_text(&epochs), buf_text(&follower->remotes.epochs));
@@ -309,8 +327,9 @@ static size_t find_last_events(const struct news *news, const char **events)
     return count;
 }
 
-/* Applies the events to the target, and requests a comparison if that fails. Deletions come first,
- * because in a file system a file and a directory cannot share a name. */
+/* Applies the events to the target, and requests a comparison if that fails or is not allowed.
+ * `is_withheld` says that their keys are withheld. Deletions come first, because in a file system a
+ * file and a directory cannot share a name. */
 static void apply_batch(struct follower *follower, const char *const *events, size_t count,
                         bool is_withheld)
 {
@@ -318,6 +337,7 @@ static void apply_batch(struct follower *follower, const char *const *events, si
     for (size_t i = 0; i < count; i++)
         buf_addf(*events[i] == DELETED ? &deleted : &written, "%s\n", events[i] + 1);
 
+    /* Try until the objects are copied, and the deletions are either made or not allowed. */
     bool has_deleted = !deleted.len && buf_ok(&deleted), has_copied = false, only_adds = false;
     for (unsigned tries = 0; tries < BATCH_TRIES && !((has_deleted || only_adds) && has_copied);
          tries++) {
@@ -325,6 +345,10 @@ static void apply_batch(struct follower *follower, const char *const *events, si
         if (!update_history(follower))
             continue;
 
+        /*
+         * During a doubt, nothing is deleted or overwritten, unless follows_others() covers the
+         * keys.
+         */
         only_adds = current_verdict(follower) != HISTORY_UNBROKEN &&
                     (is_withheld || !follows_others(follower));
 
@@ -337,6 +361,7 @@ static void apply_batch(struct follower *follower, const char *const *events, si
         }
     }
 
+    /* If the source has encrypted objects, their copies must have their labels too. */
     bool is_applied = has_deleted && has_copied && !only_adds;
     if (is_applied && follower->has_encrypted)
         is_applied = rclone_check_labels(&follower->remotes, &written);
@@ -374,6 +399,7 @@ static size_t put_withheld_last(const struct withheld *withheld, const char **ev
     return others;
 }
 
+/* Applies the last event of each key to the target, in batches. */
 static void apply_events(struct follower *follower, const struct news *news)
 {
     const char **events = (const char **)calloc(news->count, sizeof *events);
@@ -458,15 +484,17 @@ static bool saw(struct backlog *backlog, char kind, const char *name)
     return event && **event == kind;
 }
 
-/* No event ends the protection of a withheld key, because its copy may be the last one. */
+/* Returns whether a comparison must keep the target's copy of this key. No event ends the
+ * protection of a withheld key, because its copy may be the last one. */
 static bool is_withheld_key(void *arg, const char *name)
 {
     const struct follower *follower = ((const struct backlog *)arg)->follower;
     return follower->history.is_withholding && withheld_has(&follower->withheld, name);
 }
 
-/* Only a client can have removed a key that was equal after the doubt began. An empty source still
- * needs an option. */
+/* Returns whether a client is known to have deleted this key, which only the target has. The proof
+ * is usually an event. A key that was equal on both sides after the doubt began needs no event,
+ * because only a client can have removed it. That does not apply if the source is empty. */
 static bool saw_deletion(void *arg, const char *name)
 {
     struct backlog *backlog = arg;
@@ -481,7 +509,8 @@ static bool saw_write(void *arg, const char *name)
     return saw(arg, WRITTEN, name);
 }
 
-/* Returns how many objects may be deleted although the watch has not reported their deletion. */
+/* Returns how many objects may be deleted although the watch has not reported their deletion.
+ * SIZE_MAX means that there is no limit. `is_empty` says that the source has no objects. */
 static size_t count_allowed(const struct follower *follower, bool is_empty)
 {
     enum history_verdict verdict = current_verdict(follower);
@@ -534,8 +563,9 @@ static bool has_unnamed_changes(const struct follower *follower)
     return follower->news.has_gap || follower->news.has_encoded_name || !follower->is_continuous;
 }
 
-/* The listings do not show one moment, so the keys that have changed since the doubt began are
- * withheld too. If some of those are not known, the next comparison tries again. */
+/* Finds the set of withheld keys. The listings do not show one moment, so the keys that have
+ * changed since the doubt began are withheld too. If some of those are not known, the set stays
+ * unknown, and the next comparison tries again. */
 static void find_withheld(struct follower *follower, const struct extras *extras)
 {
     struct backlog backlog = {.follower = follower};
@@ -554,8 +584,9 @@ static void find_withheld(struct follower *follower, const struct extras *extras
     free_backlog(&backlog);
 }
 
-/* Makes the changes that the batches have missed, for the keys that are not withheld. A failure
- * needs no handling, because the withheld keys cause another comparison anyway. */
+/* Makes the changes that the batches have missed, for the keys that are not withheld. If the
+ * withheld keys are not known yet, it finds them instead. A failure needs no handling, because the
+ * withheld keys cause another comparison anyway. */
 static void follow_others(struct follower *follower, const struct extras *extras)
 {
     if (follows_others(follower))
@@ -614,7 +645,8 @@ static bool has_withheld_news(struct follower *follower, const struct extras *ex
     return has;
 }
 
-/* Ends any doubt, unless the history or a withheld key has changed during the comparison. */
+/* Ends any doubt and returns true, unless the history or a withheld key has changed during the
+ * comparison. */
 static bool accept_source(struct follower *follower, const struct extras *extras)
 {
     if (has_withheld_news(follower, extras) || !may_change(follower, false))
@@ -762,7 +794,8 @@ static bool is_comparison_due(const struct follower *follower)
 
 /* --- The command --- */
 
-/* The stamp gets the time of the news, so that its age includes the time spent copying. */
+/* Sets the stamp to the time of the news, so that its age includes the time spent copying. Prints
+ * an error and returns false on failure. */
 static bool update_stamp(struct follower *follower)
 {
     const struct timespec times[] = {follower->unstamped, follower->unstamped};
@@ -890,6 +923,7 @@ static int keep_up(struct follower *follower)
         if (news.has_ended && !interrupt_seen())
             return EXIT_FAILED;
 
+        /* A gap needs a comparison at once, unless the last comparison has failed. */
         if (news.has_gap && !follower->retry_ms)
             follower->rest_until_ms = 0;
         bool compares = is_comparison_due(follower);

@@ -38,6 +38,10 @@ static char *variable(const char *name)
     return value && *value ? value : NULL;
 }
 
+/*
+ * Fills in the source from its URL and the AWS_ variables. Prints an error and returns false if any
+ * of them is missing or invalid.
+ */
 static bool describe_source(struct endpoint *source, const char *url)
 {
     char tls_why[HTTP_TLS_WHY_SIZE];
@@ -87,7 +91,9 @@ static void ask_for_access_key(const char *permission, const char *fault)
                  ", and put it in LARDER_ACCESS_KEY and LARDER_SECRET_KEY");
 }
 
-/* Returns whether the account that the master has described may carry out the import. */
+/* Returns whether the account that the master has described may carry out the import, and prints an
+ * error if not. It needs the admin permission. With --users (`has_users`), it also needs the keys
+ * permission, for which the cluster secret can stand in unless the store is open to everyone. */
 static bool check_account(const struct account_report *account, bool has_users)
 {
     bool may_import_users = account->keys || (secret_is_set() && account->has_name);
@@ -119,6 +125,7 @@ static bool describe_larder(struct endpoint *larder, struct client *client, cons
     enum status st = client_request(client, "GET", ROUTE_ACCOUNT);
     http_signing_override(NULL, NULL); /* Later requests to the master may use the secret. */
 
+    /* A refusal for lack of an access key is left to check_account(), which gives better advice. */
     int http = st ? 0 : client_status(client);
     bool lacks_access_key = !larder->access_key && (http == 401 || http == 403);
     if (http != 200 && !lacks_access_key) {
@@ -186,6 +193,10 @@ struct bucket_check {
     const struct xml *listed;
 };
 
+/*
+ * Counts an error if the source has not listed a bucket that is on MinIO's drives. It always
+ * returns true, so that the search continues.
+ */
 static bool check_is_listed(void *arg, const char *name)
 {
     const struct bucket_check *check = arg;
@@ -198,7 +209,8 @@ static bool check_is_listed(void *arg, const char *name)
     return true;
 }
 
-/* Names the buckets that only MinIO's drives or only larder have. */
+/* Names the buckets that only MinIO's drives or only larder have. `listed` has the source's
+ * buckets, and `own` has larder's. */
 static void compare_buckets(struct import_job *job, const struct xml *listed, const struct xml *own)
 {
     struct import *import = job->import;

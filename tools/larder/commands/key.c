@@ -5,6 +5,9 @@
  * The local store of `larder server` gets both: the request while it can store the change, and
  * otherwise an edit of its file, which it stores later. If the store has other machines, such an
  * edit revokes nothing there, so the command then fails.
+ *
+ * An *account* is an access key with its permissions. A *mirror* is the credentials file that
+ * `larder server` keeps equal to the stored accounts (common/access/account_merge.h).
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -51,13 +54,13 @@
 
 /* What a credentials file contains. */
 struct survey {
-    const char *name; /* The account to look for, or NULL. */
-    unsigned line;    /* The number of that account's line, or 0 if it has none. */
-    struct account_text account;
-    size_t accounts, admins;
-    unsigned child_line; /* The line of one of that account's service accounts, or 0. */
-    size_t name_width;
-    bool any_expires;
+    const char *name;            /* The account to look for, or NULL. */
+    unsigned line;               /* The number of that account's line, or 0 if it has none. */
+    struct account_text account; /* The parts of that line. */
+    size_t accounts, admins;     /* The number of all accounts, and of those with admin. */
+    unsigned child_line;         /* The line of one of that account's service accounts, or 0. */
+    size_t name_width;           /* The length of the longest name. */
+    bool any_expires; /* An account expires or is disabled, so a list needs that column. */
 };
 
 struct key_command {
@@ -70,18 +73,18 @@ struct key_command {
     const struct json *stored_groups; /* This is set only while the access keys are listed. */
     char *const *policy_args;         /* The words after "policy". */
     const char *keys_file;            /* The FILE of "rotate-all", "export" or "import". */
-    const char *name;
-    const char *path;           /* The credentials file, or NULL if there is none. */
-    const char *used_store;     /* The directory in --store or LARDER_STORE, if it is used. */
-    struct buf found_store;     /* The directory of the running store, if none was named. */
-    struct client *client;      /* NULL if the command works on the file. */
-    bool is_local;              /* connect_to() was given the store on this machine. */
-    bool is_partial;            /* The file stands in for a store that has other machines. */
-    struct account_text wanted; /* The parts that the options give. The others are empty. */
+    const char *name;                 /* The access key to add, change or remove, or NULL. */
+    const char *path;                 /* The credentials file, or NULL if there is none. */
+    const char *used_store;           /* The directory in --store or LARDER_STORE, if it is used. */
+    struct buf found_store;           /* The directory of the running store, if none was named. */
+    struct client *client;            /* NULL if the command works on the file. */
+    bool is_local;                    /* connect_to() was given the store on this machine. */
+    bool is_partial;                  /* The file stands in for a store that has other machines. */
+    struct account_text wanted;       /* The parts that the options give. The others are empty. */
     struct edited_file edited;
-    struct survey before, after;
-    size_t listed;
-    struct buf why;
+    struct survey before, after; /* The accounts before and after the change. */
+    size_t listed;               /* The number of accounts printed as JSON so far. */
+    struct buf why;              /* The reason for a failure. */
 };
 
 static const char *default_file;
@@ -104,6 +107,7 @@ static bool is_anonymous(const char *name)
 
 /* --- Reading and writing the file. On failure, these functions append to key->why. --- */
 
+/* Adds one line of the file to the survey. The lines of policies and groups do not count. */
 static void survey_account(void *arg, const struct account_line *line)
 {
     struct survey *survey = arg;
@@ -165,10 +169,12 @@ static bool require_account(struct key_command *key)
     return key->before.line != 0;
 }
 
-/* Checks what the file would contain after the change. */
+/* Checks what the file would contain after the change, by comparing the two surveys. */
 static bool is_acceptable(struct key_command *key, bool removing)
 {
     const struct survey *before = &key->before, *after = &key->after;
+
+    /* The edit must have added, replaced or removed the account's line, and no other line. */
     bool has_wrong_lines =
         !after->line != removing || after->accounts + removing != before->accounts + !before->line;
 
@@ -238,6 +244,7 @@ static bool save(struct key_command *key, const char *line)
 
 /* --- The store. On failure, these functions append a message to key->why. --- */
 
+/* Returns whether the path is that of a mirror, and not of the operator's own file. */
 static bool is_mirror(const char *path)
 {
     size_t len = strlen(path), suffix = strlen("/" MIRROR_NAME);
@@ -274,6 +281,7 @@ static bool check_is_everywhere(struct key_command *key)
     return false;
 }
 
+/* Makes the rest of the command work on the credentials file instead of the store. */
 static void turn_to_file(struct key_command *key)
 {
     client_free(key->client);
@@ -339,6 +347,10 @@ static void warn_of_own_line(const struct key_command *key)
     mirror_free(&own);
 }
 
+/*
+ * Sends the change to the store. If the store is unavailable and there is a file, it calls
+ * turn_to_file() and returns false, and the caller then edits the file.
+ */
 static bool change_store(struct key_command *key, enum account_action action)
 {
     const struct account_change change = {.action = action,
@@ -360,7 +372,8 @@ static bool change_store(struct key_command *key, enum account_action action)
     return ok;
 }
 
-/* Makes the store's accounts the content of key->edited, with a dummy for each secret key. */
+/* Makes the store's accounts the content of key->edited, with a dummy for each secret key, so that
+ * they can be listed like a file. `json` is NULL if the request has failed. */
 static bool load_list(struct key_command *key, const struct json *json)
 {
     const struct json *list = json_member(json, "accounts");
@@ -399,6 +412,7 @@ static const char *shown_prefixes(const struct account_text *account)
     return account->prefixes.data + 1;
 }
 
+/* Returns what the account has access to: its prefixes, or its policies, which go into `text`. */
 static const char *shown_scope(const struct account_text *account, struct buf *text)
 {
     if (account->permissions != RIGHT_POLICY)
@@ -456,6 +470,7 @@ static void list_account(void *arg, const struct account_line *line)
     } else {
         credentials_add_permissions(&out, account.permissions);
 
+        /* An account that never expires has the time 0. */
         const char *expires = account_text_time(account.expires_ms, time);
         if (account.expires_ms <= loop_wall_ms())
             expires = account.expires_ms ? "expired" : "never";
@@ -517,6 +532,10 @@ static bool print_list(void *key, const struct json *list)
     return print_accounts(key);
 }
 
+/*
+ * Synchronizes the mirror with the store, if the store is the one on this machine. It also sets
+ * key->path, so that exchange_file() can do the same after the change.
+ */
 static void exchange_local_mirror(struct key_command *key)
 {
     if (key->is_local && local_config_accounts() && is_mirror(local_config_accounts()))
@@ -739,6 +758,7 @@ static void print_notes(const struct key_command *key)
     if (key->buckets.count && !key->json)
         note_missing_buckets(key);
 
+    /* Look for a prefix that does not end in '/'. The prefixes are separated by spaces. */
     const char *prefixes = buf_text(&key->wanted.prefixes);
     for (const char *at = prefixes; *at; at++)
         if (*at != '/' && (at[1] == ' ' || !at[1])) {
@@ -759,6 +779,7 @@ static bool check_is_new(struct key_command *key)
     return !key->before.line;
 }
 
+/* Checks that the file has the policies, groups and parent that the options name. */
 static bool check_links_in_file(struct key_command *key)
 {
     const struct account_request request = {.action = ACCOUNT_UPDATE, .wanted = key->wanted};
@@ -772,6 +793,7 @@ static bool check_links_in_file(struct key_command *key)
     return ok;
 }
 
+/* Adds the account to the file, or with `changes`, changes the existing account. */
 static bool add_to_file(struct key_command *key, bool changes)
 {
     if (!load(key, changes))
@@ -796,6 +818,8 @@ static bool add_to_file(struct key_command *key, bool changes)
 static bool add_account(struct key_command *key)
 {
     bool changes = key->update || key->rotate;
+
+    /* A new or rotated access key gets a random secret key, unless it imports one or needs none. */
     bool generates = (key->rotate || !changes) && !key->import_secret && !is_anonymous(key->name);
     if (generates && !accounts_generate_secret(&key->wanted, &key->why))
         return false;
@@ -836,7 +860,8 @@ static bool refuse(const char *why)
     return false;
 }
 
-/* An empty value, such as an unset shell variable, must not give access to all keys. */
+/* Prints an error and returns true if an option has an empty value. Such a value may come from an
+ * unset shell variable, and must not give access to all keys. */
 static bool has_empty_option(const struct option_program *program)
 {
     for (size_t i = 0; i < program->count; i++) {
@@ -867,6 +892,10 @@ static bool has_detail_options(const struct key_command *key)
     return key->policies.count || key->groups.count || key->parent || key->status;
 }
 
+/*
+ * Checks the options for an account's details (--policy, --group, --parent and --status), and
+ * stores them in key->wanted.
+ */
 static bool parse_detail_options(struct key_command *key)
 {
     bool has_permissions = key->permissions.count || key->buckets.count || key->prefixes.count;
@@ -879,6 +908,8 @@ static bool parse_detail_options(struct key_command *key)
 
     account_text_set(&key->wanted, DETAIL_PARENT, key->parent);
     account_text_set(&key->wanted, DETAIL_STATUS, key->status);
+
+    /* A new member of groups gets no permissions of its own, unless the options give it some. */
     if (key->groups.count && !key->update && !key->rotate && !has_permissions && !key->parent)
         account_text_set(&key->wanted, DETAIL_POLICIES, "");
 
@@ -984,6 +1015,7 @@ static int usage(const char *why)
     return EXIT_TROUBLE;
 }
 
+/* Connects to the master. Fails if the command has nothing with which to sign its requests. */
 static int connect_to(struct key_command *key, const char *master)
 {
     if (!arguments_connect(master, key->ca, key->secret))
@@ -1050,6 +1082,10 @@ static bool load_local_store(struct key_command *key, const char *store, bool na
     return local_config_load_store(key->used_store);
 }
 
+/*
+ * Decides what the command works on. It sets key->client for a store, key->path for a file, or both
+ * for the local store, whose file is the fallback. `needs_store` rules out a file.
+ */
 static int choose_location(struct key_command *key, bool needs_store)
 {
     key->path = key->file ? key->file : default_file;

@@ -9,8 +9,10 @@
 #include "tools/larder/api/groups.h"
 #include "tools/larder/terminal/output.h"
 
+/* The order matches the list in verb_of(). The verbs up to SHOW change nothing. */
 enum verb { LIST, SHOW, REMOVE, ADD };
 
+/* Returns an enum verb, or -1 if the first word is missing or unknown. */
 static int verb_of(const struct key_group *command)
 {
     const char *word = command->count ? command->args[0] : "";
@@ -103,10 +105,12 @@ static bool print(const struct key_group *command, const struct json *response, 
     return buf_ok(&out) && out.len;
 }
 
+/* Carries out 'group add' or 'group remove'. `exists` says whether the store has the group. */
 static bool change_group(struct client *client, const struct key_group *command, bool exists,
                          struct buf *why)
 {
-    const char *policies[POLICIES_ATTACHED_MAX + 1]; /* The master refuses the spare policy. */
+    /* The array has one place too many, so that the master can refuse a list that is too long. */
+    const char *policies[POLICIES_ATTACHED_MAX + 1];
     const struct group_names users = {(const char **)command->args + 2, (size_t)command->count - 2};
     char *rest = command->wanted->details[DETAIL_POLICIES];
     struct group_change change = {.name = command->args[1],
@@ -118,6 +122,7 @@ static bool change_group(struct client *client, const struct key_group *command,
         policies[change.policies.count++] = strsep(&rest, ",");
 
     if (verb_of(command) == ADD) {
+        /* A command that only sets the status does not create a missing group. */
         bool is_status_only = change.status && !change.has_policies && !users.count;
         change.action = exists || is_status_only || command->update ? GROUP_UPDATE : GROUP_ADD;
         change.add_members = users;

@@ -13,7 +13,7 @@ struct client;
 struct key_group {
     char *const *args; /* The words after "group". */
     int count;
-    struct account_text *wanted; /* It has --status, and --policy, which is split in place. */
+    struct account_text *wanted; /* --status and --policy, whose list is split in place. */
     bool update, json;
 };
 

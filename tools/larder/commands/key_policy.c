@@ -15,8 +15,10 @@
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/terminal/output.h"
 
+/* The order matches the list in verb_of(). The verbs up to SHOW change nothing. */
 enum verb { LIST, SHOW, REMOVE, SET };
 
+/* Returns an enum verb, or -1 if the word is unknown. */
 static int verb_of(const char *word)
 {
     return text_choice("list|show|remove|set", word, strlen(word));
@@ -153,6 +155,8 @@ bool key_policy_run(struct client *client, char *const *args, bool json, struct 
 
     if (verb == LIST)
         return json ? print_json(policies, why) : print_list(policies);
+
+    /* If the store does not allow a policy's name in MinIO, it has the policy under an alias. */
     const char *stored = web_session_policy_name(args[1], alias);
     if (verb == SHOW)
         return show(list, accounts_find_policy(list, stored) ? stored : args[1], json, why);

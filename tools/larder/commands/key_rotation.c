@@ -38,10 +38,11 @@ enum { ATTEMPTS = 3, OLD_FILES_MAX = 1000, OLD_PATH_SIZE = PATH_MAX + 16 };
 struct rotation {
     struct client *client;
     struct edited_file file;
-    struct json *list, *response;
+    struct json *list, *response; /* The master's list of access keys, and its final response. */
     struct buf own_secret; /* The caller's secret key, if an earlier attempt has changed it. */
     size_t count;          /* The number of secret keys in the file. */
     size_t skipped;        /* The number of access keys that a separate master's file defines. */
+    /* Whether new secret keys have been sent, and whether an earlier file has become FILE.old-N. */
     bool has_sent, has_renamed;
     struct buf *why;
 };
@@ -62,6 +63,7 @@ static bool is_data_directory(const char *dir)
            has_entry(dir, ".larder/id") || (has_entry(dir, "CURRENT") && has_entry(dir, "LOCK"));
 }
 
+/* Checks that the path can name a regular file, and that it is outside any data directory. */
 static bool check_path(const char *path, struct buf *why)
 {
     char copy[PATH_MAX], dir[PATH_MAX];
@@ -111,6 +113,7 @@ static const char *old_path(const struct rotation *rotation, unsigned n, char pa
     return path;
 }
 
+/* Renames the file to FILE.old-N if it has secret keys from an earlier run or attempt. */
 static bool keep_old_file(struct rotation *rotation)
 {
     const struct edited_file *file = &rotation->file;
@@ -155,7 +158,8 @@ static void sign(void *secret, struct buf *lines, const struct http_head *head)
     access_key_sign(access_key_name(), buf_text(secret), NULL, lines, head);
 }
 
-/* Signs further requests with the caller's secret key in this file, if it has one. */
+/* Signs further requests with the caller's secret key in this file. Returns false if the file has
+ * no such secret key. */
 static bool adopt_secret(struct rotation *rotation, const char *path)
 {
     SCOPED_BUF text = BUF_INIT, start = BUF_INIT;
@@ -172,6 +176,7 @@ static bool adopt_secret(struct rotation *rotation, const char *path)
     return true;
 }
 
+/* Returns whether the last response may mean that the caller's own secret key was rotated. */
 static bool is_signed_out(const struct rotation *rotation)
 {
     return !secret_is_set() && client_status(rotation->client) == 403;
@@ -209,6 +214,10 @@ static const char *name_if(const struct json *account, bool stored)
     return is_stored == stored && strcmp(name, ANONYMOUS) != 0 ? name : NULL;
 }
 
+/*
+ * Generates the new secret keys, and appends them to the file's `content` and to the request's
+ * `body`. Fails if there is nothing to rotate.
+ */
 static bool generate(struct rotation *rotation, struct buf *content, struct buf *body)
 {
     const struct json *accounts = json_member(rotation->list, "accounts");
@@ -262,6 +271,11 @@ static bool rotate(struct rotation *rotation)
 
         if (client_status(rotation->client) == 400)
             buf_adds(rotation->why, ". An earlier release has no rotate-all; upgrade all masters");
+
+        /*
+         * Try again only if the access keys have changed since they were listed (412), or if this
+         * request may have replaced the caller's own secret key.
+         */
         if (client_status(rotation->client) != 412 && !is_signed_out(rotation))
             break;
     }
@@ -276,9 +290,10 @@ static bool rotate(struct rotation *rotation)
 
 /* --- The report --- */
 
+/* The secrets that a rotation cannot change, with the advice for each. */
 static const struct unchanged {
     const char *kind, *before, *after; /* The master's detail goes between the two texts. */
-    bool is_always_named;
+    bool is_always_named; /* The advice is given even if the master does not report the secret. */
 } unchanged[] = {
     {UNCHANGED_ROOT_PASSWORD,
      "The root password in --root-password-file, LARDER_ROOT_PASSWORD or MINIO_ROOT_PASSWORD",
@@ -309,6 +324,7 @@ static void add_advice(struct buf *out, bool json, const struct unchanged *secre
     json_close_object(out);
 }
 
+/* Appends advice about each secret that still has its old value. */
 static void add_unchanged(const struct rotation *rotation, bool json, struct buf *out)
 {
     static const struct unchanged of_file = {"secret_key", "The old secret key of '",

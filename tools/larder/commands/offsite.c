@@ -18,10 +18,10 @@ static int resume(const struct offsite_options *options UNUSED)
 }
 
 struct action {
-    const char *words;
+    const char *words; /* The action's names, separated by '|'. */
     int (*run)(const struct offsite_options *options);
     int min_arguments, max_arguments;
-    const char *options;
+    const char *options; /* The options that it accepts, in the same form. */
 };
 
 static const struct action actions[] = {
@@ -62,6 +62,10 @@ static const char summary[] =
     "  # Bring back a folder as it was a day ago.\n"
     "  larder offsite restore photos/2030/ --at 1d --overwrite";
 
+/*
+ * Returns the action that args[0] names. Prints an error and returns NULL if there is none, or if
+ * the other arguments or the options do not suit it.
+ */
 static const struct action *find_action(const struct option_program *program, char *const *args,
                                         int count)
 {
@@ -96,7 +100,7 @@ static const struct action *find_action(const struct option_program *program, ch
     return action;
 }
 
-/* Puts the choice into the environment, where child processes find it too. */
+/* Puts --master or --store into the environment, where child processes find it too. */
 static bool select_store(const char *master, const char *store)
 {
     if (master && store) {

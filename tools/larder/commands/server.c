@@ -43,12 +43,14 @@
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
 
+/* The negative values are results that are no exit status. After the first three, run() starts the
+ * machine again. */
 enum {
     PORT_MAX = 65535,
     EXIT_AGAIN = -1,   /* The machine has run, and must start again. */
     EXIT_MOUNTED = -2, /* A disk was mounted before the start had written anything. */
     EXIT_RETRY = -3,   /* The start was refused while it tried to drop a setting. */
-    NEXT_PHASE = -4
+    NEXT_PHASE = -4    /* A phase has succeeded. */
 };
 
 /* --- Settings that the directories remember --- */
@@ -68,7 +70,8 @@ static bool parse_host(const char *option, const char *typed, char host[DISK_PAT
     return false;
 }
 
-/* Symbolic links in the paths of files are kept, because tools such as certbot redirect them. */
+/* Converts a setting to the form in which it is remembered. Paths become absolute. Symbolic links
+ * in the paths of files are kept, because tools such as certbot redirect them. */
 static bool parse_setting(enum setting setting, const char *typed, char value[DISK_PATH_SIZE])
 {
     struct zoning zoning = {0};
@@ -99,6 +102,10 @@ static bool parse_settings(struct machine *machine)
     return true;
 }
 
+/*
+ * Applies the options that concern the whole store. It refuses them on a machine that has joined a
+ * store whose options only the first machine can set.
+ */
 static bool apply_store_options(struct machine *machine)
 {
     const struct server_options *options = machine->options;
@@ -121,6 +128,7 @@ static bool apply_store_options(struct machine *machine)
 
 /* --- The phases of a start. Each returns NEXT_PHASE, or the result of the start. --- */
 
+/* Prints an error and returns false if the index must be rebuilt, but a disk is unavailable. */
 static bool check_rebuild(const struct machine *machine)
 {
     const struct disk *missing = directories_first_missing(machine->members);
@@ -272,6 +280,7 @@ static bool add_directories(struct option_list *dirs, char *const *args, size_t 
     return ok;
 }
 
+/* Takes the machine through one start, and returns an exit status or a reason to start again. */
 static int run_once(const struct server_options *options)
 {
     struct machine machine = {.options = options, .port = options->port};
@@ -296,7 +305,9 @@ static int run_once(const struct server_options *options)
     return result;
 }
 
-/* A restart may come months later, so it leaves out the options that were meant for one start. */
+/* Starts the machine as often as needed, and returns the exit status. A restart after the machine
+ * has run may come months later, so it leaves out the options that were meant for one start. The
+ * directories of --replace are ordinary ones by then. */
 static int run(struct server_options *options)
 {
     int result = run_once(options);

@@ -75,6 +75,11 @@ static bool fetch_when_counted(struct client *client, struct buf *body)
     for (unsigned tries = 1; fetch(client, ROUTE_STATUS, body); tries++) {
         SCOPED_STATUS status = {0};
         bool is_valid = store_status_take(&status, json_parse(buf_text(body), body->len, NULL));
+
+        /*
+         * Wait only for a plain count, and not if the master is not ready, a shard is missing, or
+         * keys are moving between shards.
+         */
         bool waits = is_valid && status.has_census && !status.census.whole && status.ready &&
                      !status.partial && !status.has_move;
         if (!waits || tries == TRIES)
@@ -122,7 +127,8 @@ static int print_status(const struct buf *master, const struct buf *volumes,
     return output_flush() ? result : EXIT_FAILED;
 }
 
-/* Only this machine knows which lines were deleted from its configuration. */
+/* Warns of settings that are still in force although their lines were deleted from this machine's
+ * configuration. The master cannot report them, because only this machine knows of those lines. */
 static void warn_of_deleted_lines(void)
 {
     struct settings_report report = {.dir = -1};

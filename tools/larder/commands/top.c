@@ -29,13 +29,16 @@ static void print_time(uint64_t ms)
     say("%s", text);
 }
 
-/* The name comes last, because it can be long and contain spaces. */
+/* Prints a table of requests per access key or bucket. The name comes last, because it can be long
+ * and contain spaces. */
 static void print_rows(const struct traffic_rows *rows, const char *heading)
 {
     say("\n%11s%11s%11s%11s  %s\n", "REQUESTS", "ERRORS", "RECEIVED", "SENT", heading);
     for (size_t i = 0; i < rows->count; i++) {
         for (enum traffic_figure figure = 0; figure < TRAFFIC_FIGURES; figure++) {
             SCOPED_BUF text = BUF_INIT;
+
+            /* The figures from TRAFFIC_RECEIVED on are bytes, and the earlier ones are counts. */
             if (figure < TRAFFIC_RECEIVED)
                 progress_number(&text, rows->list[i].figures[figure]);
             else
@@ -75,7 +78,8 @@ static void print_text(const struct traffic_report *report)
         print_refusal(&report->refusals[i]);
 }
 
-/* Returns whether the output is complete. */
+/* Prints the busiest rows and the latest refusals. Returns false if the output has failed, or if
+ * the counts of a master are missing. */
 static bool print_report(const struct top *top, struct traffic_report *report)
 {
     SCOPED_BUF json = BUF_INIT;

@@ -22,7 +22,8 @@ static const struct choice permissions[] = {
     {"metrics", "metrics: only the metrics, for Prometheus"},
     {NULL, NULL}};
 
-/* The master lists the permissions ciphertext and metrics as last prefixes, which are not shown. */
+/* Appends the prefixes to which an access key is limited, or "all". The master also lists the
+ * permissions ciphertext and metrics as prefixes, at the end, and those are left out. */
 static void add_scope(struct buf *out, const struct json *prefixes, unsigned rights)
 {
     struct key key;

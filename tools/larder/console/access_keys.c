@@ -88,7 +88,8 @@ void route_access_keys(struct visit *visit)
 
 /* Applies the change, and renders the new secret key or redirects to the list. An update with a
  * status comes from the form that edits an access key, and keeps the secret key. Otherwise, a
- * secret key is generated unless `wanted` has one. */
+ * secret key is generated unless `wanted` has one. On failure, it only sets the HTTP status and
+ * `why`, and the caller renders the page. */
 static bool apply(struct visit *visit, enum account_action action, const char *name,
                   struct account_text *wanted, struct buf *why)
 {
@@ -168,6 +169,11 @@ static bool parse_list(const char *text, item_parser *add, struct account_text *
     while (ok && rest) {
         char *item = text_trim(strsep(&rest, ","));
         const struct option_list list = {&item, 1};
+
+        /*
+         * Skip empty items. If the list has nothing else, pass on the last one, which add()
+         * refuses.
+         */
         if (!*item && (any || rest))
             continue;
         any = true;
@@ -176,6 +182,7 @@ static bool parse_list(const char *text, item_parser *add, struct account_text *
     return ok;
 }
 
+/* Sets the policies from the ticked names, which are separated by commas. */
 static bool parse_policies(const struct buf *text, struct account_text *wanted, struct buf *why)
 {
     SCOPED_BUF copy = BUF_INIT;

@@ -9,7 +9,8 @@
 
 /* --- The list --- */
 
-/* Returns whether the account may write anywhere, which it needs in order to create a bucket. */
+/* Returns whether the account may write anywhere, which it needs in order to create a bucket. Only
+ * the master can evaluate policies, so this and the next function assume that they allow it. */
 static bool writes_anywhere(const struct permissions *may)
 {
     bool writes = may->write || may->report.has_policies;
@@ -37,7 +38,8 @@ static uint64_t or_zero(uint64_t figure)
     return figure == BUCKET_NO_FIGURE ? 0 : figure;
 }
 
-/* The size is what a quota counts: objects, old versions and open uploads. */
+/* Appends the bucket's size, and its share of any quota. The size is what a quota counts: objects,
+ * old versions and open uploads. */
 static void add_size(struct buf *out, const struct bucket_summary *bucket)
 {
     uint64_t extra = or_zero(bucket->version_bytes) + or_zero(bucket->upload_bytes);
@@ -171,7 +173,8 @@ const char *page_setting_name(enum bucket_field field)
     return setting->name;
 }
 
-/* `unset` is what an empty field means. */
+/* Appends the field of a setting, and a hidden field with the value that it has now (`present`).
+ * `unset` is what an empty field means. `edit` is the input that could not be saved, or NULL. */
 static void add_control(struct buf *out, const struct setting *setting, const char *present,
                         const char *unset, const struct setting_edit *edit)
 {
@@ -190,7 +193,7 @@ static void add_control(struct buf *out, const struct setting *setting, const ch
     html(out, setting->example ? " Example: $t.</small>" : "</small>", setting->example);
 }
 
-/* `rules` has a line for each rule. */
+/* Appends the rules that the form's field cannot express. `rules` has a line for each. */
 static void add_rules(struct buf *out, enum bucket_field field, char *rules)
 {
     html(out, "<span class=rules>");
@@ -228,7 +231,8 @@ static struct xml *parse_document(const struct bucket_page *bucket, const char *
     return text->len && !xml_parse(&root, text->data, text->len) ? root : NULL;
 }
 
-/* Says how an object can get a public ACL that takes effect. */
+/* Says how an object can get a public ACL that takes effect: not at all, only through a separate
+ * request, or also with its upload. */
 enum object_acls { OBJECT_ACLS_NEVER, OBJECT_ACLS_ON_REQUEST, OBJECT_ACLS_WITH_UPLOADS };
 
 static enum object_acls object_acls_of(const struct bucket_page *bucket)
@@ -242,6 +246,7 @@ static enum object_acls object_acls_of(const struct bucket_page *bucket)
                                                      : OBJECT_ACLS_ON_REQUEST;
 }
 
+/* Appends a line for each rule that applies in addition to the setting's value in the form. */
 static void describe_rules(struct buf *out, const struct bucket_page *bucket,
                            enum bucket_field field)
 {
@@ -256,8 +261,10 @@ static void describe_rules(struct buf *out, const struct bucket_page *bucket,
                  "ACLs are turned on, so anyone can download an object whose ACL is public.\n");
 }
 
-/* The master's summary also takes the ACL, the access key "anonymous" and the public access block
- * into account. In a store without access keys, the switch shows what applies once it has one. */
+/* Returns "on", "off" or "partly" for the switch of public downloads. "partly" means that something
+ * other than that switch opens the bucket. The master's summary also takes the ACL, the access key
+ * "anonymous" and the public access block into account. In a store without access keys, the switch
+ * shows what applies once it has one. */
 static const char *public_state(const struct bucket_page *bucket)
 {
     const struct bucket_summary *summary = bucket->summary.count ? bucket->summary.items : NULL;
@@ -322,7 +329,8 @@ static void add_figures(struct buf *out, const struct bucket_summary *bucket)
              bucket->name);
 }
 
-/* An access key with policies may be allowed to set the bucket's policy without reading it. */
+/* Appends the section with the bucket's policy. It also appears for an access key with policies
+ * that may not read it, because such an access key may still be allowed to set it. */
 static void add_policy(struct buf *out, const struct bucket_page *bucket)
 {
     const struct shown_setting *policy = find_setting(bucket, "policy");

@@ -92,6 +92,10 @@ void route_create_bucket(struct visit *visit)
 
 /* --- Settings --- */
 
+/*
+ * Reads the bucket's name from the parameter "prefix", and shortens visit->key to "/BUCKET/".
+ * Renders an error page and returns false on failure.
+ */
 static bool parse_bucket(struct visit *visit, char bucket[KEY_BUCKET_MAX + 1])
 {
     if (!visit_parse_key(visit, "prefix", ""))
@@ -134,6 +138,7 @@ void route_bucket(struct visit *visit)
         show_settings(visit, bucket, NULL);
 }
 
+/* Reads the form's settings. One counts as changed if it differs from its field "was-NAME". */
 static bool read_edits(struct visit *visit, struct setting_edit edits[BUCKET_FIELDS])
 {
     char was[FIELD_SIZE], was_name[32];
@@ -150,11 +155,17 @@ static bool read_edits(struct visit *visit, struct setting_edit edits[BUCKET_FIE
     return true;
 }
 
+/* Parses the changed settings into `wanted`. An empty field means "off". */
 static bool parse_edits(const struct setting_edit edits[BUCKET_FIELDS],
                         struct bucket_values *wanted, struct buf *why)
 {
     for (enum bucket_field field = 0; field < BUCKET_FIELDS; field++) {
         const char *text = *edits[field].text ? edits[field].text : "off";
+
+        /*
+         * Begin the message now, because the parser appends its reason. It is cleared after a
+         * success.
+         */
         buf_addf(why,
                  "Nothing was changed, because the %s is invalid: ", bucket_field_title(field));
         if (edits[field].changed && !bucket_values_parse(wanted, field, text, why))

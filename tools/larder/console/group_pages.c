@@ -141,8 +141,8 @@ static const char *possible_policy(const struct json *policy)
     return string_member(policy, "policy");
 }
 
-/* The chosen names come first. They appear even if the store lacks them, so that saving the form
- * does not silently drop them. */
+/* Appends a checkbox for each chosen name, and then for the other entries that `name_of` accepts. A
+ * chosen name appears even if the store lacks it, so that saving the form does not drop it. */
 static void add_choices(struct buf *out, const char *field, const struct group_names *chosen,
                         const struct json *entries, const char *(*name_of)(const struct json *))
 {

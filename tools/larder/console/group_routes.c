@@ -79,6 +79,7 @@ static bool read_status(struct visit *visit, const char *field, bool *is_disable
     return false;
 }
 
+/* Returns the names of `list` that are not in `others`, which must be sorted. */
 static struct group_names without(const struct group_names *list, const struct group_names *others,
                                   struct wire_memory *memory)
 {
@@ -90,6 +91,7 @@ static struct group_names without(const struct group_names *list, const struct g
     return rest;
 }
 
+/* Returns the change that turns `was` into `wanted`, without its action. It sorts their names. */
 static struct group_change difference(struct group *was, struct group *wanted,
                                       struct wire_memory *memory)
 {
@@ -104,6 +106,7 @@ static struct group_change difference(struct group *was, struct group *wanted,
                                  .detach = without(&was->policies, &wanted->policies, memory)};
 }
 
+/* Sends the user's edits to the master, and renders the result. */
 static void apply(struct visit *visit, struct group_list *all, struct group *was,
                   struct group *wanted)
 {
@@ -126,6 +129,7 @@ static void apply(struct visit *visit, struct group_list *all, struct group *was
     else
         result = groups_change(visit->session.client, &change, &call, &why);
 
+    /* This status applies only to a failure, because a redirect replaces it. */
     visit->request->status = call.was_unavailable ? 502 : 409;
     if (result) {
         visit_redirect(visit, change.action == GROUP_REMOVE ? "/access-keys?done=no_group#groups"

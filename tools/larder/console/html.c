@@ -48,7 +48,8 @@ static void add_lines(struct buf *out, const char *text)
     }
 }
 
-/* JSON allows DEL and the bidirectional controls in a string. As %XX, they would be other text. */
+/* Implements $j. JSON allows DEL and the bidirectional controls in a string. They are written as
+ * \uXXXX, because the usual %XX would change the document's meaning. */
 static void add_json(struct buf *out, const char *text)
 {
     SCOPED_BUF escaped = BUF_INIT;

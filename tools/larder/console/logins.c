@@ -40,13 +40,16 @@ bool login_random_token(char token[SHA256_HEX + 1])
     return true;
 }
 
-/* Each single sign-on has a new access key, so such logins are counted by person. */
+/* Returns the name for which LOGINS_PER_KEY applies. Each single sign-on has a new access key, so
+ * such logins are counted by person. */
 static const char *owner_of(const struct login *login)
 {
     return *login->principal ? login->principal : login->key.name;
 }
 
-/* Returns the slot for a new login whose owner is `name`. */
+/* Returns the slot for a new login whose owner is `name`. That is the slot that expires first,
+ * which is a free one if there is any. An owner at the limit reuses one of its own slots instead.
+ */
 static struct slot *choose_slot(struct logins *logins, const char *name, uint64_t now_ms)
 {
     struct slot *oldest = logins->slots, *own_oldest = NULL;

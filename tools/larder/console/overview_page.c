@@ -214,6 +214,8 @@ static void add_coded_fit(struct buf *out, const struct status_room *room)
          room->fits_coded);
     html(out, "<small>or about $b of small objects, with $n replica$p each", bytes,
          room->fits_replicas);
+
+    /* Mention the zones only if they limit more than a tenth of that space. */
     if (!in_zones)
         html(out, "; the replicas will span fewer zones than they should");
     else if (in_zones < bytes - bytes / 10)
@@ -298,6 +300,10 @@ static void add_scrub(struct page *page, const struct survey *survey)
     uint64_t files = 0, skipped = 0;
     bool running = false;
 
+    /*
+     * Add up the volumes' reports. `oldest` becomes the earliest end of a last scrub. It is 0 if a
+     * volume has never finished one, and stays UINT64_MAX if no volume has reported.
+     */
     for (size_t i = 0; i < survey->count; i++) {
         const struct scrub_report *scrub = &survey->volumes[i].scrub;
         unreported += !survey->volumes[i].has_scrub;
@@ -422,7 +428,8 @@ static void add_volume_summary(struct buf *out, const struct listed_volume *volu
     html(out, "</summary>");
 }
 
-/* Each machine gets a card of its own. */
+/* Appends a volume to its machine's card. For a machine's first volume, it closes the previous card
+ * and section, and opens new ones. */
 static void add_volume(void *arg, const char *machine, bool first,
                        const struct listed_volume *volume)
 {
@@ -501,6 +508,9 @@ void page_overview(struct page *page, const struct survey *survey)
     add_scrub(page, survey);
     add_erasure(out, status);
 
+    /*
+     * Each of the following sections closes the previous card and section, and leaves its own open.
+     */
     if (status->has_shards)
         add_shards(out, status);
 

@@ -39,6 +39,8 @@
 static const struct change {
     const char *path;
     const char *master_path; /* The path to POST to, or NULL to call store_scrub(). */
+    /* `doing` completes "Could not ...". After a success, the browser is redirected to `location`,
+     * whose query makes the overview show `notice`. */
     const char *doing, *location, *notice;
 } changes[] = {
     {"/repair", ROUTE_REPAIR, "start the repair", "/?repair", "The repair has started."},
@@ -60,6 +62,7 @@ static const char *const notices[][2] = {
 
 /* --- Pages --- */
 
+/* Shows the overview, or the list of objects if the user may not see the overview. */
 static void show_overview(struct visit *visit)
 {
     struct survey survey;
@@ -89,6 +92,8 @@ static void show_traffic(struct visit *visit)
         visit->page.kind = PAGE_LIST;
 
     store_survey_traffic(&visit->session, &survey);
+
+    /* A master that is too old to count requests responds with 404, which the page explains. */
     if (survey.why_no_traffic && visit->session.status != 404)
         visit_fail(visit, "get the counts of requests");
     else
@@ -98,6 +103,10 @@ static void show_traffic(struct visit *visit)
 
 /* --- Streams --- */
 
+/*
+ * Passes a piece of the master's response on to the browser, and returns false to end the transfer.
+ * The body of an error response is discarded.
+ */
 static bool forward_chunk(void *arg, const char *data, size_t len)
 {
     struct visit *visit = arg;
@@ -311,7 +320,8 @@ static void route(struct visit *visit)
     visit_refuse(visit, 404, "Page not found", "Use the links at the top of this page.");
 }
 
-/* A form has the CSRF token in a field, and an upload has it in a header. */
+/* Returns whether the request has the page's CSRF token. A form has it in a field, and an upload
+ * has it in a header. */
 static bool has_token(const struct visit *visit)
 {
     char field[SHA256_HEX + 1];

@@ -68,6 +68,8 @@ bool sign_in_find(struct visit *visit)
      * only to see the button again. */
     const char *ended = "You are no longer signed in. Your session was ended, the console has "
                         "restarted, or a load balancer has sent you to another console.";
+
+    /* The sign-in page is the normal response for "/", so only other paths get 401. */
     if (request->method == HTTP_GET)
         sign_in_ask(visit, request->path.len == 1 ? 200 : 401,
                     id && visit->console->offers_sign_on ? ended : NULL);
@@ -76,8 +78,9 @@ bool sign_in_find(struct visit *visit)
     return false;
 }
 
-/* Asks the master about the session's access key. Sets *valid if the master has responded. A master
- * without credentials accepts every request, but it confirms no access key. */
+/* Asks the master about the session's access key, and hides the tabs that it may not use. Returns
+ * whether the master has responded, and sets *valid to whether it has confirmed the access key. A
+ * master without credentials accepts every request, but it confirms no access key. */
 static bool check_key(struct visit *visit, bool *valid)
 {
     struct permissions may;

@@ -66,6 +66,7 @@ struct flow {
     struct callback callback;
 };
 
+/* Computes a value from the flow's cookie, with a key that differs for each `purpose`. */
 static bool derive(const struct visit *visit, const struct flow *flow, const char *purpose,
                    char value[SHA256_HEX + 1])
 {
@@ -95,7 +96,8 @@ static void set_flow_cookie(struct visit *visit, const struct flow *flow, const 
              visit->request->secure ? "; Secure" : "");
 }
 
-/* This cookie can only make a sign-in stricter, so it is not limited to TLS. */
+/* Sets the cookie that makes the issuer ask who is signing in, or deletes it if `seconds` is 0.
+ * This cookie can only make a sign-in stricter, so it is not limited to TLS. */
 static void set_prompt_cookie(struct visit *visit, int seconds)
 {
     buf_addf(&visit->request->prompt_cookie,
@@ -141,7 +143,8 @@ static void fail_as_master(struct visit *visit)
 
 /* --- Sending the browser to the issuer --- */
 
-/* Begins `session`, and asks the master about its issuer. The texts belong to `memory`. */
+/* Begins `session`, asks the master about its issuer, and returns whether it has described one. A
+ * definite response also updates `offers_sign_on`. The texts belong to `memory`. */
 static bool fetch_issuer(struct console *console, struct session *session, unsigned timeout_ms,
                          struct sign_on_issuer *issuer, struct wire_memory *memory)
 {
@@ -262,6 +265,7 @@ static bool is_web_url(const char *url)
            !strncasecmp(url, "http://", strlen("http://"));
 }
 
+/* Begins a flow, after the button's POST or after a GET of the callback with "?begin". */
 static void begin(struct visit *visit, struct flow *flow)
 {
     const struct callback *callback = &flow->callback;
@@ -277,6 +281,7 @@ static void begin(struct visit *visit, struct flow *flow)
                  *flow->issuer.error ? flow->issuer.error : "its sign-in page has an invalid URL");
         fail(visit, 502, buf_text(&reason));
     } else if (!is_button && !callback->is_fixed) {
+        /* The button forwards to "?begin" only for a fixed redirect URI, so start no flow. */
         sign_in_ask(visit, 200, NULL);
     } else if (is_button && !callback->is_elsewhere && callback->secure != visit->request->secure) {
         fail_for_callback(visit, flow,
@@ -327,6 +332,7 @@ static struct json *send_code(struct visit *visit, const struct flow *flow, cons
     return json_parse(buf_text(&text), text.len, NULL);
 }
 
+/* Copies a text, and returns false if it is empty or does not fit. */
 static bool copy_text(char *to, size_t size, const char *text)
 {
     return *text && (size_t)snprintf(to, size, "%s", text) < size;
@@ -346,6 +352,7 @@ static bool redeem(struct visit *visit, const struct flow *flow, const char *cod
               copy_text(key->session_token, sizeof key->session_token, granted.session_token);
     (void)snprintf(visit->login.person, sizeof visit->login.person, "%s", granted.name);
 
+    /* The access key for the person's own tools is optional. */
     if (!copy_text(tools->name, sizeof tools->name, granted.tools.access_key) ||
         !copy_text(tools->secret, sizeof tools->secret, granted.tools.secret_key) ||
         !copy_text(tools->session_token, sizeof tools->session_token, granted.tools.session_token))

@@ -207,6 +207,10 @@ bool store_permissions(struct session *session, const char *prefix, struct permi
     if (!is_read)
         return false;
 
+    /*
+     * Without a response about the account, assume that everything is allowed. A 4xx status is no
+     * failure, because the master may be too old, or may have refused the credentials.
+     */
     may->authenticated = *report->name;
     may->admin = !account || report->admin;
     may->list = !account || report->may.list;
@@ -277,6 +281,7 @@ bool store_scrub(struct session *session)
 
 /* --- Drains --- */
 
+/* Counts the keys on a draining volume, on the counter's thread, and schedules the next count. */
 static void count_keys(void *arg)
 {
     struct drain *drain = arg;

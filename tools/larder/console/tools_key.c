@@ -35,7 +35,8 @@ static void add_script(struct buf *out, const char *tool, const struct buf *scri
     out->failed |= !buf_ok(script);
 }
 
-/* Variables leave the person's stored profiles alone, and keep secrets out of the process list. */
+/* Appends shell commands that set up aws and rclone. They use environment variables, which leave
+ * the person's stored profiles alone, and keep secrets out of the process list. */
 static void add_settings(struct buf *out, const struct user_key *key, const char *endpoint)
 {
     SCOPED_BUF aws = BUF_INIT, rclone = BUF_INIT;

@@ -102,6 +102,11 @@ bool visit_parameter(const struct visit *visit, const char *name, char *to, size
     long len = key_query(buf_text(form), form->len, name, to, max);
     if (len < 0)
         *to = 0;
+
+    /*
+     * key_query() returns -1 for an absent parameter, which is valid, and -2 for a malformed one. A
+     * NUL makes the string shorter than its length.
+     */
     return len == -1 || (size_t)len == strlen(to);
 }
 

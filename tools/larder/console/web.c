@@ -103,6 +103,10 @@ static void end_response(struct exchange *exchange)
     exchange->connection = NULL;
 }
 
+/*
+ * Runs `step` on the event loop, and blocks the handler until wake_handler() is called. Returns the
+ * `sent` of that call.
+ */
 static bool wait_for_loop(struct exchange *exchange, void (*step)(void *arg))
 {
     struct loop_message message = {.fn = step, .arg = exchange};
@@ -248,7 +252,8 @@ static bool is_foreign(const struct web *web, const struct connection *connectio
     const char *target = connection_target(connection);
     bool is_page = strcmp(connection_header(connection, "Sec-Fetch-Dest"), "document") == 0;
 
-    /* After a form of the issuer, a browser may send that form's Origin header to the callback. */
+    /* Let the issuer send the browser to the callback. This precedes the check of the origin,
+     * because after a form of the issuer, the browser may send that form's Origin header. */
     if (connection_method(connection) == HTTP_GET && (is_page || !*site) && strchr(target, '?') &&
         callback_is_path(target, strcspn(target, "?")))
         return false;

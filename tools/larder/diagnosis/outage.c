@@ -50,6 +50,7 @@ static const char *own_address(const struct outage *outage)
         if (availability->machines[i].master == MASTER_SINGLE)
             return availability->machines[i].address;
 
+    /* A lone `larder server` has no address in the status, but all volumes are on its machine. */
     if (outage->status->survives.supervised && !outage->status->has_availability &&
         !outage->status->has_cluster)
         return outage->volumes->count ? outage->volumes->items[0].address : "";
@@ -200,6 +201,10 @@ static bool add_disk_cause(struct outage *outage, struct cause cause, enum shown
     return true;
 }
 
+/*
+ * Adds the causes for a volume. If it is readable, those can be its disks. If it is offline, the
+ * cause is its machine, its disk or its server.
+ */
 static void examine_volume(struct outage *outage, const struct listed_volume *volume)
 {
     struct cause cause = {.address = volume->address, .volume = volume};
@@ -231,6 +236,7 @@ static void examine_volume(struct outage *outage, const struct listed_volume *vo
 
 /* --- Causes among the problems --- */
 
+/* Adds the cause that a problem reports, unless a disk's cause already accounts for it. */
 static void examine_problem(struct outage *outage, const struct status_problem *problem)
 {
     struct cause cause = {.address = subject_of(outage, problem), .problem = problem};
@@ -362,6 +368,8 @@ bool outage_explains_availability(const struct outage *outage)
     if (outage_count(outage, CAUSE_NO_QUORUM) || outage_count(outage, CAUSE_NO_INDEX) ||
         is_master_down(outage, own_address(outage)))
         return true;
+
+    /* Without a cluster, nothing is left to explain unless the store is meant to have one. */
     if (availability->machine_count && !availability->is_cluster)
         return !availability->wanted;
 

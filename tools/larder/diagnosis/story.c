@@ -14,7 +14,7 @@ enum { NAMES_MAX = 3, DAY_SECONDS = 24 * 60 * 60 };
 struct writer {
     struct outage outage;
     time_t now;
-    bool supervised;
+    bool supervised; /* `larder server` runs the store, which changes names and advice. */
 };
 
 /* --- Names and times --- */
@@ -91,6 +91,8 @@ static void add_since(struct buf *out, const struct writer *writer, enum cause_k
         if (!cause->disk && !volume_offline(cause->volume->now.state))
             for (size_t n = 0; n < cause->volume->disk_count; n++)
                 note_downtime(&seconds, &cause->volume->disks[n].now);
+
+        /* The master knows a volume's host only if that volume has responded since its start. */
         is_exact = is_exact || *cause->volume->host;
     }
 
@@ -205,6 +207,10 @@ static bool blames_disks(const struct outage *outage)
            outage_count(outage, CAUSE_DISK_DOWN) > 1;
 }
 
+/*
+ * Returns whether a volume is foreign without a reported reason, which suggests a disk that is
+ * wiped or not mounted.
+ */
 static bool has_emptied_volume(const struct outage *outage)
 {
     for (size_t i = 0; i < outage->volumes->count; i++)
@@ -348,6 +354,8 @@ static void tell(struct story *story, const struct writer *writer, enum cause_ki
 
 /* --- The consequences --- */
 
+/* DATA_UNAVAILABLE means that some objects cannot be read. DATA_FRAGILE means that all can, but
+ * that one more failure could lose some. */
 enum data_state { DATA_UNKNOWN, DATA_UNAVAILABLE, DATA_FRAGILE, DATA_SAFE };
 
 /* Returns how safe the data is. As in the console's heading, it is safe only if it would survive
@@ -367,6 +375,8 @@ static enum data_state assess_data(const struct store_status *status)
 
     if (!survives->known || !status->census.whole || status->partial || status->restored)
         return DATA_UNKNOWN;
+
+    /* `disks` is -1 if it is not known, in which case the number of volumes decides. */
     bool has_spare = survives->volumes > 0 && survives->disks != 0;
     return has_spare ? DATA_SAFE : DATA_FRAGILE;
 }
@@ -477,6 +487,8 @@ static void add_shortage(struct buf *out, const struct outage *outage)
     bool is_obvious = outage_count(outage, CAUSE_MACHINE_DOWN) ||
                       outage_count(outage, CAUSE_SERVER_DOWN) ||
                       outage_count(outage, CAUSE_DISK_DOWN);
+
+    /* The causes among the volumes come first, so the first cause shows whether there are any. */
     if (is_obvious || !outage->causes[0].volume)
         return;
 

@@ -26,8 +26,8 @@
 
 enum { LINKS_MAX = 40, LOCK_WAIT_MS = 10000, LOCK_POLL_MS = 10 };
 
-/* Unlike realpath(), this also follows a link whose target does not exist yet. Sets errno on
- * failure. */
+/* Follows symbolic links until `resolved` is not a link. Unlike realpath(), this also follows a
+ * link whose target does not exist yet. Sets errno on failure. */
 static bool follow_links(char resolved[PATH_MAX], const char *path)
 {
     char target[PATH_MAX];
@@ -42,6 +42,8 @@ static bool follow_links(char resolved[PATH_MAX], const char *path)
         if (len < 0)
             return true;
         target[len] = 0;
+
+        /* A relative target replaces only the last component of the path. */
         kept = *target == '/' ? 0 : (size_t)(tree_name(resolved) - resolved);
         path = target;
     }
@@ -134,7 +136,8 @@ static bool set_new_access(const struct edited_file *file, int fd)
     return fchmod(fd, 0640) == 0;
 }
 
-/* The service's unit forbids fchown(), even if it changes nothing. Sets errno on failure. */
+/* Gives the file the owner and group of `old`. It calls fchown() only if they differ, because the
+ * service's unit forbids that call even if it changes nothing. Sets errno on failure. */
 static bool copy_owner(const struct stat *old, int fd)
 {
     struct stat info;
@@ -145,7 +148,7 @@ static bool copy_owner(const struct stat *old, int fd)
     return fchown(fd, old->st_uid, old->st_gid) == 0;
 }
 
-/* Sets errno on failure. */
+/* Copies the old file's owner, SELinux label, ACL and mode. Sets errno on failure. */
 static bool copy_access(const struct edited_file *file, int fd)
 {
     char value[XATTR_SIZE_MAX];

@@ -34,6 +34,10 @@ static bool is_dots(const char *name, size_t len)
     return (len == 1 || len == 2) && name[0] == '.' && name[len - 1] == '.';
 }
 
+/*
+ * Visits everything below `walk->path`, to which it appends each name in place. Returns false if
+ * the visitor has ended the walk.
+ */
 static bool walk_directory(struct walk *walk)
 {
     DIR *dir = opendir(walk->path);

@@ -41,6 +41,10 @@ int trusted_path_open(const char *typed, int *dir)
         const char *name = strsep(&rest, "/");
         int next = openat(at, *name ? name : empty, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 
+        /*
+         * Move into a directory, or continue with a trusted link's target. `unused` is whichever of
+         * the two descriptors is no longer needed.
+         */
         int unused = next;
         struct stat info;
         if (next < 0 || fstat(next, &info)) {

@@ -14,14 +14,14 @@
 #include "common/format/zip_stream.h"
 
 enum {
-    PIECE_SIZE = 256 * 1024,
-    DIRECTORY_MEMORY = 1024 * 1024,
+    PIECE_SIZE = 256 * 1024,        /* The output is sent once this much has been collected. */
+    DIRECTORY_MEMORY = 1024 * 1024, /* A larger central directory goes to a temporary file. */
     VERSION_PLAIN = 20,
     VERSION_ZIP64 = 45,
     MADE_BY = 3 << 8 | VERSION_ZIP64, /* The attributes are those of Unix. */
     FLAGS = 1 << 3 | 1 << 11,         /* The checksum follows the data, and the name is UTF-8. */
-    EXTRA_HEADER = 4,
-    TIME_EXTRA = 5
+    EXTRA_HEADER = 4,                 /* The size of an extra field's ID and length. */
+    TIME_EXTRA = 5                    /* The size of the data in the extra field for the time. */
 };
 
 /* --- Names --- */

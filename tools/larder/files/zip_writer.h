@@ -13,6 +13,7 @@
 #include "common/base/buf.h"
 
 struct zip_entry {
+    /* The position of its header in the archive, its announced size, and the bytes added so far. */
     uint64_t offset, size, written;
     uint32_t crc;
     time_t modified;
@@ -22,11 +23,11 @@ struct zip_entry {
 struct zip_writer {
     bool (*send)(void *arg, const char *data, size_t len); /* Returns false to stop. */
     void *arg;
-    struct buf why; /* The reason for a failure. It is empty if `send` has returned false. */
-    uint64_t sent, count;
+    struct buf why;       /* The reason for a failure. It is empty if `send` has returned false. */
+    uint64_t sent, count; /* The bytes passed to `send`, and the completed entries. */
     struct buf unsent;
     struct zip_entry entry; /* The current entry. */
-    struct buf name;
+    struct buf name;        /* Its safe name. */
     /* The central directory consists of the temporary file, if there is one, and the buffer. */
     FILE *spilled;
     struct buf directory;

@@ -50,11 +50,11 @@ struct connection {
     struct connections *all;
     TAILQ_ENTRY(connection) entry;
     struct bufferevent *stream;
-    struct evbuffer_cb_entry *meter;
-    struct evhttp_connection *http; /* NULL after the connection has closed. */
-    struct evhttp_request *req;     /* The request while a handler holds an open connection. */
-    bool held;
-    bool begun; /* The response headers have been sent. */
+    struct evbuffer_cb_entry *meter; /* The registration of measure(). */
+    struct evhttp_connection *http;  /* NULL after the connection has closed. */
+    struct evhttp_request *req;      /* The request while a handler holds an open connection. */
+    bool held;                       /* A handler has the connection, and has not ended it yet. */
+    bool begun;                      /* The response headers have been sent. */
     uint64_t deadline_ms;
     size_t memory;                      /* An estimate of the memory that the request takes. */
     void (*done)(void *arg, bool sent); /* The callback for the piece that is being written. */
@@ -94,7 +94,8 @@ static void trim(void *arg)
     }
 }
 
-/* Runs whenever input arrives or evhttp consumes some. It must not close a connection itself. */
+/* Counts the request's memory, and extends its deadline. It runs whenever input arrives or evhttp
+ * consumes some. It must not close a connection itself, so it leaves that to trim(). */
 static void measure(struct evbuffer *input UNUSED, const struct evbuffer_cb_info *change, void *arg)
 {
     struct connection *connection = arg;
@@ -157,7 +158,8 @@ static void explain_missing_tls(struct bufferevent *stream)
         }
 }
 
-/* If evhttp has detached a held request from the connection, this function must free it. */
+/* Forgets a connection that evhttp is closing. A held one is freed later, when its handler ends it.
+ * If evhttp has detached a held request from the connection, this function must free it. */
 static void closed(struct evhttp_connection *http UNUSED, void *arg)
 {
     struct connection *connection = arg;

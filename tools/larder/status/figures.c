@@ -31,6 +31,7 @@ void figures_add_bytes_of(struct buf *out, uint64_t bytes, uint64_t total)
 
 /* --- The master's figures --- */
 
+/* Returns whether the value is a boolean. For any other, json_bool() returns the given default. */
 static bool is_bool(const struct json *value)
 {
     return json_bool(value, true) == json_bool(value, false);
@@ -167,6 +168,7 @@ void figures_add_wake_hours(struct buf *out, const struct store_status *status)
     if (!audit->wake_minutes || !localtime_r(&now, &local))
         return;
 
+    /* Convert to minutes of the local day. An end at midnight is shown as 24:00. */
     unsigned start =
         (unsigned)(utc_start + WAKE_DAY_MINUTES + local.tm_gmtoff / 60) % WAKE_DAY_MINUTES;
     unsigned end = (unsigned)((start + audit->wake_minutes - 1) % WAKE_DAY_MINUTES) + 1;

@@ -46,7 +46,8 @@ static const char *state_for_scripts(const struct listed_volume *volume)
     return state.kind == SHOWN_DISK_DOWN ? "disk-down" : or_dash(state.text);
 }
 
-/* A disk is never lost, so one that is down has the state of a lost volume. */
+/* Returns whether the disk is in the same state as its volume. Disks have no state "lost", so a
+ * disk that is down matches a volume that is lost. */
 static bool shares_state(const struct listed_volume *volume, const struct listed_disk *disk)
 {
     if (disk->now.state == VOLUME_UNRECOGNIZED)

@@ -24,7 +24,9 @@ struct table {
     unsigned columns;
     bool verbose;
     const struct status_problems *problems;
-    int place_width, name_width, zone_width; /* `zone_width` is 0 if the zones are not shown. */
+    /* The "place" is the first column, which has machines, directories and disks. `zone_width` is 0
+     * if the zones are not shown. */
+    int place_width, name_width, zone_width;
     struct scrub_lines scrubs;
 };
 
@@ -88,7 +90,8 @@ static const char *directory_of(const struct listed_volume *volume)
     return webdav ? "(WebDAV server)" : "(not reported)";
 }
 
-/* Zones are shown only if one of them differs from the name of its machine. */
+/* Widens the columns for a volume. Zones are shown only if one of them differs from the name of its
+ * machine. */
 static void measure(void *arg, const char *machine, bool first UNUSED,
                     const struct listed_volume *volume)
 {

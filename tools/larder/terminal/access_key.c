@@ -89,8 +89,9 @@ static bool read_file(const char *path)
     return found;
 }
 
-/* Only the first word counts, so that a comment or the rest of a credentials line may follow. Any
- * other second word is probably part of the secret key. */
+/* Sets the secret key from the value of LARDER_SECRET_KEY. Only the first word counts, so that a
+ * comment or the rest of a credentials line may follow. Any other second word is probably part of
+ * the secret key, and causes a warning. */
 static void read_secret(const char *text)
 {
     char second[WORD_SIZE];
@@ -106,6 +107,8 @@ static bool read_environment(void)
 {
     (void)read_word(name, getenv("LARDER_ACCESS_KEY"), 0);
     read_secret(getenv("LARDER_SECRET_KEY"));
+
+    /* Either both variables must be set, or neither. */
     if (!*name == !*secret)
         return true;
     output_error("LARDER_ACCESS_KEY and LARDER_SECRET_KEY must be set together, but %s is not set",
@@ -137,7 +140,8 @@ const char *access_key_secret(void)
     return secret;
 }
 
-/* Keeps the admin of the whole store that is called "admin", or else the first one. */
+/* Chooses the access key among the unexpired admins of the whole store: the one that is called
+ * "admin", or else the first. */
 static void keep_if_admin(void *arg UNUSED, const struct account_line *line)
 {
     const struct account *account = line->account;

@@ -173,13 +173,14 @@ bool arguments_volume(const char *text, char name[VOLUME_NAME_MAX + 1])
 
 /* --- Options that all commands accept --- */
 
-static bool has_ca;
+static bool has_ca; /* --tls-ca or LARDER_TLS_CA names a file. */
 
 void arguments_scheme(const char *servers)
 {
     url_scheme_set(strcasestr(servers, "https://") || (has_ca && !strcasestr(servers, "http://")));
 }
 
+/* Returns the option if it was given, and otherwise the variable. An empty value gives NULL. */
 static const char *path_option(const char *option, const char *variable)
 {
     const char *path = option ? option : getenv(variable);
@@ -208,6 +209,7 @@ static bool is_command(const struct option_program *program, const char *name)
  */
 static bool set_up_local(const struct option_program *program, const char *store, const char *first)
 {
+    /* The argument of `larder bench` is a server's URL, so it counts like --master. */
     char **option = target_of(program, "master", OPTION_TEXT);
     bool names_master = (option && *option && **option) || (first && is_command(program, "bench"));
     bool names_store = store && *store;
@@ -305,6 +307,8 @@ bool arguments_connect(const char *master, char *ca, const char *secret)
     if (!local_config_master())
         local_config_load_for(master);
     bool is_local = local_config_lists(master);
+
+    /* Compare the pointers, which are equal only if the user has not named the master. */
     bool prefers_secret = master == local_config_master();
     if (!set_up_tls(master, ca, is_local ? local_config_ca() : NULL))
         return false;

@@ -36,6 +36,10 @@ static void release(struct control_filter *filter, struct buf *out)
     filter->held_len = 0;
 }
 
+/*
+ * Returns whether the byte can continue the held sequence. After "ESC [", the range from '0' to ';'
+ * covers the digits and the separators of a colour's parameters.
+ */
 static bool continues(const struct control_filter *filter, unsigned char byte)
 {
     if (filter->held[0] == '\r')
@@ -48,6 +52,7 @@ static bool continues(const struct control_filter *filter, unsigned char byte)
            ((byte >= '0' && byte <= ';') || byte == 'm' || (byte == 'K' && filter->held_len == 2));
 }
 
+/* Returns whether the held colour sequence has no parameters other than zeros. */
 static bool is_reset(const struct control_filter *filter)
 {
     for (size_t i = 2; i + 1 < filter->held_len; i++)

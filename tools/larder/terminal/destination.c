@@ -92,7 +92,8 @@ bool destination_open(struct destination *output, const char *file, int dir, con
         return true;
     }
 
-    /* A rename would discard whatever else the shell writes to a file that it has opened. */
+    /* Write directly if the path names an inherited descriptor of a regular file. A rename would
+     * discard whatever else the shell writes to that file. */
     int inherited = named_descriptor(file);
     if (inherited >= 0 && fstat(inherited, &info) == 0 && S_ISREG(info.st_mode)) {
         output->fd = fcntl(inherited, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);

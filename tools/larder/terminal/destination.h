@@ -13,7 +13,7 @@ struct destination {
     const char *shown; /* The name to use in messages. */
     char *file;        /* The final name of the file. */
     char *temp;        /* The temporary name, or NULL if the output is written directly. */
-    uint64_t written;
+    uint64_t written;  /* The number of bytes written since the start or the last rewind. */
     bool full; /* Whether the last failure was caused by a full disk or an exceeded quota. */
     struct control_filter filter; /* Used for text that goes to a terminal. */
 };

@@ -6,7 +6,7 @@
 
 /* Accepts the key's bytes, base64 or hex, in any encoding that text_decode() knows. */
 bool key_file_parse(struct client_key *key, const char *content, size_t len) MUST_CHECK;
-/* Prints its own errors. */
+/* Reads the key from a file. Prints an error and returns false on failure. */
 bool key_file_read(struct client_key *key, const char *path) MUST_CHECK;
 
 #endif

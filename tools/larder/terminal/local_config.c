@@ -48,7 +48,8 @@ static const struct option_spec options[] = {
 static const struct option_program program = {
     .name = "larder", .options = options, .count = sizeof options / sizeof *options};
 
-/* The results. An empty buffer means that there is none. */
+/* The results. An empty buffer means that there is none. `skipped` is the sentence that
+ * local_config_advise() appends. */
 static struct buf master, ca, secret, accounts, s3, disk, skipped;
 static bool from_server;  /* The results come from a client.conf. */
 static bool is_service;   /* local_config_discover() has found the store in server.conf. */
@@ -119,8 +120,9 @@ static bool keep_masters(void)
     return true;
 }
 
-/* If the directory is not /etc/larder, `make install`
- * records it in PREFIX/share/larder/config-dir, so that the program need not be compiled again. */
+/* The directory is LARDER_CONFIG_DIR, or by default /etc/larder. If it was installed elsewhere,
+ * `make install` has recorded that in PREFIX/share/larder/config-dir, so that the program need not
+ * be compiled again. */
 void local_config_find_dir(struct buf *dir)
 {
     const char *variable = getenv("LARDER_CONFIG_DIR");
@@ -158,6 +160,9 @@ static int read_error(const char *path)
     return error;
 }
 
+/*
+ * Returns whether the path is set, and its file cannot be read for a reason other than permissions.
+ */
 static bool is_lost(const struct buf *path)
 {
     int error = path->len ? read_error(buf_text(path)) : 0;
@@ -206,6 +211,7 @@ static bool has_usable_disk(void)
     return from_server && !is_lost(&ca) && !is_lost(&secret);
 }
 
+/* Compares two paths, and ignores their final slashes. */
 static bool is_same_path(const char *a, const char *b)
 {
     size_t same = 0;
@@ -215,12 +221,14 @@ static bool is_same_path(const char *a, const char *b)
 }
 
 /* Loads the first disk in the file `name` whose files can be read, or else the last that has a
- * client.conf. If `member` is not NULL, this does nothing unless that is one of the disks. */
+ * client.conf. If `member` is not NULL, this does nothing unless that is one of the disks. Returns
+ * whether a client.conf is loaded afterwards. */
 static bool try_server(const char *config_dir, const char *name, const char *member)
 {
     if (read_file(config_dir, name))
         return false;
 
+    /* Take the list out of `parsed`, because load_disk() reads the next file into that. */
     struct option_list dirs = parsed.dirs;
     parsed.dirs = (struct option_list){0};
     bool applies = !member;
@@ -304,8 +312,8 @@ void local_config_load_for(const char *masters)
 
 /* --- The services of the package --- */
 
-/* The package installs master.conf on every machine, so the file counts only if it has a setting
- * that makes a difference to clients. */
+/* Keeps the settings of master.conf, and returns whether that describes a store. The package
+ * installs it on every machine, so it counts only if it makes a difference to clients. */
 static bool try_master(const char *config_dir)
 {
     if (read_file(config_dir, "master.conf") || !parsed.port)

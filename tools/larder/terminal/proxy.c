@@ -19,9 +19,10 @@
 
 enum { DEFAULT_PORT = 1080 }; /* This is libcurl's default for every kind of proxy. */
 
-static char url[ADDRESS_URL_SIZE]; /* Empty if there is no proxy. */
-static char advice[ADDRESS_HOST_SIZE + 128];
+static char url[ADDRESS_URL_SIZE];           /* Empty if there is no proxy. */
+static char advice[ADDRESS_HOST_SIZE + 128]; /* What proxy_advice() returns if it applies. */
 
+/* Prepares the advice for a user who has set one of the usual proxy variables. */
 static void note_ignored_variable(void)
 {
     static const char *const names[] = {"http_proxy", "https_proxy", "all_proxy",

@@ -58,6 +58,7 @@ static bool is_own_directory(int at, const char *dir)
     return is_own(at, dir) && is_own(at, path);
 }
 
+/* Finds a directory that the process has open, and whose client.conf has the default address. */
 static bool find_open_directory(const char *pid, struct buf *dir)
 {
     char path[PATH_MAX];

@@ -61,7 +61,7 @@ struct backup {
     char *part; /* The path of FILE.part, or NULL if the output is written directly. */
     /* Set while an existing FILE.part is read, so that its blocks are not written again. */
     bool replaying;
-    struct topology topology;
+    struct topology topology; /* Its `map` is NULL if the store has no shards. */
     /* The number of bytes and keys that precede the current shard's checkpoint. */
     uint64_t bytes_before, keys_before;
 
@@ -341,6 +341,8 @@ static enum status fetch_shards(struct backup *backup, struct client *client)
     SCOPED_BUF line = BUF_INIT;
     const struct shard_map *map = backup->topology.map;
     size_t first = map->leaves ? (size_t)(shard_map_find(map, map->leaves) - map->shards) : 0;
+
+    /* The end of a move that is already in progress raises the map's version by one. */
     uint64_t last_version = map->number + shard_map_is_moving(map);
 
     buf_adds(&line, SHARDS_MAGIC);
@@ -449,6 +451,7 @@ static int back_up(void *arg, char *const *args, int count UNUSED)
 
 /* --- Restore --- */
 
+/* This function and the next ignore the checkpoints that precede the shard to restore. */
 static enum status load_head(void *arg, const struct checkpoint_header *head)
 {
     const struct backup *backup = arg;

@@ -52,6 +52,7 @@ bool departure_fetch_rest(struct departure *departure, struct client *client, en
     departure->replicas = status->replicas;
     departure->codes = status_code_set(&status->erasure.lasting_codes);
 
+    /* Only a store of `larder server` lists machines, and has a roster. */
     if (!status->availability.machine_count)
         return ok;
     departure->roster = fetch_roster(client, st);
@@ -104,6 +105,7 @@ static bool lacks_volumes_for_replicas(const struct departure *departure,
     return true;
 }
 
+/* Returns whether the volume could still hold fragments after `choice` has left. */
 static bool keeps_fragments(const struct volume_choice *choice, const struct listed_volume *volume)
 {
     return !find_chosen(choice, volume) && volume_staying(volume->now.state) &&
@@ -115,7 +117,8 @@ static bool share_zone(const struct listed_volume *a, const struct listed_volume
     return a == b || (*a->zoning.zone && !strcmp(a->zoning.zone, b->zoning.zone));
 }
 
-/* Counts the volumes that would keep fragments without `choice`, or all volumes if that is NULL. */
+/* Counts, for each zone, the volumes that would keep fragments without `choice`, or all volumes if
+ * that is NULL. A volume without a zone is a zone of its own. */
 static struct zone_sizes measure_zones(const struct volume_list *volumes,
                                        const struct volume_choice *choice)
 {
@@ -125,6 +128,8 @@ static struct zone_sizes measure_zones(const struct volume_list *volumes,
         for (size_t i = 0; i < volumes->count; i++) {
             if (!share_zone(&volumes->items[first], &volumes->items[i]))
                 continue;
+
+            /* A zone is counted only at its first volume. Its other volumes add an empty zone. */
             if (i < first)
                 break;
             count += !choice || keeps_fragments(choice, &volumes->items[i]);
@@ -145,6 +150,7 @@ static const char *pending_code(const struct departure *departure)
     return strcmp(code_text(code, text), departure->status.erasure.code) != 0 ? chosen : NULL;
 }
 
+/* Prints an error and returns true if too few volumes would remain for this code's fragments. */
 static bool lacks_volumes_for_code(const struct departure *departure,
                                    const struct volume_choice *choice, struct code code)
 {
@@ -260,7 +266,7 @@ bool departure_gives_up_running(const struct volume_choice *choice)
 
 /* --- Machines --- */
 
-/* Connects to the port that is `below` the port of the machine's master. */
+/* Returns whether the machine accepts a connection on the port of its master minus `below`. */
 static bool accepts_connections(const struct status_machine *machine, unsigned below)
 {
     struct address master;
@@ -278,6 +284,7 @@ static bool has_etcd_as_reported(const struct status_machine *machine)
     return accepts_connections(machine, ETCD_CLIENT_PORT) == (machine->etcd == SEAT_UP);
 }
 
+/* Fetches the status, and returns whether it is right about every member of etcd. */
 static bool has_current_status(struct client *client)
 {
     SCOPED_STATUS status = {0};
@@ -305,6 +312,8 @@ void departure_check_masters(struct departure *departure)
     struct status_availability *availability = &departure->status.availability;
     for (size_t i = 0; i < availability->machine_count; i++) {
         struct status_machine *machine = &availability->machines[i];
+
+        /* The states from MASTER_FOLLOWER on are those of a cluster's running masters. */
         if (machine->master >= MASTER_FOLLOWER && !accepts_connections(machine, 0)) {
             machine->master = MASTER_DOWN;
             machine->serves = false;

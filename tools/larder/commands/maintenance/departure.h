@@ -19,7 +19,7 @@ struct volume_choice;
 
 /* The store before the change. A member is NULL or 0 if the master has not reported it. */
 struct departure {
-    bool has_volumes;
+    bool has_volumes; /* The master has sent a valid list. */
     struct volume_list volumes;
     struct store_status status;
     struct roster *roster; /* Only `larder server` keeps one. */

@@ -25,6 +25,8 @@
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/workers.h"
 
+/* READS is the number of attempts to confirm an object. While a key is locked, the count of tries
+ * is held at LOCKED_TRIES, so that client_should_retry() does not give up. */
 enum { JOBS = 8, READS = 2, LOCKED_TRIES = 4 };
 enum { COPY_MS = 6 * 3600 * 1000 }; /* Copying a large object can take hours. */
 
@@ -64,6 +66,7 @@ static const char *readable_disk(const struct listed_volume *volume, const char 
     return is_readable ? rest : NULL;
 }
 
+/* Returns whether the location is a readable disk of a running volume that leaves. */
 static bool is_leaving(const struct volume_choice *choice, const char *location)
 {
     for (size_t i = 0; i < choice->count; i++)
@@ -73,6 +76,7 @@ static bool is_leaving(const struct volume_choice *choice, const char *location)
     return false;
 }
 
+/* Returns whether a volume that leaves has a file of the object that is not known to be bad. */
 static bool can_be_saved(const struct volume_choice *choice, const struct record *rec)
 {
     if (rec->loss_acknowledged)
@@ -131,6 +135,11 @@ static bool request_move(struct checker *checker, const struct key *key, struct 
     return false;
 }
 
+/*
+ * Reads one file from its volume, and returns whether it is intact. A fragment must be sealed and
+ * have the recorded MD5, but a replica passes if the record has no MD5. If the file is not intact,
+ * `why` gets the reason, unless its location cannot be read at all.
+ */
 static bool is_intact(struct checker *checker, const struct info *info, struct object_file file,
                       char why[VOLUME_WHY])
 {
@@ -162,6 +171,10 @@ static bool is_intact(struct checker *checker, const struct info *info, struct o
     return false;
 }
 
+/*
+ * Reads the object's files on the volumes that stay, until the intact ones are enough to read the
+ * object. If they are not, it returns false, and `why` has the reason.
+ */
 static bool is_readable_elsewhere(struct checker *checker, const struct info *info,
                                   char why[VOLUME_WHY])
 {
@@ -261,5 +274,7 @@ bool evacuation_run(const struct departure *departure, const struct volume_choic
 
     if (st == ST_NO_MEMORY)
         output_error("%s", status_text(st));
+
+    /* ST_NOT_FOUND means that the listing has reached its end. */
     return st == ST_NOT_FOUND && !must_stop(&evacuation) && !evacuation.has_unconfirmed;
 }

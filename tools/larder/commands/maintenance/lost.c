@@ -1,7 +1,10 @@
 /*
  * Implements `larder lost`. It lists all records to find the objects that cannot be read. With
  * --acknowledge, it sends a request for each, and the master decides whether the object is lost.
- * Without it, the command also lists the keys of uncertain files in the quarantines.
+ * Without it, the command also lists the keys of uncertain files in the quarantines. A file is
+ * *uncertain* if a recovered index lacks its version, and cannot tell whether that was deleted.
+ *
+ * A `home` is a key that names one version of an object (recovery/history.h).
  */
 #include <limits.h>
 #include <stdlib.h>
@@ -30,7 +33,7 @@ enum {
 
 struct named_key {
     struct key key;
-    bool is_found;
+    bool is_found; /* The argument has selected a lost or uncertain key. */
 };
 
 struct lost_task {
@@ -39,10 +42,15 @@ struct lost_task {
     struct client *client;
     struct named_key *named; /* The arguments. */
     size_t named_count;
+    /* `has_listed` is set once a loss has been printed without --acknowledge. */
     bool has_failed, has_listed;
     struct buf uncertain; /* The lines about uncertain keys, each of which appears once. */
 };
 
+/*
+ * Returns whether `named` is the object's key, or a folder that contains it. For a key, the
+ * comparison includes the final NUL, so that it must match exactly.
+ */
 static bool covers(const struct key *named, const struct key *object)
 {
     bool is_folder = named->bytes[named->len - 1] == '/';
@@ -101,6 +109,7 @@ static bool acknowledge(struct client *client, const struct key *key, const char
     return false;
 }
 
+/* Prints the line of one unreadable version. With --acknowledge, it first declares it lost. */
 static void handle_loss(struct lost_task *task, const struct info *info)
 {
     SCOPED_BUF name = BUF_INIT;
@@ -127,6 +136,10 @@ static void handle_loss(struct lost_task *task, const struct info *info)
         say("unreadable   %s\n", buf_text(&name));
 }
 
+/*
+ * Calls handle_loss() for each selected version that cannot be read. Returns false if the listing
+ * fails.
+ */
 static bool visit_losses(struct lost_task *task)
 {
     struct keylist *list = keylist_new(task->client, "/", 1);
@@ -162,8 +175,8 @@ static void add_uncertain(void *arg, const struct key *home, const struct scan_f
         buf_adds(&task->uncertain, buf_text(&line));
 }
 
-/* A volume that cannot be asked only causes a message, because a client may have access to the
- * master alone. */
+/* Prints the uncertain keys. A volume that cannot be asked only causes a message, because a client
+ * may have access to the master alone. */
 static void list_uncertain(struct lost_task *task)
 {
     (void)!uncertain_find(task->client, NULL, add_uncertain, task);

@@ -176,6 +176,8 @@ static bool compare_record(struct members *members, const char *key, const struc
 {
     size_t len;
     SCOPED_BUF path = BUF_INIT;
+
+    /* The flag "stale" makes each master respond from its own index. */
     buf_adds(&path, key);
     url_put_flag(&path, "record");
     url_put_flag(&path, "stale");

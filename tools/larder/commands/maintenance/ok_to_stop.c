@@ -38,7 +38,8 @@ struct stop_check {
 
 /* --- The objects and the disks --- */
 
-/* Also accepts the HOST:PORT that `larder status` shows in its table of machines. */
+/* Finds the volumes of the named machine. It also accepts the HOST:PORT that `larder status` shows
+ * in its table of machines. */
 static bool find_machine(struct stop_check *check)
 {
     const struct status_availability *availability = &check->store.status.availability;
@@ -67,7 +68,9 @@ static bool fetch(struct stop_check *check)
     return find_machine(check);
 }
 
-/* The master counts the replicas again if a disk has just turned out to be down. */
+/* Calls fetch() until the master has counted the replicas, or COUNT_WAIT_MS has passed. The master
+ * counts them again if a disk has just turned out to be down. Returns false only if fetch() fails.
+ */
 static bool fetch_when_counted(struct stop_check *check)
 {
     uint64_t until_ms = loop_now_ms() + COUNT_WAIT_MS;
@@ -175,7 +178,8 @@ static bool probe_list(const struct stop_check *check, const struct status_texts
     return true;
 }
 
-/* Runs step 3. The probe of a store's only master says nothing about the other machines. */
+/* Runs step 3, and returns whether all masters are ready. A store's only master is in neither list,
+ * and is not probed, because its response would say nothing about the other machines. */
 static bool probe_masters(const struct stop_check *check)
 {
     const struct store_status *status = &check->store.status;
@@ -200,6 +204,8 @@ static void say_yes(const struct stop_check *check)
     /* Only the roster says where masters run, and it does not cover other shards. */
     if (!departure_machine_of(store, &check->machine) || store->status.has_shards)
         say("If it also runs a master or etcd, check that the store can do without them.\n");
+
+    /* A volume whose read age is 0 does not report when its disks were last tested. */
     for (size_t i = 0; i < store->volumes.count; i++) {
         const struct listed_volume *volume = &store->volumes.items[i];
         if (volume_readable(volume->now.state) && !volume->read_age_ms)

@@ -70,8 +70,8 @@ struct rebalance {
 
     struct throttle *throttle; /* The throttle and the progress indicator are thread-safe. */
     struct progress *progress;
-    uint64_t checked, selected;
-    uint64_t to_convert; /* The selected keys that await conversion. */
+    uint64_t checked, selected; /* The keys of the first pass, and those that need work. */
+    uint64_t to_convert;        /* The selected keys that await conversion. */
 
     atomic_bool unreachable; /* Set when no master responds, which stops the work. */
     _Atomic uint64_t bytes;  /* The number of bytes moved. */

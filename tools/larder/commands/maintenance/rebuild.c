@@ -59,7 +59,7 @@ struct rebuild {
     /* The store's shards, with --join. The new index gets this shard map. */
     struct topology topology;
     struct inventory *inventory;
-    struct buf given_up;    /* See members_require(). */
+    struct buf given_up; /* The names of the volumes that were given up, each followed by a NUL. */
     struct newindex *index; /* The new index, which also holds the lock on the old one. */
     struct scan *scan;
     struct walk_result found;
@@ -370,6 +370,11 @@ static enum status rebuild_write(struct rebuild *rebuild)
 
         struct resolution resolution;
         files += group.files.count;
+
+        /*
+         * Skip the keys of other shards. If one has bucket settings, the new master must await
+         * them.
+         */
         if (!history_is_held(history.map, &group.key)) {
             lacks_settings |= key_is_settings(&group.key);
             continue;

@@ -10,6 +10,9 @@
  *
  * Only step 4 reads the store's own files. If it finds bad ones, steps 2 to 4 are repeated once.
  * The command keeps no state, because the index shows what is left to do.
+ *
+ * An object is *unknown* if an old disk has it but the index does not, so that it was either lost
+ * or deleted. A `home` is the key under which one version is examined (recovery/history.h).
  */
 #include <limits.h>
 #include <stdio.h>
@@ -34,20 +37,20 @@
 struct tally {
     _Atomic uint64_t objects;  /* The clients' objects, versions and delete markers. */
     _Atomic uint64_t numbered; /* How many of those have a version ID. */
-    _Atomic uint64_t internal;
+    _Atomic uint64_t internal; /* The internal keys, such as those of buckets' settings. */
 };
 
 struct recover {
     struct verify_plan plan;
     struct client *client;
     struct rescue rescue;
-    struct option_list unknown;
-    struct revive_choice choice;
-    struct tally unreadable;
-    struct buf names; /* What the verdict is about. */
-    struct buf stray; /* The first file in an old volume that is no object. */
+    struct option_list unknown;  /* The values of --unknown. */
+    struct revive_choice choice; /* The unknown objects to bring back. */
+    struct tally unreadable;     /* What the last run of copy_files() has found. */
+    struct buf names;            /* The names of the old volumes, for the verdict. */
+    struct buf stray;            /* The first file in an old volume that is no object. */
     /* The remaining members belong to the current comparison of the old disks with the store. */
-    uint64_t deleted;
+    uint64_t deleted;       /* The number of old files whose objects have been deleted. */
     uint64_t cannot_return; /* How many of the unknown files no option brings back. */
 };
 
@@ -98,6 +101,7 @@ static void say_step(const char *text)
     (void)fflush(stdout);
 }
 
+/* Asks the master, and returns true if the key is known not to have this file's version. */
 static bool index_lacks(struct client *client, const struct key *key, const struct scan_file *file)
 {
     SCOPED_INFO info = {0};
@@ -138,6 +142,10 @@ static void note_cannot_return(void *arg)
     recover->cannot_return++;
 }
 
+/*
+ * Compares the old disks with the store. If `take` is not NULL, it receives the unknown files, and
+ * no replica is read.
+ */
 static struct verify_result compare(struct recover *recover, char *const *dirs, int count,
                                     enum status (*take)(void *arg, const struct scan *unknown))
 {
@@ -153,7 +161,8 @@ static enum status take_unknown(void *arg, const struct scan *unknown)
     return revive_run(&recover->rescue, recover->client, &recover->choice, unknown);
 }
 
-/* Returns false if this step was asked for, and is not complete. */
+/* Gives records to the unknown objects that the options select. Returns false if that was asked
+ * for, and is not complete. */
 static bool revive_unknown(struct recover *recover, char *const *dirs, int count)
 {
     if (!recover->choice.all && !recover->choice.count)
@@ -253,7 +262,8 @@ static void name_lost(void *arg, struct client *client UNUSED, const struct key 
     say("lost      %s\n", buf_text(&name));
 }
 
-/* Runs steps 2 to 4. Sets *again if step 4 has found problems that another round may solve. */
+/* Runs steps 2 to 4, and returns the result of the last check that ran. Sets *again if step 4 has
+ * found problems that another round may solve. */
 static struct verify_result run_steps(struct recover *recover, char *const *dirs, int count,
                                       bool *again)
 {
@@ -280,7 +290,9 @@ static struct verify_result run_steps(struct recover *recover, char *const *dirs
         progress_print("The old disk has # file~ of objects that were deleted after it had left.",
                        &recover->deleted);
 
-    /* Another round cannot help the objects that this round has failed to recover. */
+    /* Repeat if more objects have turned out to be unreadable. Another round cannot help the
+     * `known` ones, which this round has failed to recover. If there are none of those, repeat
+     * after any problem other than an unknown or extra file. */
     *again = known ? result.unreadable > known : result.problems > result.unknown + result.extra;
     return result;
 }

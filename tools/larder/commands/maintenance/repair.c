@@ -105,8 +105,8 @@ static int64_t left_to_sweep(void *arg UNUSED, const struct wait_state *state,
 /* The state of a wait for the master's count of replicas, which `larder status` shows. */
 struct recount {
     uint64_t began_ms;
-    uint64_t counted;
-    unsigned restarts;
+    uint64_t counted;     /* The number of keys counted at the last poll. */
+    unsigned restarts;    /* How often that number has gone down. */
     bool only_unreadable; /* Only the keys with no available replica matter. */
 };
 
@@ -132,6 +132,7 @@ static int64_t left_to_count(void *arg, const struct wait_state *state, struct p
         return -1;
     }
 
+    /* The count is current if it began after this wait did. Its age is rounded down to seconds. */
     bool current = (state->count_age + 1) * 1000 <= loop_now_ms() - recount->began_ms;
     if (recount->only_unreadable)
         return state->counting || (state->unreadable && (state->sweeping || !current));

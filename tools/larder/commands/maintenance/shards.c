@@ -27,8 +27,8 @@ struct removal {
     char *master;
     bool force;
     struct client *client;
-    unsigned name;
-    uint64_t final_version;        /* The first version of the shard map without the shard. */
+    unsigned name;          /* The number of the shard to remove, or 0 if it was not found. */
+    uint64_t final_version; /* The first version of the shard map without the shard. */
     char last_reason[REASON_SIZE]; /* The reason for waiting that was printed last. */
     bool is_held; /* When last seen, the shard was waiting only for a webhook target. */
 };
@@ -67,6 +67,7 @@ static unsigned ask_name(const struct shard_report *store, const char *address)
     return name;
 }
 
+/* Returns the number of the shard that `text` names, either by number or by a master's URL. */
 static unsigned find_name(const struct shard_report *store, const char *text)
 {
     const struct shard_map *map = store->map;
@@ -178,6 +179,10 @@ static bool wait_for_target(struct removal *removal, const struct status_problem
     return true;
 }
 
+/*
+ * Polls the status until the shard has left, and prints what delays the move. Returns false after
+ * an error or a signal.
+ */
 static bool wait_for_end(struct removal *removal)
 {
     struct progress *progress = progress_new("moving", "keys", 0);

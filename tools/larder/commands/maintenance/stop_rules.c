@@ -26,11 +26,13 @@ static bool survives_loss(const struct status_survives *survives,
     for (size_t i = 1; i < machine->count; i++)
         is_in_one_zone &= strcmp(machine->items[i].entry->zoning.zone, zone) == 0;
 
+    /* A machine that lies in one zone costs at most that zone, and each other volume one more. */
     if (is_in_one_zone && survives->zones > more)
         return true;
     return survives->volumes >= (int64_t)machine->count + more;
 }
 
+/* Returns whether the status names the machine as one without which the store may stop. */
 static bool is_critical(const struct status_availability *availability,
                         const struct volume_choice *machine)
 {

@@ -17,6 +17,8 @@
  *
  * If --repair is given and the index was restored from a backup, reconcile_run() replaces steps 3
  * to 5. With --missing-files, step 4 prints only the paths that unreadable objects need.
+ *
+ * A `home` is the key under which one version is examined (recovery/history.h).
  */
 #include "tools/larder/commands/maintenance/verify.h"
 
@@ -88,8 +90,10 @@ struct verify {
     struct findings findings; /* The main thread's findings for the current key. */
 
     atomic_int failed; /* The first failure of any thread. */
+    /* These count keys: the suspects, those that could not be examined, the repaired ones, those
+     * whose loss was acknowledged, and those that cannot be read. */
     _Atomic uint64_t suspects, unchecked, repaired, acknowledged, unreadable;
-    _Atomic uint64_t reports_accepted, reports_failed;
+    _Atomic uint64_t reports_accepted, reports_failed; /* See send_findings(). */
 
     pthread_mutex_t lock; /* Protects the output and the members below. */
     uint64_t problems;    /* The total number of problems. One key may have several. */
@@ -523,6 +527,10 @@ static void check_again(void *state, void *item)
     if (disputed)
         report_key(verify, item, &checker->findings);
 
+    /*
+     * With --repair, first remove stray tombstones and superseded files, which may be all that is
+     * wrong.
+     */
     if (checked && verify->repair)
         checked = drop_tombstones(checker, item);
     if (checked && verify->repair && !disputed) {
@@ -563,6 +571,10 @@ static void check_readable(void *state, void *item)
 
 /* --- The first check --- */
 
+/*
+ * Returns whether the key that was just compared needs the second check. With --repair, a key with
+ * tombstones does, so that drop_tombstones() examines them.
+ */
 static bool is_suspect(const struct verify *verify, const struct scan_group *group)
 {
     const struct findings *findings = &verify->findings;
@@ -657,6 +669,8 @@ static enum status verify_keys(struct verify *verify)
     enum status st = verify_compare(verify);
     if (st)
         return st;
+
+    /* If `larder recover` only wants the unknown files, the second check is not needed. */
     if (verify->old_disks.hooks && verify->old_disks.hooks->take)
         return old_disks_compare(&verify->old_disks, verify->client, verify->inventory,
                                  verify->scan);
@@ -708,6 +722,8 @@ static enum status verify_begin(struct verify *verify)
     if (!st && verify->repair)
         st = reconcile_is_needed(verify->client, &verify->topology, &restored);
     restored = restored || verify->adopt;
+
+    /* With shards, a reconciliation gets the volumes from the shard that knows them best. */
     if (!st && restored && verify->topology.map) {
         client_free(verify->client);
         verify->client = client_new(topology_best_source(&verify->topology)->address);
@@ -823,6 +839,10 @@ static int verify_store(struct verify *verify)
     return healthy ? EXIT_OK : EXIT_FAILED;
 }
 
+/*
+ * Runs verify_store() for `larder recover`. Fragments that lack their attributes count as one more
+ * problem there.
+ */
 static struct verify_result run_plan(struct verify *verify, const struct verify_plan *plan)
 {
     verify->master = plan->master;

@@ -56,10 +56,10 @@ struct change {
     bool replace, lost, stops, waits, yes; /* The options with these names. */
     unsigned patience_ms;
     struct client *client;
-    const char *argument;
-    struct departure store;
-    struct volume_choice choice;
-    struct last_keys last; /* The latest count for --lost. */
+    const char *argument;        /* The VOLUME or MACHINE, as it was typed. */
+    struct departure store;      /* The store's volumes, status and roster before the change. */
+    struct volume_choice choice; /* The volumes that the argument names. */
+    struct last_keys last;       /* The latest count for --lost. */
     /* The remaining members are used only while waiting for a drain. */
     uint64_t initial_keys;  /* The number of keys on the volumes at the start. */
     uint64_t fewest_keys;   /* The lowest count so far. */
@@ -272,6 +272,10 @@ static int64_t count_all_keys(struct change *change)
     return sum;
 }
 
+/*
+ * Updates `change->last`, and returns the number of keys whose last replica can still be saved, or
+ * -1 on failure.
+ */
 static int64_t count_last_keys(struct change *change)
 {
     change->last = departure_count_last(&change->choice, change->client);
@@ -298,7 +302,7 @@ struct leftovers {
     int64_t remnants; /* Acknowledged losses that may have files there. */
 };
 
-/* Adds nothing if the master cannot tell. */
+/* Adds one volume's counts to `left`, or nothing if the master cannot tell. */
 static void add_leftovers(struct change *change, const char *volume, struct leftovers *left)
 {
     SCOPED_BUF path = BUF_INIT;
@@ -415,7 +419,8 @@ static void print_next_step(struct change *drain)
             left.remnants, left.remnants == 1 ? "" : "s");
 }
 
-/* The keys are counted before the drain starts, so that the progress has the full total. */
+/* Starts the drain of the chosen volumes. If the command waits, the keys are counted first, so that
+ * the progress has the full total. */
 static bool start_drain(struct change *drain)
 {
     int64_t keys = drain->waits ? count_keys(drain) : 0;
@@ -426,7 +431,8 @@ static bool start_drain(struct change *drain)
     return post_all(drain, ROUTE_DRAIN);
 }
 
-/* Sends the request for every volume, because a state such as "down" or "full" can hide a drain. */
+/* Cancels the drain. It sends the request for every chosen volume, because a state such as "down"
+ * or "full" can hide a drain. */
 static bool stop_drain(struct change *drain)
 {
     for (size_t i = 0; i < drain->choice.count; i++) {
@@ -502,6 +508,10 @@ static bool wait_until_saved(struct change *change)
     return false;
 }
 
+/*
+ * Drains the running volumes until no object depends on them. If that fails, it cancels the drains
+ * that it has started, and returns false.
+ */
 static bool save_last_replicas(struct change *change)
 {
     if (change->last.readable)
@@ -538,6 +548,7 @@ static bool may_lose_objects(const struct change *change)
     return change->last.unreadable > 0;
 }
 
+/* Implements `remove-volume --lost`, and returns the exit status. */
 static int give_up(struct change *change)
 {
     const struct departure *store = &change->store;
@@ -604,8 +615,8 @@ static bool can_retire(const struct change *change, const struct roster_machine 
     return !departure_lacks_volumes(&change->store, &change->choice);
 }
 
-/* The master refuses with 409 until the last old replica has been deleted, and with 503 while keys
- * move between shards. */
+/* Removes a drained volume, and retries for up to --patience. The master refuses with 409 until the
+ * last old replica has been deleted, and with 503 while keys move between shards. */
 static bool remove_drained(struct change *change, const char *name)
 {
     uint64_t until_ms = loop_now_ms() + change->patience_ms;
@@ -627,6 +638,7 @@ static bool remove_drained(struct change *change, const char *name)
     return false;
 }
 
+/* Drains and removes the chosen volumes. `machine` is NULL if no roster lists them. */
 static bool remove_machine(struct change *change, const struct roster_machine *machine)
 {
     if (!can_retire(change, machine)) {
@@ -647,7 +659,8 @@ static bool remove_machine(struct change *change, const struct roster_machine *m
     return output_flush();
 }
 
-/* The store forgets a machine's name with its last volume, but still knows its address. */
+/* Ends `retire` for an unknown name, and points out any machine that is still leaving. The store
+ * forgets a machine's name with its last volume, but still knows its address. */
 static int refuse_unknown_machine(const struct change *change)
 {
     const struct roster_machine *leaving = departure_find_leaving(&change->store, NULL);
@@ -704,6 +717,8 @@ static bool is_malformed(const char *text)
 {
     if (!volume_choice_is_machine(text))
         return strstr(text, "://") && !volume_choice_is_address(text);
+
+    /* A machine's name has no port. Several colons mean an IPv6 address. */
     const char *colon = strchr(text, ':');
     bool has_port = colon && !strchr(colon + 1, ':');
     return has_port || !*text || strchr(text, '/');

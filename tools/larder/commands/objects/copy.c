@@ -38,11 +38,11 @@ struct copy {
     bool moves, recursive;
     bool to_folder;     /* Whether `to` is a folder rather than the new key. */
     char *const *typed; /* The arguments before their URLs were resolved. */
-    char *const *keys;
-    size_t count;
+    char *const *keys;  /* The sources, followed by the destination. */
+    size_t count;       /* The number of sources. */
     char *version_text;
     struct version_id version; /* The version of the source, or VERSION_NONE. */
-    struct buf from, to;
+    struct buf from, to;       /* The source folder of -r, and the new key or its folder. */
 };
 
 static void list_keys(void *arg, struct batch *batch)
@@ -83,6 +83,7 @@ static const char *new_key(const struct copy *copy, const struct key *from, stru
     return NULL;
 }
 
+/* Sets `condition` to an If-Match header with the source's current ETag. */
 static enum batch_result read_etag(struct batch_job *job, char condition[CONDITION_SIZE])
 {
     enum status st = client_send_retrying(job->client, &head_spec, &job->object->key, "?relay");
@@ -242,6 +243,10 @@ static enum batch_result delete_source(struct batch_job *job, const char *condit
     return batch_explain(job, st, "delete the already copied source", key);
 }
 
+/*
+ * Copies or moves one object. BATCH_SAME means that the destination existed with the same content,
+ * so that nothing was copied. `mv` then still deletes the source.
+ */
 static enum batch_result copy_item(void *arg, struct batch_job *job)
 {
     const struct copy *copy = arg;
@@ -286,6 +291,7 @@ static bool has_keys(const struct copy *copy, const char *folder)
  * key only if its first component is not a local file, and it begins with '/' or with a bucket. */
 static bool may_be_local(const struct copy *copy, const char *destination, const char *source)
 {
+    /* `top` is the destination's first component. */
     char top[PATH_MAX];
     bool absolute = *destination == '/';
     size_t len = absolute + strcspn(destination + absolute, "/");
@@ -294,6 +300,8 @@ static bool may_be_local(const struct copy *copy, const char *destination, const
         return true;
     if (absolute || strncmp(destination, source + 1, len + 1) == 0)
         return false;
+
+    /* A bare name may be a file. Any other may be local unless the store has its first folder. */
     return !destination[len] || !has_keys(copy, top);
 }
 

@@ -1,5 +1,11 @@
-/* Implements `larder decrypt`, which reads an encrypted object from its files, one frame at a time.
- * The object's name is part of the frames' keys, so the first frame shows which name is right. */
+/*
+ * Implements `larder decrypt`, which reads an encrypted object from its files, one frame at a time.
+ * A *frame* is a piece of the object that is encrypted and authenticated on its own. The object's
+ * *label* is an attribute that vouches for its key, its name and, after a multipart upload, the
+ * *layout* of its parts. See larder-files(5), 'Encrypted objects'.
+ *
+ * The object's name is part of the frames' keys, so the first frame shows which name is right.
+ */
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
@@ -20,16 +26,17 @@
 
 struct decrypt {
     char *name_option, *label_option, *output_option;
-    struct client_key key;
-    struct key name;
+    struct client_key key; /* The client's encryption key. */
+    struct key name;       /* The object's name, or the candidate that is being tried. */
     bool has_label;
     struct cipher_label label;
-    uint64_t layout_size;
+    uint64_t layout_size; /* The size of the plain text according to the label's layout. */
     struct ciphertext input;
     struct destination output;
     struct frames *frames;
-    struct buf parts; /* The part numbers so far, as text. */
-    struct frame_head head;
+    struct buf parts;       /* The part numbers so far, as text. */
+    struct frame_head head; /* The parsed head of `frame`. */
+    /* The current frame, which is decrypted in place, and a copy on which names are tried. */
     unsigned char frame[FRAME_MAX], trial[FRAME_MAX];
 };
 
@@ -37,6 +44,9 @@ static const char incomplete[] = "the object is incomplete. Try another replica"
 static const char bad_label[] =
     "its label is corrupt, or belongs to other data. Try another replica, or --label none";
 
+/*
+ * Prints why the current file cannot be decrypted, unless reading it has failed, and returns false.
+ */
 static bool fail(const struct decrypt *job, const char *why)
 {
     if (!job->input.failed)
@@ -44,6 +54,7 @@ static bool fail(const struct decrypt *job, const char *why)
     return false;
 }
 
+/* What read_frame() has found. FOUND_OTHER is a read error, or bytes that do not begin a frame. */
 enum found { FOUND_FRAME, FOUND_END, FOUND_CUT_FRAME, FOUND_OTHER };
 
 static enum found read_frame(struct decrypt *job)
@@ -70,6 +81,10 @@ static bool read_label(struct decrypt *job)
     return true;
 }
 
+/*
+ * Returns whether `job->name` is the object's name. Without a label, it tries to decrypt a copy of
+ * the first frame with that name.
+ */
 static bool name_fits(void *arg)
 {
     struct decrypt *job = arg;
@@ -113,6 +128,7 @@ static bool apply_label(struct decrypt *job)
     if (verdict != CIPHER_VALID || memcmp(job->label.id, job->head.id, OBJECT_ID_SIZE) != 0)
         return fail(job, bad_label);
 
+    /* The label of a multipart upload, whose frames have part numbers, must have a layout. */
     if (!job->label.layout && job->head.part)
         return fail(job, bad_label);
     if (!job->label.layout)
@@ -148,6 +164,10 @@ static bool begin(struct decrypt *job)
     return !job->has_label || apply_label(job);
 }
 
+/*
+ * Decrypts and writes all frames, starting with the one that begin() has read. It then checks that
+ * the object is complete, and that nothing follows it.
+ */
 static bool copy_frames(struct decrypt *job)
 {
     enum found found = FOUND_FRAME;

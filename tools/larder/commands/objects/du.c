@@ -50,6 +50,7 @@ static void print_sum(const struct du *du, const struct sum *sum)
 
 /* --- Listing the keys --- */
 
+/* Lists the keys below `total->prefix`, and prints each folder's sum and then the total. */
 static bool sum_folders(const struct du *du, struct client *client, struct sum *total)
 {
     struct object_list list = {
@@ -102,16 +103,20 @@ static bool sum_folders(const struct du *du, struct client *client, struct sum *
 struct totals {
     struct buf lines;
     struct buf next; /* The encoded start of the next page. */
+    /* These hold for every page so far: the master has totals, a listing would give the same
+     * figures, and no folder is left out. */
     bool whole, current, listed;
+    /* The age of the oldest count, and the number of objects whose size is not in the index. */
     uint64_t age_seconds, unsized;
 };
 
+/* Returns whether the folder is the whole store or a bucket, for which the master has totals. */
 static bool has_totals(const struct buf *prefix)
 {
     return prefix->len == 1 || strchr(prefix->data + 1, '/') == prefix->data + prefix->len - 1;
 }
 
-/* The master reports versions only if it was asked for them. */
+/* Adds up the current objects and the versions, which the master reports only on request. */
 static void read_sum(const uint64_t figures[TOTAL_FIGURES], struct sum *sum)
 {
     sum->keys = figures[TOTAL_OBJECTS] + figures[TOTAL_VERSIONS];

@@ -34,7 +34,7 @@ struct find {
     struct name_filter filter;
     unsigned long long larger_bytes, smaller_bytes;
     uint64_t newer_ms, older_ms; /* Each is 0 without its option. */
-    uint64_t scanned;
+    uint64_t scanned;            /* The number of objects listed so far, matching or not. */
 };
 
 struct match {
@@ -56,6 +56,10 @@ static bool has_wanted_time(const struct find *find, const struct listed_object 
            (!find->older_ms || object->time_ms < find->older_ms);
 }
 
+/*
+ * Returns whether the object meets all conditions. --name does not apply to the first `above` bytes
+ * of its key, which name the folder that is searched.
+ */
 static bool is_wanted(const struct find *find, const struct listed_object *object, size_t above)
 {
     return !object_is_folder_marker(object) && has_wanted_size(find, object) &&
@@ -115,6 +119,7 @@ static enum status print_matches(struct find *find, struct client *client, const
     return st;
 }
 
+/* Returns whether the folder's name, without its final slash, is the key of an object. */
 static bool is_object(struct client *client, const struct buf *folder)
 {
     struct key key;

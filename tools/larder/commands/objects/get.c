@@ -69,7 +69,8 @@ static void add_destination(struct buf *path, const char *file, const struct key
         buf_adds(path, file[strlen(file) - 1] == '/' ? name + 1 : name);
 }
 
-/* In `larder get FILE KEY`, the key's bucket is mistaken for a local directory. */
+/* Points out that the file's directory does not exist. A likely cause is `larder get FILE KEY`, in
+ * which the key's bucket is mistaken for a local directory. */
 static void explain_missing_directory(const char *file)
 {
     char *directory = strndup(file, (size_t)(tree_name(file) - file));
@@ -136,6 +137,10 @@ static bool has_md5(int dir, const char *name, const char *md5)
     return same;
 }
 
+/*
+ * Downloads the job's object to `name` in `dir`. Returns BATCH_SAME without a download if that file
+ * already has the object's size and MD5.
+ */
 static enum batch_result get_file(struct get *get, struct batch_job *job, int dir, const char *name)
 {
     const struct listed_object *object = job->object;

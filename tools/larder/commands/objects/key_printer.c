@@ -111,6 +111,8 @@ static void add_record_columns(const struct key_printer *printer, const struct i
                                struct buf *out)
 {
     const struct record *record = &info->record;
+
+    /* With erasure coding, K fragments count as one copy, and each further one as another. */
     size_t copies = info->under_replicated
                         ? info->available
                         : form_strength(record->labels, record->location_count, ALL_FILES);

@@ -30,10 +30,10 @@ struct ls {
     bool unlinked;
     bool sizes; /* Unless this is set, it is no error if sizes are unavailable. */
     struct key_printer printer;
-    struct object_list objects;
-    enum status objects_st;
-    struct listed_object object;
-    bool sized; /* Whether `object` describes the key that is being printed. */
+    struct object_list objects;  /* The ordinary listing. */
+    enum status objects_st;      /* The last result of that listing in find_size(). */
+    struct listed_object object; /* Its current entry. */
+    bool sized;                  /* Whether `object` describes the key that is being printed. */
 };
 
 /* Advances the object listing to `key`, and sets `sized` if the key is there. This works because
@@ -74,6 +74,8 @@ static enum status print_records(struct ls *ls, struct client *client, const str
     }
 
     keylist_free(list);
+
+    /* With --sizes, a failure of the ordinary listing fails the command too. */
     bool is_listed = !st || st == ST_NOT_FOUND;
     return is_listed && ls->sizes ? ls->objects_st : st;
 }
@@ -114,11 +116,13 @@ static bool use_records(const struct ls *ls, struct client *client)
     if (ls->sizes && !ls->printer.json)
         return false;
 
+    /* This request only finds out whether the caller has the admin permission. */
     enum status st = client_request(client, "HEAD", ROUTE_VOLUMES);
     return st || (client_status(client) != 401 && client_status(client) != 403);
 }
 
-/* An access key for the folder "photos/" may not list "photos", which also matches "photos2/". */
+/* After a refused listing, suggests a final slash if the master would accept that. An access key
+ * for the folder "photos/" may not list "photos", which also matches "photos2/". */
 static void suggest_slash(struct client *client, const struct buf *prefix)
 {
     SCOPED_BUF name = BUF_INIT;

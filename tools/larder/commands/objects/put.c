@@ -37,7 +37,9 @@ static const char *type_of(const struct put *put, const struct key *key, const c
 
 /* --- Storing one object --- */
 
-/* Accepts an existing object in the place of a folder's marker only if it is empty too. */
+/* A folder's *marker* is an empty object whose key ends in '/'. This function is called if that key
+ * exists already. It returns true if the existing object is empty too, and otherwise prints an
+ * error. */
 static bool check_existing_marker(struct client *client, const struct key *key)
 {
     struct listed_object object;
@@ -57,6 +59,10 @@ static bool was_empty(const struct upload *upload, struct client *client)
     return upload->length < 0 && !upload->sent && client_status(client) == 411;
 }
 
+/*
+ * Uploads the file, and returns whether it was stored. It prints an error on failure, unless
+ * was_empty() is true. A negative `upload->length` means a stream, which cannot be sent twice.
+ */
 static bool send_one(const struct put *put, struct upload *upload, struct client *client,
                      const struct key *key)
 {
@@ -293,6 +299,10 @@ static enum batch_result compare_type(struct batch_job *job, const char *wanted)
                       "without --overwrite. Delete it with 'larder rm', and run the command again");
 }
 
+/*
+ * Uploads one file of the batch. Returns BATCH_SAME if the master refuses to overwrite an object
+ * that already has this content.
+ */
 static enum batch_result store(const struct put *put, struct batch_job *job, struct upload *upload)
 {
     const struct key *key = &job->object->key;

@@ -24,6 +24,7 @@
 enum { TIMEOUT_MS = 300 * 1000, VERSION_OPTIONS = 4 };
 
 struct verb {
+    /* For example "larder rm", "DELETE", "delete", "deleting", "deleted" and "would be deleted". */
     const char *command, *method, *action, *doing, *done, *would_do;
     bool takes_version; /* Whether the command has the last VERSION_OPTIONS options. */
 };
@@ -69,8 +70,8 @@ static int delete_key(const struct deletion *deletion, struct client *client, co
     return EXIT_FAILED;
 }
 
-/* Deletes the key that an s3:// URL names. An access key that may not look for the literal key
- * finds out by trying to delete it. */
+/* Deletes the key that an s3:// URL names. If an object has the URL itself as its key, that object
+ * is meant. An access key that may not look for such an object finds out by trying to delete it. */
 static int delete_url(const struct deletion *deletion, struct client *client, const char *url)
 {
     SCOPED_BUF text = BUF_INIT;
@@ -92,6 +93,8 @@ static int delete_keys(const struct deletion *deletion, char *const *args, int c
 {
     SCOPED_CLIENT *client = client_new(deletion->options.batch.master);
     int result = client ? EXIT_OK : EXIT_TROUBLE;
+
+    /* `kept` is set if versioning has only hidden an object behind a delete marker. */
     bool kept = false;
     for (int i = 0; client && i < count; i++) {
         bool is_url = !deletion->options.batch.raw && s3_url_is(args[i]);

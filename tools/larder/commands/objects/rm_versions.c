@@ -31,9 +31,9 @@ struct removal {
     struct destruction destruction; /* Each job uses a copy. */
     /* The result of the count. Whatever is stored after it has not been confirmed, and stays. */
     uint64_t versions, markers, bytes, newest_ms;
-    bool has_missing;
-    struct batch *batch;
-    struct key last; /* The key that was last added to the batch. */
+    bool has_missing;    /* An argument has no versions at all. */
+    struct batch *batch; /* This is NULL while the versions are being counted. */
+    struct key last;     /* The key that was last added to the batch. */
 };
 
 /* Receives a version that is to be destroyed. Returns whether to continue. */
@@ -104,6 +104,9 @@ static bool destroy_versions(const struct destruction *destruction, const struct
         if (st)
             break;
 
+        /*
+         * The versions come newest first, so each was replaced at the time of the previous entry.
+         */
         version.latest = replaced_ms > destruction->until_ms; /* It was current at that time. */
         replaced_ms = version.time_ms;
         outcome = REMAINS;
@@ -140,8 +143,9 @@ static bool read_argument(const struct rm_options *options, const char *text, st
     return true;
 }
 
-/* Returns ST_NOT_FOUND if the key or folder has no versions at all, and ST_CLOSED if `visit` has
- * stopped. It prints an error for any other failure. */
+/* Calls `visit` for each chosen version of one key or folder. Returns ST_NOT_FOUND if that has no
+ * versions at all, and ST_CLOSED if `visit` has stopped. It prints an error for any other failure.
+ */
 static enum status visit_one(struct removal *removal, struct client *client,
                              const struct buf *prefix, visitor *visit)
 {
@@ -155,6 +159,7 @@ static enum status visit_one(struct removal *removal, struct client *client,
         if (st)
             break;
 
+        /* The listing for a single key also has the longer keys that begin with it. */
         if (!is_folder && versions_is_past(prefix->len, &version.key))
             st = ST_NOT_FOUND;
         if (!is_folder && version.key.len != prefix->len)
@@ -250,7 +255,8 @@ static int confirm(const struct removal *removal)
 
 /* --- Destroying --- */
 
-/* Changes to one key cannot run in parallel, so an item of the batch is a key. */
+/* Adds the version's key to the batch, unless it has just been added. Changes to one key cannot run
+ * in parallel, so an item of the batch is a key. */
 static bool add_key(struct removal *removal, const struct listed_object *version)
 {
     if (!strcmp(removal->last.bytes, version->key.bytes))
@@ -273,8 +279,9 @@ struct key_work {
     enum batch_result result;
 };
 
-/* A lock says nothing about the other versions, so it never stops the work. A permission that the
- * access key lacks does, although both get 403. */
+/* Counts a destroyed version or reports a failure, and returns whether to continue with the key. An
+ * object lock says nothing about the other versions, so it never stops the work. A permission that
+ * the access key lacks does, although both get 403. */
 static bool report(void *arg, const struct listed_object *version, const struct buf *why)
 {
     struct key_work *work = arg;

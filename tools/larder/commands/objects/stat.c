@@ -64,8 +64,8 @@ static void probe_replica(struct http_fetcher *fetcher, const struct inventory *
     replica->responded = !volume_file_head(fetcher, &file, true, &replica->copy, replica->why);
 }
 
-/* Returns the stored size that the master lists for this version, or -1 if it is not known. Sets
- * *plain_size only if the object is encrypted. */
+/* Returns the stored size that the master lists for this version, or -1 if it is not known. A coded
+ * object has its size in its manifest. Sets *plain_size only if the object is encrypted. */
 static int64_t find_size(struct client *client, const struct info *info, int64_t *plain_size)
 {
     struct listed_object object;
@@ -74,6 +74,7 @@ static int64_t find_size(struct client *client, const struct info *info, int64_t
     enum status st;
     struct version_id version = version_key_object(&key, &info->key);
 
+    /* Use the listed size only if the listing has the same content as the record. */
     bool known = false;
     if (info->record.state == KEY_LIVE) {
         bool is_found = version.kind ? versions_find(client, &key, version, &object, &why)
@@ -143,6 +144,7 @@ static void add_replica_json(const struct replica *replica, struct buf *out)
     json_close_object(out);
 }
 
+/* Returns whether the replicas that exist differ in size. Fragments are not compared. */
 static bool sizes_differ(const struct replica *replicas, size_t count)
 {
     const struct volume_copy *previous = NULL;

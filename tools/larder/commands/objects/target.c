@@ -64,6 +64,7 @@ static const char *skip_slash(const char *text)
     return text + (*text == '/');
 }
 
+/* Returns whether the two paths have the same first component. */
 static bool have_same_top(const char *a, const char *b)
 {
     a = skip_slash(a);
@@ -91,6 +92,7 @@ static bool is_in_directory(const char *path)
     return strlen(parent) > 1 && is_directory(parent);
 }
 
+/* Returns whether the user may have meant the target of `sync` or `cp` as a local path. */
 static bool may_be_local(const struct target *target)
 {
     const char *text = target->typed, *source = target->source;
@@ -103,7 +105,7 @@ static bool may_be_local(const struct target *target)
     if (target->use != TARGET_COPY || have_same_top(text, source))
         return false;
 
-    /* In `cp docs/a.pdf a.pdf`, the object would leave its bucket for no other. */
+    /* A bare file name, as in `cp docs/a.pdf a.pdf`, would put the copy into no bucket. */
     bool is_file_name = !strchr(text, '/') && strchr(text, '.') && strchr(skip_slash(source), '/');
     return is_file_name || is_in_directory(text);
 }
@@ -148,6 +150,8 @@ enum target_fault target_judge(const struct target *target)
         return TARGET_FINE;
     if (!*text)
         return TARGET_EMPTY;
+
+    /* A colon in the first component suggests HOST:PATH, as in scp or rsync. */
     if (text[strcspn(text, ":/")] == ':' && strchr(text, '/'))
         return TARGET_HOST;
     return may_be_local(target) ? TARGET_LOCAL : TARGET_FINE;
@@ -168,6 +172,7 @@ bool target_check(const struct target *target)
     if (fault == TARGET_FINE)
         return true;
 
+    /* The faults from TARGET_DOTS_IN_KEY on get only a warning. */
     bool is_allowed = fault >= TARGET_DOTS_IN_KEY;
     const char *shown =
         target_is_url(target->resolved) ? options_redact(target->typed) : target->typed;

@@ -15,8 +15,9 @@ struct undo_command {
     char *version_text, *at_text;
     bool recursive, dry_run, all;
     struct version_id version;
-    uint64_t at_ms;
-    struct buf prefix;
+    uint64_t at_ms;    /* The time of --at, or 0. */
+    struct buf prefix; /* The folder of -r. */
+    /* The keys that were restored, and those that stay because they have no version that old. */
     _Atomic uint64_t restored, kept;
 };
 

@@ -22,8 +22,9 @@ struct watcher {
     struct watch_stream stream;
 };
 
-/* Prints the current event. With --json, it prints the master's JSON object with the event's name
- * inserted at the front, so fields that a newer master adds are preserved. */
+/* Prints the current event, and returns false once --count is reached. With --json, it prints the
+ * master's JSON object with the event's name inserted at the front, so fields that a newer master
+ * adds are preserved. */
 static bool print_event(void *arg, const struct json *json)
 {
     struct watcher *watcher = arg;

@@ -26,8 +26,8 @@ struct archive {
     bool is_taken;         /* A folder has the same name as that object. */
     bool has_entry;        /* That object's entry has begun. */
     bool has_failed;       /* The writer has failed while that object was being read. */
-    bool is_signed_out;
-    struct buf doing; /* What has failed. The session has the reason. */
+    bool is_signed_out;    /* The visitor's login has ended during the download. */
+    struct buf doing;      /* What has failed. The session has the reason. */
 };
 
 static bool send_piece(void *arg, const char *data, size_t len)
@@ -48,7 +48,8 @@ static bool fail_request(struct archive *archive, enum status st, const char *ve
     return false;
 }
 
-/* Takes the size and the time from the response, because the listing may be outdated. */
+/* Begins the entry of the object that is being read. It takes the size and the time from the
+ * response, because the listing may be outdated. */
 static bool begin_entry(struct archive *archive)
 {
     const struct client *client = archive->visit->session.client;
@@ -65,6 +66,10 @@ static bool begin_entry(struct archive *archive)
                             size, modified);
 }
 
+/*
+ * Receives a piece of the response's body, and adds it to the archive. It discards the body of an
+ * error response, and returns false to abort the transfer.
+ */
 static bool add_chunk(void *arg, const char *data, size_t len)
 {
     struct archive *archive = arg;
@@ -94,7 +99,8 @@ static bool may_precede_folder(const struct key *key, const struct key *next)
            (unsigned char)next->bytes[key->len] <= '/';
 }
 
-/* If `is_listed`, an object that has been deleted since the listing is left out. */
+/* Reads an object, and adds it to the archive. If `is_listed`, an object that has been deleted
+ * since the listing is left out. The request is retried only until the entry has begun. */
 static bool add_object(struct archive *archive, const struct key *key, bool is_listed)
 {
     struct client *client = archive->visit->session.client;
@@ -122,7 +128,8 @@ static bool add_object(struct archive *archive, const struct key *key, bool is_l
     return zip_writer_end(&archive->zip);
 }
 
-/* An encrypted marker of a folder cannot be read, but the listing has all that its entry needs. */
+/* Adds an object from a folder's listing. An encrypted marker of a folder cannot be read, but the
+ * listing has all that its entry needs. */
 static bool add_listed(struct archive *archive, const struct listed_object *object,
                        const struct key *next)
 {
@@ -158,6 +165,10 @@ static bool check_listed(struct archive *archive, const struct listed_object *ob
 typedef bool listed_action(struct archive *archive, const struct listed_object *object,
                            const struct key *next);
 
+/*
+ * Calls `action` for each object below the folder. The listing stays one object ahead, so that
+ * `action` also gets the next key.
+ */
 static bool walk_folder(struct archive *archive, const char *folder, listed_action *action)
 {
     struct client *client = archive->visit->session.client;
@@ -200,9 +211,12 @@ static bool check_selection(struct archive *archive, struct selection selection)
     return ok;
 }
 
+/* Adds the selected objects and folders to the archive. */
 static bool add_selection(struct archive *archive, struct selection *selection)
 {
     struct selected row;
+
+    /* An object's name can collide with a folder only if the archive gets any folders. */
     bool has_folder = false;
     for (struct selection rest = *selection; !has_folder && selection_next(&rest, &row);)
         has_folder = strchr(row.key.bytes + strlen(rest.folder), '/') != NULL;

@@ -24,6 +24,7 @@ static void end_action(struct page *page, uint64_t deleted)
     html(&page->out, "'>");
 }
 
+/* Ends a form and its page. `go` labels the button, and `stop` the link that leads back. */
 static void end_form(struct page *page, const char *parent, const char *go, const char *stop)
 {
     struct buf *out = &page->out;

@@ -54,6 +54,7 @@ static bool parse_deletion(struct visit *visit, struct deletion *deletion)
         return false;
     }
 
+    /* Only a prefix of the form "/NAME/" can be a bucket. */
     bool may_be_bucket = deletion->folder && len != 2 && len - 2 <= KEY_BUCKET_MAX &&
                          strchr(key + 1, '/') == key + len - 1;
     if (!may_be_bucket)
@@ -96,6 +97,10 @@ static void refuse_versioned_bucket(struct visit *visit)
                  "it, run 'larder rm -r --versions BUCKET/'. Then delete the bucket.");
 }
 
+/*
+ * Counts the folder's objects, and asks for confirmation. The first page of the listing is kept for
+ * the examples.
+ */
 static void confirm_folder(struct visit *visit, struct deletion *deletion)
 {
     struct json *first = list_folder(visit, deletion->key, ""), *list = first;
@@ -176,6 +181,7 @@ static bool delete_round(struct visit *visit, struct deletion *deletion, uint64_
     if (!ok)
         report_failure(visit, deletion->key, deletion->objects);
 
+    /* Try at least one object, so that every round makes progress. */
     for (; ok && i < json_count(objects) && (!i || loop_now_ms() < until_ms); i++)
         if (page_read_key(json_member(json_item(objects, i), "key"), deletion->key, &key))
             ok = delete_one(visit, key.bytes, &deletion->objects);
@@ -247,6 +253,10 @@ void route_delete(struct visit *visit)
         delete_object(visit, parent);
 }
 
+/*
+ * Deletes the selected rows for one round. If time runs out, it renders a page that continues with
+ * `left`, which begins at the first unfinished row. `deleted` is the count of earlier rounds.
+ */
 static void delete_selection(struct visit *visit, struct selection left, uint64_t deleted)
 {
     uint64_t until_ms = loop_now_ms() + ROUND_MS;

@@ -41,6 +41,7 @@ static bool check_upload(struct visit *visit, struct permissions *may)
     if (!may->download || replaces)
         return true;
 
+    /* The master responds with a redirect (302) to a replica if the object exists. */
     bool found = store_request(session, "HEAD", visit->path.data, NULL);
     if (!found && session->status != 302)
         return true;
@@ -54,7 +55,8 @@ static size_t read_upload(void *arg, char *to, size_t max)
     return len < 0 ? HTTP_READ_ABORT : (size_t)len;
 }
 
-/* Returns whether the master has refused the last PUT because the key exists. */
+/* Returns whether the master has refused the last PUT because the key exists. It responds with 412
+ * to If-None-Match, and with 403 if it runs without --overwrite. A quota also causes 403. */
 static bool is_refused_as_existing(const struct session *session, const struct permissions *may)
 {
     if (session->status == 412)

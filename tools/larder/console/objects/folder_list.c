@@ -20,7 +20,7 @@ struct scan {
     struct folder_list *listing;
     size_t above; /* The length of the prefix through its last slash. */
     struct name_filter filter;
-    struct folder_row after;
+    struct folder_row after; /* The previous page's last row. Its key is "" on a first page. */
 };
 
 /* --- Order --- */
@@ -70,8 +70,8 @@ static bool ends_in_slash(const char *key)
     return *key && key[strlen(key) - 1] == '/';
 }
 
-/* A search through subfolders has no rows for folders, because deleting such a row would delete
- * objects that did not match. */
+/* Returns whether the key gets a folder's row. A search through subfolders has no such rows,
+ * because deleting one would delete objects that did not match. */
 static bool is_folder(const struct scan *scan, const char *key)
 {
     return !scan->view->subfolders && strlen(key) > scan->above && ends_in_slash(key);
@@ -90,7 +90,8 @@ static bool is_wanted(const struct scan *scan, const struct folder_row *row)
     return name_filter_matches(&scan->filter, name);
 }
 
-/* Adds the row of an object, or of a folder if `object` is NULL, if it belongs on the page. */
+/* Adds the row of an object, or of a folder if `object` is NULL, if it belongs on the page. This
+ * function and the next two return false only if memory runs out. */
 static bool add_row(struct scan *scan, const char *key, const struct json *object)
 {
     struct folder_row row = {.is_folder = is_folder(scan, key),
@@ -217,6 +218,8 @@ bool folder_list_read(struct session *session, const struct folder_view *view,
 
     uint64_t until_ms = loop_now_ms() + (*view->after ? RESCAN_MS : SCAN_MS);
     bool ok = read_batch(session, &scan, buckets);
+
+    /* Keep reading until the window or the time ends, unless too many long scans are running. */
     listing->is_long = ok && !is_plain && *listing->next;
     if (listing->is_long) {
         listing->is_crowded_out = atomic_fetch_add(scans, 1) >= SCANS_MAX;

@@ -1,4 +1,6 @@
-/* This file renders the Objects page. The note on ids in pages.c applies here too. */
+/* This file renders the Objects page. The note on ids in pages.c applies here too. In all
+ * functions, `above` is the length of the folder's prefix through its last slash, which is the part
+ * of a key that the page does not show. */
 #include <stdio.h>
 #include <string.h>
 
@@ -164,6 +166,7 @@ static void add_filter(struct page *page, const struct folder_view *view)
     html(&page->out, "<button>Filter</button></form>");
 }
 
+/* Returns whether the page's window (folder_list.h) is the whole folder. */
 static bool covers_all(const struct folder *folder)
 {
     return !*folder->view.start && !*folder->listing.next;
@@ -194,6 +197,7 @@ static void add_coverage(struct buf *out, const struct folder *folder, size_t ab
     html(out, "</p>");
 }
 
+/* Appends the link to the next page of this window, or otherwise to the next window. */
 static void add_next(struct buf *out, const struct folder *folder)
 {
     const struct folder_view *view = &folder->view;

@@ -56,7 +56,8 @@ static void set_back(struct page *page, const struct folder_view *view)
         memcpy(page->back, buf_text(&query), query.len + 1);
 }
 
-/* Renders an error page and returns false on failure. */
+/* Fills in the folder's listing, which includes the buckets at the top level. Renders an error page
+ * and returns false on failure. */
 static bool read_folder(struct visit *visit, struct folder *folder)
 {
     struct session *session = &visit->session;
@@ -138,6 +139,7 @@ static const char *join_name(struct buf *folder, const char *parent, const char 
     size_t len = strcspn(name, "/");
     buf_addf(folder, "%s%.*s/", parent, (int)len, name);
 
+    /* Refuse the names "", "." and "..". */
     if (len <= 2 && strspn(name, ".") == len)
         return "Enter a name. It cannot be one dot or two dots.";
     if (name[len + strspn(name + len, "/")])

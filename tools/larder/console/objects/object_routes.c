@@ -53,7 +53,7 @@ static bool read_details(struct visit *visit, struct object_page *object)
     return true;
 }
 
-/* Stops the transfer if the server has ignored the range. */
+/* Collects the first PREVIEW_TEXT_MAX bytes. Stops the transfer if the server ignores the range. */
 static bool keep_start(void *arg, const char *data, size_t len)
 {
     struct buf *start = arg;
@@ -199,6 +199,7 @@ void route_share(struct visit *visit)
         share.seconds = user_key_limit(user, share.seconds, loop_wall_ms());
     }
 
+    /* Share with an access key's own permissions, because the cluster secret cannot sign a link. */
     session_drop_secret(&visit->session);
     if (share_make(&share))
         page_share(&visit->page, &share);

@@ -8,6 +8,7 @@
 #include "common/format/network/query.h"
 #include "tools/larder/console/html.h"
 
+/* Parses one form field into `row`. Returns false unless it names a valid key in `folder`. */
 static bool read_row(const char *folder, const struct parameter *field, struct selected *row)
 {
     char value[3 * KEY_CAPACITY + 1 + VERSION_ID_TEXT], bytes[KEY_CAPACITY];

@@ -16,14 +16,14 @@ struct buf;
 struct selection {
     const char *folder; /* It ends with '/'. */
     const struct buf *form;
-    size_t at;
+    size_t at;    /* The offset of the next field in `form`. */
     bool invalid; /* selection_next() has met a field that names no object or folder. */
 };
 
 struct selected {
     struct key key;
     bool folder;
-    struct version_id marker;
+    struct version_id marker; /* A deleted object's delete marker, or VERSION_NONE. */
 };
 
 /* Reads the next row. Returns false at the end, or at an invalid field. */

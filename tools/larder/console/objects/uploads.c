@@ -10,7 +10,7 @@
 #include "common/base/loop.h"
 #include "tools/larder/terminal/interrupt.h"
 
-enum { SIGNAL_MS = 100 };
+enum { SIGNAL_MS = 100 }; /* A waiting reader checks this often whether a signal has arrived. */
 
 struct upload {
     struct uploads *all;
@@ -114,6 +114,10 @@ void upload_end(struct upload *upload, int status, const struct buf *page)
     upload->page = page;
     (void)pthread_cond_broadcast(&all->changed);
 
+    /*
+     * Wait until a piece's request has collected the result. The caller may free `page` only after
+     * that request has copied it.
+     */
     while (!upload->over)
         wait_or_abort(upload, until_ms);
     while (upload->feeding)
@@ -143,6 +147,7 @@ static enum upload_outcome feed(struct upload *upload, const struct buf *piece, 
     upload->feeding = true;
     (void)pthread_cond_broadcast(&all->changed);
 
+    /* After the last piece has been read, keep waiting for the result. */
     while (!upload->status && (upload->left || upload->offset == upload->size))
         (void)pthread_cond_wait(&all->changed, &all->lock);
     upload->feeding = false;

@@ -61,6 +61,8 @@ void page_add_versions(struct page *page, const struct version_page *versions)
     for (size_t i = 0; i < json_count(entries); i++) {
         if (!object_list_parse(json_item(entries, i), &object))
             continue;
+
+        /* The listing also has longer keys. Once it is past this object, there is no next page. */
         if (versions_is_past(strlen(versions->key), &object.key))
             next = "";
         if (strcmp(object.key.bytes, versions->key) != 0)
@@ -93,6 +95,7 @@ void page_versions(struct page *page, const struct version_page *versions)
 
 /* --- Deleted objects --- */
 
+/* Returns whether the subfolder still has current objects. */
 static bool has_objects(const struct version_page *versions, const char *folder)
 {
     const struct json *live = json_member(versions->live, "folders");

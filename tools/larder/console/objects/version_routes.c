@@ -153,6 +153,7 @@ static bool begin_restore(struct visit *visit, struct restore *restore)
     return !fault;
 }
 
+/* Reads the position and the counts that the previous round's page has passed on. */
 static bool resume_restore(struct visit *visit, struct restore *restore)
 {
     char position[3 * KEY_CAPACITY + 128];
@@ -188,6 +189,8 @@ void route_restore_folder(struct visit *visit)
         *refusal = 0;
 
     buf_adds(&prefix, visit->key);
+
+    /* If the reason for a failure starts with a space, it names the key that was not restored. */
     if (buf_ok(&prefix) && restore_step(&restore, ROUND_MS))
         page_restoring(&visit->page, &restore, *refusal ? refusal : buf_text(&restore.why));
     else
