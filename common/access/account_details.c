@@ -70,8 +70,12 @@ void account_details_add_words(struct buf *line, const char *name,
     add_words(line, rest);
 }
 
-/* Keeps only the status. An earlier release takes a member for a service account, and may have
- * restricted it with a document. A user cannot have a document, so that member is disabled instead.
+/*
+ * A member's status is stored in its disguise, so the status is the only detail that stays.
+ *
+ * A member's disguise has no document. If there is one, an earlier release has taken the member for
+ * a service account, and has restricted it. A user cannot have a document, so the member is
+ * disabled instead of losing that restriction.
  */
 bool account_details_remove_disguise(const char *name, char *details[DETAIL_COUNT])
 {

@@ -14,11 +14,14 @@
  *
  *   app s3cr3t download,expires=1970-01-01T00:00:01Z /admin/policy #+iam policies=a,b
  *
- * Releases up to 1.4.0 reject the whole table if a detail is unknown, and would miss a group's
- * Deny. The details of groups and members therefore follow GROUPS_MARK, where those releases see a
- * comment. The words before it are a *disguise*. They make a group look like a policy that denies
- * everything, and a member like a service account whose parent cannot exist. No request to those
- * releases can change a parent.
+ * A *member* is a user that is in a group. Releases up to 1.4.0 know no groups. They would reject
+ * the whole table because of the unknown detail, or else ignore a Deny in a group's policies. The
+ * real details of groups and members therefore follow GROUPS_MARK, where those releases see only a
+ * comment.
+ *
+ * The details before that mark are a *disguise*, which makes those releases grant nothing. A group
+ * looks like a policy that denies everything. A member looks like a service account whose parent
+ * cannot exist, and no request to those releases can change a parent.
  */
 #ifndef LARDER_COMMON_ACCOUNT_DETAILS_H
 #define LARDER_COMMON_ACCOUNT_DETAILS_H
@@ -72,7 +75,9 @@ bool account_details_parse_word(char *details[DETAIL_COUNT], char *word) MUST_CH
 /* Appends a space and the word NAME=VALUE for each detail that is present, and any disguise. */
 void account_details_add_words(struct buf *line, const char *name,
                                char *const details[DETAIL_COUNT]);
-/* Clears the details that are a disguise. Returns false if the entry `name` has no disguise. */
+/* Takes the details that precede GROUPS_MARK. If they are the disguise of a group or a member, it
+ * clears all but the status, and returns true. The caller then reads the real details. `name` is
+ * the entry's name. */
 bool account_details_remove_disguise(const char *name, char *details[DETAIL_COUNT]) MUST_CHECK;
 /* Returns NULL, or why the entry `name` cannot have these details. */
 const char *account_details_check(const char *name, char *const details[DETAIL_COUNT]) MUST_CHECK;

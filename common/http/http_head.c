@@ -429,7 +429,8 @@ static enum status check_framing(struct http_head *head)
     if (seen.hosts > 1 || seen.bad_host || (seen.hosts == 0 && head->minor == 1))
         return ST_BAD_REQUEST;
 
-    /* An ambiguous request (400) takes precedence over an unknown coding (501). */
+    /* A Transfer-Encoding gets 400 in HTTP/1.0 or beside a Content-Length, whatever its value.
+     * Otherwise, any value but "chunked" gets 501, and a repeated "chunked" gets 400. */
     if (seen.codings && (head->has_length || head->minor == 0))
         return ST_BAD_REQUEST;
     if (seen.unknown_codings)

@@ -115,8 +115,9 @@ void clock_tick(struct master *master)
 
 void clock_start(struct master *master, struct clock_reading saved)
 {
-    /* If the system clock was ahead before the restart, its lead must not pass for downtime. Only a
-     * jump of less than half that lead is then accepted. */
+    /* If the system clock was ahead before the restart, its lead must not pass for downtime. The
+     * clock then counts as corrected only if less than half of that lead remains. DOWNTIME_MAX_MS
+     * stays the upper limit. */
     uint64_t lead = saved.system_ms > saved.trusted_ms ? saved.system_ms - saved.trusted_ms : 0;
     bool was_ahead = lead > TOLERANCE_MS && lead / 2 < DOWNTIME_MAX_MS;
     bool is_behind = loop_wall_ms() < saved.trusted_ms;

@@ -264,7 +264,11 @@ static void set_concurrency(struct janitor *janitor)
         return;
     }
 
+    /* A store with many volumes gets more slots than the event loops alone would have. */
     slots = MAX(slots, MIN(PER_VOLUME * janitor->writable, SMALL_MAX / 2));
+
+    /* The walk counts every key as 1, but a small repair takes only slots / SMALL_MAX of a slot.
+     * `discount` is the rest of those slots, which other keys may use. */
     size_t discount = janitor->small_repairs * (SMALL_MAX - slots) / SMALL_MAX;
     size_t limit = repair_pace_limit(&janitor->pace);
     janitor->walk.concurrency = MIN(limit, slots + discount);
@@ -340,9 +344,10 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason)
     struct worker *worker = &master->workers[janitor->next_worker++ % master->worker_count];
     bool repair = reason != CLEAR && reason != HASH;
 
-    /* Handle HASH and HASH_AND_REPAIR. The round does not wait for an MD5. The key's other work is
-     * left for a later round, so that new replicas can be verified with the MD5. If there can be no
-     * MD5 now, the work goes on. */
+    /* HASH and HASH_AND_REPAIR are the last two reasons, and both begin with the MD5. The round
+     * does not wait for it. The key's other work is left for a later round, so that new replicas
+     * can be verified with the MD5. If the MD5 cannot be scheduled now, that work starts without
+     * it. */
     if (reason >= HASH) {
         if (late_md5_schedule(master->late_md5, key, repair))
             return false;
@@ -354,6 +359,8 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason)
     else
         begun = repair_key_start(worker, janitor->worker->loop, janitor->attempts, key, false,
                                  key_cleared, janitor);
+
+    /* Work that could not start is counted among the failures of CLEAR, even if it is a repair. */
     janitor->round.cleared.failed += !begun;
     return begun;
 }
@@ -466,8 +473,9 @@ static void begin_round(void *arg)
     key_walk_start(&janitor->walk);
 }
 
-/* Schedules the next round with repairs. If all repairs failed, the delay doubles. If some
- * succeeded, the delay is the time that was spent on failures. */
+/* Sets the time before which rounds only remove garbage. If all of this round's repairs failed, the
+ * delay doubles, from REPAIR_MS up to REPAIR_MAX_MS. If some succeeded, the delay is `wasted_ms`,
+ * the time that was spent on failures. If none was tried, there is no delay. */
 static void plan_repairs(struct janitor *janitor, uint64_t now, uint64_t wasted_ms)
 {
     const struct outcomes *repaired = &janitor->round.repaired;
@@ -499,15 +507,21 @@ static void plan_pause(struct janitor *janitor, uint64_t now)
     const struct round *round = &janitor->round;
     uint64_t done = round->cleared.done + round->repaired.done;
     uint64_t failed = round->cleared.failed + round->repaired.failed;
+
+    /* Estimate the time spent on failed keys from their share of all keys that were worked on. */
     uint64_t wasted_ms =
         failed ? MIN((now - round->began_ms) * failed / (done + failed), REPAIR_MAX_MS) : 0;
     uint64_t min_ms = PAUSE_MIN_MS + round->reading_ms;
 
     if (round->repairs)
         plan_repairs(janitor, now, wasted_ms);
+
+    /* `soonest_ms` applies only if a round is requested during the pause; see shorten_pause(). */
     janitor->soonest_ms = now + MIN(min_ms + wasted_ms, PAUSE_MAX_MS);
+
     janitor->pause_ms = failed && !done ? MIN(2 * janitor->pause_ms, PAUSE_MAX_MS) : PAUSE_MS;
 
+    /* Choose the pause by the three cases above, and then raise it to the minimum for reading. */
     uint64_t pause = janitor->pause_ms;
     if (done && round->keys > round->settled)
         pause = MIN(wasted_ms, PAUSE_MAX_MS);
@@ -518,7 +532,8 @@ static void plan_pause(struct janitor *janitor, uint64_t now)
     loop_timer_set(janitor->timer, pause);
 }
 
-/* Starts the next round as soon as allowed, and makes it retry failed repairs. */
+/* Schedules the next round for `soonest_ms`, or for now if that time has passed. It also cancels
+ * the delay of plan_repairs(), so that the next round includes repairs. */
 static void shorten_pause(struct janitor *janitor)
 {
     uint64_t now = loop_now_ms();

@@ -66,6 +66,7 @@ static void document_free(struct document *doc)
     free(doc);
 }
 
+/* Refuses the request or calls `done`, and frees the document in either case. */
 static void body_ended(void *arg, enum status st)
 {
     struct document *doc = arg;
@@ -95,6 +96,10 @@ static size_t body_received(void *arg, const char *data, size_t len)
         buf_add(&doc->s3->document, data, len);
 
     doc->bytes += len;
+
+    /* Refuse a body that is too large or malformed without waiting for its end. body_ended() frees
+     * `doc`, and its response frees the payload (payload.h), so neither callback is called
+     * again. */
     if (doc->bytes > doc->bytes_max || !xml_stream_add_eager(doc->stream, data, len, false)) {
         doc->malformed = true;
         body_ended(doc, ST_OK);

@@ -82,9 +82,14 @@ enum status history_mode(struct edit *edit, struct history_mode *mode)
     if (mode->versioning != VERSIONING_NEVER)
         return ST_OK;
 
-    /* A key can have versions although its bucket has no versioning, if the settings were lost or
-     * an earlier release's DeleteBucket has cleared them during a write. Those versions must stay,
-     * and stay in order. */
+    /*
+     * A key can have versions although its bucket has no versioning, if the settings were lost or
+     * an earlier release's DeleteBucket has cleared them during a write. Such a key is treated as
+     * if versioning were suspended, so that its versions stay, and stay in order.
+     *
+     * If the key's own record is not a null version, that proves that the key has versions.
+     * Otherwise its version keys are searched, unless the bucket has never had settings.
+     */
     uint64_t newest;
     enum status st = ST_OK;
     if (naming_is_null(edit->rec.naming))
@@ -111,14 +116,18 @@ enum status history_is_newest(const struct edit *edit, bool *newest)
     return st;
 }
 
+/* A generation is a time in milliseconds. If it is less than BURST_MS ahead of the clock, quick
+ * writes explain that. A larger lead is rounded up to a multiple of STRIDE_MS. */
 enum { STRIDE_MS = 65536, BURST_MS = 1000 /* Many writes in a row can be this far ahead. */ };
 
 /*
- * Returns the generation of a new version, which must be at least `lowest`.
+ * Returns the generation of a new version, which must be at least `lowest`. That is normally the
+ * present time. It is `lowest` itself if that is only slightly ahead, or if `now_ms` is 0.
  *
- * That is normally the present time. If the key was last written under a clock that was ahead, the
- * result still counts milliseconds, but from a multiple of STRIDE_MS ahead. Using `lowest` would
- * repeat the ID of the newest version after that version has been deleted.
+ * If `lowest` is far ahead, the key was last written under a clock that was ahead. The result is
+ * then the present time plus enough multiples of STRIDE_MS, so that it still advances with the
+ * clock. Returning `lowest` would repeat the ID of the newest version after that version has been
+ * deleted.
  */
 static uint64_t generation_from(uint64_t lowest, uint64_t now_ms)
 {
@@ -132,8 +141,8 @@ static uint64_t generation_from(uint64_t lowest, uint64_t now_ms)
 
 bool history_could_repeat(uint64_t generation, uint64_t now_ms)
 {
-    /* generation_from() yields the present time plus a multiple of STRIDE_MS, so only the distance
-     * modulo STRIDE_MS matters. */
+    /* generation_from() may add any multiple of STRIDE_MS to the present time. A generation that is
+     * far ahead can therefore be chosen again whenever its lead is close to such a multiple. */
     return now_ms && generation >= now_ms && (generation - now_ms) % STRIDE_MS < BURST_MS;
 }
 
@@ -288,9 +297,18 @@ static enum status check_seen(const struct edit *edit)
     return seen->alone ? check_none_older(edit) : ST_OK;
 }
 
-/* Returns ST_CONFLICT if a delete might change the key's own record. That record holds the newest
- * version, the null version's tombstone and the files of failed writes. `found` is the result of
- * find_named(), which is returned otherwise. */
+/*
+ * Checks that a delete may share the key's lock with other deletes (delete_batch.h). Returns
+ * ST_CONFLICT if it might change the key's own record, which is so in these cases:
+ *
+ * - The delete names no version.
+ * - It names the null version, whose tombstone goes into that record.
+ * - That record has a tombstone, or garbage such as the files of a failed write.
+ * - It names the newest version.
+ *
+ * `found` is the result of find_named(). An error in it is returned unless one of the first three
+ * cases applies.
+ */
 static enum status check_sharing(const struct edit *edit, enum status found)
 {
     bool newest = false;

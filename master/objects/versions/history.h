@@ -45,9 +45,16 @@ enum status history_is_newest(const struct edit *edit, bool *newest) MUST_CHECK;
  * never 0, and exceeds the generations of all versions of the key. */
 enum status history_next_generation(const struct edit *edit, enum naming naming, uint64_t now_ms,
                                     uint64_t *generation) MUST_CHECK;
-/* Returns true until the clock has passed a generation, which takes at most a second. If the
- * version were destroyed meanwhile, the next write could get its ID, on this master or another, and
- * a client that repeats its delete would destroy the new version. */
+
+/*
+ * Returns true if the version with this generation must not be destroyed yet. The next write could
+ * otherwise get its ID, on this master or another, and a client that repeats its delete would
+ * destroy the new version.
+ *
+ * That is so while the generation is less than a second ahead of `now_ms`, modulo STRIDE_MS
+ * (history.c). The result therefore stays true for at most a second at a time, even if the
+ * generation is far ahead of the clock.
+ */
 bool history_could_repeat(uint64_t generation, uint64_t now_ms) MUST_CHECK;
 
 #endif

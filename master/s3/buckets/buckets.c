@@ -60,8 +60,11 @@ void s3_change_marker(struct s3 *s3, bool exists, edit_done *done)
 struct search {
     struct s3 *s3;
     struct catalog page;
-    bool will_mark;     /* See s3_find_bucket_eager(). */
-    struct key bucket;  /* If this is not empty, its bucket's deletion mark counts like a key. */
+    /* The request will write a missing marker, so finding a key sets s3->bucket_unmarked. */
+    bool will_mark;
+    /* Any key in the bucket, with which search_end() looks up the bucket's deletion mark. It is
+     * empty for s3_search_contents(), which ignores that mark. */
+    struct key bucket;
     enum status marker; /* The result of looking up the bucket marker. */
     void (*found)(struct s3 *s3, enum status st);
 };
@@ -79,8 +82,8 @@ static void search_end(struct search *search, enum status st)
     free(search);
 }
 
-/* If the bucket has no objects, searches once more for a version or a delete marker. That is
- * skipped for a bucket that has never had settings. */
+/* Handles the result of a search in all shards. If the bucket has no objects, it searches once more
+ * for a version or a delete marker, and is then called again. */
 static void searched(void *arg, enum status st)
 {
     struct search *search = arg;
@@ -88,6 +91,8 @@ static void searched(void *arg, enum status st)
     const struct bucket_settings *settings =
         bucket_settings_of(search->s3->worker->master, buf_text(&page->prefix), page->prefix.len);
 
+    /* `page->internal` is set only in the second search. A bucket whose settings are known to have
+     * the number 0 has never had any, including versioning, and needs no second search. */
     if (!st && !page->next.len && !page->internal && (settings->number || settings->unknown)) {
         struct buf prefix = BUF_INIT;
         buf_addf(&prefix, KEY_HISTORY "%s", buf_text(&page->prefix));
@@ -138,7 +143,8 @@ static struct key *witness_of(struct worker *worker, const char *key)
     return worker->witnesses ? &worker->witnesses[hash] : NULL;
 }
 
-/* Returns true if the cached witness belongs to the key's bucket, and still exists. */
+/* Returns true if the cached witness belongs to the key's bucket, and still exists. stored_exists()
+ * returns a status, so its negation means that the key exists. */
 static bool has_witness(struct worker *worker, const struct key *key)
 {
     const struct key *witness = witness_of(worker, key->bytes);
@@ -156,6 +162,8 @@ static void witness_searched(void *arg, enum status st)
     const struct buf *first = &search->page.next;
     struct key key;
     bool found = !st && first->len && !key_from_bytes(&key, first->data, first->len);
+
+    /* `search->marker` is ST_OK if the marker exists, and otherwise the error of its lookup. */
     if (found && !search->marker) {
         struct key *witness = witness_of(search->s3->worker, key.bytes);
         if (witness)
@@ -368,8 +376,10 @@ static void mark_created(struct s3 *s3)
 
 /*
  * Stores the new bucket's settings, after its leftovers have been removed. They are written before
- * the marker, so that the bucket never exists without them. Even an empty change is passed on,
- * because it may have to outrank a failed one.
+ * the marker, so that the bucket never exists without them.
+ *
+ * Even a change without any setting is passed on. An earlier write of the settings may have failed
+ * and left files, which a rebuild would use unless a newer write follows (failed_write.h).
  */
 static void store_settings(struct s3 *s3, enum status st)
 {
@@ -414,10 +424,13 @@ static void create_missing(struct s3 *s3, enum status st)
     struct key in_host;
 
     /*
-     * ST_LAGGING means that the master cannot confirm that the bucket is missing, for example in a
-     * new store. Writing the marker is safe whether or not the bucket exists. If the index accepts
-     * no writes, that write simply fails. But the request fails at once if it would change settings
-     * that the bucket may already have.
+     * An existing bucket is refused if the request would change its settings. The second branch
+     * responds without creating anything: with success for an existing bucket, or else with the
+     * error of the lookup.
+     *
+     * ST_LAGGING is usually no error here. It means that the master cannot confirm that the bucket
+     * is missing, for example in a new store, and writing the marker is safe either way. But it is
+     * an error if the request would change settings, and the bucket has had settings before.
      */
     if (!st && has_settings)
         s3_refuse(s3, S3_BucketAlreadyOwnedByYou, NULL);

@@ -7,6 +7,8 @@
 #include "master/s3/buckets/bucket_settings.h"
 #include "master/s3/mc_admin/mc_call.h"
 
+/* Writes the document of the quota setting to `call->out`, which mc_call.c then stores. A quota of
+ * 0 leaves the document empty, which removes the bucket's quota. */
 enum s3_error mc_set_quota(struct mc_call *call)
 {
     if (call->body.quota)

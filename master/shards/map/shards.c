@@ -114,6 +114,8 @@ static void replace(struct shards *shards, struct shard_map *map, struct peer *p
                   "event=%s number=%" PRIu64 " shard=%u shards=%zu joins=%u leaves=%u",
                   shard_map_find(map, map->self) ? "list" : "removed", map->number, map->self,
                   map->count, map->joins, map->leaves);
+
+    /* A new shard list, or a batch of keys that has been handed over, counts as progress. */
     if (!old || map->number != old->number || strcmp(map->given, old->given) != 0)
         shards->advanced_ms = loop_now_ms();
 
@@ -121,6 +123,9 @@ static void replace(struct shards *shards, struct shard_map *map, struct peer *p
     free(shards->peers);
     shards->map = map;
     shards->peers = peers;
+
+    /* This shard is emptied if it has left the list, or is leaving and has sent all its keys. A
+     * master that has not joined yet (`self` is 0) does not count. */
     shards->emptied = map->self && (!shard_map_find(map, map->self) ||
                                     (map->leaves == map->self && shard_map_sent_all(map)));
 }
@@ -131,6 +136,8 @@ bool shards_load_map(void *arg, const char *text, bool restored)
     struct shard_map *map = text ? read_map(shards, text) : NULL;
     struct peer *peers = map ? calloc(map->count, sizeof *peers) : NULL;
 
+    /* `peers` is NULL if the entry is unreadable or invalid, or if memory has run out. The old map
+     * then stays, but `map_unreadable` keeps this shard from serving keys. */
     (void)pthread_rwlock_wrlock(&shards->lock);
     if (peers)
         replace(shards, map, peers);
@@ -152,12 +159,15 @@ struct peer *shards_peer(const struct shards *shards, unsigned name)
     return shard ? &shards->peers[shard - shards->map->shards] : NULL;
 }
 
+/* A shard that is not in the map counts as down. */
 static bool is_down(const struct shards *shards, unsigned name)
 {
     const struct peer *peer = shards_peer(shards, name);
     return !peer || peer->down;
 }
 
+/* SHARD_PLACED is accepted because the map's positions are correct in that state. Whether the
+ * records still need a reconciliation is shown by `restored`. */
 bool shards_serves(const struct shards *shards)
 {
     const struct shard_map *map = shards->map;
@@ -165,6 +175,7 @@ bool shards_serves(const struct shards *shards)
            (map->state == SHARD_NORMAL || map->state == SHARD_PLACED);
 }
 
+/* A master that has not joined yet (`self` is 0) still has all its keys to receive. */
 bool shards_lack_space(const struct shards *shards)
 {
     return shards->low_on_space && (!shards->map->self || !shard_map_received_all(shards->map));
@@ -178,7 +189,8 @@ bool shards_may_change(struct shards *shards, const struct key *key)
     const struct shard_map *map = shards_hold(shards);
     bool has = shards_serves(shards) && shard_map_owner(map, key->bytes, key->len) == map->self;
 
-    /* A key in the batch that is being prepared may change only if it stays on this shard. */
+    /* `closed` is the position at which the batch ends that is being prepared for sending. A key
+     * before it may change only if it stays on this shard, and so has no destination. */
     if (has && shard_is_before(key->bytes, key->len, shards->closed))
         has = !shard_map_destination(map, key->bytes, key->len);
     has = has && !shard_map_awaits_history(map, key);
@@ -279,9 +291,13 @@ const char *shards_why(struct shards *shards, unsigned shard, char text[SHARDS_W
     char address[SHARD_ADDRESS];
     const char *why = "does not respond: start its master, or see 'larder status'";
     bool unknown = shards_are_unknown(shards);
+
+    /* If this shard's index may not be read, trust.h has the explanation. */
     if (!shard && !trust_may_read(shards->master) && trust_why(shards->master, text))
         return text;
 
+    /* Choose the address and the reason for the usual message. The default reason is for another
+     * shard that is down. If this shard itself is meant, both are replaced. */
     if (shards_address(shards, shard, address))
         why = "is not serving requests now; try again, or see 'larder status'";
     const struct shard_map *map = shards_hold(shards);
@@ -295,6 +311,7 @@ const char *shards_why(struct shards *shards, unsigned shard, char text[SHARDS_W
             why = "is moving these keys to another shard; try again, or see 'larder status'";
     }
 
+    /* Three states of this master have their own messages, which take precedence. */
     if (unknown)
         (void)snprintf(text, SHARDS_WHY, SHARDS_UNKNOWN ". " SHARDS_UNKNOWN_ADVICE);
     else if (!shard && shards_refuse_clients(shards))

@@ -1,6 +1,6 @@
 /*
  * Finds the shard that owns a key, and sends requests to other shards (larder-shard-protocol(7)).
- * This module also records whether the volume servers have confirmed this master's index.
+ * shards_find() and the functions that use it first ask trust.h whether the index may be read.
  * shard_map.h defines the terms that the shard code uses, such as shard list, move, position and
  * incarnation.
  *

@@ -30,8 +30,9 @@ struct http_call *probe_start(struct worker *worker, const char *address, const 
  * servers test them. May be called from any thread. */
 void probe_wake_disks(void);
 
-/* Reads the response into a zeroed report. Call it from `done`. If there is no usable response, at
- * most `why` is set. The caller frees `subvolumes` and `owners` with free(). */
+/* Reads the response into `report`. Call it from `done`. The report must be zeroed, except for the
+ * optional inputs `address` and `sharing`. If there is no usable response, at most `why` is set.
+ * The caller frees `subvolumes` and `owners` with free(). */
 void probe_read(struct volume_report *report, struct http_call *call, enum status st);
 
 /* Returns true if the response came from a larder master instead of a volume. */

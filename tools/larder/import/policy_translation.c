@@ -107,7 +107,8 @@ static bool has_odd_variable(const struct json *items)
 /*
  * Sets the actions of the translated statement. `own` says that the statement covers an action, and
  * `also` that it covers the action that MinIO checks for such a request. A Deny needs either, and
- * an Allow needs both, except that MinIO accepts s3:ListBucketVersions by itself.
+ * an Allow needs both. The exception is an Allow of s3:ListBucketVersions, because MinIO lists
+ * versions with either that action or s3:ListBucket.
  *
  * An Allow gains no action for versions that it did not name, because `mc anonymous set none` would
  * leave that action behind.

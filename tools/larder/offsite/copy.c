@@ -112,9 +112,14 @@ static bool has_settings_for(const struct copy *copy, const struct buf *names)
     return true;
 }
 
-/* Saves the settings ahead of the objects, so that a restore cannot put a new object under an
- * outdated policy. A failure does not keep the objects from being copied, and end_round() tries
- * again. */
+/*
+ * Saves the buckets' settings ahead of the objects in `names`, or of all objects if that is NULL,
+ * so that a restore cannot put a new object under an outdated policy. If `is_trusted` is false, the
+ * store may have lost settings, so buckets and protections are only added to those in TARGET.
+ *
+ * A failure does not keep the objects from being copied. It resets `save_at_ms`, so that
+ * end_round() tries again.
+ */
 static void before_copy(void *arg, const struct buf *names, bool is_trusted)
 {
     struct copy *copy = arg;
@@ -170,13 +175,16 @@ static bool end_round(void *arg, const struct follow_round *round)
     if (!reports && !copy->once && loop_now_ms() < copy->save_at_ms)
         return true;
 
-    /* The history is unbroken, so the settings are right even if an object could not be copied. */
+    /* SAVE_ALL also drops the settings of deleted buckets. That is safe even if an object could not
+     * be copied, because this function is called only while the store's history is unbroken, which
+     * means that the store has not been replaced or restored. */
     if (!offsite_target_check_marker(path, copy->store.token.store) ||
         !offsite_save_settings(copy->store.client, path, SAVE_ALL, &copy->settings))
         return false;
     copy->save_at_ms = loop_now_ms() + SETTINGS_MS;
 
-    /* Without a seal, a reboot would make the next copy withhold the day's deletions. */
+    /* Seal TARGET, so that the next copy knows that TARGET is unchanged. Without the seal, that
+     * copy would doubt TARGET after a reboot, and withhold the deletions since this copy. */
     if (copy->once) {
         copy->is_sealed = true;
         (void)!write_seal(copy, round->seal);
@@ -199,6 +207,9 @@ static bool prepare(struct copy *copy)
         return false;
 
     const char *path = copy->target.path.data, *store = copy->store.token.store;
+
+    /* offsite_target_open() has already read the marker. If it is missing or names another store,
+     * offsite_target_check_marker() reads it again and prints the error. */
     if (strcmp(copy->target.store, store) != 0 && !offsite_target_check_marker(path, store))
         return false;
 
@@ -258,9 +269,13 @@ static int attempt(const struct offsite_options *options, bool once)
 
 /* --- The schedule --- */
 
-/* Runs one attempt in a child process, and returns its exit status. A repeated signal would end the
- * child at once. The child therefore leaves the process group that gets Ctrl-C, and is stopped with
- * SIGINT, since systemd also sends it SIGTERM. */
+/*
+ * Runs one attempt in a child process, and returns its exit status.
+ *
+ * The child stops cleanly after SIGINT or SIGTERM, but a second signal of the same kind would end
+ * it at once. It therefore gets its own session, so that Ctrl-C reaches only the parent. The parent
+ * passes any interrupt on as SIGINT, because systemd sends SIGTERM to the child too.
+ */
 static int attempt_in_child(const struct offsite_options *options, bool once)
 {
     (void)!output_flush();
@@ -342,6 +357,8 @@ int offsite_run_copy(const struct offsite_options *options)
         if (!is_set_up)
             return follow_by_hand(options);
 
+        /* The operator runs --allow-deletions while the scheduled copy may hold the lock. End that
+         * attempt first, so that this one can take the lock. */
         if (options->allow_deletions && !offsite_interrupt())
             return EXIT_FAILED;
         int result = attempt_in_child(options, once || nightly);

@@ -1,4 +1,7 @@
-/* Starts, stops and pauses this machine's copy. A function that returns false has printed why. */
+/*
+ * Starts, stops and pauses this machine's copy. A function that returns false has printed why,
+ * except for offsite_is_running() and offsite_has_units(), which only answer a question.
+ */
 #ifndef LARDER_TOOLS_OFFSITE_SCHEDULE_H
 #define LARDER_TOOLS_OFFSITE_SCHEDULE_H
 

@@ -94,6 +94,8 @@ static struct record earlier_record(const struct key *home, struct version_recor
     if (version == records.home)
         return view;
 
+    /* The version is under its alternate key, or the earlier index lacks it. In both cases, the
+     * garbage and the tombstone come from the record of the home key. */
     view.garbage = work.garbage;
     view.has_tombstone = work.has_tombstone;
     view.tombstone = work.tombstone;
@@ -101,6 +103,9 @@ static struct record earlier_record(const struct key *home, struct version_recor
     view.holder_count = work.holder_count;
     view.maybes = work.maybes;
     view.maybe_count = work.maybe_count;
+
+    /* Without the version, the home key's state applies too, such as KEY_DELETED. But if that key
+     * is live or unlinked, its state belongs to another version. */
     if (!version && !info_is_visible(&work))
         view.state = work.state;
     return view;
@@ -159,7 +164,9 @@ static enum status displace_null(struct history *history)
         return record_mark_deleted(&history->own.record);
     }
 
-    /* Both entries change, unless the earlier index had already made this move. */
+    /* If the earlier index has no entry under the null version's version key (`had_null`), the move
+     * is new. Both entries must then be stored, and the metadata for that key must be read.
+     * Otherwise the version only takes along the flags that it had in `own`. */
     history->null.changed = history->own.changed || !history->had_null;
     history->null.reread = history->own.reread || !history->had_null;
     history->null.is_known = history->own.is_known;
@@ -178,7 +185,9 @@ static enum status store_held(struct history *history)
     if (naming_is_marker(own->record.naming))
         st = displace_null(history);
 
-    /* If the null version has left its version key, both entries must be stored again. */
+    /* The earlier index has an entry under the null version's version key, but that version is now
+     * gone or belongs under the object's key. Storing the empty `null` removes the old entry, and
+     * the object's key is stored again with it. */
     if (history->had_null && !info_is_visible(&null->record))
         null->changed = own->changed = own->reread = true;
 
@@ -311,13 +320,18 @@ static enum status place_version(struct history *history, const struct key *home
     if (is_newest && !naming_is_marker(record->naming)) {
         if (stored.home)
             history->vacated = *home;
+
+        /* The object's key must be stored, unless the earlier index has this version unchanged,
+         * under that key and only there. If the version is new to that key, the metadata that the
+         * index has for the key does not describe it. */
         own->changed |= version->changed || !was_current || stored.home;
         own->reread = version->reread || !was_current;
         own->is_known = version->is_known;
         return move_version(&own->record, record);
     }
 
-    /* Any other version stays under its home key. If it was current, it leaves the object's key. */
+    /* Any other version belongs under its home key. If it was current, it moves there from the
+     * object's key, so both entries must be stored even if the version itself is unchanged. */
     own->changed |= was_current;
     if (version->changed || was_current)
         st = store(history,
@@ -380,7 +394,8 @@ enum status history_add(struct history *history, struct scan_group *group,
             name_unreadable(&group->key, resolution->unproven && !version.record.manifest_count);
     }
 
-    /* A record that is kept differs from the earlier one only if files were spared. */
+    /* RESOLVE_KEPT yields the earlier record, without any files that were spared (resolve.h). It
+     * must be stored only if there may be such files, which `may_hide_newer` says. */
     if (!st && resolution->change == RESOLVE_KEPT)
         version.changed = resolution->may_hide_newer;
 
@@ -389,12 +404,15 @@ enum status history_add(struct history *history, struct scan_group *group,
         st = history_finish(history, ST_OK);
         (void)version_key_object(&history->object, &group->key);
     }
+
+    /* If the previous group was a sidecar that was held back, this group may be its version. */
     if (!st)
         st = store_sidecar(history, is_sidecar ? NULL : &version.record);
 
-    /* Hold back a sidecar that is lost or may be old, until its version is known. A delete is
-     * acknowledged before its sidecar has a tombstone, so a sidecar that may be old has often just
-     * not been removed yet. */
+    /* Hold back a sidecar that is lost or may be old, until store_sidecar() knows whether its
+     * version exists. A delete is acknowledged before its sidecar has a tombstone, so a sidecar
+     * that may be old is often just a leftover of a deleted version. If the scan excludes volumes,
+     * it may miss the version, so a sidecar that may be old is reported at once instead. */
     bool may_be_leftover = resolution->may_be_old && !history->has_exclusions;
     if (!st && is_sidecar && (resolution->lost || may_be_leftover)) {
         history->sidecar_key = group->key;
@@ -412,6 +430,9 @@ enum status history_add(struct history *history, struct scan_group *group,
         history->own = version;
         history->first_written_ms = first_written(&group->files);
         history->had_null = stored.alternate;
+
+        /* The earlier index has an entry under the null version's version key, but the version was
+         * not taken from that entry. Store the object's key again, and reread its metadata. */
         if (stored.alternate && history_find(&group->key, stored) != stored.alternate)
             history->own.changed = history->own.reread = true;
         return ST_OK;

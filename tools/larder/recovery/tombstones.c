@@ -124,7 +124,7 @@ enum status tombstones_read(struct http_fetcher *fetcher, const struct inventory
     enum status st = volume_stream(fetcher, volume->address, path, &sink, why);
     if (parser.st) {
         st = parser.st;
-        why[0] = 0; /* visit() prints its own errors. */
+        why[0] = 0; /* visit() or name_parse() has failed, and not the download. */
     } else if (parser.bad || (!st && !parser.complete)) {
         st = ST_PEER;
         (void)snprintf(why, VOLUME_WHY, "GET %s%s%s: the response is not a list", url_scheme(),

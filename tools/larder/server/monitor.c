@@ -44,11 +44,16 @@ void monitor_choose_replicas(struct machine *machine)
     const struct server_options *options = machine->options;
     struct membership *members = machine->members;
     bool is_chosen = setting_choice(machine, "replicas") != NULL;
+
+    /* `options->replicas` is 0 for an automatic number. Whether the number is fixed or automatic
+     * changes only if this start has been given the setting. */
     if (options->replicas)
         set_replicas(machine, options->replicas);
     if (is_chosen)
         members->fixed_replicas = options->replicas != 0;
 
+    /* On the machine of a sole master, an automatic number rises with that machine's disks. On
+     * other machines, it rises with the store's volumes, but only if this start has chosen it. */
     if (role_of(members) == ROLE_SOLE)
         grow_replicas(machine, members->disk_count);
     else if (is_chosen && !options->replicas)
@@ -105,8 +110,14 @@ static bool accept_replacements(struct machine *machine)
     return none;
 }
 
-/* Finds a lost volume that the master still lists and that no disk has replaced, and copies its
- * name. It prefers one that is down, because removing the others may take long or be refused. */
+/*
+ * Finds a volume that the caller must remove from the store: the operator has given it up as lost,
+ * but the master still lists it, and no disk has replaced it. `name` must be "", and receives the
+ * volume's name. Returns whether there is such a volume.
+ *
+ * The search stops at the first one that is unreadable, because removing a volume that can still be
+ * read may take long or be refused.
+ */
 static bool find_lost(const struct machine *machine, const struct volume_list *list,
                       char name[VOLUME_NAME_MAX + 1])
 {
@@ -180,10 +191,15 @@ static bool is_in_member_list(const struct membership *members, const char *name
     return found;
 }
 
-/* Adds to `now` the removed volumes that the member lists on the disks still name. The master
- * updates those lists shortly after a removal. Until then, `larder rebuild` requires the volume, so
- * the record must still be able to exclude it. The volume is not marked as lost, because it may be
- * missing only from an older index, and still hold objects. */
+/*
+ * `now` has the master's present volumes. This adds each volume of the record that the master no
+ * longer lists, but that the member list on the disks still names, and marks it as removed. Returns
+ * false if memory runs out.
+ *
+ * The master updates the member list shortly after a removal. Until then, `larder rebuild` requires
+ * the volume, so the record must know it in order to exclude it. Its flag `lost` stays as it was,
+ * because the volume may merely be missing from an older index, and still hold objects.
+ */
 static bool keep_removed(const struct membership *members, struct member_volumes *now)
 {
     for (size_t i = 0; i < members->volumes.count; i++) {
@@ -248,14 +264,18 @@ static struct observation observe(struct machine *machine, const struct volume_l
 {
     struct membership *members = machine->members;
     struct observation seen = {.responded = true, .has_volumes = true};
-    bool was_complete = true; /* All disks of this machine were in the store before this check. */
+
+    /* Note whether all disks of this machine were in the store before this check. A disk has no
+     * name until learn_names() has found its volume in the master's list. */
+    bool was_complete = true;
     for (size_t i = 0; i < members->disk_count; i++)
         was_complete = was_complete && members->disks[i].name[0];
 
     seen.disks_up = learn_names(machine, list);
     bool has_new_volume = learn_volumes(members, list);
 
-    /* The disks with which a new machine starts do not count as growth. */
+    /* A new machine's own disks appear in the list as new volumes. Until all of them have appeared,
+     * a new volume therefore does not count as growth. */
     seen.has_grown = has_new_volume && (was_complete || !machine->is_new);
 
     for (size_t i = 0; i < list->count; i++) {
@@ -266,7 +286,9 @@ static struct observation observe(struct machine *machine, const struct volume_l
     }
     seen.all_up = seen.usable == list->count;
 
+    /* Growth calls for a rebalance, which only a machine with a master records. */
     members->needs_rebalance |= seen.has_grown && role_of(members) != ROLE_VOLUMES;
+
     if (role_of(members) == ROLE_SOLE)
         grow_replicas(machine, seen.usable);
     else if (!members->roster)
@@ -274,8 +296,9 @@ static struct observation observe(struct machine *machine, const struct volume_l
     return seen;
 }
 
-/* The record is updated only after the master has accepted all replacements and removals. A machine
- * without a master first checks that the list does not come from another store. */
+/* The record's list of volumes is updated only after the master has accepted all replacements and
+ * removals. A machine that runs no master, but has a roster, first checks that the master's list
+ * does not come from another store. */
 struct observation monitor_check(struct machine *machine)
 {
     SCOPED_VOLUME_LIST list = {0};

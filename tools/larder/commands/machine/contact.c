@@ -21,6 +21,9 @@
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
+/* The search for masters keeps at most MASTERS_KEPT addresses. If it finds none, it is repeated
+ * every RETRY_MS for up to PATIENCE_MS. RESOLVE_MS is the timeout for asking a master to resolve a
+ * name. */
 enum { MASTERS_KEPT = 8, RETRY_MS = 500, PATIENCE_MS = 15 * 1000, RESOLVE_MS = 30 * 1000 };
 
 /* --- Finding the masters --- */
@@ -101,11 +104,10 @@ static bool await_masters(struct contact *contact)
     return contact->masters.len > 0;
 }
 
-/*
- * Appends a token that is built from the cluster secret, and from the roster of a peer in the line
- * `machines`. Returns false if server.conf lacks either line, or if no peer's store lists this
- * machine.
- */
+/* Builds a token for a machine whose server.conf names the store's machines and its cluster secret,
+ * in the lines `machines` and `secret`. It asks those machines for their roster, and appends the
+ * token to `token`. Returns false if a line is missing, if no roster lists this machine, or after
+ * an error. */
 static bool derive_token(const struct job *job, struct buf *token)
 {
     const struct server_options *options = &job->conf.options;
@@ -161,7 +163,9 @@ bool contact_recall_token(const struct job *job, struct buf *token)
 
 enum resolution { RESOLVES_HERE, RESOLVES_ELSEWHERE, RESOLUTION_UNKNOWN };
 
-/* Asks every master whether the host name leads to this machine. */
+/* Asks every master whether the host name leads to this machine. A single master that resolves it
+ * differently, or not at all, makes the result RESOLVES_ELSEWHERE. Otherwise the result is
+ * RESOLUTION_UNKNOWN if a master does not respond or is too old for the question. */
 static enum resolution ask_masters(struct contact *contact, const char *name)
 {
     SCOPED_BUF path = BUF_INIT;
@@ -173,7 +177,8 @@ static enum resolution ask_masters(struct contact *contact, const char *name)
         char master[VOLUME_NAME_MAX + 1];
         at += snprintf(master, sizeof master, "%.*s", (int)strcspn(at, ","), at);
 
-        /* This machine's own master may still run, and Debian resolves its name to loopback. */
+        /* Skip this machine's own master, which may still be running. Debian resolves a machine's
+         * own name to a loopback address, which would count as RESOLVES_ELSEWHERE below. */
         if (address_has_host(master, name) && network_has_address(name))
             continue;
 
@@ -242,8 +247,10 @@ static void find_by_host_name(const struct volume_list *volumes, char host[NETWO
     }
 }
 
-/* Advertises the old host, unless this machine would use that address anyway. A machine without an
- * advertised name follows changes of its address, so the address is fixed only if necessary. */
+/* Makes this machine reachable at `contact->old_host`, by setting `contact->advertise` to that
+ * host. It leaves `advertise` empty if server.conf advertises no name, and the old host is already
+ * the address from which this machine reaches the master. Such a machine can then still follow
+ * later changes of its address. */
 static void keep_old_host(struct contact *contact, const struct job *job)
 {
     char master[NETWORK_HOST_SIZE], own[NETWORK_HOST_SIZE];

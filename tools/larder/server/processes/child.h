@@ -1,6 +1,6 @@
 /*
- * A child process of `larder server` or `larder follow`. Its standard output and standard error go
- * to a pipe, and are copied line by line to the parent's standard error, after a label.
+ * A child process of a `larder` command. By default, its standard output and standard error go to a
+ * pipe, and child_poll() copies them line by line to the parent's standard error, after a label.
  */
 #ifndef LARDER_TOOLS_CHILD_H
 #define LARDER_TOOLS_CHILD_H
@@ -41,8 +41,9 @@ void child_add(struct child *child, const char *format, ...) PRINTF_LIKE(2, 3);
 /* Starts the child. On failure, it prints an error and returns false. The kernel kills the child if
  * this process dies. */
 bool child_start(struct child *child) MUST_CHECK;
-/* Runs the child for up to `ms` milliseconds, and returns the beginning of its output, which stays
- * valid until the child is freed. */
+/* Runs the child for up to `ms` milliseconds, and kills it if it is still running. Returns the
+ * beginning of its output, or "" if it could not be started. The text is in `child->line`, so it is
+ * valid only until the child is started again or freed. */
 const char *child_read_output(struct child *child, unsigned ms);
 /* Sends a signal if the child is running. */
 void child_signal(const struct child *child, int number);

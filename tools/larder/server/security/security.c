@@ -175,6 +175,7 @@ static bool prepare_secret(struct machine *machine)
     if (!*given && secret->len)
         return store(machine, SECRET, secret);
 
+    /* Replace the token's secret with the file's. The former is kept for the comparison below. */
     SCOPED_BUF in_token = *secret;
     *secret = (struct buf)BUF_INIT;
     bool ok = true;
@@ -185,7 +186,9 @@ static bool prepare_secret(struct machine *machine)
     if (ok)
         ok = replacement_check_secret(machine->members, machine->paths.secret, secret);
 
-    /* A token with a former secret may have a former CA too, so the machine keeps its own CA. */
+    /* If the token had another secret than the file, its CA may be outdated too. If this machine
+     * has its own CA, drop the token's key, so that prepare_own_ca() reads the CA from the
+     * files. */
     if (!revocations_are_same(&in_token, secret) &&
         security_issues_certificates(machine->members) && exists(machine, CA) &&
         exists(machine, CA_KEY))
@@ -233,12 +236,14 @@ bool security_keep_dropped_secret(struct machine *machine)
     return security_adopt_secret(machine);
 }
 
-/* Sets the path of the credentials file, and gives that file its first access key. That is the root
+/*
+ * Sets the path of the credentials file, and gives that file its first access key. That is the root
  * key if there is one, and otherwise a new key 'admin'.
  *
- * 'admin' is created only if `is_first` says that the store is only now being secured. Later, a
- * missing file is a lost mirror, which the store fills again. If a full disk keeps the root key out
- * of an existing mirror, the start continues, because the running store still gets the key. */
+ * Unless the operator has given the file, it is only a mirror of the store's access keys
+ * (access_keys.h). 'admin' is therefore created only if `is_first` says that the store is only now
+ * being secured. Later, the store fills a missing file again.
+ */
 static bool prepare_credentials(struct machine *machine, bool is_first)
 {
     const char *given = machine->members->settings[SETTING_CREDENTIALS];
@@ -246,6 +251,10 @@ static bool prepare_credentials(struct machine *machine, bool is_first)
     if (machine->root_key.name) {
         if (root_key_write(machine))
             return true;
+
+        /* The write has failed, for example on a full disk. With an existing file, the start
+         * continues, because root_key_store() gives the key to the running store. With
+         * --setup-only, no store is started, so the command fails. */
         return exists(machine, CREDENTIALS) && !machine->options->setup_only;
     }
 
@@ -342,6 +351,8 @@ static bool prepare_own_ca(struct machine *machine)
         return read_path(machine->paths.ca, &token->ca) && read_path(key_path, &token->ca_key);
 
     if (!token->ca_key.len) {
+        /* With --secrets-dir, the disks keep the CA's certificate but not its key. If that
+         * certificate is there, the store had a CA, which the new one replaces. */
         if (files_exist(directories_home(machine), files[CA].name))
             output_error(
                 "warning: %s is lost, so the store gets a new CA. Give every client the new ca.pem",
@@ -518,8 +529,13 @@ bool security_decide(struct machine *machine)
     enum option_switch tls = machine->options->tls;
     bool has_cert = members->settings[SETTING_TLS_CERT][0];
 
+    /* --tls and --no-tls are recorded only on a machine without a token, because otherwise the
+     * token decides. */
     if (tls != OPTION_UNSET && !token->store[0])
         members->tls_declined = tls == OPTION_OFF;
+
+    /* Unless TLS was declined, it stays on once it is on, and any of the other three reasons turns
+     * it on. A store likewise stays secured once it has been exposed or given one of the files. */
     members->tls = !members->tls_declined &&
                    (members->tls || machine->is_exposed || has_cert || tls == OPTION_ON);
     members->secured = members->secured || machine->is_exposed ||
@@ -584,8 +600,7 @@ static bool gather_files(struct machine *machine)
 }
 
 /* Prepares the cluster secret, the credentials and the certificates. `last` is the token of the
- * last start. New revocations make that token useless, so it is replaced before the record with
- * those revocations is saved. */
+ * last start, and `is_first` says that the store is only now being secured. */
 static bool prepare_files(struct machine *machine, const struct token *last, bool is_first)
 {
     struct membership *members = machine->members;
@@ -605,6 +620,9 @@ static bool prepare_files(struct machine *machine, const struct token *last, boo
     if (members->tls && !prepare_tls(machine))
         return false;
 
+    /* If replacement_apply() has revoked the secret or the CA of `last`, that token can no longer
+     * be used. Write the new token now, before the caller saves the record with those
+     * revocations. */
     if (strcmp(before.hex, members->revoked.hex) == 0)
         return true;
     return write_token(machine);
