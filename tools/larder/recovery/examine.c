@@ -578,7 +578,7 @@ static enum status refresh_tombstones(struct examiner *examiner, const struct re
                              inventory_disk(inventory, volume, search.tombstone.location),
                              compare_tombstone, &search, why);
         if (st)
-            output_error("could not read the tombstones: %s", why);
+            output_error("could not read the tombstones: %s", *why ? why : status_text(st));
         else if (search.found)
             st = scan_list_add(&examiner->fresh.tombstones, &search.tombstone);
     }
