@@ -21,7 +21,9 @@ static void add_text(struct child *child, const char *name, const char *value)
         child_add(child, "--%s=%s", name, value);
 }
 
-static void add_settings(const struct machine *machine, enum recipient to, struct child *child)
+/* Adds the settings of a server that listens on `port`. */
+static void add_settings(const struct machine *machine, enum recipient to, unsigned port,
+                         struct child *child)
 {
     for (const struct setting_spec *setting = settings_table(); setting->name; setting++) {
         if (!(setting->to & to))
@@ -32,6 +34,10 @@ static void add_settings(const struct machine *machine, enum recipient to, struc
         if (value.text && !value.is_omitted)
             child_add(child, "--%s=%s", setting_own_name(setting), value.text);
         child->arguments.failed |= !buf_ok(&scratch);
+
+        /* The mc of release 1.4.0 finds the master by these two arguments, in this order. */
+        if (!strcmp(setting->name, "listen"))
+            child_add(child, "--port=%u", port);
     }
 }
 
@@ -83,7 +89,6 @@ void programs_master(const struct machine *machine, struct child *child)
     child_set_program(child, "master", "larder-master");
     child_add(child, "--db=%s/index", directories_home(machine)->path);
     child_add(child, "--subvolumes=1");
-    child_add(child, "--port=%u", machine->port);
     add_text(child, "advertise", machine->own);
     add_text(child, "socket-dir", machine->sockets.path);
 
@@ -94,7 +99,7 @@ void programs_master(const struct machine *machine, struct child *child)
     access_keys_add_options(machine, child);
     provisions_add_options(machine, child);
 
-    add_settings(machine, TO_MASTER, child);
+    add_settings(machine, TO_MASTER, machine->port, child);
     add_text(child, "config", machine->options->master_config);
 }
 
@@ -145,7 +150,6 @@ void programs_volume(const struct machine *machine, const struct disk *disk, str
     addresses_of_disk(machine, disk, address);
     child_set_program(child, disk->path, "larder-volume");
     child_add(child, "--dir=%s/volume", disk->path);
-    child_add(child, "--port=%u", addresses_port(machine, disk));
     add_text(child, "base", address);
     add_text(child, "socket-dir", machine->sockets.path);
 
@@ -161,7 +165,7 @@ void programs_volume(const struct machine *machine, const struct disk *disk, str
         !encrypted_disks_are_declared(machine))
         child_add(child, "--minio-auto-encryption=on");
 
-    add_settings(machine, TO_VOLUMES, child);
+    add_settings(machine, TO_VOLUMES, addresses_port(machine, disk), child);
     add_text(child, "config", machine->options->volume_config);
 }
 
