@@ -12,21 +12,21 @@
  * has two rows, because its word and its member have different places in that order. */
 static const struct row {
     unsigned abilities;
+    unsigned basis; /* The row counts only if these abilities of earlier rows are announced too. */
     const char *word;   /* The name in a position key, or NULL. */
     const char *member; /* The name in a report, or NULL. */
     const char *last_release_without;
-    unsigned basis; /* The row counts only if these abilities of earlier rows are announced too. */
 } rows[] = {
-    {ABILITY_VERSIONS, "versions", "versions", "0.1.0", 0},
-    {ABILITY_READ_LEASES, "leases", NULL, "0.1.0", 0},
-    {ABILITY_LONG_SKIPS, "skips", NULL, "1.1.0", 0},
-    {ABILITY_DEPOSITS, "deposits", NULL, "1.1.0", 0},
-    {ABILITY_FRAGMENTS, "fragments", "fragments", "1.2.0", 0},
-    {ABILITY_CLIENT_KEYS, NULL, "client_keys", "1.4.0", 0},
-    {ABILITY_POLICIES_1_4, "conditions", "conditions", "1.3.0", 0},
-    {ABILITY_POLICIES_1_5 | ABILITY_GROUPS, "if-match", "if_match", "1.4.0", ABILITY_POLICIES_1_4},
-    {ABILITY_CLIENT_KEYS, "client-keys", NULL, "1.4.0", 0},
-    {ABILITY_KEY_RESERVE, NULL, "key_reserve", "1.5.0", 0},
+    {ABILITY_VERSIONS, 0, "versions", "versions", "0.1.0"},
+    {ABILITY_READ_LEASES, 0, "leases", NULL, "0.1.0"},
+    {ABILITY_LONG_SKIPS, 0, "skips", NULL, "1.1.0"},
+    {ABILITY_DEPOSITS, 0, "deposits", NULL, "1.1.0"},
+    {ABILITY_FRAGMENTS, 0, "fragments", "fragments", "1.2.0"},
+    {ABILITY_CLIENT_KEYS, 0, NULL, "client_keys", "1.4.0"},
+    {ABILITY_POLICIES_1_4, 0, "conditions", "conditions", "1.3.0"},
+    {ABILITY_POLICIES_1_5 | ABILITY_GROUPS, ABILITY_POLICIES_1_4, "if-match", "if_match", "1.4.0"},
+    {ABILITY_CLIENT_KEYS, 0, "client-keys", NULL, "1.4.0"},
+    {ABILITY_KEY_RESERVE, 0, NULL, "key_reserve", "1.5.0"},
 };
 enum { ROWS = sizeof rows / sizeof *rows };
 
