@@ -123,6 +123,11 @@ static enum status set_owner(struct shard_owner **link, unsigned shard, const st
         return ST_OK;
     }
 
+    /* An epoch can claim a disk that it has just inherited and changed. The number that commits
+     * that change is still to come, and must be saved too. */
+    bool is_same_epoch = entry && strcmp(entry->owner.epoch.id, owner->epoch.id) == 0;
+    uint64_t changed_ms = is_same_epoch ? entry->changed_ms : 0;
+
     if (!entry)
         entry = malloc(sizeof *entry);
     if (!entry)
@@ -134,7 +139,8 @@ static enum status set_owner(struct shard_owner **link, unsigned shard, const st
                                   .owner = *owner,
                                   .saved = owner->epoch.number,
                                   .saved_ms = now,
-                                  .seen_ms = now};
+                                  .seen_ms = now,
+                                  .changed_ms = changed_ms};
     *link = entry;
     return ST_OK;
 }

@@ -99,9 +99,25 @@ START_TEST(test_number_after_a_change)
 }
 END_TEST
 
+/* The numbers that follow a change are saved only for a while, so a claim must not forget when the
+ * change was. */
+START_TEST(test_claim_after_a_change)
+{
+    const struct disk_owner *owners = subvolume_owner(subvolumes_find(all, 0));
+    ck_assert_int_eq(claim(TURN, 5, turn("", 0)), ST_OK);
+    put_one(7);
+    uint64_t changed_ms = owners->first->changed_ms;
+    ck_assert_uint_gt(changed_ms, 0);
+
+    ck_assert_int_eq(claim(TURN, 5, turn("", 0)), ST_OK);
+    ck_assert_uint_eq(owners->first->changed_ms, changed_ms);
+}
+END_TEST
+
 int main(void)
 {
-    const TTest *const tests[] = {test_late_claim, test_let_go, test_number_after_a_change, NULL};
+    const TTest *const tests[] = {test_late_claim, test_let_go, test_number_after_a_change,
+                                  test_claim_after_a_change, NULL};
     Suite *suite = suite_create("volume owner");
     tcase_add_checked_fixture(suite_case(suite, "owner", tests), setup, teardown);
     return suite_run(suite);
