@@ -22,8 +22,8 @@ static bool read_row(const char *folder, const struct parameter *field, struct s
     /* The value is a percent-encoded name. A '?' and a delete marker's ID may follow it. */
     const char *marker = strchr(value, '?');
     size_t name_len = marker ? (size_t)(marker - value) : (size_t)len;
-    memcpy(bytes, folder, above);
-    len = key_decode(bytes + above, sizeof bytes - above, value, name_len);
+    char *name = mempcpy(bytes, folder, above);
+    len = key_decode(name, sizeof bytes - above, value, name_len);
     row->folder = text_equals(field->name, field->name_len, "folder");
     row->marker = (struct version_id){VERSION_NONE, 0};
     if (len < 0 || key_from_bytes(&row->key, bytes, above + (size_t)len) ||
