@@ -4,7 +4,7 @@ import os
 import re
 from pathlib import Path
 
-import means  # The import makes the harness available, so it comes first.
+import means  # noqa: F401  The import makes the harness available, so it comes first.
 from coding import labels_of, parse_path
 from harness import SLOW, poll
 

@@ -5,7 +5,7 @@ import pathlib
 import re
 import time
 
-import means  # The import makes the harness available, so it comes first.
+import means  # noqa: F401  The import makes the harness available, so it comes first.
 import settling
 from harness import SLOW, fetch, patience
 

@@ -6,7 +6,7 @@ import pathlib
 import re
 import zlib
 
-import means  # The import makes the harness available, so it comes first.
+import means  # noqa: F401  The import makes the harness available, so it comes first.
 from coding import MANIFEST
 from layout import file_path
 

@@ -4,7 +4,7 @@ import re
 import subprocess
 import unittest
 
-import means  # The import makes the harness available, so it comes first.
+import means  # noqa: F401  The import makes the harness available, so it comes first.
 from harness import poll
 from http11 import Raw
 

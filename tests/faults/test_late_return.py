@@ -1,5 +1,5 @@
 """A volume returns after its objects were repaired elsewhere, and after those replicas were lost too."""
-import means  # The import makes the harness available, so it comes first.
+import means  # noqa: F401  The import makes the harness available, so it comes first.
 from coding import needs_replicas
 from harness import SLOW, poll
 from healing import wait_state

@@ -1,7 +1,7 @@
 """Restarts of three machines, one at a time, as for an upgrade. Clients of the others get no error."""
 import unittest
 
-import means  # The import makes the harness available, so it comes first.
+import means  # noqa: F401  The import makes the harness available, so it comes first.
 from failover import status
 from timing import has_speed_limit, real_timeouts, speed_limit
 

@@ -1,7 +1,7 @@
 """Joins and copies share blocks on XFS, and a pending MD5 survives a power loss on ext4 and XFS."""
 import os
 
-import means  # The import makes the harness available, so it comes first.
+import means  # noqa: F401  The import makes the harness available, so it comes first.
 from corruption import flip_in_file
 from harness import md5
 from power import Disk, disks_for

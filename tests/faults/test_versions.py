@@ -5,7 +5,7 @@ import os
 import time
 import unittest
 
-import means  # The import makes the harness available, so it comes first.
+import means  # noqa: F401  The import makes the harness available, so it comes first.
 from harness import poll
 
 import ledger

@@ -5,7 +5,7 @@ import shutil
 import time
 from xml.etree import ElementTree
 
-import means  # The import makes the harness available, so it comes first.
+import means  # noqa: F401  The import makes the harness available, so it comes first.
 from harness import SLOW, fetch, free_port, poll, start_together
 from layout import key_of_path
 from minikeyvalue import write_index

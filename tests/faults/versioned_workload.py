@@ -3,7 +3,7 @@ import concurrent.futures
 import math
 import time
 
-import means  # The import makes the harness available, so it comes first.
+import means  # noqa: F401  The import makes the harness available, so it comes first.
 from harness import Raw, fetch
 from s3 import endpoint_of, text
 
