@@ -9,6 +9,7 @@ import unittest
 from access import file_with
 from clocks import YEAR, Clock
 from harness import BIN, SLOW, build_release, fetch, file_path, from_release, poll, start_together
+from layout import placement
 from locks import LATE, MODE, UNTIL, LockTest
 from no_attributes import deny_attributes
 from s3 import endpoint_of, files_of, texts, with_endpoint
@@ -159,10 +160,11 @@ class LostAttributes(MetadataTest):
             self.assertIn(b"tags were lost", self.expect(ann.get(key), 403).body)
 
     def store_of_bare_files(self, *keys):
-        """Returns a store whose disk no master has used."""
+        """Returns a store whose disks no master has used. Each file is where minikeyvalue would put it."""
         c = self.new_cluster(**with_endpoint(volumes=1), start=False)
         for key in keys:
-            path = pathlib.Path(c.volumes[0].dir + "/sv00" + file_path(key))
+            [location] = placement(key, c.names(), c.subvolumes)
+            path = pathlib.Path(c.volumes[0].dir, os.path.basename(location) + file_path(key))
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_bytes(b"" if key.startswith("/admin/") else b"value")
         os.makedirs(c.path("index"), exist_ok=True)
