@@ -1,6 +1,7 @@
 """Follows larder-tutorial(7) in a clone, and the pages that set up one machine on a simulated one."""
 import pathlib
 import re
+import shlex
 
 from clone import CloneTest
 from harness import ROOT
@@ -34,6 +35,18 @@ openssl req -x509 -newkey rsa:2048 -nodes -subj /CN={name} -keyout key.pem -out 
 AWAIT_RENEWAL = """
 until curl -fs --cacert company-ca.pem -w '%{certs}' https://store1:9000/admin/ready | grep 'CN *= *renewed'
 do sleep 0.1; done
+"""
+# With job control, the commands get their own process group, as they do in a terminal.
+WITHOUT_SYSTEMD = """
+apt install ./larder_*.deb; rm -r /run/systemd
+set -m
+start() {{
+    bash -ec {start} >>$TOP/clone/store.log 2>&1 &
+    until larder status; do kill -0 $!; sleep 0.1; done
+}}
+press_ctrl_c() {{ kill -INT -- -$!; wait $!; }}
+start; echo hello | larder put greeting; press_ctrl_c
+start; larder get greeting; press_ctrl_c
 """
 
 
@@ -71,6 +84,11 @@ class OneMachineTest(MachinesTest):
         _build, install = commands(text).split("\n", 1)  # test_package builds the package.
         said = self.apart("boot 1\n" + on("store1", install + on_terminal("larder status")))
         self.assertRegex(said, r"(?m)^ready\nsurvives: no failure: there is only one replica$")
+
+    def test_without_the_service(self):
+        start = shlex.quote(commands(section(INSTALL, "Run without the service")))
+        said = self.apart("boot 1\n" + on("store1", WITHOUT_SYSTEMD.format(start=start)))
+        self.assertRegex(said, r"(?s)\bready\n.*\bready\n.*\bhello\n$")
 
     def test_every_step(self):
         ca = re.search(r"`(/\S+/ca\.pem)`", section(ONE_MACHINE, "Connect a client"))[1]
