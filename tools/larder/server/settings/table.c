@@ -24,7 +24,7 @@ enum {
 static const struct setting_spec rows[] = {
     {"dir", OPTION_LIST, "DIR",
      "directories to use in addition to the arguments; meant for the file of --config",
-     MEMBER(dirs)},
+     MEMBER(dirs), .rule = RULE_DIRS},
     {"token", OPTION_TEXT, "FILE",
      "join the store that created this token file, and add the directories to it", MEMBER(token),
      .scope = SCOPE_ACTION},
@@ -50,7 +50,8 @@ static const struct setting_spec rows[] = {
      "replicas of each object (default: auto, one per disk up to 3)", .letter = 'r',
      .to = TO_MASTER, .preset = "auto", .memory = BY_STORE, .reset = "auto",
      .effect = "The number of replicas will not fall. It rises with the disks, up to 3, and each "
-               "further replica needs space."},
+               "further replica needs space.",
+     .rule = RULE_REPLICAS},
     {"erasure", OPTION_TEXT, "K+M|off",
      "store objects above 1MiB as K data and M parity fragments, such as 4+2; see "
      "larder-erasure(7) (default: replicas only)",
@@ -65,7 +66,8 @@ static const struct setting_spec rows[] = {
      "run a master on every machine once there are three; --no-failover turns that off (default: "
      "on for a new store)",
      MEMBER(failover), .memory = BY_STORE, .reset = "true",
-     .effect = "With three or more machines, each will run a master and serve clients."},
+     .effect = "With three or more machines, each will run a master and serve clients.",
+     .rule = RULE_FAILOVER},
     {"sole-master", OPTION_FLAG, NULL,
      "continue from this machine's index after the other machines are lost", MEMBER(sole_master),
      .scope = SCOPE_ACTION},
@@ -92,8 +94,9 @@ static const struct setting_spec rows[] = {
      RANGE(1, PORT_MAX), MEMBER(port)},
     {"volume-port", OPTION_UNSIGNED, "PORT",
      "port of the first disk; the others follow (default: --port plus 1)", RANGE(1, PORT_MAX),
-     MEMBER(volume_port)},
-    {"s3", OPTION_TEXT, "PORT|off", "port of the S3 endpoint (default: 9000)", .to = TO_MASTER},
+     MEMBER(volume_port), .rule = RULE_VOLUME_PORT},
+    {"s3", OPTION_TEXT, "PORT|off", "port of the S3 endpoint (default: 9000)", .to = TO_MASTER,
+     .rule = RULE_S3_PORT},
     {"s3-url", OPTION_TEXT, "URL",
      "public URL of the S3 endpoint, for shared links and new access keys (default: this machine's "
      "address, with the port of --s3)",
@@ -102,17 +105,17 @@ static const struct setting_spec rows[] = {
     {"console", OPTION_TEXT, "PORT|off", "port of the console (default: 3080)", .to = TO_NONE},
     {"root-user", OPTION_TEXT, "NAME",
      "create an administrator's access key with this name (default: LARDER_ROOT_USER)",
-     MEMBER(root_user)},
+     MEMBER(root_user), .rule = RULE_ROOT_KEY},
     {"root-password-file", OPTION_TEXT, "FILE",
      "file with the secret key of --root-user (default: the secret key in LARDER_ROOT_PASSWORD)",
-     MEMBER(root_password_file)},
+     MEMBER(root_password_file), .rule = RULE_ROOT_KEY},
     {"buckets", OPTION_LIST, "LIST",
      "buckets to create if they are missing, separated by commas; NAME:download, NAME:upload or "
      "NAME:public opens a new bucket to everyone (default: LARDER_BUCKETS)",
      .variable = "LARDER_BUCKETS", .preset = "none"},
     {"webhooks", OPTION_TEXT, "FILE",
      "file with the targets for event notifications, one NAME URL [TOKEN] per line (default: none)",
-     MEMBER(webhooks), .to = TO_MASTER, .omitted = ""},
+     MEMBER(webhooks), .to = TO_MASTER, .omitted = "", .rule = RULE_WEBHOOKS},
     {"credentials", OPTION_TEXT, "FILE",
      "your own file of access keys and their permissions (default: generated when the store first "
      "listens beyond loopback)",
@@ -138,12 +141,13 @@ static const struct setting_spec rows[] = {
     {"minio-openid", OPTION_FLAG, NULL,
      "let an older store follow MinIO's OpenID variables as a new store does; "
      "LARDER_MINIO_OPENID=on does the same (default: on in a new store with those variables)",
-     .variable = "LARDER_MINIO_OPENID"},
+     .variable = "LARDER_MINIO_OPENID", .rule = RULE_MINIO_OPENID},
     {"tls", OPTION_SWITCH, NULL,
      "use TLS; --no-tls turns it off (default: on once the store has listened beyond loopback)",
      MEMBER(tls), .memory = BY_DISKS, .links_machines = true,
      .effect = "The store will use TLS only if it listens beyond loopback or has a tls-cert. "
-               "Clients may have to change between http:// and https://."},
+               "Clients may have to change between http:// and https://.",
+     .rule = RULE_TLS},
     {"tls-cert", OPTION_TEXT, "FILE",
      "your own TLS certificate (default: one that the store's CA issues)",
      MEMBER(settings[SETTING_TLS_CERT]), .to = TO_BOTH, .memory = BY_DISKS, .links_machines = true,
@@ -165,7 +169,8 @@ static const struct setting_spec rows[] = {
      "(default: on)",
      .variable = "LARDER_CLIENT_KEYS", .to = TO_MASTER, .memory = BY_STORE, .reset = "true",
      .effect = "S3 clients can then store encrypted objects, after which release 1.4.0 refuses the "
-               "store."},
+               "store.",
+     .rule = RULE_CLIENT_KEYS},
     {"wake-hours", OPTION_TEXT, "FROM-TO",
      "let this machine's idle disks sleep, and wake them for the scrub and the audit only in these "
      "hours of local time, such as 2-6 (default: off)",
@@ -193,7 +198,8 @@ static const struct setting_spec rows[] = {
     {"access-log", OPTION_CHOICE, "WHAT", "requests to log: off, changes or all (default: changes)",
      .choices = "off|changes|all", .to = TO_MASTER, .preset = "changes"},
     {"access-log-dir", OPTION_TEXT, "DIR",
-     "directory of the access log (default: on the index disk)", .to = TO_MASTER},
+     "directory of the access log (default: on the index disk)", .to = TO_MASTER,
+     .rule = RULE_ACCESS_LOG_DIR},
     {"setup-only", OPTION_FLAG, NULL,
      "prepare the directories, and exit without starting the store", MEMBER(setup_only),
      .scope = SCOPE_ACTION},
@@ -276,8 +282,8 @@ const struct setting_spec *settings_table(void)
             *next++ = rows[i];
         else
             for (size_t n = 0; n < sizeof sso / sizeof *sso; n++)
-                *next++ = (struct setting_spec){sso[n].name, sso[n].kind, sso[n].argument,
-                                                sso[n].help, .to = TO_MASTER};
+                *next++ = (struct setting_spec){sso[n].name, sso[n].kind,     sso[n].argument,
+                                                sso[n].help, .to = TO_MASTER, .rule = RULE_SSO};
     }
     return table;
 }
@@ -306,7 +312,7 @@ bool setting_is_flag(const struct setting_spec *setting)
 
 bool setting_is_sso(const struct setting_spec *setting)
 {
-    return text_after_prefix(setting->name, "oidc-") != NULL;
+    return setting->rule == RULE_SSO;
 }
 
 bool setting_belongs_to_store(const struct setting_spec *setting)

@@ -34,6 +34,25 @@ enum setting_scope {
     SCOPE_OWN_FILE /* Only the recipient's own file accepts it, and it is reported only then. */
 };
 
+/* A rule in value.c that completes the value, for example with a default that depends on the
+ * machine. */
+enum setting_rule {
+    RULE_NONE,
+    RULE_ACCESS_LOG_DIR,
+    RULE_CLIENT_KEYS,
+    RULE_DIRS,
+    RULE_FAILOVER,
+    RULE_MINIO_OPENID,
+    RULE_REPLICAS,
+    RULE_ROOT_KEY,
+    RULE_S3_PORT,
+    RULE_SSO,
+    RULE_TLS,
+    RULE_VOLUME_PORT,
+    RULE_WEBHOOKS,
+    SETTING_RULES
+};
+
 /* One row. Members that stay zero do not apply. */
 struct setting_spec {
     /* These are as in struct option_spec, so `help` ends with the default. */
@@ -53,6 +72,7 @@ struct setting_spec {
     enum recipient to;
     enum setting_memory memory;
     enum setting_scope scope;
+    enum setting_rule rule;
     char letter;
     bool is_harmless;    /* Unsetting it needs no confirmation. */
     bool links_machines; /* It cannot be unset in a store of several machines. */

@@ -332,27 +332,22 @@ static void resolve_access_log_dir(struct query *query)
 
 static void apply_own_rule(struct query *query)
 {
-    static const struct {
-        const char *name;
-        void (*apply)(struct query *query);
-    } rules[] = {{"dir", resolve_dir},
-                 {"replicas", resolve_replicas},
-                 {"failover", resolve_failover},
-                 {"volume-port", resolve_volume_port},
-                 {"s3", resolve_s3},
-                 {"root-user", resolve_root_key},
-                 {"root-password-file", resolve_root_key},
-                 {"webhooks", resolve_webhooks},
-                 {"minio-openid", resolve_minio_openid},
-                 {"tls", resolve_tls},
-                 {"client-keys", resolve_client_keys},
-                 {"access-log-dir", resolve_access_log_dir}};
+    static void (*const rules[SETTING_RULES])(struct query * query) = {
+        [RULE_ACCESS_LOG_DIR] = resolve_access_log_dir,
+        [RULE_CLIENT_KEYS] = resolve_client_keys,
+        [RULE_DIRS] = resolve_dir,
+        [RULE_FAILOVER] = resolve_failover,
+        [RULE_MINIO_OPENID] = resolve_minio_openid,
+        [RULE_REPLICAS] = resolve_replicas,
+        [RULE_ROOT_KEY] = resolve_root_key,
+        [RULE_S3_PORT] = resolve_s3,
+        [RULE_SSO] = resolve_sso,
+        [RULE_TLS] = resolve_tls,
+        [RULE_VOLUME_PORT] = resolve_volume_port,
+        [RULE_WEBHOOKS] = resolve_webhooks};
 
-    if (setting_is_sso(query->setting))
-        resolve_sso(query);
-    for (size_t i = 0; i < sizeof rules / sizeof *rules; i++)
-        if (strcmp(rules[i].name, query->setting->name) == 0)
-            rules[i].apply(query);
+    if (query->setting->rule != RULE_NONE)
+        rules[query->setting->rule](query);
 }
 
 /* --- 4. The recipient's own file --- */
