@@ -13,7 +13,7 @@ from shards import owner
 from store import FaultTest
 
 BLOWS = 4  # The number of faults during each move, unless the move ends first.
-MOMENTS = SENT, TAKEN, ENDING, ELSE = ("with a batch sent", "with one taken and its giver not told",
+MOMENTS = SENT, TAKEN, ENDING, ELSE = ("with a batch sent", "with a batch stored but not acknowledged",
                                        "as a move ends", "at other moments")
 
 
@@ -101,67 +101,67 @@ class MovesTest(FaultTest):
                             and self.store.rests(self.after), "remove-shard has ended too early")
         return True
 
-    def hold_batch(self, givers, taker):
-        """Freezes `taker`, the receiving shard. Returns (giver, begin, end) of a batch that then waits for
-        it, or None."""
-        giver = next((g for g in self.rng.sample(givers, len(givers)) if g.in_flight()), None)
-        if not giver or not taker.map():
+    def hold_batch(self, senders, receiver):
+        """Freezes the receiver. Returns (sender, begin, end) of a batch that then waits for it, or None."""
+        sender = next((s for s in self.rng.sample(senders, len(senders)) if s.in_flight()), None)
+        if not sender or not receiver.map():
             return None
-        taker.writer.pause()
-        time.sleep(0.03)  # If the taker has already responded, the next batch is held instead.
-        batch = giver.in_flight()
+        receiver.writer.pause()
+        time.sleep(0.03)  # If the receiver has already responded, the next batch is held instead.
+        batch = sender.in_flight()
         time.sleep(0.03)
-        if batch and batch == giver.in_flight():
-            return (giver, *batch)
-        taker.writer.resume()
+        if batch and batch == sender.in_flight():
+            return (sender, *batch)
+        receiver.writer.resume()
         return None
 
-    def aim(self, moment, givers, taker):
-        """Waits for a moment. Returns the moment that was reached and the giver, or None after the move."""
+    def aim(self, moment, senders, receiver):
+        """Waits for a moment. Returns the moment that was reached and the sender, or None after the move."""
         if moment == ENDING:
-            poll("all is given", 120, lambda: all(g.has_given() for g in givers) or not self.goes_on())
+            poll("all keys are sent", 120, lambda: all(s.has_given() for s in senders) or not self.goes_on())
             time.sleep(self.rng.random() * 0.08)
-            return ENDING, self.rng.choice(givers)
+            return ENDING, self.rng.choice(senders)
         if moment == ELSE:
             time.sleep(self.rng.random() ** 2 * 0.6)
-            return ELSE, self.rng.choice(givers)
-        held = poll("keys move", 60, lambda: self.hold_batch(givers, taker) or not self.goes_on(), 0.003)
+            return ELSE, self.rng.choice(senders)
+
+        held = poll("keys move", 60, lambda: self.hold_batch(senders, receiver) or not self.goes_on(), 0.003)
         if held is True:
             return None
-        giver, begin, end = held
+        sender, begin, end = held
         self.batch = begin, end
         self.load.hot = between(self.moving, begin, end)
         if moment == SENT:
-            return SENT, giver
-        giver.writer.pause()
-        taker.writer.resume()
+            return SENT, sender
+        sender.writer.pause()
+        receiver.writer.resume()
         for _ in range(20):
-            if taker.taken(giver) == end:
-                return TAKEN, giver
+            if receiver.taken(sender) == end:
+                return TAKEN, sender
             time.sleep(0.005)
-        return SENT, giver
+        return SENT, sender
 
     # --- Rounds ---
 
-    def victims(self, giver, taker):
+    def victims(self, sender, receiver):
         servers = self.store.servers()
-        return self.rng.choices(
-            ([giver], [taker], [giver, taker], self.rng.sample(servers, 1), self.rng.sample(servers, 3),
-             servers), (4, 3, 1, 1, 1, 1))[0]
+        groups = ([sender], [receiver], [sender, receiver],
+                  self.rng.sample(servers, 1), self.rng.sample(servers, 3), servers)
+        return self.rng.choices(groups, weights=(4, 3, 1, 1, 1, 1))[0]
 
-    def move(self, givers, takers, after, blow):
+    def move(self, senders, receivers, after, blow):
         store, names = self.store, [shard.name for shard in self.store.shards]
-        changing, = givers if self.removal else takers
+        changing, = senders if self.removal else receivers
         self.after, self.moving = after, [key for key in store.keys if owner(key, names) == changing.name]
         moments = self.rng.choices((SENT, TAKEN, ELSE), (1, 2, 1), k=BLOWS - 1)
         for wanted in moments + [self.rng.choice((ENDING, ELSE))]:
-            taker = self.rng.choice(takers)
-            aimed = self.goes_on() and self.aim(wanted, givers, taker)
+            receiver = self.rng.choice(receivers)
+            aimed = self.goes_on() and self.aim(wanted, senders, receiver)
             if not aimed:
                 break
-            moment, giver = aimed
-            victims = self.victims(giver.writer, taker.writer)
-            self.blows[moment if {giver.writer, taker.writer} & set(victims) else ELSE] += 1
+            moment, sender = aimed
+            victims = self.victims(sender.writer, receiver.writer)
+            self.blows[moment if {sender.writer, receiver.writer} & set(victims) else ELSE] += 1
             if self.removal and self.rng.random() < 0.3:
                 self.removal.kill()
             blow(victims)

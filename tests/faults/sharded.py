@@ -68,9 +68,9 @@ class Shard:
         m = self.map()
         return m and m["given"] == END
 
-    def taken(self, giver):
+    def taken(self, sender):
         m = self.map() or {"shards": []}
-        return next((s["taken"] for s in m["shards"] if s["name"] == giver.name), "")
+        return next((s["taken"] for s in m["shards"] if s["name"] == sender.name), "")
 
 
 class ShardedClient(SeveralClient):

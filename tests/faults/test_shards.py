@@ -25,26 +25,26 @@ class ShardsTest(MovesTest):
 
     wants_repeat = must_repeat = False
 
-    def aim(self, moment, givers, taker):
-        aimed = super().aim(TAKEN if self.wants_repeat else moment, givers, taker)
+    def aim(self, moment, senders, receiver):
+        aimed = super().aim(TAKEN if self.wants_repeat else moment, senders, receiver)
         if self.wants_repeat and aimed and aimed[0] == TAKEN:
-            self.must_repeat = self.overwrite_in_batch(aimed[1], taker)
+            self.must_repeat = self.overwrite_in_batch(aimed[1], receiver)
             self.wants_repeat = not self.must_repeat
         return aimed
 
-    def overwrite_in_batch(self, giver, taker):
+    def overwrite_in_batch(self, sender, receiver):
         """Overwrites ballast, because no later write hides its loss. Returns whether that succeeded."""
-        before = [shard.name for shard in self.store.shards if self.removal or shard is not taker]
+        before = [shard.name for shard in self.store.shards if self.removal or shard is not receiver]
         after = [shard.name for shard in self.after]
         keys = [key for key in between(BALLAST, *self.batch)
-                if (owner(key, before), owner(key, after)) == (giver.name, taker.name)]
+                if (owner(key, before), owner(key, after)) == (sender.name, receiver.name)]
         with contextlib.closing(self.store.new_client("batch%d" % self.blows.total(), 5)) as client:
-            client.entry = taker.writer
+            client.entry = receiver.writer
             return bool(keys) and client.put(keys[0], 200) in (201, 204)
 
-    def victims(self, giver, taker):
+    def victims(self, sender, receiver):
         must_repeat, self.must_repeat = self.must_repeat, False
-        return [giver] if must_repeat else super().victims(giver, taker)
+        return [sender] if must_repeat else super().victims(sender, receiver)
 
     def play(self, fault, rounds, blow, masters=1, disks=None):
         rounds = int(os.environ.get("FAULTS_ROUNDS") or rounds)

@@ -74,7 +74,7 @@ class Moves(Filled):
         self.expect(store.put(key, "x", Content_Type="text/odd"), 201)
         second = store.join()
         store.volumes[2].start()
-        poll("the taker makes the third copy", 30 * SLOW, lambda: len(store.places_with(key)) == 3)
+        poll("the receiver makes the third copy", 30 * SLOW, lambda: len(store.places_with(key)) == 3)
         for volume in store.volumes:
             volume.kill()
         answer = store.at(second, "HEAD", key, query="relay")

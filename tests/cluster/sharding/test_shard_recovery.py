@@ -75,18 +75,18 @@ class Recovery(ShardsTest):
         return self.tool("verify", "--repair", "--settle", "10ms", "-m", (via or self.any()).url, *args,
                          status=status)
 
-    def hold_move(self, giver, before, after, begin):
+    def hold_move(self, sender, before, after, begin):
         """Begins a move, which an upload holds half-way until the socket is closed."""
-        name = self.store.map(giver)["self"]
+        name = self.store.map(sender)["self"]
         slow = next(key for key in map("/k15-{}".format, range(999))
                     if owner(key, before) == name != owner(key, after))
-        upload = socket.create_connection(("127.0.0.1", giver.port), 30)
+        upload = socket.create_connection(("127.0.0.1", sender.port), 30)
         self.addCleanup(upload.close)
         upload.sendall(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\nab" % slow.encode())
         poll("the key is locked", 10 * SLOW,
-             lambda: self.store.admin("/admin/status?own", giver)["queues"]["locked_keys"])
+             lambda: self.store.admin("/admin/status?own", sender)["queues"]["locked_keys"])
         begin()
-        poll("the move has come to it", 30 * SLOW, lambda: self.store.map(giver)["given"] == slow)
+        poll("the move has come to it", 30 * SLOW, lambda: self.store.map(sender)["given"] == slow)
         return upload
 
     def hold_join(self):
@@ -282,7 +282,7 @@ class Rebuild(Recovery):
         store.master.start()
         self.assert_well()
 
-    def test_givers_and_takers(self):
+    def test_senders_and_receivers(self):
         for hold, lost in itertools.product([self.hold_join, self.hold_leave], [0, 1]):
             with self.subTest(move=hold.__name__, lost=lost):
                 store, upload = hold()

@@ -178,7 +178,7 @@ START_TEST(a_file_in_no_record_is_removed)
 }
 END_TEST
 
-/* The key is this shard's in each case. While keys move, a rebuilt giver may have left it out. */
+/* The key is this shard's in each case. While keys move, a rebuilt sender may have left it out. */
 START_TEST(a_shard_removes_nothing_while_keys_move)
 {
     struct shard_map *map = shard_map_new(2);
