@@ -105,10 +105,10 @@ static const struct setting_spec rows[] = {
     {"console", OPTION_TEXT, "PORT|off", "port of the console (default: 3080)", .to = TO_NONE},
     {"root-user", OPTION_TEXT, "NAME",
      "create an administrator's access key with this name (default: LARDER_ROOT_USER)",
-     MEMBER(root_user), .rule = RULE_ROOT_KEY},
+     MEMBER(root_user), .rule = RULE_ROOT_NAME},
     {"root-password-file", OPTION_TEXT, "FILE",
      "file with the secret key of --root-user (default: the secret key in LARDER_ROOT_PASSWORD)",
-     MEMBER(root_password_file), .rule = RULE_ROOT_KEY},
+     MEMBER(root_password_file), .rule = RULE_ROOT_SECRET},
     {"buckets", OPTION_LIST, "LIST",
      "buckets to create if they are missing, separated by commas; NAME:download, NAME:upload or "
      "NAME:public opens a new bucket to everyone (default: LARDER_BUCKETS)",

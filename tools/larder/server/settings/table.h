@@ -44,13 +44,13 @@ enum setting_rule {
     RULE_FAILOVER,
     RULE_MINIO_OPENID,
     RULE_REPLICAS,
-    RULE_ROOT_KEY,
+    RULE_ROOT_NAME,
+    RULE_ROOT_SECRET,
     RULE_S3_PORT,
     RULE_SSO,
     RULE_TLS,
     RULE_VOLUME_PORT,
-    RULE_WEBHOOKS,
-    SETTING_RULES
+    RULE_WEBHOOKS
 };
 
 /* One row. Members that stay zero do not apply. */

@@ -244,7 +244,7 @@ static void resolve_s3(struct query *query)
 static void resolve_root_key(struct query *query)
 {
     const struct root_key *key = &query->machine->root_key;
-    bool is_name = strcmp(query->setting->name, "root-user") == 0;
+    bool is_name = query->setting->rule == RULE_ROOT_NAME;
     if (!query->value.line && key->name)
         query->value = from_variable(is_name ? key->origin : key->secret_origin, HIDDEN);
     else if (is_name || !query->value.line)
@@ -332,22 +332,47 @@ static void resolve_access_log_dir(struct query *query)
 
 static void apply_own_rule(struct query *query)
 {
-    static void (*const rules[SETTING_RULES])(struct query * query) = {
-        [RULE_ACCESS_LOG_DIR] = resolve_access_log_dir,
-        [RULE_CLIENT_KEYS] = resolve_client_keys,
-        [RULE_DIRS] = resolve_dir,
-        [RULE_FAILOVER] = resolve_failover,
-        [RULE_MINIO_OPENID] = resolve_minio_openid,
-        [RULE_REPLICAS] = resolve_replicas,
-        [RULE_ROOT_KEY] = resolve_root_key,
-        [RULE_S3_PORT] = resolve_s3,
-        [RULE_SSO] = resolve_sso,
-        [RULE_TLS] = resolve_tls,
-        [RULE_VOLUME_PORT] = resolve_volume_port,
-        [RULE_WEBHOOKS] = resolve_webhooks};
-
-    if (query->setting->rule != RULE_NONE)
-        rules[query->setting->rule](query);
+    switch (query->setting->rule) {
+    case RULE_NONE:
+        break;
+    case RULE_ACCESS_LOG_DIR:
+        resolve_access_log_dir(query);
+        break;
+    case RULE_CLIENT_KEYS:
+        resolve_client_keys(query);
+        break;
+    case RULE_DIRS:
+        resolve_dir(query);
+        break;
+    case RULE_FAILOVER:
+        resolve_failover(query);
+        break;
+    case RULE_MINIO_OPENID:
+        resolve_minio_openid(query);
+        break;
+    case RULE_REPLICAS:
+        resolve_replicas(query);
+        break;
+    case RULE_ROOT_NAME:
+    case RULE_ROOT_SECRET:
+        resolve_root_key(query);
+        break;
+    case RULE_S3_PORT:
+        resolve_s3(query);
+        break;
+    case RULE_SSO:
+        resolve_sso(query);
+        break;
+    case RULE_TLS:
+        resolve_tls(query);
+        break;
+    case RULE_VOLUME_PORT:
+        resolve_volume_port(query);
+        break;
+    case RULE_WEBHOOKS:
+        resolve_webhooks(query);
+        break;
+    }
 }
 
 /* --- 4. The recipient's own file --- */
