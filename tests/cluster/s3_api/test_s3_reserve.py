@@ -1,4 +1,4 @@
-"""An S3 request whose result would go below a volume's --reserve is refused before it writes."""
+"""An S3 request whose result would go below a volume's --reserve is refused, and leaves no file."""
 import os
 import subprocess
 import tempfile
@@ -12,8 +12,8 @@ class ReserveTest(S3Test):
     def small_store(self):
         """Has space for 25 MiB twice, but only once above the reserve.
 
-        Every request of the tests stays 10 MiB away from the reserve, because a volume server only
-        estimates its free space between two checks. After a refused write, that can be 4 MiB too low.
+        Each request fits or exceeds that limit by about 10 MiB, because a volume server only estimates
+        its free space between two checks. After a refused write, the estimate can be 4 MiB too low.
         """
         folder = tempfile.mkdtemp(prefix="larder-reserve.")
         self.addCleanup(os.rmdir, folder)
