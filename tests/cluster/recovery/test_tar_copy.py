@@ -8,6 +8,11 @@ from supervised import ServerTest, objects, wipe
 INDEX, REST = ["a/index"], ["--exclude=a/index", "a"]
 REMEDY = "restored from a tar file or snapshot, run 'larder verify --repair --adopt'"
 
+# The disk saves its owner every few seconds, so the owner is copied before the index. A later owner would
+# show the master that its index is outdated, and the status would then name another remedy.
+OWNER = "a/volume/.larder/owner"
+INDEX_FIRST = [OWNER, *INDEX], ["--exclude=" + OWNER, *REST]
+
 
 class TarCopy(ServerTest):
     def copy(self, store, options, part):
@@ -49,7 +54,7 @@ class TarCopy(ServerTest):
         store.until("the status has no problem", lambda: not store.admin("status")["problems"])
 
     def test_the_index_is_older_than_the_objects(self):
-        store, before, changed = self.restore(INDEX, REST, "--xattrs")
+        store, before, changed = self.restore(*INDEX_FIRST, "--xattrs")
         store.larder("scrub", "--wait", status=None)  # It must keep the files that the remedy needs.
         self.follow_advice(store)
         self.assert_restored(store, before | changed)
@@ -66,6 +71,6 @@ class TarCopy(ServerTest):
         self.assert_restored(store, before)
 
     def test_the_copy_lacks_extended_attributes(self):
-        store, before, changed = self.restore(INDEX, REST)
+        store, before, changed = self.restore(*INDEX_FIRST)
         self.assertIn("metadata lost", self.follow_advice(store))
         self.assert_restored(store, before | changed)
