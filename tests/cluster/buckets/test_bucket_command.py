@@ -310,7 +310,8 @@ class OldMasterTest(BucketCommandTest):
                                         start=False)
         for server in (*self.cluster.volumes, self.cluster.master):
             server.argv = from_release(earlier, server.argv)
-            server.start()
+        self.cluster.volumes[0].start()
+        self.cluster.start_master()
         self.enter(self.cluster.master, account=("root", "secret"))
         self.bucket(self.b, "--public", "off", user="root")
 
