@@ -26,18 +26,25 @@ class TarCopy(ServerTest):
         wipe(store / "a")
         subprocess.run(["tar", "-C", store.top, *options, "-xf", store / "copy.tar"], check=True)
 
-    def restore(self, first, second, *options):
+    def filled_store(self):
         store = self.local_machine()
         store.more["master"] = ["--grace=100ms", "--orphan-after=1s"]
         store.start("a")
         before = self.fill(store, objects(12))
         store.settle()
+        return store, before
 
-        self.copy(store, options, first)
+    def overwrite_five(self, store, before):
         changed = {key: b"overwritten " + key.encode() for key in list(before)[:5]}
         for key, body in changed.items():
             self.expect(store.s3().put(key, body), 200)
         store.settle()
+        return changed
+
+    def restore(self, first, second, *options):
+        store, before = self.filled_store()
+        self.copy(store, options, first)
+        changed = self.overwrite_five(store, before)
         self.copy(store, options, second)
 
         self.unpack(store, *options)
@@ -57,6 +64,22 @@ class TarCopy(ServerTest):
         store, before, changed = self.restore(*INDEX_FIRST, "--xattrs")
         store.larder("scrub", "--wait", status=None)  # It must keep the files that the remedy needs.
         self.follow_advice(store)
+        self.assert_restored(store, before | changed)
+
+    def test_the_disk_shows_that_the_index_is_older(self):
+        store, before = self.filled_store()
+        self.copy(store, ["--xattrs"], INDEX)
+        sequence = store.admin("status")["sequence"]
+        changed = self.overwrite_five(store, before)
+        store.until("the disk has saved a later sequence number",
+                    lambda: int((store / OWNER).read_text().split()[2]) > sequence)
+        self.copy(store, ["--xattrs"], REST)
+
+        self.unpack(store, "--xattrs")
+        store.start("a")
+        store.until("the status names the remedy",
+                    lambda: "'larder verify --repair'" in store.larder("status", status=None))
+        store.larder("verify", "--repair")
         self.assert_restored(store, before | changed)
 
     def test_the_index_is_newer_than_the_objects(self):
