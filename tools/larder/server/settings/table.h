@@ -60,7 +60,6 @@ struct setting_spec {
     enum option_kind kind;
     const char *argument, *help, *choices;
     unsigned long long min, max;
-    size_t member; /* The offset of the parser's target in struct server_options. */
 
     const char *variable; /* The environment variable that applies if no option or line does. */
     const char *preset;   /* The value if no source has one. It overrides the own file. */
@@ -69,6 +68,7 @@ struct setting_spec {
     const char *reset;  /* `larder config unset` acts like this value, or otherwise like none. */
     const char *effect; /* What that command says about the consequences. */
 
+    unsigned member; /* The offset of the parser's target in struct server_options. */
     enum recipient to;
     enum setting_memory memory;
     enum setting_scope scope;
