@@ -21,6 +21,8 @@ from timing import racing
 
 VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 LOOKUP = re.compile(rb"(GET|HEAD|POST) /(?!admin/shards)")
+# The search for a bucket's objects. Unlike LOOKUP, this lets the quota's periodic requests pass.
+SEARCH = re.compile(rb"GET /admin/catalog\?\S*prefix=/kept-")
 RETENTION = configuration("<Mode>COMPLIANCE</Mode><Days>1</Days>")
 PROTECTIONS = {
     "object-lock": RETENTION,
@@ -36,8 +38,8 @@ def policy(bucket, prefix=""):
 
 
 class Gate(socketserver.ThreadingTCPServer):
-    """Relays connections to a shard's `port`. Once `admit` is set and the shard has received changed
-    settings, each request that matches `pattern` is refused unless admit() returns true."""
+    """Relays connections to a shard's `port`. Once `admit` is set and the shard has received a deletion
+    mark, each request that matches `pattern` is refused unless admit() returns true."""
     daemon_threads = True
 
     def __init__(self):
@@ -53,7 +55,7 @@ class Relay(socketserver.BaseRequestHandler):
             other = {self.request: upstream, upstream: self.request}
             while data := (ready := select.select(list(other), [], [])[0][0]).recv(1 << 16):
                 admit = gate.admit
-                if admit and data.startswith(b"PUT /admin/settings-copies"):
+                if admit and ready is self.request and b'"deleting"' in data:
                     gate.marked = True
                 if admit and gate.marked and gate.pattern.match(data) and not admit():
                     self.request.sendall(b"HTTP/1.1 500 Failed\r\nContent-Length: 0\r\n"
@@ -135,7 +137,7 @@ class FailedDeletionTest(S3Test, ShardsTest):
             resumed.wait(60 * SLOW)
             gate.admit = None if succeeds else lambda: False
             return succeeds
-        gate.admit = hold_once
+        gate.pattern, gate.admit = SEARCH, hold_once
         with ThreadPoolExecutor() as pool:
             deletion = pool.submit(endpoint_of(store.master).delete, bucket)
             try:
