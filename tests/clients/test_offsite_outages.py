@@ -94,6 +94,11 @@ class LostLeader(FailoverTest):
         machine.until(f"{machine.host} exports {line}",
                       lambda: line in machine.request("GET", "/admin/metrics").body)
 
+    def await_status(self, machine, text):
+        """A follower makes the status from its own index, which may lag behind the leader's."""
+        machine.until(f"the status of {machine.host} says '{text}'",
+                      lambda: text in machine.larder("status", status=None))
+
     def test_the_other_machines_warn_and_serve_the_copies(self):
         machines = self.start_cluster()
         address = status(machines[0])["cluster"]["writer"]
@@ -110,7 +115,7 @@ class LostLeader(FailoverTest):
 
         with self.subTest("the missed night shows"):
             for machine in others:
-                self.assertIn("offsite copy usb (nightly) is overdue", machine.larder("status", status=None))
+                self.await_status(machine, "offsite copy usb (nightly) is overdue")
                 self.await_metric(machine, overdue=1)
             self.assertIn("usb (nightly) is overdue", site.larder("offsite", "status", exit_status=1))
             with console_of(others[0]) as console:
@@ -128,6 +133,7 @@ class LostLeader(FailoverTest):
             token, target = self.host_for(others[1]).token(), new_directory(self)
             output = Host(self).larder("offsite", "setup", target, "--name", "second", data=token)
             self.assertEqual(copied(target), self.stored)
+            self.assertIn("The copy is complete", output)
             self.assertNotIn("will not show", output)
-            self.assertIn("second (continuous) last succeeded", others[0].larder("status", status=None))
+            self.await_status(others[0], "second (continuous) last succeeded")
             self.assertIn(leader.url.encode(), base64.b64decode(token.partition(":")[2]))
