@@ -2,7 +2,7 @@
 import os
 import unittest
 
-from harness import SLOW, ClusterTest, fetch, poll
+from harness import SLOW, ClusterTest, Raw, fetch, poll
 from masters import MastersTest
 from timing import real_timeouts
 
@@ -15,11 +15,14 @@ class ReasonsTest(ClusterTest):
         """The error names the volumes both before and after the master has noticed that they are down."""
         c = self.new_cluster(volumes=3)
         self.expect(c.put("/k", "1"), 201)
-        c.master.pause()  # Otherwise it might notice that one is down, and try only the other.
-        for volume in c.volumes[1:]:
-            volume.kill()
-        c.master.resume()
-        self.names_the_dead(c, self.expect(c.put("/new", "2"), 503).body)
+        with Raw(c.port) as upload:
+            # The master chooses the volumes first. Otherwise it might notice that one is down, and try
+            # only the other.
+            upload.send(b"PUT /new HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\nExpect: 100-continue\r\n\r\n")
+            self.expect(upload.answer(), 100)
+            for volume in c.volumes[1:]:
+                volume.kill()
+            self.names_the_dead(c, self.expect(upload.send(b"2").answer(), 503).body)
         body = poll("the master has noticed it", 10 * SLOW, lambda: next(
             (a.body for a in [c.put("/new", "2")] if b"are down" in a.body), None))
         self.names_the_dead(c, body)
@@ -52,7 +55,8 @@ class EtcdReasonTest(MastersTest):
         poll("it says that etcd does not answer, and where", 30 * SLOW, told, every=0.2)
         poll("reads are refused, too", 30 * SLOW, lambda: fetch(
             "GET", c.masters[0].url + "/admin/ready").body.startswith(b"writes and reads are refused"))
-        self.assertIn("event=etcd-does-not-answer", c.masters[0].log_text())
+        poll("the outage is logged", 30 * SLOW,
+             lambda: "event=etcd-does-not-answer" in c.masters[0].log_text())
         c.etcds[0].start()
         c.put_soon(c.masters[0], "/k", "3", 30 * SLOW)
 
