@@ -95,7 +95,7 @@ class VerdictTest(ClusterTest):
         self.assertEqual(first, "ready, but some objects cannot be read: the index has corrupt "
                                 "records (1)")
         self.assertIn("log lists them", rest)
-        self.assertIn("/bad", c.master.log_text())
+        poll("the log lists the record", 30 * SLOW, lambda: "/bad" in c.master.log_text())
 
     def test_restored_index(self):
         c = self.new_cluster()
@@ -146,6 +146,9 @@ class VerdictTest(ClusterTest):
             for volume in c.volumes:
                 os.unlink(volume.dir + "/other")
             c.wait_master_ready()
+            # Each subvolume measures its own free space, and the store is ready before all of them have.
+            poll("no disk is full", 30 * SLOW,
+                 lambda: b" full" not in fetch("GET", c.url + "/admin/ready").body)
             self.expect(c.put("/again", "x"), 201)
             c.close()
 

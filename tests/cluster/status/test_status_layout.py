@@ -136,9 +136,12 @@ class LayoutTest(ClusterTest):
         c.master.stop()
         c.start_master(ready=False)
         self.shows(c, f"has not been declared by {first.address}", f"(not reported) {first.address} down")
-        volumes = json.loads(c.larder("status", "--json").stdout)["volumes"]
-        self.assertEqual({v["name"]: v["encrypted"] for v in volumes},
-                         {first.address: False, second.address: True})
+
+        def declarations():
+            volumes = json.loads(c.larder("status", "--json").stdout)["volumes"]
+            return {v["name"]: v["encrypted"] for v in volumes}
+        poll("only the running volume has declared encryption to the new master", 30 * SLOW,
+             lambda: declarations() == {first.address: False, second.address: True}, every=0.1)
 
     def test_a_volume_that_was_added_by_mistake(self):
         other, c = self.new_cluster(volumes=1), self.new_cluster(volumes=1)

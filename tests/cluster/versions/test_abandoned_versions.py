@@ -50,7 +50,7 @@ class AbandonedVersionsTest(S3Test):
             away.kill()
             frozen.kill()
             answer = self.ok(completing.result())
-        self.assertIn("event=parts-through-master", c.master.log_text())
+        poll("the fallback is logged", 20, lambda: "event=parts-through-master" in c.master.log_text())
         self.assertTrue(texts(answer, "ETag"), answer)
         version, = texts(self.ok(self.s3.get(self.b, versions="")), "Version/VersionId")
         return c, key, version
