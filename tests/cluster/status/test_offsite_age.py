@@ -1,12 +1,14 @@
 """The store remembers the age of each offsite copy, and only a token's access key may report it."""
 import json
+import os
 
 from access import basic
+from availability import await_status
 from harness import SLOW, fetch, poll
 from masters import MastersTest
 from sessions import policy, statement
 from shards import ShardsTest
-from supervised import Endpoint, ServerTest, objects, snapshot
+from supervised import Endpoint, ServerTest, objects
 from timing import real_timeouts
 
 HOUR = 3600
@@ -25,6 +27,20 @@ def report(server, hours, account=None, name="usb"):
 def overdue(server, page="status"):
     copies = json.loads(fetch("GET", f"{server.url}/admin/{page}").body).get("offsite", [])
     return {copy["name"]: copy.get("overdue", False) for copy in copies}
+
+
+def await_overdue(server, expected, page="status"):
+    """The status leaves the copies out if the master takes more than a second to read them."""
+    poll(f"the copies are {expected}", 30 * SLOW, lambda: overdue(server, page) == expected)
+
+
+def object_paths(volume):
+    """Lists a volume's files and directories, except in .larder, which changes in the background."""
+    found = set()
+    for folder, directories, files in os.walk(volume):
+        directories[:] = [name for name in directories if name != ".larder"]
+        found.update(os.path.join(folder, name) for name in directories + files)
+    return found
 
 
 class OneMachine(ServerTest):
@@ -60,21 +76,25 @@ class OneMachine(ServerTest):
         self.assertEqual(store.admin("offsite"), {"offsite": []})
 
     def test_an_overdue_copy_is_only_a_warning(self):
+        def status():
+            return store.larder("status")
+
         store = self.local_machine()
         store.start("a")
         store.settle()
-        volume = snapshot(store / "a/volume").keys()
+        volume = object_paths(store / "a/volume")
 
         self.expect(change(store, "name=usb&schedule=nightly"), 200)
-        self.assertIn("has not succeeded yet", store.larder("status"))
+        await_status(status, "has not succeeded yet")
         self.expect(report(store, 5), 200)
-        self.assertIn("offsite copy: usb (nightly) last succeeded 5 hours ago", store.larder("status"))
+        await_status(status, "offsite copy: usb (nightly) last succeeded 5 hours ago")
         self.expect(report(store, 31), 200)
-        self.assertEqual(snapshot(store / "a/volume").keys(), volume)
+        self.assertEqual(object_paths(store / "a/volume"), volume)
 
         store.restart("a")
-        self.assertIn("warning: the offsite copy usb (nightly) is overdue", store.larder("status"))
-        self.assertIn(b'larder_offsite_overdue{copy="usb"} 1\n', store.request("GET", "/admin/metrics").body)
+        await_status(status, "warning: the offsite copy usb (nightly) is overdue")
+        store.until("the metrics show the overdue copy", lambda: (
+            b'larder_offsite_overdue{copy="usb"} 1\n' in store.request("GET", "/admin/metrics").body))
         self.expect(store.request("GET", "/admin/ready"), 200)
 
         for query in ("name=a%22b&schedule=nightly", "name=a%00b&forget", "name=a&schedule=weekly",
@@ -113,9 +133,9 @@ class Failover(MastersTest):
 
         leader.stop()
         self.assertIs(store.writer(), follower)
-        self.assertEqual(overdue(follower), {"usb": True})
+        await_overdue(follower, {"usb": True})
         poll("the new leader accepts a report", 30 * SLOW, lambda: report(follower, 0).status == 200)
-        self.assertEqual(overdue(follower), {"usb": False})
+        await_overdue(follower, {"usb": False})
 
 
 class TwoShards(ShardsTest):
@@ -123,7 +143,7 @@ class TwoShards(ShardsTest):
         store = self.new_store(shards=2, volumes=1)
         first, second = store.shards
         self.expect(report(first, 31), 200)
-        self.assertEqual(overdue(second, "status?own"), {"usb": True})
+        await_overdue(second, {"usb": True}, "status?own")
 
         second.stop()
         self.expect(change(first, "name=other&forget"), 503)
@@ -131,7 +151,7 @@ class TwoShards(ShardsTest):
         second.start()
         store.wait_connected()
         self.assertEqual(overdue(second, "offsite"), {"usb": False})
-        poll("the status has the later report", 30 * SLOW, lambda: overdue(second) == {"usb": False})
+        await_overdue(second, {"usb": False})
 
         self.expect(change(second, "name=usb&forget"), 200)
         self.assertEqual(overdue(first), {})

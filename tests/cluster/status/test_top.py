@@ -27,6 +27,16 @@ def top(c, *options, status=0):
     return json.loads(done.stdout)
 
 
+def complete_top(c, *options):
+    """Waits for a report of all masters. A master is left out if it does not respond within two seconds."""
+    def report():
+        done = c.larder("top", "--json", "--minutes", "60", *options)
+        is_late = done.returncode == 1 and b"does not respond" in done.stdout
+        assert done.returncode == 0 or is_late, done
+        return not is_late and json.loads(done.stdout)
+    return poll("all masters report their requests", 30 * SLOW, report, every=0.2)
+
+
 def rows(report, group):
     return {row["name"]: (row["requests"], row["errors"], row["received"]) for row in report[group]}
 
@@ -180,7 +190,7 @@ class Followers(DepositTest):
         for query in "", "?redirect":
             self.expect(fetch("PUT", f"{self.follower.url}/home/native{len(query)}{query}", b"22"), 201)
         for master in c.masters:
-            report = top(c, "-m", master.url)
+            report = complete_top(c, "-m", master.url)
             self.assertEqual(rows(report, "access_keys")["ann"], (4, 1, 1 + len(BODY)))
             self.assertEqual(rows(report, "buckets")["home"], (7, 1, 5 + len(BODY)))
             self.assertEqual([(refusal["count"], refusal["action"]) for refusal in report["refusals"]
@@ -210,7 +220,7 @@ class Sharded(S3Test, ShardsTest):
         self.ok(self.s3.get(self.b))
         self.ok(fetch("GET", f"{store.master.url}{self.b}/?list", None, basic(READER)))
         for master in store.master, other:
-            self.assertEqual(rows(top(store, "-m", master.url, *SECRET), "access_keys"),
+            self.assertEqual(rows(complete_top(store, "-m", master.url, *SECRET), "access_keys"),
                              {"root": (6, 0, 8), "reader": (3, 0, 0)})
 
     def test_a_master_of_1_4_0_is_named(self):
