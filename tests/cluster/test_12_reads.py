@@ -244,7 +244,9 @@ class MemoryTest(ReadsTest):
             self.expect(c.put(key, value), 201)
             path = self.copy(c, key)[1]
             for i in range(150 if len(value) == MIB else 50):
-                os.chmod(path, 0o600 + i % 2)  # another ctime: not verified any more
+                verified = os.stat(path).st_ctime_ns
+                while os.stat(path).st_ctime_ns == verified:  # Before Linux 6.13, the ctime is coarse.
+                    os.chmod(path, 0o600 + i % 2)  # another ctime: not verified any more
                 reader = Raw(v.port, rcvbuf=4096)
                 reader.send(b"GET %s HTTP/1.1\r\nHost: x\r\n\r\n"
                             % path[len(v.dir):].encode())

@@ -1,11 +1,12 @@
 """Checks that `larder status`, /admin/status and the metrics say which failures a store survives."""
+import itertools
 import json
 import os
 import socket
 import subprocess
 import unittest
 
-from harness import SLOW, UNSHARE, fetch, poll, start_together
+from harness import SLOW, UNSHARE, fetch, placement, poll, start_together
 from masters import Masters, have_etcd
 from shards import Shards, ShardsTest
 
@@ -108,8 +109,13 @@ class SurvivesTest(ShardsTest):
 
     def test_keys_that_were_stored_before_the_zones_were_set(self):
         store = self.store([None] * 4, replicas=2)
-        self.fill(store, 60)
-        in_a = sum(store.places_with("/k%d" % n) == store.names()[:2] for n in range(60))
+        # Placement depends on the ports, and the note is in the plural only for two or more keys.
+        keys_in_a = (n for n in itertools.count()
+                     if set(placement("/k%d" % n, store.names(), 1)[:2]) == set(store.names()[:2]))
+        _, second_key = itertools.islice(keys_in_a, 2)
+        count = max(60, second_key + 1)
+        self.fill(store, count)
+        in_a = sum(store.places_with("/k%d" % n) == store.names()[:2] for n in range(count))
         # Zone b is full, so that repair cannot move the crowded keys yet.
         for volume, options in zip(store.volumes, (["a"], ["a"], ["b", "--reserve", "4000T"],
                                                    ["b", "--reserve", "4000T"]), strict=True):
