@@ -3,12 +3,16 @@ import json
 import os
 import pathlib
 import shutil
+import time
 import unittest
 
 from harness import SLOW, fetch, free_port, poll
 from shards import Shards, ShardsTest
 from timing import no_stalls, racing
 from tool_cases import BackupTest
+
+REGISTRATION_WAIT = 1.5  # The seconds for which a master without volumes waits for them to register.
+READ_WAIT = 1.9  # A read waits at least this many seconds for the volumes to confirm the index.
 
 
 class WrongIndexTest(BackupTest):
@@ -26,7 +30,24 @@ class WrongIndexTest(BackupTest):
             return status.startswith(b"writes and reads")
         poll("the status says that reads are refused", 30 * SLOW, says_so)
 
-    @no_stalls  # A master without volumes waits 1.5 seconds for them to register.
+    def start_empty(self, c, volumes):
+        """Starts a master with an empty index, and checks its first response. Returns False if the volumes
+        registered so late that the master was right to assume a new store."""
+        self.lose_index(c)
+        c.master = c.new_master(volumes=volumes)
+        began = time.monotonic()
+        c.start_master(ready=False)
+        response = fetch("GET", c.url + "/b/k")
+
+        if response.status == 404 and not volumes and time.monotonic() - began > REGISTRATION_WAIT:
+            poll("the volumes have registered", 10 * SLOW,
+                 lambda: len(c.admin("/admin/volumes")["volumes"]) == len(c.volumes))
+            c.catch_up()
+            return False
+        self.expect(response, 503)
+        return True
+
+    @no_stalls  # A stall lasts longer than REGISTRATION_WAIT.
     def test_empty_index(self):
         """From the first moment on, whether the volumes are on the command line or register themselves."""
         port = free_port()
@@ -39,9 +60,7 @@ class WrongIndexTest(BackupTest):
             poll("the volume has registered", 10 * SLOW,
                  lambda v=volume: "result=registered" in pathlib.Path(c.path(v.name + ".log")).read_text())
         for volumes in [], c.names():
-            self.lose_index(c)
-            c.master = c.new_master(volumes=volumes)
-            c.start_master(ready=False)
+            poll("the volumes register in time", 20 * SLOW, lambda v=volumes: self.start_empty(c, v))
             self.assert_reads_refused(c, "http://127.0.0.1:%d" % port)
 
     def test_empty_index_with_a_blank_volume(self):
@@ -84,7 +103,13 @@ class WrongIndexTest(BackupTest):
         c = self.new_cluster(volumes=1, start=False)
         c.volumes[0].start()
         c.start_master(ready=False)
-        self.expect(c.get("/k"), 404)
+
+        def read():
+            """Returns None if the read was refused only after the master's longest wait."""
+            began = time.monotonic()
+            response = c.get("/k")
+            return None if response.status == 503 and time.monotonic() - began > READ_WAIT else response
+        self.expect(poll("the volume confirms the index", 30 * SLOW, read), 404)
 
     def test_an_older_index_claims_no_minority(self):
         c = self.new_cluster(volumes=3, replicas=2)
