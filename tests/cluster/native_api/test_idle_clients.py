@@ -2,8 +2,9 @@
 import hashlib
 import time
 import unittest
+from pathlib import Path
 
-from harness import SLOW, ClusterTest, Raw, fetch
+from harness import SLOW, ClusterTest, Raw, fetch, file_path, poll
 
 MIB = 1024 * 1024
 PAUSE = 7  # A master would not wait this long for a volume server that accepts no data.
@@ -41,7 +42,7 @@ class PausesTest(ClusterTest):
             connection.send(chunk(value[half:]) + b"0\r\n\r\n" if chunked else value[half:])
             self.expect(connection.answer(), 201)
             connection.close()
-            self.assertEqual(self.cluster.get(key).body, value)
+            self.assertEqual(self.cluster.request("GET", key, query="relay").body, value)
             self.assertEqual(len(self.cluster.places_with(key)), 2)
 
     def test_an_upload_that_stands_still_for_too_long(self):
@@ -55,11 +56,15 @@ class PausesTest(ClusterTest):
     def test_a_reader_that_stands_still_for_too_long(self):
         volume = self.cluster.volumes[0]
         value = b"v" * (32 * MIB)
-        path = "/sv00/aa/bb/eXk="
-        self.expect(fetch("PUT", volume.url + path, value), 201)
+        path = file_path("/pause/large")
+        file = Path(volume.dir + path)
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_bytes(value)  # A PUT would time out if this process paused for a second.
+
         with Raw(volume.port, rcvbuf=4096) as connection:
             connection.send(b"GET %s HTTP/1.1\r\nHost: x\r\n\r\n" % path.encode())
-            time.sleep(5 * SLOW)
+            poll("the volume ends the download", 30 * SLOW,
+                 lambda: "the client stopped reading the response" in volume.log_text(), every=0.1)
             self.assertLess(len(connection.answer().body), len(value))
 
 
