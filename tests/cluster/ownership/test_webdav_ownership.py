@@ -136,10 +136,18 @@ class PlainOwnersTest(ClusterTest):
         """A master that was paused finds that another master has claimed the volume, and leaves it alone."""
         c = self.nginx_cluster(volumes=1)
         self.fill(c, "v")
-        c.master.pause()
+
+        def is_just_renewed():
+            return time.time() - os.path.getmtime(owner_file(c.volumes[0])) < 0.5
+
+        # A renewal in progress would overwrite the other master's claim. Renewals are a second apart.
+        def pause_between_renewals():
+            c.master.resume()
+            poll("the master renews its claim", 20 * SLOW, is_just_renewed)
+            c.master.pause()
+            return is_just_renewed()
         try:
-            for _ in range(2):  # Let nginx finish a renewal of the owner file that the master has sent.
-                fetch("GET", c.volumes[0].url + "/")
+            poll("the master pauses between two renewals", 30 * SLOW, pause_between_renewals)
             os.remove(owner_file(c.volumes[0]))
             second = self.master_beside(c, c.path("other"))
             poll("the other has it", 20 * SLOW,
