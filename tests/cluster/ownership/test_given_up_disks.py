@@ -118,7 +118,8 @@ class GivenUpTest(HealingTest, BackupTest):
         stop, _, replace, start = procedures.steps(page, heading)[1]
         procedures.run(c, page, heading, {"DIR": lost.dir},
                        {stop: lost.stop, replace: lambda: None, start: start_empty}, findings=True)
-        self.run_tool(c, 0, "status")
+        # The master may have counted during the repair, and counts again only after a pause.
+        poll("the status succeeds", 30 * SLOW, lambda: c.larder("status").returncode == 0, every=0.2)
         self.wait_healed(c, self.values, 3)
 
 

@@ -180,6 +180,8 @@ class Replicas(LossTest, LockTest):
         c.master.stop()
         c.master.argv = from_release(programs, c.master.argv)
         c.start_master()
+        poll("the master has counted its objects", 30 * SLOW,
+             lambda: c.admin("/admin/status")["census"]["whole"])
         self.assertIn("no available replica", run(self, c, 1, "status"))
         self.assertIn("too old", run(self, c, 1, "lost", "--acknowledge", "/lost"))
         self.recover(c, c.volumes[0])
