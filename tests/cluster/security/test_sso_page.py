@@ -42,6 +42,8 @@ class Page(SsoPageTest):
 
     def test_sign_in_to_the_console(self):
         self.follow(blocks("Sign in to the console"))
+        self.store.until("the master knows the issuer",
+                         lambda: self.store.admin("oidc").get("authorization_url"))
         self.assertIn("Single sign-on failed", Person(self.issuer, "readwrite").arrival)
         editor, admin = (Person(self.issuer, group) for group in ("photo-editors", "storage-admins"))
         self.assertIn("`%s`" % editor.callback.partition("?")[0], self.localize(TEXT))
