@@ -98,8 +98,8 @@ class CertificateTest(unittest.TestCase):
         self.shell(f"{NEW_KEY} -subj /CN=ca -out ca.crt -keyout ca.key")
         self.certify("config", "DNS:storage", "-CA ca.crt -CAkey ca.key -addext basicConstraints=CA:FALSE")
         self.serve("--config-dir config", "https://storage", "--cacert ca.crt")
-        # Both starts have copied a key.
-        self.assertEqual(self.shell("grep -rl 'PRIVATE KEY' data log /dev/shm | xargs stat -c '%a %u %m'"),
+        # Both starts have copied a key. With -s, grep ignores temporary files that vanish meanwhile.
+        self.assertEqual(self.shell("grep -rls 'PRIVATE KEY' data log /dev/shm | xargs stat -c '%a %u %m'"),
                          "600 900 /dev/shm\n")
 
         self.certify("local", "DNS:localhost")
