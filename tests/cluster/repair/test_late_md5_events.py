@@ -1,25 +1,39 @@
 """A pending MD5 is completed on every replica after a shard move, a change of leader or a drain."""
 import unittest
 
+from depositing import SecretMasters
 from harness import SLOW, free_port, poll
 from late_md5 import MD5, EventTest
 from masters import Masters, MastersTest, have_etcd
-from s3 import endpoint_of, with_endpoint
+from s3 import MIB, endpoint_of, with_endpoint
 from shards import ShardsTest, owner
-from timing import races, racing, real_timeouts
+from timing import races, racing
 
 
-class ShardMoveTest(EventTest, ShardsTest):
-    @races  # The janitor postpones the MD5s only for a limited time.
+class PostponingTest(EventTest):
+    def postpone_md5s(self, c, key):
+        """Begins a large upload, and returns its connection. While that is open, the janitor of the key's
+        shard leaves MD5s pending for ten minutes. keep_busy() achieves 15 seconds at most."""
+        upload = self.held(key, bytes(MIB))
+        poll("the upload has begun", 20 * SLOW, lambda: self.work(c, key))
+        return upload
+
+
+class ShardMoveTest(PostponingTest, ShardsTest):
+    def keys_of(self, shard):
+        return (key for key in map((self.b + "/k{:02}").format, range(99)) if owner(key, [1, 2]) == shard)
+
+    @races  # Until the new shard has an upload, it postpones the MD5s only for a limited time.
     def test_a_shard_joins_and_leaves(self):
         c = self.new_store(**with_endpoint(volumes=2))
         self.enter(c.master)
         second = c.new_shard([])
-        busy = [self.keep_busy(master) for master in (c.master, second)]
-        names = [name for name in map("k{:02}".format, range(99)) if owner(self.b + "/" + name, [1, 2]) == 2]
-        requested, returning = keys = [self.pending(c, name) for name in names[:2]]
+        busy, moving = self.keep_busy(second), self.keys_of(2)
+        uploads = [self.postpone_md5s(c, next(self.keys_of(1)))]
+        requested, returning = keys = [self.pending(c, next(moving).rpartition("/")[2]) for _ in range(2)]
         second.start()
         c.wait_settled()
+        uploads.append(self.postpone_md5s(c, next(moving)))
         for key in keys:
             self.assertIn(key, c.own_keys(second))
             self.assertNotIn(key, c.own_keys(c.master))
@@ -29,33 +43,36 @@ class ShardMoveTest(EventTest, ShardsTest):
         c.remove(second)
         self.assertIn(returning, c.own_keys(c.master))
         self.assert_pending_everywhere(c, returning)
-        for event in busy:
-            event.set()
+        busy.set()
+        for upload in uploads:
+            upload.close()
         for key in keys:
             self.assert_intact(c, key)
         self.tool(c, "verify", "--deep")
 
 
 class MastersWithS3(Masters):
+    end_lease = SecretMasters.end_lease
+
     def add_master(self, options=None, volumes=None):
         return super().add_master([*self.master_options, "--s3", str(free_port())], volumes)
 
 
 @unittest.skipUnless(have_etcd(), "needs etcd")
-@real_timeouts
-class LeaderChangeTest(EventTest, MastersTest):
+class LeaderChangeTest(PostponingTest, MastersTest):
     cluster_class = MastersWithS3
 
     def test_the_leader_is_killed(self):
         c = self.new_masters(masters=2, volumes=2, subvolumes=2)
         old, new = c.writer(), c.followers()[0]
         self.enter(old)
-        self.keep_busy(old)
         self.keep_busy(new)
         c.url = old.url
+        self.postpone_md5s(c, self.b + "/unfinished")
         key = self.pending(c)
         old.kill()
         self.assertEqual(self.stored_md5s(c, key), [None, None])
+        c.end_lease(old)
         self.assertIs(c.writer(), new)
         c.url, self.s3 = new.url, endpoint_of(new)
         with racing():
@@ -68,14 +85,16 @@ class LeaderChangeTest(EventTest, MastersTest):
         self.tool(c, "verify", "--deep")
 
 
-class DrainTest(EventTest):
+class DrainTest(PostponingTest):
     def test_a_volume_with_a_replica_is_drained(self):
         c = self.store(volumes=3, replicas=2)
         self.keep_busy(c.master)
+        upload = self.postpone_md5s(c, self.b + "/unfinished")
         key = self.pending(c)
         volume = c.volume_of(self.work(c, key)["volumes"][0])
         self.assert_pending_everywhere(c, key)
         self.tool(c, "drain", "--no-wait", volume.address)
+        upload.close()
         poll("the volume has no files", 20 * SLOW, lambda: not c.files(volume))
         self.assert_intact(c, key)
         self.tool(c, "verify", "--deep")
