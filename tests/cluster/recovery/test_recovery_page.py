@@ -7,7 +7,7 @@ import procedures
 from harness import key_of_path, poll
 from masters import have_etcd
 from shards import Groups, ShardsTest
-from timing import racing, real_timeouts
+from timing import racing
 
 PAGE = "tools/manual/larder-recovery.7.md"
 SERVICES = "tools/manual/larder-services.7.md"
@@ -106,7 +106,6 @@ class RecoveryPageTest(ShardsTest):
         self.confirm(store)
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
-    @real_timeouts
     def test_cluster(self):
         store = self.used_store(1, kind=Groups, masters=2, etcds=1)
         first, second = store.masters
