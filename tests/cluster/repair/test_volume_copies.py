@@ -190,7 +190,7 @@ class FallbackTest(CopyTest):
         c.start_master()
         self.enter(c.master)
         self.ok(self.s3.copy(self.source(), self.b + "/copy"))
-        self.assertIn(FALLBACK, c.master.log_text())
+        poll("the fallback is logged", 30 * SLOW, lambda: FALLBACK in c.master.log_text())
         c.wait_idle()
         self.expect_replicas(c, self.b + "/copy")
 

@@ -49,6 +49,7 @@ class AutomaticReloadTest(ClusterTest):
         path.unlink()
         self.wait_metric([c.master], "credentials_reload_failed", 1)
         self.assertIn(b"credentials file could not be reloaded", fetch("GET", c.url + "/admin/ready").body)
+        poll("the failure is logged", 10 * SLOW, lambda: "No such file" in c.master.log_text())
         time.sleep(QUIET)  # A repeated attempt would be logged in this time.
         self.assertEqual(c.master.log_text().count("No such file"), 1)
         self.assertEqual(status("app", "/app/a"), 404)
