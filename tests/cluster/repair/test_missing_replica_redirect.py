@@ -55,9 +55,14 @@ class MasterTest(MastersTest):
         url, _ = lose(c, c.volumes[0], "/k")
         frozen.pause()
         self.addCleanup(frozen.resume)
-        poll("readers are sent to the other", 20 * SLOW, lambda: fetch(
-            "GET", url, follow=False).headers.get("location", "").startswith(other.url + "/k"))
-        self.assertEqual(fetch("GET", url, timeout=10 * SLOW).body, b"value")
+
+        def redirect_to_other():
+            location = fetch("GET", url, follow=False).headers.get("location", "")
+            return location.startswith(other.url + "/k") and location
+
+        # Follow this redirect, because the next may name the frozen master if a health check is late.
+        location = poll("readers are sent to the other", 20 * SLOW, redirect_to_other)
+        self.assertEqual(fetch("GET", location).body, b"value")
 
 
 if __name__ == "__main__":
