@@ -17,6 +17,7 @@ class LogSwitchTest(SeveralTest):
     def begin(self, kind):
         self.disks, self.keys = disks_for(self, kind), []
         self.store = self.new_several(masters=1, etcds=1, volumes=1, replicas=1, place=self.disks.place,
+                                      master_options=["--session-ttl", "60s"],
                                       etcd_folders={"etcd1": self.disks.place("etcd1", "512M")})
         self.master = self.store.writer()
 
@@ -45,12 +46,19 @@ class LogSwitchTest(SeveralTest):
     def wait_trimmed(self):
         poll("etcd's log is empty", 60, lambda: self.store.log_keys() == 0)
 
+    def end_leases(self):
+        """Ends the lease of the master that lost power. A short lease could also end during a PUT."""
+        for lease in self.store.etcd("lease/leases")[1].get("leases", ()):
+            self.store.etcd("lease/revoke", ID=lease["ID"])
+
     def survive(self, logs):
         self.assertEqual(len(self.files("*.log")), logs)
         self.disks.power_off(self.store.servers(), random.Random(means.seed()))
         for name in self.files("*.ldb"):
             if not os.path.isfile(name):
                 os.unlink(name)
+        self.store.start_etcds()
+        self.end_leases()
         self.store.start_again()
         self.store.writer(60)
         self.store.wait_master_ready()
