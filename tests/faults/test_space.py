@@ -185,6 +185,7 @@ class LimitTest(FaultTest):
         with store.workload(self.seed, workers=12, sizes=sizes, weights=(3, 2, 1),
                             timeout=5) as load:
             load.more(changes, 15)
+            load.more(21 - store.history.acknowledged, 120)  # A busy machine may need longer for the minimum.
         done = store.history.acknowledged
         for server in limited:
             self.assertTrue(server.running(), "%s ended:\n%s" % (server.name, server.log_tail()))

@@ -285,7 +285,8 @@ class Guards(SocketTest):
 
 class AbandonedWrites(SocketTest):
     # With one event loop, the master sends the second write on the connection of the first.
-    ONE_LOOP = ["--threads=1", "--voltimeout=3s"]
+    # The test must send that write and see it in the socket before the master gives the volume up.
+    ONE_LOOP = ["--threads=1", "--voltimeout=15s"]
 
     def test_a_write_in_the_backlog_is_dropped_if_its_client_has_left(self):
         self.start()
