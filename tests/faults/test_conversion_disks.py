@@ -47,10 +47,13 @@ class ConversionDisksTest(ConversionTest):
             wait_labels(c, key, labels_of("2+1"))
         poll("no disk is full", 30 * SLOW, lambda: reported(c, "state") == {"up"})
 
-        for volume in c.volumes:  # A tenth of each disk is more than 5 MiB.
-            with open(volume.dir + "/../filler", "ab") as file:
-                file.write(bytes(shutil.disk_usage(volume.dir).free - (5 << 20)))
-        poll("the free space has been measured", 30 * SLOW, lambda: max(reported(c, "free")) <= 5 << 20)
+        def fill():
+            """A volume server frees a block whenever it has replaced one of its own files."""
+            for volume in c.volumes:  # A tenth of each disk is more than 5 MiB.
+                with open(volume.dir + "/../filler", "ab") as file:
+                    file.write(bytes(max(0, shutil.disk_usage(volume.dir).free - (5 << 20))))
+            return max(reported(c, "free")) <= 5 << 20
+        poll("the free space has been measured", 30 * SLOW, fill, every=0.1)
         self.restart_with(c, "--erasure", "off")
         self.assertIn("less than a tenth", self.run_tool(c, 1, "rebalance").stderr.decode())
         for key in keys:

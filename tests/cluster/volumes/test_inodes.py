@@ -32,7 +32,9 @@ class Inodes(ClusterTest):
         poll("no directory is empty", 30 * SLOW, lambda: not self.empty_directories())
 
     def use_inodes(self, percent):
-        for number in range(os.statvfs(self.disk).f_favail - INODES * (100 - percent) // 100):
+        """Uses a few inodes more, because the count may include a temporary file of the volume server."""
+        left = INODES * (100 - percent) // 100 - 4
+        for number in range(os.statvfs(self.disk).f_favail - left):
             (self.disk / f"other-{percent}-{number}").touch()
 
     def cycle(self, key):
