@@ -60,6 +60,7 @@ class DisksTest(unittest.TestCase):
         answer = json.loads(fetch("GET", self.volume.url + "/admin/health").body)
         self.assertEqual({name: sub.get("attributes") for name, sub in answer["subvolumes"].items()},
                          {"": None, "sv00": False, "sv01": False, "sv02": None})
+        poll("it is logged", 10 * SLOW, lambda: "has no extended attributes" in self.volume.log_text())
         self.assertEqual(self.volume.log_text().count("has no extended attributes"), 1)
 
     def test_disks_that_hang(self):
