@@ -11,7 +11,7 @@ from tempfile import TemporaryDirectory
 from access import file_with
 from console import Console
 from console_user import User, text_of
-from harness import ClusterTest, build_release, fetch, from_release
+from harness import SLOW, ClusterTest, build_release, fetch, from_release, poll
 from masters import MastersTest, have_etcd
 from shards import ShardsTest
 
@@ -46,6 +46,8 @@ class Decisions:
     def test_existing_keys_protection_and_quotas(self):
         self.begin("--protect")
         self.larder("bucket", "small", "--create", "--quota", "1K")
+        poll("the quota is in force", 30 * SLOW,
+             lambda: "small" in self.cluster.admin("/admin/totals?quotas")["quotas"])
         self.patiently(lambda: self.cluster.put("/small/a", "x"), 201)
         folder = self.enterContext(TemporaryDirectory())
         Path(folder, "a").write_text("x")

@@ -2,12 +2,12 @@
 
 import json
 
-from harness import build_release
+from harness import SLOW, build_release, fetch, poll
 from imported_users import policy, statement
 from importing import LOCK, WITH_LOCK, ImportTest, hold, retention, tagging
 from kinds import set_tags
 from s3 import PART, endpoint_of, text, with_endpoint
-from s3_stores import ANN, ROOT, S3Masters, ShardedS3Test, credentials
+from s3_stores import ANN, ROOT, S3Masters, ShardedS3Test, basic, credentials
 
 RELEASE = "bcd1197c"
 LEAVE = "--leave-locked-versions"
@@ -23,6 +23,13 @@ class Again(ImportTest, ShardedS3Test):
         store = self.new_cluster(**with_endpoint(*options, volumes=1))
         self.s3, self.master_url = endpoint_of(store.master, account=account), store.url
         return store
+
+    def await_quota(self):
+        """The master admits every write until it has counted the bucket's bytes."""
+        def is_counted():
+            response = self.ok(fetch("GET", self.master_url + "/admin/totals?quotas", None, basic(ROOT)))
+            return "vault" in json.loads(response.body)["quotas"]
+        poll("the quota is in force", 30 * SLOW, is_counted)
 
     def check_changes_in_place(self, **first_run):
         keys = ["/vault/small", "/vault/parts"]
@@ -177,6 +184,7 @@ class Again(ImportTest, ShardedS3Test):
         self.restrict_source("GetObject", "vault/private")()
         self.give("/vault", b"<BucketQuota><Bytes>10</Bytes></BucketQuota>", quota="")
         self.run_import()
+        self.await_quota()
         self.give("/vault", b"<BucketQuota><Bytes>1000</Bytes></BucketQuota>", quota="")
         self.give("/vault/key", b"x" * 100)
         self.run_import("--replace-settings", url=self.relay(list_instead), status=1, copied=0)
@@ -246,6 +254,7 @@ class Again(ImportTest, ShardedS3Test):
         self.destination()
         self.give("/vault", b"<BucketQuota><Bytes>10</Bytes></BucketQuota>", quota="")
         self.run_import()
+        self.await_quota()
         self.give("/vault", b"<BucketQuota><Bytes>1000</Bytes></BucketQuota>", quota="")
         self.give("/vault/key", b"x" * 100)
         self.run_import(status=1, copied=0)
