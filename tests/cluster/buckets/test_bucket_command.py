@@ -295,6 +295,7 @@ class OldMasterTest(BucketCommandTest):
         for server in (*self.cluster.volumes, self.cluster.master):
             server.argv = from_release(earlier, server.argv)
             server.start()
+        self.cluster.wait_master_ready()
         for args in ((), ("photos", "--create", "--versioning", "on")):
             self.assertIn("master is too old", self.bucket(*args, status=1))
         self.expect(self.cluster.put("/photos/a", "data"), 201)
