@@ -43,7 +43,8 @@ class ReadmeTest(CloneTest):
     def test_add_volume(self):
         [request] = re.findall(r"`(curl .*/add-volume)`", self.sections[GROW])
         said = self.apart(TERMINAL + """
-            start tools/start.sh
+            echo 'voltimeout = 60s' >~/master.conf  # The response differs if a health check times out.
+            start tools/start.sh --master-config ~/master.conf
             bin/larder-volume --dir ~/disk2 --port 3010 2>/dev/null & volume=$!
             until curl -s -o /dev/null localhost:3010; do kill -0 $volume; sleep 0.05; done
             """ + request.replace("HOST:PORT", "localhost:3010") + "; stop; kill $volume")
