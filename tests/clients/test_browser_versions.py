@@ -35,5 +35,6 @@ class BrowserVersionTest(S3Test):
 
         browser.do("url", url=f"{console.url}/keys?prefix={self.b}/")
         browser.choose("Bucket settings")
+        browser.shows("Browse objects")
         browser.choose("Versioning")
         browser.shows("Status: Enabled")
