@@ -70,6 +70,9 @@ class CodedShrinking(OrchestratedTest):
         *_, third = self.lose_a_disk()
         third.arguments, third.options = ["a"], ["--erasure", "3+2"]
         self.restart(third)
+        for machine in self.pods:  # The masters restart in turn, and the last may do so after the conversion.
+            machine.until(f"{machine.host} uses the new code",
+                          lambda m=machine: status(m).get("erasure", {}).get("code") == "3+2")
         self.await_fragments([2, 2, 1])
         self.assert_safe()
 
