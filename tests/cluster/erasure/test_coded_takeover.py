@@ -16,8 +16,12 @@ class Takeover(FailoverTest):
     def test_an_object_is_lost_until_an_old_disk_is_copied(self):
         first, _, survivor = machines = self.start_cluster()
         self.stored |= self.fill(first, {"/large": content(1)})
-        survivor.until("the object is converted", lambda: first.request("REBALANCE", "/large")
-                       and "labels" in json.loads(survivor.request("GET", "/large?record").body))
+
+        def is_converted():
+            first.request("REBALANCE", "/large")
+            response = survivor.request("GET", "/large?record")
+            return self.expect(response, 200, 503).status == 200 and "labels" in json.loads(response.body)
+        survivor.until("the object is converted", is_converted)
         for machine in machines:
             machine.stop(signal.SIGKILL)
         for machine in machines:  # The replicas would stay for the grace period.
