@@ -58,8 +58,9 @@ class WhoDeleted(FailoverTest):
         self.assertEqual(self.deletions(machines, "cat.jpg"), [("admin", client)] * 2)
         self.assertEqual(self.deletions(machines, "0"), [("admin", client)])
 
-        traffic = json.loads(third.request("GET", "/admin/traffic").body)
-        self.assertEqual([gap["master"] for gap in traffic["missing"]], [address])
+        # A master that takes two seconds to respond is also reported as missing.
+        third.until("only the former leader's traffic is missing",
+                    lambda: [gap["master"] for gap in third.admin("traffic")["missing"]] == [address])
 
         # Without a quorum, a deletion fails before its permission is checked.
         self.soon(lambda: Endpoint(third.settings["s3"], reader).delete("/photos/2"), 403)
