@@ -1,4 +1,5 @@
 """Machines that return with an old past do not undo what the store has done since."""
+import itertools
 import json
 import shutil
 import signal
@@ -50,7 +51,13 @@ class Returns(FailoverTest):
         first, second, third = self.start_cluster(*machines)
         third.stop()
         self.assert_serves(first)
-        first.until("the write is acknowledged", lambda: first.request("PUT", "/last", b"last").status == 201)
+        keys = map("/last{}".format, itertools.count())
+
+        def write():
+            """Uses a new key each time, because a failed attempt changes the name of the key's next file."""
+            key = next(keys)
+            return first.request("PUT", key, b"last").status == 201 and key
+        last = first.until("the write is acknowledged", write)
         for machine in (first, second):
             machine.stop(signal.SIGKILL)
         third.run("a", "--sole-master", "--replicas", "1", "--setup-only")
@@ -62,7 +69,7 @@ class Returns(FailoverTest):
         third.until("an audit has ended",
                     lambda: "unreferenced" in third.larder("scrub", "--wait", status=None))
         for machine in (first, second):
-            self.assertTrue(list(machine.top.glob("a/volume*" + file_path("/last"))), machine.host)
+            self.assertTrue(list(machine.top.glob("a/volume*" + file_path(last))), machine.host)
 
     @real_timeouts
     def test_after_a_takeover(self):
