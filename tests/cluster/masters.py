@@ -90,6 +90,12 @@ class Masters(Cluster):
         return int(self.etcd("kv/range", key=at[0], range_end=at[1], count_only=True)[1]
                    .get("count", 0))
 
+    def end_lease(self, master):
+        """Ends the lease of a master that was killed. A short lease could also end by accident."""
+        _, found = self.etcd("kv/range", key=base64_of(b"/larder/members/" + master.address.encode()))
+        for entry in found.get("kvs", ()):
+            self.etcd("lease/revoke", ID=entry["lease"])
+
     # --- masters ---
 
     def new_master(self, options=None, volumes=None):

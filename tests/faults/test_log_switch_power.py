@@ -46,11 +46,6 @@ class LogSwitchTest(SeveralTest):
     def wait_trimmed(self):
         poll("etcd's log is empty", 60, lambda: self.store.log_keys() == 0)
 
-    def end_leases(self):
-        """Ends the lease of the master that lost power. A short lease could also end during a PUT."""
-        for lease in self.store.etcd("lease/leases")[1].get("leases", ()):
-            self.store.etcd("lease/revoke", ID=lease["ID"])
-
     def survive(self, logs):
         self.assertEqual(len(self.files("*.log")), logs)
         self.disks.power_off(self.store.servers(), random.Random(means.seed()))
@@ -58,7 +53,7 @@ class LogSwitchTest(SeveralTest):
             if not os.path.isfile(name):
                 os.unlink(name)
         self.store.start_etcds()
-        self.end_leases()
+        self.store.end_lease(self.master)
         self.store.start_again()
         self.store.writer(60)
         self.store.wait_master_ready()

@@ -6,7 +6,7 @@ import random
 import http11
 from access import Secret
 from harness import SLOW, poll
-from masters import MastersTest, base64_of
+from masters import MastersTest
 from replicas import metric
 from s3 import S3Test, endpoint_of
 from s3_stores import S3Masters
@@ -46,12 +46,6 @@ class SecretMasters(S3Masters):
 
     def larder(self, *args, **options):
         return super().larder(*args, *SECRET.options, **options)
-
-    def end_lease(self, master):
-        """Ends the lease of a master that was killed. A short lease could also end by accident."""
-        _, found = self.etcd("kv/range", key=base64_of(b"/larder/members/" + master.address.encode()))
-        for entry in found.get("kvs", ()):
-            self.etcd("lease/revoke", ID=entry["lease"])
 
 
 class DepositTest(S3Test, MastersTest):
