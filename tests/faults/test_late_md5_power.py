@@ -17,7 +17,8 @@ class MasterPowerTest(EventTest):
         start_together(c.volumes)
         c.start_master()
         self.enter(c.master)
-        busy = self.keep_busy(c.master)
+        self.postpone_md5s(c)
+        busy = self.keep_busy(c.master)  # With TEST_CODED=1, the upload postpones nothing.
         key = self.b + "/k"
         # The power fails right after the response, before a later commit can sync the index.
         self.put_in_parts(key, PARTS)

@@ -465,14 +465,14 @@ class PendingMd5(UnknownTest, LateTest):
     def test_the_block_digest_verifies_the_file(self):
         c = self.one_replica()
         self.b = self.plain_bucket("/plain")
-        busy = self.keep_busy(c.master)
+        unfinished = self.postpone_md5s(c)
         key = self.pending(c)
         for name in "good", "bad":
             os.makedirs(os.path.dirname(c.path(name) + file_path(key)))
             copy = shutil.copy2(files_of(c, key)[0].path, c.path(name) + file_path(key))
             self.assertNotIn("user.larder.md5", os.listxattr(copy))
         flip_in_file(copy, 7)
-        busy.set()
+        unfinished.close()
         self.values[key] = WHOLE
         self.forget(key)
 

@@ -15,17 +15,16 @@ from watching import Watch
 
 
 class RequestTest(LateTest):
-    @no_stalls  # An MD5 stays pending for 15 seconds at most.
     def test_a_search_does_not_wait(self):
         c = self.store(volumes=1)
-        self.keep_busy(c.master)
+        self.postpone_md5s(c)
         key = self.pending(c)
         self.assertEqual(self.tool(c, "find", "--larger", "1M").split(), [key])
         self.assert_pending(c, key)
 
     def test_whatever_shows_the_md5_waits(self):
         c = self.store("--overwrite", volumes=1)
-        self.keep_busy(c.master)
+        self.postpone_md5s(c)
 
         def copy_in_s3(key):
             return text(self.ok(self.s3.copy(key, key + "2")), "ETag")
@@ -50,7 +49,7 @@ class RequestTest(LateTest):
 
     def test_s3_does_not_wait_and_watches_do(self):
         c = self.store(volumes=2)
-        self.keep_busy(c.master)
+        unfinished = self.postpone_md5s(c)
         first = Watch(c, "/nothing", read=False)
         since = int(first.fields["larder-sequence"])
         first.close()
@@ -65,6 +64,7 @@ class RequestTest(LateTest):
         poll("both events have arrived", 20 * SLOW, lambda: len(watch.events) == 2)
         self.assertEqual([(data["key"], '"%s"' % data["md5"]) for _, _, data in watch.events],
                          [(key, etag(WHOLE)), (key + "2", etag(b"later"))])
+        unfinished.close()
         self.assert_finished(c, key)
 
     def test_only_the_janitor_waits_for_a_large_upload(self):
@@ -81,7 +81,7 @@ class RequestTest(LateTest):
 
     def test_overwrite_and_delete(self):
         c = self.store(volumes=2)
-        busy = self.keep_busy(c.master)
+        unfinished = self.postpone_md5s(c)
         key = self.pending(c)
         self.ok(self.s3.put(key, b"small"))
         self.assertNotIn("md5_pending", c.record(key))
@@ -95,15 +95,16 @@ class RequestTest(LateTest):
             record = pool.submit(c.record, key)
             self.ok(self.s3.complete(key, upload, PARTS))
             self.assertIn('"%s"' % record.result()["md5"], (etag(PART * 2), etag(WHOLE)))
-        busy.set()
+        unfinished.close()
         self.assert_finished(c, key)
 
 
 class FailureTest(LateTest):
     def test_master_and_volume_are_killed(self):
         c = self.store(volumes=2)
-        busy = self.keep_busy(c.master)
+        self.postpone_md5s(c)
         key = self.pending(c)
+        busy = self.keep_busy(c.master)
         c.master.kill()
         with racing():  # The janitor postpones the MD5 only for a limited time.
             c.start_master()
@@ -117,7 +118,7 @@ class FailureTest(LateTest):
 
     def test_corrupt_and_lost_replicas(self):
         c = self.store(volumes=3, replicas=2)
-        busy = self.keep_busy(c.master)
+        unfinished = self.postpone_md5s(c)
         hopeless, corrupt = (self.pending(c, name) for name in ("hopeless", "corrupt"))
         for path in files_of(c, hopeless) + files_of(c, corrupt)[:1]:
             with open(path, "r+b") as file:
@@ -129,22 +130,23 @@ class FailureTest(LateTest):
         intact = self.pending(c, "intact")
         self.tool(c, "scrub", "--wait")
         self.assert_pending(c, intact)
+        unfinished.close()
         self.assert_finished(c, corrupt)
         self.assertEqual(c.record(intact)["md5"], MD5)
+        unfinished = self.postpone_md5s(c, self.b + "/unfinished2")
         lost = self.pending(c, "lost")
         volume = c.volume_of(self.work(c, lost)["volumes"][0])
         volume.kill()
         poll("the volume is removed", 20 * SLOW,
              lambda: c.larder("remove-volume", "--lost", "--yes", volume.address).returncode == 0)
-        busy.set()
+        unfinished.close()
         self.assert_finished(c, lost)
 
     def test_rebuild(self):
         c = self.store(volumes=2)
-        busy = self.keep_busy(c.master)
-        key = self.pending(c)
+        with self.postpone_md5s(c):
+            key = self.pending(c)
         c.master.stop()
-        busy.set()
         shutil.rmtree(c.path("index"))
         self.tool(c, "rebuild", "--db", c.path("index"), "--replicas", "2", "--subvolumes", "2",
                   "--volumes", ",".join(c.names()))
@@ -155,9 +157,10 @@ class FailureTest(LateTest):
 
     def test_restore(self):
         c = self.store(volumes=2)
+        with self.postpone_md5s(c):
+            key = self.pending(c)
+            self.tool(c, "backup", c.path("backup"))
         self.keep_busy(c.master)
-        key = self.pending(c)
-        self.tool(c, "backup", c.path("backup"))
         c.master.stop()
         shutil.rmtree(c.path("index"))
         self.tool(c, "restore", c.path("backup"), "--db", c.path("index"))
@@ -173,7 +176,7 @@ class ShardTest(LateTest, ShardsTest):
         c = self.new_store(**with_endpoint(volumes=1))
         other = c.join([])
         self.enter(c.master)
-        self.keep_busy(c.master)
+        self.postpone_md5s(c, c.key_of(other, self.b + "/unfinished"))
         key = c.key_of(other, self.b + "/k")
         self.put_in_parts(key, PARTS)
         self.assertEqual(c.at(c.master, "HEAD", key, query="relay").headers["content-md5"], MD5)
@@ -183,7 +186,7 @@ class ShardTest(LateTest, ShardsTest):
 
 @unittest.skipUnless(have_etcd(), "needs etcd")
 class FollowerTest(LateTest, MastersTest):
-    @no_stalls  # An MD5 stays pending for 15 seconds at most.
+    @no_stalls  # The test limits the duration of a request.
     def test_a_follower_asks_the_leader(self):
         c = self.new_masters(masters=2, etcds=1, volumes=1)
         leader, follower = c.writer(), c.followers()[0]
@@ -195,11 +198,11 @@ class FollowerTest(LateTest, MastersTest):
         leader.start()
         c.wait_master_ready()
         self.enter(follower)
-        self.keep_busy(follower)
+        self.postpone_md5s(c)
         key = self.pending(c)
         began = time.monotonic()
         self.assertEqual(c.get_at(leader, key, follow=False).headers["content-md5"], MD5)
-        self.assertLess(time.monotonic() - began, 12, "the janitor computed the MD5")
+        self.assertLess(time.monotonic() - began, 12, "the follower did not ask the leader at once")
 
 
 if __name__ == "__main__":

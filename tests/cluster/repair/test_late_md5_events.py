@@ -1,25 +1,15 @@
 """A pending MD5 is completed on every replica after a shard move, a change of leader or a drain."""
 import unittest
 
-from depositing import SecretMasters
 from harness import SLOW, free_port, poll
 from late_md5 import MD5, EventTest
 from masters import Masters, MastersTest, have_etcd
-from s3 import MIB, endpoint_of, with_endpoint
+from s3 import endpoint_of, with_endpoint
 from shards import ShardsTest, owner
 from timing import races, racing
 
 
-class PostponingTest(EventTest):
-    def postpone_md5s(self, c, key):
-        """Begins a large upload, and returns its connection. While that is open, the janitor of the key's
-        shard leaves MD5s pending for ten minutes. keep_busy() achieves 15 seconds at most."""
-        upload = self.held(key, bytes(MIB))
-        poll("the upload has begun", 20 * SLOW, lambda: self.work(c, key))
-        return upload
-
-
-class ShardMoveTest(PostponingTest, ShardsTest):
+class ShardMoveTest(EventTest, ShardsTest):
     def keys_of(self, shard):
         return (key for key in map((self.b + "/k{:02}").format, range(99)) if owner(key, [1, 2]) == shard)
 
@@ -52,14 +42,12 @@ class ShardMoveTest(PostponingTest, ShardsTest):
 
 
 class MastersWithS3(Masters):
-    end_lease = SecretMasters.end_lease
-
     def add_master(self, options=None, volumes=None):
         return super().add_master([*self.master_options, "--s3", str(free_port())], volumes)
 
 
 @unittest.skipUnless(have_etcd(), "needs etcd")
-class LeaderChangeTest(PostponingTest, MastersTest):
+class LeaderChangeTest(EventTest, MastersTest):
     cluster_class = MastersWithS3
 
     def test_the_leader_is_killed(self):
@@ -68,7 +56,7 @@ class LeaderChangeTest(PostponingTest, MastersTest):
         self.enter(old)
         self.keep_busy(new)
         c.url = old.url
-        self.postpone_md5s(c, self.b + "/unfinished")
+        self.postpone_md5s(c)
         key = self.pending(c)
         old.kill()
         self.assertEqual(self.stored_md5s(c, key), [None, None])
@@ -85,11 +73,10 @@ class LeaderChangeTest(PostponingTest, MastersTest):
         self.tool(c, "verify", "--deep")
 
 
-class DrainTest(PostponingTest):
+class DrainTest(EventTest):
     def test_a_volume_with_a_replica_is_drained(self):
         c = self.store(volumes=3, replicas=2)
-        self.keep_busy(c.master)
-        upload = self.postpone_md5s(c, self.b + "/unfinished")
+        upload = self.postpone_md5s(c)
         key = self.pending(c)
         volume = c.volume_of(self.work(c, key)["volumes"][0])
         self.assert_pending_everywhere(c, key)

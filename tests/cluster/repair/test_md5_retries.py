@@ -9,14 +9,14 @@ from s3 import files_of
 class RetryTest(LateTest):
     def test_many_failing_keys(self):
         c = self.store(volumes=1)
-        busy = self.keep_busy(c.master)
+        unfinished = self.postpone_md5s(c)
         # There are more of these keys than the master has jobs, and the janitor reaches them first.
         for number in range(70):
             key = "%s/lost-%02d" % (self.b, number)
             self.put_in_parts(key, PARTS)
             os.unlink(files_of(c, key)[0])
         key = self.pending(c, "the-last")
-        busy.set()
+        unfinished.close()
         self.assert_finished(c, key, replicas=1)
         self.assert_pending(c, self.b + "/lost-69")
 

@@ -3,7 +3,7 @@ import os
 import threading
 
 from harness import SLOW, fetch, md5, poll
-from s3 import PART, S3Test, etag, files_of, joined_etag, text
+from s3 import MIB, PART, S3Test, etag, files_of, joined_etag, text
 
 PARTS = [PART, PART[:3 << 20] + b"the end"]
 WHOLE = b"".join(PARTS)
@@ -11,8 +11,18 @@ MD5 = etag(WHOLE).strip('"')
 
 
 class LateTest(S3Test):
+    def postpone_md5s(self, c, key=None):
+        """Begins a large upload, and returns its connection. While that is open, the janitor of the key's
+        shard leaves MD5s pending for ten minutes, unless the store has an erasure code."""
+        key = key or self.b + "/unfinished"
+        upload = self.held(key, bytes(MIB))
+        poll("the upload has begun", 20 * SLOW, lambda: self.work(c, key))
+        return upload
+
     def keep_busy(self, server):
-        """Sends requests until the returned event is set, which makes the janitor leave MD5s pending."""
+        """Sends requests until the returned event is set. The janitor then leaves MD5s pending for up to
+        15 seconds, unless the test is paused. Use this only if postpone_md5s() cannot work, for example
+        while a master starts."""
         stop = threading.Event()
 
         def send():

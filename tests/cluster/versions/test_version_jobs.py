@@ -154,7 +154,7 @@ class RepairTest(JobTest, LateTest):
     def test_a_version_with_a_pending_md5_becomes_noncurrent(self):
         c = self.store(volumes=2)
         self.set_versioning()
-        busy = self.keep_busy(c.master)
+        unfinished = self.postpone_md5s(c)
         keys, versions = [self.b + "/asked", self.b + "/left"], []
         for key in keys:
             versions.append(self.note(key, self.put_in_parts(key, PARTS), WHOLE))
@@ -162,7 +162,7 @@ class RepairTest(JobTest, LateTest):
             self.write(key, b"newer")
         response = c.request("GET", keys[0], query="versionId=" + versions[0], follow=False)
         self.assertEqual(response.headers["content-md5"], MD5)
-        busy.set()
+        unfinished.close()
         c.wait_idle()
         for path in files_by_version(c, keys[1])[versions[1]]:
             volume = next(v for v in c.volumes if path.startswith(v.dir + "/"))
