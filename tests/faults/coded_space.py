@@ -14,6 +14,14 @@ def free_space(volume):
     return shutil.disk_usage(volume.dir).free
 
 
+def fill_to(volume, free):
+    """Extends a file beside the volume's directory until the disk has at most `free` bytes left."""
+    excess = free_space(volume) - free
+    if excess > 0:
+        with open(volume.dir + "/../filler", "ab") as file:
+            os.posix_fallocate(file.fileno(), file.tell(), excess)
+
+
 class CodedSpaceTest(ConversionTest):
     def small_store(self, reserve, *master_options, **options):
         """Starts a 2+1 store whose job is paused, with a file system for each volume."""
@@ -26,11 +34,11 @@ class CodedSpaceTest(ConversionTest):
 
     def leave_free(self, c, free, *volumes):
         """Fills the volumes' disks with another file, and waits until the master knows."""
-        for volume in volumes:
-            with open(volume.dir + "/../filler", "ab") as file:
-                os.sync()
-                os.posix_fallocate(file.fileno(), file.tell(), free_space(volume) - free)
-        names = {volume.address for volume in volumes}
-        poll("the free space has been measured", 30 * SLOW, lambda: all(
-            entry["free"] <= free
-            for entry in c.admin("/admin/volumes")["volumes"] if entry["name"] in names))
+        def fill_and_check():
+            """A volume server frees a block whenever it has replaced one of its own files."""
+            for volume in volumes:
+                fill_to(volume, free)
+            reported = {entry["name"]: entry["free"] for entry in c.admin("/admin/volumes")["volumes"]}
+            return all(reported[volume.address] <= free for volume in volumes)
+        os.sync()
+        poll("the free space has been measured", 30 * SLOW, fill_and_check, every=0.1)

@@ -3,8 +3,8 @@ import random
 import shutil
 
 import means
+from coded_space import CodedSpaceTest
 from coding import content, labels_in_record, labels_of, wait_labels
-from converting import ConversionTest
 from harness import SLOW, poll, start_together
 from power import disks_for
 
@@ -15,7 +15,7 @@ def reported(c, member):
             for disk in volume["subvolumes"].values()}
 
 
-class ConversionDisksTest(ConversionTest):
+class ConversionDisksTest(CodedSpaceTest):
     def test_the_power_fails_after_each_step(self):
         disks = disks_for(self, "ext4")
         c = self.relayed_store("--orphan-after", "1ms", place=disks.place, volume_options=["--reserve", "1M"])
@@ -47,13 +47,7 @@ class ConversionDisksTest(ConversionTest):
             wait_labels(c, key, labels_of("2+1"))
         poll("no disk is full", 30 * SLOW, lambda: reported(c, "state") == {"up"})
 
-        def fill():
-            """A volume server frees a block whenever it has replaced one of its own files."""
-            for volume in c.volumes:  # A tenth of each disk is more than 5 MiB.
-                with open(volume.dir + "/../filler", "ab") as file:
-                    file.write(bytes(max(0, shutil.disk_usage(volume.dir).free - (5 << 20))))
-            return max(reported(c, "free")) <= 5 << 20
-        poll("the free space has been measured", 30 * SLOW, fill, every=0.1)
+        self.leave_free(c, 5 << 20, *c.volumes)  # A tenth of each disk is more than 5 MiB.
         self.restart_with(c, "--erasure", "off")
         self.assertIn("less than a tenth", self.run_tool(c, 1, "rebalance").stderr.decode())
         for key in keys:
