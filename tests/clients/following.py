@@ -50,7 +50,8 @@ class Follower:
         self.wait("the stamp is updated", lambda: self.stamped() >= moment)
 
     def wait_for_change(self, change):
-        """Makes a change, and waits until the stamp vouches for it and for all earlier ones."""
+        """Makes a change twice, and waits until the stamp vouches for the first call and for all earlier
+        changes. The target may still lack the result of the second call."""
         change()
         moment = time.time()
         change()  # The first event may have arrived before `moment`.
@@ -109,7 +110,8 @@ class FollowCase(S3Test, ShardsTest):
         self.expect(self.s3.delete(f"/photos/churn/{round_number}"), 204)
 
     def catch_up(self, follower):
-        follower.wait_for_change(lambda: self.put("churn/last"))
+        value = os.urandom(8)
+        follower.wait_for_change(lambda: self.put("churn/last", value))
 
     def expect_equal(self, follower):
         self.catch_up(follower)
