@@ -61,16 +61,23 @@ refuses()
 }
 
 # killed POINT COMMAND...: kills the command before or after a verb of systemctl, as in "before stop".
-# Any other POINT is the beginning of a line of output.
+# Any other POINT is the beginning of a line of output. After that line, the command cannot get past its
+# next call of systemctl, which waits for the lock on KILL_LOG (see PROGRAM in machines.py).
 killed()
 {
-    KILL_AT=$1 python3 - "$@" <<'END'
-import signal, subprocess, sys
-command = subprocess.Popen(sys.argv[2:], stderr=subprocess.PIPE, text=True)
-for line in command.stderr:
-    print(line, end="", flush=True)
-    if line.startswith(sys.argv[1]):
+    KILL_AT=$1 KILL_LOG=$(mktemp "$TOP/killed.XXXX") python3 - "$@" <<'END'
+import fcntl, os, signal, subprocess, sys, time
+log, said = open(os.environ["KILL_LOG"]), "\n"
+fcntl.flock(log, fcntl.LOCK_EX)
+command = subprocess.Popen(sys.argv[2:], stderr=open(log.name, "a"))
+while command.poll() is None:
+    time.sleep(0.01)
+    news = log.read()
+    print(news, end="", flush=True)
+    said += news
+    if "\n" + sys.argv[1] in said:
         command.kill()
+print(log.read(), end="")
 assert command.wait() == -signal.SIGKILL, f"the command did not reach '{sys.argv[1]}'"
 END
 }

@@ -29,7 +29,9 @@ export -f aws
 export AWS_EC2_METADATA_DISABLED=true
 """
 # Lets programs call a function of machines.sh. KILL_AT, such as "before stop", kills the caller there.
+# If KILL_AT begins a line of KILL_LOG, the program only waits until `killed` in jobs.sh has ended the caller.
 PROGRAM = """#!/bin/bash
+if [ -n "${KILL_LOG:-}" ] && grep -qs "^$KILL_AT" "$KILL_LOG"; then exec flock "$KILL_LOG" false; fi
 [ "${KILL_AT:-}" != "before $1" ] || { kill -KILL $PPID; exit; }
 "${0##*/}" "$@" || exit
 [ "${KILL_AT:-}" != "after $1" ] || kill -KILL $PPID
