@@ -3,6 +3,7 @@ import os
 import pathlib
 
 from machines import MachinesTest, on
+from timing import wants_real_timeouts
 
 CONF = "/etc/larder/server.conf"
 FAILOVER = "'Availability: the store stays available if any one machine fails'"
@@ -20,10 +21,14 @@ class JobsTest(MachinesTest):
             functions.write(pathlib.Path(__file__).with_name("jobs.sh").read_text())
 
     def installed(self, host, disks, number=None):
-        """Returns a script that boots an empty machine with the package, and mounts /mnt/disk1 and so on."""
+        """Returns a script that boots an empty machine with the package, and mounts /mnt/disk1 and so on.
+
+        The machine's master tolerates slow volumes, so a test that unplugs a machine needs @real_timeouts.
+        """
         self.boots += 1
         plugs = "".join(f"; plug boot{self.boots}-{i} /mnt/disk{i}" for i in range(1, disks + 1))
-        return f"boot {number or host[-1]} {host}\n" + on(host, "apt install larder_.deb" + plugs)
+        timeout = "" if wants_real_timeouts() else f"; echo 'voltimeout = 60s' >>{CONF}"
+        return f"boot {number or host[-1]} {host}\n" + on(host, "apt install larder_.deb" + timeout + plugs)
 
     def alone(self, host, disks, *lines):
         """Returns a script that starts a store on a new machine, with further lines in server.conf."""

@@ -1,6 +1,7 @@
 """`larder token`, `larder join` and `larder disk` on the services of several machines."""
 from jobs import CONF, FAILOVER, KEEP, VERIFY, JobsTest
 from machines import HOSTS, PRODUCTION, on, runbook, section
+from timing import real_timeouts
 
 ONE, TWO = "/mnt/disk1/larder", "/mnt/disk1/larder /mnt/disk2/larder"
 
@@ -14,6 +15,7 @@ class Grown(JobsTest):
     def joined(self, host):
         return self.installed(host, 1) + on(host, f"ssh store1 larder token | says Done larder join {ONE}")
 
+    @real_timeouts
     def test_growing_and_replacing_with_kills(self):
         join = f"larder join --yes --token token {ONE}"
         self.check(self.alone("store1", 1), on("store1", """
@@ -41,6 +43,7 @@ class Grown(JobsTest):
             done
             says {FAILOVER}'.*{KEEP}' {join}; {VERIFY}"""))
 
+    @real_timeouts
     def test_another_address_and_a_return(self):
         """No machine can resolve the name store6. The new store1 has another address than the old one."""
         self.check(self.first(), self.joined("store2"), self.installed("store6", 1), on("store6", f"""
@@ -95,6 +98,7 @@ class Grown(JobsTest):
             systemctl restart larder-server; rm -r {ONE}
             """), self.joined("store3"), on("store3", f"test -e {ONE}/index/CURRENT; {VERIFY}"))
 
+    @real_timeouts
     def test_no_new_disk_has_the_port_of_an_old_disk(self):
         self.check(self.alone("store1", 2), on("store1", """
             fill; larder disk remove --replicas 1 /mnt/disk1
@@ -144,6 +148,7 @@ class Founded(JobsTest):
                 + self.blocks(section(PRODUCTION, "Step 3"), HOSTS)
                 + on("store1", "await 'larder status | grep \"any one machine fails\"'; fill"))
 
+    @real_timeouts
     def test_every_job_with_a_code(self):
         self.check(self.founded("erasure=4+2"), on("store2", f"""
             for i in 28 29 30; do await "larder stat objects/$i | grep of4+2"; done
@@ -164,6 +169,7 @@ class Founded(JobsTest):
             """), self.installed("store5", 1), on("store5", f"""
             ssh store2 larder token | says 'volume store5:3001' larder join {ONE}; {VERIFY}"""))
 
+    @real_timeouts
     def test_two_wiped_machines_are_refilled(self):
         join = f"larder join --yes {TWO} < <(ssh store1 larder token)"
         self.check(self.founded(""), *(self.unplug(host) + self.installed(host, 2) for host in HOSTS[1:]),
@@ -172,6 +178,7 @@ class Founded(JobsTest):
                    on("store2", f"expect 1 'still lack replicas' {join}"),
                    on("store3", f"says {FAILOVER} {join}"), on("store2", f"says Done {join}; {VERIFY}"))
 
+    @real_timeouts
     def test_two_machines_need_not_name_a_third(self):
         self.check(self.founded(""), on("store3", "larder retire store3"), self.unplug("store3"),
                    *(on(host, f"sed -i s/,store3// {CONF}; systemctl restart larder-server")
