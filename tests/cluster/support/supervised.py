@@ -1,4 +1,5 @@
 """Runs `larder server` for the tests, and examines the store as its users would."""
+import contextlib
 import functools
 import json
 import os
@@ -26,8 +27,15 @@ def objects(count, prefix="/photos/"):
 
 
 def snapshot(top):
-    """Returns the content of every file below a directory, and None for every directory."""
-    return {path: path.read_bytes() if path.is_file() else None for path in top.rglob("*")}
+    """Returns the content of every file below a directory, and None for every directory. A running server
+    may remove or rename its files meanwhile."""
+    found = {}
+    for folder, directories, files in os.walk(top):
+        for name in directories + files:
+            path = pathlib.Path(folder, name)
+            with contextlib.suppress(FileNotFoundError):
+                found[path] = path.read_bytes() if path.is_file() else None
+    return found
 
 
 def is_alive(pid):
