@@ -54,6 +54,9 @@ class CreationTest(S3Test):
     def assert_no_policy(self, s3, bucket):
         self.refused(s3.get(bucket, policy=""), 404, "NoSuchBucketPolicy")
 
+    def delete_bucket(self, s3, bucket):
+        self.expect(s3.delete(bucket), 204)
+
     def check_life_of(self, s3, bucket):
         for _ in range(2):
             self.ok(create(s3, bucket))
@@ -66,9 +69,9 @@ class CreationTest(S3Test):
         self.assert_no_policy(s3, bucket)
 
         # A deleted bucket's settings keep their number.
-        self.expect(s3.delete(bucket), 204)
+        self.delete_bucket(s3, bucket)
         self.ok(create(s3, bucket))
-        self.expect(s3.delete(bucket), 204)
+        self.delete_bucket(s3, bucket)
         self.ok(s3.put(bucket))
         self.refused(create(s3, bucket), *EXISTS)
         self.assert_no_policy(s3, bucket)
@@ -333,6 +336,22 @@ class Sharded(CreationTest, ShardsTest):
 
 
 class Followers(CreationTest, MastersTest):
+    def delete_bucket(self, s3, bucket):
+        """Up to a second after its election, a leader cancels the deletions that are in progress. It then
+        refuses to delete the bucket until it has undone the cancelled deletion."""
+        def says(reason):
+            return response.status == 503 and reason.encode() in response.body
+
+        def is_undone():
+            nonlocal response
+            response = s3.delete(bucket)
+            return not says("another request is deleting the bucket. Try again")
+
+        response = s3.delete(bucket)
+        if says("the deletion took too long, or a master has restarted. Try again"):
+            poll("the cancelled deletion is undone", 30 * SLOW, is_undone, every=0.1)
+        self.expect(response, 204)
+
     def test_a_follower_passes_the_request_on(self):
         c = self.new_masters(masters=2, volumes=1)
         for master in c.masters:
