@@ -64,4 +64,7 @@ class SnapshotTest(FailoverTest):
         machine.await_output("was used apart from the store")
         [kept] = (machine / "a").glob("volume.old-*")
         self.assertIn(f"was renamed to {kept.name}", machine.output())
-        self.assertEqual((kept / file_path("/apart")[1:]).read_bytes(), b"apart")
+
+        # If write_apart() had to repeat its PUT, the file's name ends with a generation.
+        files = kept.glob(file_path("/apart")[1:] + "*")
+        self.assertIn(b"apart", [file.read_bytes() for file in files])
