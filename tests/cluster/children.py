@@ -88,12 +88,17 @@ def _start(argv, env):
 
 
 def _wait(child, limit):
-    """What it said until its end, which comes after `limit` seconds at the latest."""
-    late = b""
-    try:
-        return child.communicate(timeout=limit)[0]
-    except subprocess.TimeoutExpired:
-        late = b"\nran for more than %d s\n" % limit
+    """Returns all that the child says. Ends the child if one of its tests takes more than `limit` seconds."""
+    begun, deadline = 0, time.monotonic() + limit
+    while time.monotonic() < deadline:
+        try:
+            return child.communicate(timeout=5)[0]
+        except subprocess.TimeoutExpired as so_far:
+            count = (so_far.output or b"").count(b" ... ")  # unittest prints this when a test begins.
+            if count > begun:
+                begun, deadline = count, time.monotonic() + limit
+
+    late = b"\none test ran for more than %d s\n" % limit
     child.terminate()  # it ends its servers, and tidies up
     try:
         return child.communicate(timeout=60)[0] + late
@@ -103,7 +108,7 @@ def _wait(child, limit):
 
 
 def _run(script, name, limit, env, prefix):
-    """One file, in at most so many seconds: its counts, what it said, its duration in seconds."""
+    """Runs one file, and returns its counts, its output and its duration in seconds."""
     began = time.monotonic()
     with tempfile.NamedTemporaryFile(prefix="larder-result.") as result:
         child = _start([*prefix, sys.executable, "-B", script, "--here", name, result.name], env)

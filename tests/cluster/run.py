@@ -16,7 +16,7 @@ import selection  # noqa: E402
 ALONE = {"test_05_latency", "test_09_memory", "test_12_standstill"}
 ON_DISK = ALONE | {"test_12_reads"}  # what is in memory never leaves the page cache
 ON_DISK |= {"test_drawn_uploads", "test_kinds_and_paths", "test_upgraded_uploads"}  # Only ext4 places parts.
-LIMIT = int(os.environ.get("CLUSTER_LIMIT", "1800"))  # seconds for one file: a longer one hangs
+LIMIT = int(os.environ.get("CLUSTER_LIMIT", "1800"))  # seconds for one test: a longer one hangs
 
 
 def run_here(name, result_path):
