@@ -58,6 +58,7 @@ class LeaderChangeTest(EventTest, MastersTest):
         c.url = old.url
         self.postpone_md5s(c)
         key = self.pending(c)
+        c.catch_up()  # A new leader claims only the subvolumes that its health checks have seen.
         old.kill()
         self.assertEqual(self.stored_md5s(c, key), [None, None])
         c.end_lease(old)
