@@ -67,6 +67,14 @@ static bool starts_with_restriction(const char *at, bool counts_expiry)
     return false;
 }
 
+/* Does the same, but lets any one word precede the details, which may be a mark's mistyped name. */
+static bool has_early_restriction(const char *at, bool counts_expiry)
+{
+    const char *first = skip_ignored(at);
+    return starts_with_restriction(first, counts_expiry) ||
+           starts_with_restriction(next_word(first), counts_expiry);
+}
+
 /* Returns whether the text starts with a mark that has details after it. Without a '+', only a
  * known detail counts, because "# IAM role=backup" is an ordinary comment. */
 static bool introduces_details(const char *at)
@@ -80,9 +88,7 @@ static bool introduces_details(const char *at)
      * "# contract expires=2030-01-01".
      */
     bool counts_expiry = !text_space(at + 1);
-    const char *first = skip_ignored(at + 1);
-    if (starts_with_restriction(first, counts_expiry) ||
-        starts_with_restriction(next_word(first), counts_expiry))
+    if (has_early_restriction(at + 1, counts_expiry))
         return true;
 
     const char *rest = after_mark(at, DETAILS_MARK);
@@ -144,6 +150,10 @@ bool account_marks_mistyped_in_prefixes(const char *text)
 
 bool account_marks_mistyped_in_comment(const char *comment)
 {
+    /* Only the words after CREDENTIALS_KEYS_MARK can begin without a '#'. */
+    if (*comment != '#' && has_early_restriction(comment, true))
+        return true;
+
     for (const char *at = comment; *at; at++)
         if (introduces_details(at))
             return true;
