@@ -26,7 +26,7 @@ import timing  # noqa: E402
 ALONE = {"test_frozen"}  # Its readers give up on a request after a second.
 BENCH_ONLY = {"test_speed", "test_machine_speed"}
 FIXED_SEED = bool(os.environ.get("FAULTS_SEED"))
-SHORT_LIMIT, FULL_LIMIT = 1800, 3 * 3600  # seconds for one file: a longer one hangs
+SHORT_LIMIT, FULL_LIMIT = 1800, 3 * 3600  # seconds for one test: a longer one hangs
 
 
 def run_here(name, result_path):
