@@ -150,8 +150,12 @@ bool account_marks_mistyped_in_prefixes(const char *text)
 
 bool account_marks_mistyped_in_comment(const char *comment)
 {
-    /* Only the words after CREDENTIALS_KEYS_MARK can begin without a '#'. */
-    if (*comment != '#' && has_early_restriction(comment, true))
+    /*
+     * The words after CREDENTIALS_KEYS_MARK can begin without a '#'. An expiry date counts there if
+     * it comes first, or if it follows a mark that has lost its '#'.
+     */
+    if (*comment != '#' &&
+        (starts_with_restriction(comment, true) || has_early_restriction(comment, *comment == '+')))
         return true;
 
     for (const char *at = comment; *at; at++)

@@ -189,6 +189,23 @@ static void add_expiry(struct buf *line, char separator, uint64_t ms)
         buf_addf(line, "%c" CREDENTIALS_EXPIRES "%s", separator, account_text_time(ms, time));
 }
 
+/*
+ * Appends the comment, which may be "". One that lacks a '#' would be read as prefixes or details,
+ * unless it follows the keys mark. It therefore gets a '#', and a word with which no mark begins.
+ *
+ * Otherwise the text must not change. A different digest makes the master import a file's line
+ * again (account_merge.c), which would undo later changes to the account.
+ */
+static void add_comment(struct buf *line, const char *comment, bool follows_keys_mark)
+{
+    if (!*comment)
+        return;
+
+    if (*comment != '#' && !follows_keys_mark)
+        buf_adds(line, " # note:");
+    buf_addf(line, " %s", comment);
+}
+
 void account_text_compose(struct buf *line, const char *name, const struct account_text *wanted,
                           const struct account_text *old)
 {
@@ -224,8 +241,7 @@ void account_text_compose(struct buf *line, const char *name, const struct accou
         add_expiry(line, ' ', expires_ms);
         account_details_add_words(line, name, details);
     }
-    if (old->comment.len)
-        buf_addf(line, " %s", buf_text(&old->comment));
+    add_comment(line, buf_text(&old->comment), (permissions & RIGHT_KEYS) && !has_details);
 
     line->failed |= !account_text_ok(wanted) || !account_text_ok(old) || !account_text_ok(&marked);
     account_text_free(&marked);

@@ -1,7 +1,9 @@
 /* Any content of a credentials file yields either accounts or a message. Adding a line to a valid
- * file keeps its accounts, and the new line can be removed again. */
+ * file keeps its accounts, and the new line can be removed again. If an account's line is written
+ * again, its comment grants nothing. */
 #include <string.h>
 
+#include "common/access/account_text.h"
 #include "common/access/credentials_edit.h"
 #include "tests/fuzz/credentials_file.h"
 
@@ -15,7 +17,6 @@ struct summary {
 static void summarize(void *arg, const struct account_line *line)
 {
     struct summary *summary = arg;
-    check(!*line->comment || *line->comment == '#', "a comment starts with '#'");
     if (strcmp(account_name(line->account), NAME) == 0) {
         summary->line = line->number;
         return;
@@ -31,6 +32,39 @@ static bool scan(const struct buf *content, struct summary *summary)
     enum status st = credentials_scan_eager(content, "file", summarize, summary, &why);
     buf_free(&why);
     return !st;
+}
+
+/* Summarizes the account after a change of its permissions. Returns whether that line is valid. */
+static bool scan_changed(const char *name, const struct account_text *old, struct summary *summary)
+{
+    SCOPED_BUF changed = BUF_INIT;
+    account_text_compose(&changed, name, &(struct account_text){.permissions = RIGHT_READ}, old);
+    buf_addc(&changed, '\n');
+    return scan(&changed, summary);
+}
+
+static void check_comment(void *arg UNUSED, const struct account_line *line)
+{
+    const char *name = account_name(line->account);
+    SCOPED_ACCOUNT_TEXT old = {0};
+    struct summary with = {0}, without = {0};
+
+    account_text_read(&old, line);
+    bool is_valid = scan_changed(name, &old, &with);
+    buf_clear(&old.comment);
+    check(scan_changed(name, &old, &without) == is_valid, "a comment keeps the line valid");
+    check(strcmp(buf_text(&with.others), buf_text(&without.others)) == 0,
+          "a comment changes no permission or prefix");
+
+    buf_free(&with.others);
+    buf_free(&without.others);
+}
+
+static void check_comments(const uint8_t *bytes, size_t len)
+{
+    SCOPED_BUF content = BUF_INIT, why = BUF_INIT;
+    buf_add(&content, bytes, len);
+    (void)!credentials_scan_eager(&content, "file", check_comment, NULL, &why);
 }
 
 static void check_edits(const uint8_t *bytes, size_t len)
@@ -69,5 +103,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     credentials_free(c);
     account_release(a);
     check_edits(bytes, len);
+    check_comments(bytes, len);
     return 0;
 }

@@ -109,7 +109,10 @@ START_TEST(only_the_mistyped_line_is_disabled)
         {"ann s admin #+keys policies=p", true},
         {"ann s admin #+keys +iam status=disabled", true},
         {"ann s admin #+keys expires=2030-01-01", true},
+        {"ann s admin #+keys +iam expires=2030-01-01", true},
+        {"ann s admin #+keys contract expires=2030-01-01", false},
         {"ann s admin #+keys for Bill", false},
+        {"ann s read #+keys IAM name=Bill", false},
         {"ann s read #+keys for Bill", false},
         {"ann s read /a/ #+keys /b/", false},
         {"ann s read # contract expires=2030-01-01", false},
@@ -233,6 +236,8 @@ START_TEST(every_spelling_marks_the_root_key)
         ck_assert(is_stored_as_root("root s admin #[+keys #root-user ]", &seed));
 
     ck_assert(!is_stored_as_root("root s admin # root user", NULL));
+    ck_assert(!is_stored_as_root("root s admin #+keys root-user", NULL));
+    ck_assert(!is_stored_as_root("root s read #+keys root-user", NULL));
     ck_assert(!is_stored_as_root("root s admin # root-user of the old store", NULL));
 }
 END_TEST

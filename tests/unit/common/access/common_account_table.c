@@ -122,6 +122,12 @@ START_TEST(lines_are_normalized)
                      "a 1 read,expires=2030-01-31T00:00:00Z /keys # old prefix\n"
                      "b 2 admin #+keys # boss\nc 3 read\n");
     clear();
+
+    /* The first line must keep the bytes that earlier releases have stored. */
+    ck_assert_str_eq(
+        merge(SOURCE_SEPARATE, "a 1 admin #+keys for Bill\nb 2 read /a/ #+keys /b/\n", 0),
+        "a 1 admin #+keys for Bill\nb 2 read /a/ # note: /b/\n");
+    clear();
 }
 END_TEST
 
