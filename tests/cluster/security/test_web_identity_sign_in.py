@@ -8,9 +8,11 @@ from harness import BIN, SLOW, fetch
 from issuer import CLIENT_SECRET
 from s3_stores import ROOT
 from sessions import ask
+from timing import no_stalls
 from web_identity import GRANTS, ConsoleClient, WebIdentityTest, failed_check
 
 
+@no_stalls  # No option changes how long the master waits for the issuer.
 class SignIn(WebIdentityTest):
     def start(self, *options):
         self.serve(*GRANTS, *options)
