@@ -9,6 +9,8 @@ import secure
 import table
 
 TRIES = 3  # what is seen only by chance gets so many
+# A run sees this fault only if one of its four cuts hits the right moment, as about half of the runs do.
+MORE_TRIES = {"skip-write-out": 15}
 POWER_LOSS = [("test_power.PowerTest", "test_last_word_ext4"),
               ("test_power.PowerTest", "test_last_word_xfs")]
 WATCHERS = {
@@ -58,9 +60,10 @@ class PlantedTest(unittest.TestCase):
     def watch(self, fault):
         if secure.ON and fault == "skip-md5":
             means.skip("TLS refuses a flipped byte before any MD5 is compared")
+        tries = MORE_TRIES.get(fault, TRIES)
         for watcher, name in WATCHERS[fault]:
             with self.subTest(watcher=name):
-                caught = any(self.play(watcher, name, fault) for _ in range(TRIES))
+                caught = any(self.play(watcher, name, fault) for _ in range(tries))
                 self.note(fault, name, caught)
                 self.assertTrue(caught, "%s did not see that %s was planted" % (name, fault))
 
