@@ -17,6 +17,9 @@ struct summary {
 static void summarize(void *arg, const struct account_line *line)
 {
     struct summary *summary = arg;
+    check(!*line->comment || *line->comment == '#' ||
+              account_permissions(line->account) & RIGHT_KEYS,
+          "a comment starts with '#', or follows a keys mark that is in force");
     if (strcmp(account_name(line->account), NAME) == 0) {
         summary->line = line->number;
         return;

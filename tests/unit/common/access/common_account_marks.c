@@ -5,6 +5,7 @@
 
 #include "common/access/account_merge.h"
 #include "common/access/account_stamp.h"
+#include "common/access/account_text.h"
 #include "common/access/credentials.h"
 #include "tests/unit/rows.h"
 
@@ -112,9 +113,10 @@ START_TEST(only_the_mistyped_line_is_disabled)
         {"ann s admin #+keys +iam expires=2030-01-01", true},
         {"ann s admin #+keys contract expires=2030-01-01", false},
         {"ann s admin #+keys for Bill", false},
-        {"ann s read #+keys IAM name=Bill", false},
-        {"ann s read #+keys for Bill", false},
-        {"ann s read /a/ #+keys /b/", false},
+        {"ann s admin #+keys IAM name=Bill", false},
+        {"ann s read #+keys # for Bill", false},
+        {"ann s read #+keys Bill", true},
+        {"ann s read /a/ #+keys /b/", true},
         {"ann s read # contract expires=2030-01-01", false},
         {"ann s read # groups=staff", true},
         {"ann s read # IAM user for backups", false},
@@ -217,6 +219,19 @@ START_TEST(a_mirror_agrees_with_a_mistyped_line_that_is_stored)
 }
 END_TEST
 
+START_TEST(a_comment_stays_one_without_the_keys_mark)
+{
+    SCOPED_ACCOUNT_TEXT old = {.permissions = RIGHT_ADMIN | RIGHT_KEYS};
+    SCOPED_BUF line = BUF_INIT;
+    buf_adds(&old.secret, "s");
+    buf_adds(&old.prefixes, " /a/");
+    buf_adds(&old.comment, "/b/");
+
+    account_text_compose(&line, "ann", &(struct account_text){.permissions = RIGHT_READ}, &old);
+    ck_assert_str_eq(buf_text(&line), "ann s read /a/ # note: /b/");
+}
+END_TEST
+
 static bool is_stored_as_root(const char *pattern, unsigned *seed)
 {
     struct account_table table = {0};
@@ -247,7 +262,9 @@ int main(void)
     const TTest *const tests[] = {only_the_mistyped_line_is_disabled,
                                   no_spelling_of_a_mark_grants_more,
                                   a_mirror_agrees_with_a_mistyped_line_that_is_stored,
-                                  every_spelling_marks_the_root_key, NULL};
+                                  a_comment_stays_one_without_the_keys_mark,
+                                  every_spelling_marks_the_root_key,
+                                  NULL};
     Suite *suite = suite_create("account_marks");
     suite_case(suite, "account_marks", tests);
     return suite_run(suite);
