@@ -8,6 +8,7 @@ import tempfile
 from access import Secret, file_with
 from certificates import Authority
 from harness import BIN, ROOT, ClusterTest, fetch, free_port
+from timing import no_stalls
 
 CA, SECRET = Authority(), Secret()
 SECURE = CA.options() + SECRET.options
@@ -41,10 +42,9 @@ class LocalConfig(ClusterTest):
         self.edit("master.conf", "listen = 0.0.0.0\nport = %d\ntls-cert = /unread\n%s%s"
                   % (self.cluster.port, self.files, more))
 
-    def make_store(self, cluster=None):
+    def make_store(self):
         (self.home / "disk").mkdir()
-        url = (cluster or self.cluster).url
-        self.edit("disk/client.conf", "master = %s\n%sfuture = 1\n" % (url, self.files))
+        self.edit("disk/client.conf", "master = %s\n%sfuture = 1\n" % (self.cluster.url, self.files))
 
     def assert_has_full_access(self, *options, **env):
         key = self.key()
@@ -81,23 +81,16 @@ class LocalConfig(ClusterTest):
         (self.home / "server.conf").write_text("dir = {0}/unmounted,{0}/disk\n".format(self.home))
         self.assert_has_full_access()
 
+    @no_stalls  # A volume counts its master as inactive after one second.
     def test_store_option(self):
         self.make_store()
         self.assert_has_full_access("--store", "disk", LARDER_MASTER="127.0.0.1:%d" % free_port())
         self.assert_has_full_access(LARDER_STORE="disk")
+        # Only a request with the right CA and secret can learn that the volume is in use.
+        self.assertIn("in use by the master", self.tool("rebuild", "--store", "disk", "--db", "index",
+                                                        "--volumes", self.cluster.names()[0], status=1))
         self.assertIn("has no client.conf", self.tool("ls", "--store", ".", status=2))
         self.assertIn("only one", self.tool("ls", "--store", "disk", "-m", self.cluster.url, status=2))
-
-    def test_store_option_gives_rebuild_the_ca_and_the_secret(self):
-        store = self.new_cluster(volumes=1, subvolumes=1, volume_options=SECURE,
-                                 master_options=[*SECURE, "--credentials", ACCOUNTS])
-        self.make_store(store)
-        self.tool("put", "key", "--store", "disk")
-        store.master.stop()
-
-        said = self.tool("rebuild", "--store", "disk", "--db", "index", "--volumes", store.names()[0],
-                         "--replicas", "1", "--subvolumes", "1")
-        self.assertRegex(said, r"files +[1-9]")
 
     def test_nothing_local_is_used_for_a_named_server(self):
         self.edit_master()

@@ -1,6 +1,5 @@
 """The store remembers the age of each offsite copy, and only a token's access key may report it."""
 import json
-import os
 
 from access import basic
 from availability import await_status
@@ -8,7 +7,7 @@ from harness import SLOW, fetch, poll
 from masters import MastersTest
 from sessions import policy, statement
 from shards import ShardsTest
-from supervised import Endpoint, ServerTest, objects
+from supervised import Endpoint, ServerTest, objects, snapshot
 from timing import real_timeouts
 
 HOUR = 3600
@@ -34,13 +33,9 @@ def await_overdue(server, expected, page="status"):
     poll(f"the copies are {expected}", 30 * SLOW, lambda: overdue(server, page) == expected)
 
 
-def object_paths(volume):
-    """Lists a volume's files and directories, except in .larder, which changes in the background."""
-    found = set()
-    for folder, directories, files in os.walk(volume):
-        directories[:] = [name for name in directories if name != ".larder"]
-        found.update(os.path.join(folder, name) for name in directories + files)
-    return found
+def paths_without_stamps(volume):
+    """Lists a volume's files and directories, except its stamps, which are written in the background."""
+    return {path for path in snapshot(volume) if not path.match(".larder/stamp*")}
 
 
 class OneMachine(ServerTest):
@@ -82,14 +77,14 @@ class OneMachine(ServerTest):
         store = self.local_machine()
         store.start("a")
         store.settle()
-        volume = object_paths(store / "a/volume")
+        volume = paths_without_stamps(store / "a/volume")
 
         self.expect(change(store, "name=usb&schedule=nightly"), 200)
         await_status(status, "has not succeeded yet")
         self.expect(report(store, 5), 200)
         await_status(status, "offsite copy: usb (nightly) last succeeded 5 hours ago")
         self.expect(report(store, 31), 200)
-        self.assertEqual(object_paths(store / "a/volume"), volume)
+        self.assertEqual(paths_without_stamps(store / "a/volume"), volume)
 
         store.restart("a")
         await_status(status, "warning: the offsite copy usb (nightly) is overdue")
