@@ -7,6 +7,7 @@ import time
 import types
 
 from access import basic
+from availability import await_status
 from clocks import DAY, Clock
 from console import Console
 from failover import FailoverTest, status
@@ -96,8 +97,7 @@ class LostLeader(FailoverTest):
 
     def await_status(self, machine, text):
         """A follower makes the status from its own index, which may lag behind the leader's."""
-        machine.until(f"the status of {machine.host} says '{text}'",
-                      lambda: text in machine.larder("status", status=None))
+        await_status(lambda: machine.larder("status", status=None), text)
 
     def test_the_other_machines_warn_and_serve_the_copies(self):
         machines = self.start_cluster()
