@@ -1,7 +1,7 @@
 # The rules that build and run the tests. The Makefile includes this file.
 
-.PHONY: check soak unit unit-build unit-threads unit-threads-build model programs cluster earlier-releases \
-	faults lists first-tier asan ubsan tsan coverage bench
+.PHONY: check test tests soak unit unit-build unit-threads unit-threads-build model programs cluster \
+	earlier-releases faults lists first-tier asan ubsan tsan coverage bench
 
 # A test's name begins with the part that it tests: common_key.c, master_put.c, volume_store.c, tool_….c
 # The slowest ones come first, so that none of them runs alone at the end.
@@ -53,6 +53,8 @@ $(JUDGE): tests/model/judge.c master/volumes/owners/ownership.c common/format/ow
 model: $(JUDGE)
 	@python3 -B tests/model/run.py $(JUDGE)
 
+$(PROGRAMS): $(if $(SAN),$(call objects,tests/sanitizer_options.c))
+
 # The cluster tests use these programs.
 MKVDB := $(OUT)/tests/cluster/mkvdb
 LOADER := $(OUT)/tests/cluster/loader
@@ -80,6 +82,7 @@ faults: programs
 # With TESTS, SAN or FOR_SECONDS, `make check` runs only C tests, the model and cluster tests. The build then
 # uses every core, unless make was given -j, and the tests begin when everything has been built.
 JOBS = $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc))
+test tests: check
 check:
 ifeq ($(TESTS)$(SAN)$(FOR_SECONDS),)
 	@tools/test.sh $(RUN_OPTIONS)

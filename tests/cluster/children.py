@@ -17,6 +17,8 @@ import threading
 import time
 import unittest
 
+import surroundings
+
 # Most files wait most of the time: for timers, disks and each other.
 JOBS = 5 * len(os.sched_getaffinity(0))
 NICE = ["nice", "-n", "5"]  # Such a process gets a third of the CPU time of another one.
@@ -82,7 +84,7 @@ def _start(argv, env):
         if _ending:
             raise KeyboardInterrupt
         child = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                                 stderr=subprocess.STDOUT, env=env, preexec_fn=_end_with_parent)
+                                 stderr=subprocess.STDOUT, env=env, umask=0o022, preexec_fn=_end_with_parent)
         _running.add(child)
     return child
 
@@ -160,7 +162,7 @@ def run_apart(script, name, limit, on_disk=False, yields=False):
     than the tests with real timeouts."""
     folder = tempfile.mkdtemp(prefix="larder-tests.", dir=None if on_disk else _scratch())
     try:
-        env = dict(os.environ, TMPDIR=folder, PATH=os.environ["PATH"] + ":/usr/sbin:/sbin")
+        env = dict(surroundings.environment(), TMPDIR=folder, PATH=os.environ["PATH"] + ":/usr/sbin:/sbin")
         return _run(script, name, limit, env, NICE if yields else [])
     finally:
         _sweep(folder)

@@ -39,6 +39,12 @@ if [ "${1:-}" = --one ]; then
     exit 0
 fi
 
+# The user's own settings must not change a verdict.
+umask 022
+for name in $(env | grep -oE '^(LARDER|MINIO|AWS|RCLONE)_\w+'); do
+    unset "$name"
+done
+
 repeat=1
 only_failed=
 while :; do

@@ -11,6 +11,7 @@ import unittest
 
 import children
 import selection
+import surroundings
 
 
 def no_counts():
@@ -20,8 +21,21 @@ def no_counts():
 class Result(children.TimedResult):
     passed = 0
 
+    def startTestRun(self):
+        self.current = None
+        self.reports = []  # Each is a pair of the latest test that has begun, and a sanitizer's report.
+        surroundings.watch_commands(lambda text: self.reports.append((self.current, text)))
+
+    def startTest(self, test):
+        self.current = test
+        super().startTest(test)
+
+    def stopTestRun(self):
+        """A report from before the first test counts against the last test."""
+        self.failures += [(test or self.current, text) for test, text in self.reports if self.current]
+
     def addSuccess(self, test):
-        self.passed += 1
+        self.passed += all(test is not reported for reported, _ in self.reports)
         super().addSuccess(test)
 
 

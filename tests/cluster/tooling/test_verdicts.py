@@ -23,6 +23,17 @@ class Lacks(unittest.TestCase):
     def test_one(self): pass
     def test_two(self): pass
 """
+CARELESS = """import subprocess, unittest
+class Careless(unittest.TestCase):
+    def test_exit_status(self): subprocess.call("exit 66", shell=True)
+    def test_output(self): subprocess.run("echo a.c:1: runtime' 'error: x", shell=True, capture_output=True)
+    def test_ordinary_failure(self): subprocess.call("exit 1", shell=True)
+"""
+SETTINGS = """import os, unittest
+class Settings(unittest.TestCase):
+    def test_umask(self): assert os.umask(0) == 0o022
+    def test_variables(self): assert [name for name in os.environ if "LARDER" in name] == ["LARDER_BIN"]
+"""
 
 
 def run(*argv, **env):
@@ -41,6 +52,31 @@ class Verdicts(unittest.TestCase):
         status, said = run(sys.executable, "-B", self.suite / "main.py")
         self.assertEqual((status, said.splitlines()[-1]), (0, "sample: 1 passed, 0 failed, 3 skipped"))
         self.assertIn("skipped 2 in test_sample: needs a tape: none is loaded\n", said)
+
+    def test_a_sanitizer_fails_a_test_that_ignores_its_command(self):
+        (self.suite / "main.py").write_text(RUNNER)
+        (self.suite / "feature/test_sample.py").write_text(CARELESS)
+
+        # The output goes to a file, because the report in it would fail this test too.
+        with open(self.suite / "log", "w") as log:
+            status = subprocess.call([sys.executable, "-B", self.suite / "main.py"], stdout=log,
+                                     env={"PATH": os.environ["PATH"]})
+
+        verdict = (self.suite / "log").read_text().splitlines()[-1]
+        self.assertEqual((status, verdict), (1, "sample: 1 passed, 2 failed"))
+
+    def test_the_settings_of_the_user_do_not_reach_a_test(self):
+        (self.suite / "main.py").write_text(RUNNER)
+        (self.suite / "feature/test_sample.py").write_text(SETTINGS)
+
+        status, said = run("sh", "-c", 'umask 027 && "$0" -B "$1"', sys.executable, self.suite / "main.py",
+                           LARDER_ACCESS_KEY="gallery", LARDER_BIN="bin")
+
+        self.assertEqual((status, said.splitlines()[-1]), (0, "sample: 2 passed, 0 failed"))
+
+    def test_make_runs_the_first_tier_under_each_usual_name(self):
+        for target in "check", "test", "tests":
+            self.assertIn("tools/test.sh", run("make", "-n", "-C", ROOT, target)[1])
 
     def test_only_an_unexpected_skip_fails_and_only_in_ci(self):
         command = ROOT + "/tools/internal/list-skips.sh", self.suite / "skips"
