@@ -5,7 +5,8 @@ import unittest
 
 from harness import BIN, build_release
 
-RELEASES = "78e279e", "d0d497b", "d51e1cb", "86706ca", "48906a19", "bcd1197c", "7081097b", "4fd1e56f"
+RELEASES = ("78e279e", "d0d497b", "d51e1cb", "86706ca", "48906a19", "bcd1197c", "7081097b", "4fd1e56f",
+            "dd3da6e7")
 # abbreviations.c says why these stay ambiguous.
 UNSAFE = {"rm": "--n", "undo": "--n", "unlink": "--n", "server": "--f=/dev/null"}
 

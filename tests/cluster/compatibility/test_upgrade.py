@@ -397,3 +397,9 @@ class EncryptingUpgradeTest(CodingUpgradeTest):
     """test_encrypting_release.py covers this release's secrets, groups and sessions."""
 
     EARLIER = "4fd1e56f"
+
+
+class OffsiteUpgradeTest(CodingUpgradeTest):
+    """test_upgraded_uploads.py covers this release's parts in place."""
+
+    EARLIER = "dd3da6e7"

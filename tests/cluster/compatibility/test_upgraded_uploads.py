@@ -1,6 +1,6 @@
-"""A multipart upload that release 1.5.0 began can be completed during and after an upgrade."""
+"""A multipart upload that an earlier release began can be completed during and after an upgrade."""
 from harness import build_release, from_release, start_together
-from placed_parts import MIB, ON_ANY_EXT4, content, uploads_on
+from placed_parts import MIB, ON_ANY_EXT4, content, is_on_ext4, uploads_on
 from s3 import S3Test, text, with_endpoint
 
 PARTS = [content(1), content(2), content(3, MIB + 1)]
@@ -29,8 +29,13 @@ class UpgradedUploads(S3Test):
         response = self.s3.complete(self.b + "/open", upload, PARTS)
         self.assertEqual(text(response, "Code"), "InvalidPart" if has_stubs else None)
 
-    def test_after_each_server(self):
-        release = build_release("4fd1e56f")
+    def test_parts_in_files_of_their_own(self):
+        self.finish_after_each_server(build_release("4fd1e56f"), places_parts=False)
+
+    def test_parts_in_place(self):
+        self.finish_after_each_server(build_release("dd3da6e7"), places_parts=True)
+
+    def finish_after_each_server(self, release, places_parts):
         options = with_endpoint(volumes=2, replicas=2, volume_options=ON_ANY_EXT4, start=False)
         cluster = self.new_cluster(**options)
         servers = cluster.volumes[0], cluster.master, cluster.volumes[1]
@@ -42,6 +47,8 @@ class UpgradedUploads(S3Test):
         cluster.start_master()
         self.enter(cluster.master)
         uploads = [self.upload(f"{self.b}/{server.name}", PARTS[:1]) for server in servers]
+        for volume in cluster.volumes:
+            self.assertEqual(bool(uploads_on(volume)), places_parts and is_on_ext4(volume))
 
         for server, command, upload in zip(servers, new_commands, uploads):
             cluster.client.close()
