@@ -139,6 +139,7 @@ bool offsite_config_load(struct offsite_config *config)
     const char *token = string_member(json, "token");
     config->origin = OFFSITE_SET_UP;
     config->nightly = json_bool(json_member(json, "nightly"), false);
+    config->keep_seconds = json_unsigned(json, "keep_seconds");
     buf_adds(&config->name, string_member(json, "name"));
     buf_adds(&config->target, string_member(json, "target"));
     load_environment(config, json_member(json, "environment"));
@@ -158,6 +159,7 @@ bool offsite_config_save(const struct offsite_config *config, const struct offsi
     json_put_text(&text, "name", buf_text(&config->name));
     json_put_text(&text, "target", buf_text(&config->target));
     json_put_bool(&text, "nightly", config->nightly);
+    json_put_uint(&text, "keep_seconds", config->keep_seconds);
     json_put_raw(&text, "environment", buf_text(&config->environment));
     json_put_text(&text, "token", buf_text(&token_text));
     json_close_object(&text);

@@ -2,6 +2,8 @@
 #ifndef LARDER_TOOLS_OFFSITE_CONFIG_H
 #define LARDER_TOOLS_OFFSITE_CONFIG_H
 
+#include <stdint.h>
+
 #include "tools/larder/offsite/token.h"
 
 #define OFFSITE_CONFIG_FILE  "offsite.json"
@@ -18,6 +20,7 @@ struct offsite_config {
     struct buf source; /* This is set only for OFFSITE_BY_HAND, as in "store:" or "store:photos". */
     struct buf target, name;
     bool nightly;
+    uint64_t keep_seconds; /* How long nights are kept. With 0, none is added or removed. */
     struct offsite_token token;
     struct buf environment; /* A JSON object with the variables below, as loading has left them. */
 };
