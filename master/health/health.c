@@ -30,6 +30,7 @@
 #include "master/index/trust.h"
 #include "master/repair/census/census.h"
 #include "master/shards/view.h"
+#include "master/volumes/advice.h"
 #include "master/volumes/disks.h"
 #include "master/volumes/layout.h"
 #include "master/volumes/placement/machine_layout.h"
@@ -508,8 +509,7 @@ static const struct {
      "only one disk at a time, and run 'larder recover OLD_DIR' before you erase it",
      NULL},
     {VOLUME_FULL, "full",
-     ADD_VOLUME_ADVICE ", or free up space. Uploads cannot use the reserve of a disk (--reserve)",
-     NULL},
+     FULL_VOLUME_ADVICE ". Uploads cannot use the reserve of a disk (--reserve)", NULL},
     {VOLUME_DRAINING, "being drained", NULL, NULL},
     {GIVEN_UP, "given up", NULL, NULL},
 };

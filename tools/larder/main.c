@@ -42,6 +42,7 @@ static const struct command commands[] = {
     {"rm", "delete objects", rm_run},
     {"unlink", "hide objects, but keep their data (soft delete)", unlink_run},
     {"undo", "bring back deleted, overwritten or unlinked objects", undo_run},
+    {"uploads", "list or abort unfinished multipart uploads", uploads_run},
     {"share", "print a URL with which anyone can download an object", share_run},
     {"watch", "print changes to keys as they happen", watch_run},
     {"bucket", "list, create and configure buckets", bucket_run},

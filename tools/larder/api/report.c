@@ -319,7 +319,17 @@ static uint64_t highest_use(const struct listed_volume *volume, bool *of_inodes)
     return highest;
 }
 
-void report_describe_low_space(struct buf *out, const struct volume_list *volumes)
+static bool has_full_disk(const struct volume_list *volumes)
+{
+    for (size_t i = 0; i < volumes->count; i++)
+        for (size_t j = 0; j < volumes->items[i].disk_count; j++)
+            if (volumes->items[i].disks[j].now.state == VOLUME_FULL)
+                return true;
+    return false;
+}
+
+void report_describe_low_space(struct buf *out, const struct store_status *status,
+                               const struct volume_list *volumes)
 {
     size_t count = 0;
     for (size_t i = 0; i < volumes->count; i++) {
@@ -338,6 +348,14 @@ void report_describe_low_space(struct buf *out, const struct volume_list *volume
     }
     if (count)
         buf_adds(out, ". Add a disk or delete objects; see larder-disks(7)");
+
+    uint64_t part_bytes = status->buckets.total[TOTAL_PART_BYTES];
+    if (part_bytes && (count || has_full_disk(volumes))) {
+        buf_adds(out, count ? ". The" : "the");
+        buf_adds(out, " parts of unfinished uploads take ");
+        progress_bytes(out, part_bytes);
+        buf_adds(out, " per replica. 'larder uploads' lists and aborts them");
+    }
 }
 
 /* --- Other sentences --- */

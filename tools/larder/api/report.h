@@ -76,8 +76,10 @@ struct report_space report_room(const struct status_room *room);
 /* Says how much more data fits. `add_bytes` formats a size. The rest needs no escaping in HTML. */
 void report_describe_fit(struct buf *out, const struct store_status *status,
                          void (*add_bytes)(struct buf *out, uint64_t bytes));
-/* Warns of disks that have reached REPORT_WARNING_PERCENT, but are not full yet. */
-void report_describe_low_space(struct buf *out, const struct volume_list *volumes);
+/* Warns of disks that have reached REPORT_WARNING_PERCENT, but are not full yet. If a disk has
+ * reached it or is full, the text also gives the size of unfinished uploads. */
+void report_describe_low_space(struct buf *out, const struct store_status *status,
+                               const struct volume_list *volumes);
 /* Says which volumes have declared --encrypted-disks, if any has. */
 void report_describe_encryption(struct buf *out, const struct volume_list *volumes);
 /* Says how to remove the volume, if it is foreign. */

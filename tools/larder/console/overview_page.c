@@ -162,7 +162,7 @@ static void add_health(struct page *page, const struct store_status *status,
         add_problems(out, status);
 
     offsite_section_add(out, &status->offsite);
-    report_describe_low_space(&text, volumes);
+    report_describe_low_space(&text, status, volumes);
     add_if_any(out, "<p id=low-space class='problem care'><b>$s.</b></p>", &text);
     if (!has_story && status->has_survives)
         add_with_notes(out, "<p id=survives><b>Survives: $t.</b><br>", &status->survives.statement);

@@ -138,7 +138,7 @@ static void print_remarks(const struct store_status *status, const struct volume
     section_remark(0, "space                ", &text);
     leader_describe_erasure(&text, status);
     section_remark(0, "erasure              ", &text);
-    report_describe_low_space(&text, volumes);
+    report_describe_low_space(&text, status, volumes);
     section_remark(0, "warning              ", &text);
     report_describe_encryption(&text, volumes);
     section_remark(0, "encryption           ", &text);

@@ -50,7 +50,7 @@ static void print_summary(const struct store_status *status, const struct volume
                           unsigned columns)
 {
     struct buf text = BUF_INIT;
-    report_describe_low_space(&text, volumes);
+    report_describe_low_space(&text, status, volumes);
     section_remark(columns, "warning: ", &text);
     report_describe_fit(&text, status, progress_bytes);
     section_remark(columns, "space: ", &text);

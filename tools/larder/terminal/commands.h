@@ -23,6 +23,7 @@ int import_run(int argc, char **argv);
 int cp_run(int argc, char **argv);
 int mv_run(int argc, char **argv);
 int find_run(int argc, char **argv);
+int uploads_run(int argc, char **argv);
 int du_run(int argc, char **argv);
 int rm_run(int argc, char **argv);
 int unlink_run(int argc, char **argv);

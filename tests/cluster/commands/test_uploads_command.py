@@ -1,0 +1,95 @@
+"""`larder uploads` lists and aborts multipart uploads, and a full store advises it."""
+import re
+
+from harness import quote
+from namespaces import NetworkTest
+from s3 import text, texts
+from supervised import ServerTest
+
+
+def begin(s3, key, *parts):
+    upload = text(s3.post(key, uploads=""), "UploadId")
+    for number, part in enumerate(parts, 1):
+        assert s3.put(key, part, uploadId=upload, partNumber=number).status == 200
+    return upload
+
+
+def rows(output):
+    """Returns the number of parts, the size and the key in each row."""
+    return re.findall(r"(?m)^[\d-]+ [\d:]+ +(\d+) +(\S+)  (.*)$", output)
+
+
+class Uploads(ServerTest):
+    def setUp(self):
+        super().setUp()
+        self.store = self.local_machine()
+        self.store.start("a", "--tls")
+        self.s3 = self.store.s3()
+        for bucket in "/docs", "/photos":
+            self.expect(self.s3.put(bucket), 200)
+
+    def open_keys(self, bucket):
+        return texts(self.s3.get(bucket, uploads=""), "Upload/Key")
+
+    def test_list_and_abort(self):
+        odd = "/docs/a+b &ü%41"
+        self.expect(self.s3.put(odd, b"finished"), 200)
+        begin(self.s3, odd, b"123", b"45")
+        begin(self.s3, "/docs/other")
+        begin(self.s3, "/photos/cat", b"1")
+
+        self.assertEqual(rows(self.store.larder("uploads", "--raw")),
+                         [("2", "5B", odd), ("0", "0B", "/docs/other"), ("1", "1B", "/photos/cat")])
+        self.assertIn("bucket doc:", self.store.larder("uploads", "doc", status=1))
+
+        # Active uploads are aborted only on purpose.
+        self.assertIn("needs --older", self.store.larder("uploads", "--abort", status=2))
+        self.assertEqual(self.store.larder("uploads", "--abort", "--older", "1d"), "Aborted 0 uploads.\n")
+
+        output = self.store.larder("uploads", "--abort", "--older", "0s", "s3://docs/a+b &")
+        self.assertEqual(rows(output), [("2", "5B", quote(odd))])
+        self.assertEqual(self.open_keys("/docs"), ["other"])
+        self.assertEqual(self.open_keys("/photos"), ["cat"])
+        self.assertEqual(self.s3.get(odd).body, b"finished")
+
+    def test_an_access_key_reaches_only_its_bucket(self):
+        begin(self.s3, "/docs/a")
+        begin(self.s3, "/photos/cat")
+        added = self.store.larder("key", "add", "ann", "--bucket", "docs")
+        secret_key = re.search(r"Secret key: +(\S+)", added)[1]
+        self.store.prefix = ["env", "LARDER_ACCESS_KEY=ann", "LARDER_SECRET_KEY=" + secret_key]
+
+        self.store.larder("uploads", "--abort", "--older", "0s", "photos", status=1)
+        self.store.larder("uploads", "--abort", "--older", "0s")
+
+        self.assertEqual((self.open_keys("/docs"), self.open_keys("/photos")), ([], ["cat"]))
+
+    def test_more_than_one_page(self):
+        for _ in range(1001):
+            begin(self.s3, "/docs/a b")
+        begin(self.s3, "/docs/c", *[b"1"] * 1001)
+
+        listed = rows(self.store.larder("uploads", "docs"))
+
+        self.assertEqual([parts for parts, _, _ in listed], ["0"] * 1001 + ["1001"])
+
+
+class FullDisk(NetworkTest):
+    def test_the_advice_frees_the_space(self):
+        store = self.host()
+        (store / "disk").mkdir()
+        self.inside(store, "mount", "-t", "tmpfs", "-o", "size=64m", "none", store / "disk")
+        store.start("disk", "--listen", "0.0.0.0")
+        s3, part = store.s3(), bytes(1 << 20)
+        self.expect(s3.put("/docs"), 200)
+
+        upload = begin(s3, "/docs/large")
+        responses = (s3.put("/docs/large", part, uploadId=upload, partNumber=n) for n in range(1, 65))
+        refusal = self.expect(next(response for response in responses if response.status != 200), 507)
+        self.assertIn("'larder uploads'", text(refusal, "Message"))
+        self.assertNotIn("add-volume", text(refusal, "Message"))
+        store.until("the status names the uploads",
+                    lambda: "unfinished uploads" in store.larder("status", status=None))
+
+        store.larder("uploads", "--abort", "--older", "0s")
+        store.until("uploads work again", lambda: s3.put("/docs/new", part).status == 200)
