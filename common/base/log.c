@@ -28,6 +28,7 @@
 
 #include "common/base/controls.h"
 #include "common/base/log_notice.h"
+#include "common/base/log_observer.h"
 #include "common/base/text.h"
 #include "common/base/thread.h"
 
@@ -55,12 +56,19 @@ static char log_path[PATH_MAX]; /* The path of standard error, or "" if it is no
 /* The lowest level that is logged. */
 static _Atomic int min_level = LOG_INFO;
 
+static log_observer *current_observer;
+
 /* The names of the levels, indexed by enum log_level. */
 static const char *const level_names[] = {"debug", "info", "warn", "error"};
 
 void log_set_level(enum log_level level)
 {
     atomic_store(&min_level, (int)level);
+}
+
+void log_observe(log_observer *observer)
+{
+    current_observer = observer;
 }
 
 /* Writes the current UTC time in RFC 3339 format, such as "2026-11-21T14:30:00.123Z". Returns the
@@ -153,6 +161,8 @@ static PRINTF_LIKE(3, 0) void log_line(enum log_level level, const char *compone
     int saved = errno;
     char line[LINE_SIZE];
     size_t len = format_line(line, level, component, format, args);
+    if (current_observer)
+        current_observer(level, line, len);
     if (atomic_load(&started))
         enqueue(line, len);
     else

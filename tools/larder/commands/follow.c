@@ -822,6 +822,7 @@ static bool end_round(const struct follower *follower)
     bool is_complete = !follower->needs_comparison && !follower->has_impossible_key;
     const struct follow_round round = {.complete_at = is_complete ? follower->unstamped.tv_sec : 0,
                                        .outside_keys = follower->outside_keys,
+                                       .has_impossible_key = follower->has_impossible_key,
                                        .seal = buf_text(&follower->history.saved)};
     return follower->job->end_round(follower->job->arg, &round);
 }
@@ -1035,7 +1036,8 @@ static int follow(void *arg, char *const *args, int count UNUSED)
     bool is_ready = buf_ok(&source) && rclone_check_version(&follower->remotes) &&
                     rclone_find_prefix(&follower->remotes, &follower->prefix);
     if (is_ready)
-        is_ready = history_open(&follower->history, follower->master, &follower->prefix, target);
+        is_ready = history_open(&follower->history, follower->master, &follower->prefix, target,
+                                follower->job ? follower->job->target_id : "");
     if (is_ready)
         result = watch_and_keep_up(follower);
     else if (interrupt_seen() && !follower->once)

@@ -215,8 +215,25 @@ static void save(struct history *history)
     history->saved = text;
 }
 
+/* Appends the ID to the file's name. If that file is missing, it begins as a copy of the file
+ * without an ID, which has the history from before the target got its ID. */
+static void select_id(struct history *history, const char *id)
+{
+    SCOPED_BUF inherited = BUF_INIT;
+    int directory = open_directory(history->directory.data);
+    if (directory < 0)
+        return;
+
+    enum status st = durable_read(directory, history->name.data, &inherited);
+    buf_addf(&history->name, "-%s", id);
+    const char *name = buf_text(&history->name);
+    if (st != ST_NOT_FOUND && faccessat(directory, name, F_OK, 0))
+        (void)!durable_write(directory, name, buf_text(&inherited), inherited.len);
+    (void)close(directory);
+}
+
 bool history_open(struct history *history, const char *masters, const struct buf *prefix,
-                  const char *target)
+                  const char *target, const char *target_id)
 {
     /* The file is named after a digest of the prefix and the target. */
     unsigned char digest[MD5_SIZE] = {0};
@@ -241,6 +258,8 @@ bool history_open(struct history *history, const char *masters, const struct buf
         return false;
     }
 
+    if (*target_id)
+        select_id(history, target_id);
     load(history);
     history->client = client_new(masters);
     return history->client != NULL;

@@ -51,9 +51,10 @@ struct history {
 };
 
 /* Loads what is remembered about the copy of `prefix` in `target`. `history` must be zeroed, except
- * for the options. Prints an error and returns false on failure. */
+ * for the options. Each `target_id` other than "" has a history of its own. Prints an error and
+ * returns false on failure. */
 bool history_open(struct history *history, const char *masters, const struct buf *prefix,
-                  const char *target) MUST_CHECK;
+                  const char *target, const char *target_id) MUST_CHECK;
 void history_close(struct history *history);
 /* A *seal* is the text `saved`, which the target has kept only for as long as it was unchanged. If
  * the loaded file has that text, no snapshot can have hidden a change of the target, so a reboot is

@@ -9,9 +9,10 @@
 struct buf;
 
 struct follow_round {
-    time_t complete_at;  /* Unless this is 0, the target has every change up to that time. */
-    size_t outside_keys; /* The last comparison has left out this many objects in no bucket. */
-    const char *seal;    /* See history_apply_seal(). */
+    time_t complete_at;      /* Unless this is 0, the target has every change up to that time. */
+    size_t outside_keys;     /* The last comparison has left out this many objects in no bucket. */
+    bool has_impossible_key; /* The source has an object that rclone cannot copy. */
+    const char *seal;        /* See history_apply_seal(). */
 };
 
 struct follow_job {
@@ -21,6 +22,7 @@ struct follow_job {
     bool once;
     unsigned allow_deletions;
     struct rclone_counts *counts;
+    const char *target_id; /* See history_open(). */
     const char *seal; /* The seal of the last round, if the target is unchanged since, or "". */
 
     /* Each function prints why if it returns false. The first precedes each comparison and each set

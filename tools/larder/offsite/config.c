@@ -31,7 +31,8 @@ const char *offsite_config_path(const char *name, struct buf *path)
     return buf_text(path);
 }
 
-bool offsite_config_write(const char *name, const struct buf *text)
+/* Returns 0, or an errno. */
+static int write_file(const char *name, const struct buf *text)
 {
     SCOPED_BUF path = BUF_INIT;
     (void)offsite_config_path("", &path);
@@ -44,17 +45,33 @@ bool offsite_config_write(const char *name, const struct buf *text)
     }
 
     int dir = open(buf_text(&path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (dir < 0)
+        return errno;
+
     mode_t mask = umask(077);
-    bool is_written = false;
-    if (dir >= 0 && buf_ok(text))
-        is_written = !durable_write(dir, name, buf_text(text), text->len);
-    if (!is_written)
-        output_error("cannot write %s%s: %s", buf_text(&path), name, strerror(errno));
+    int error = ENOMEM;
+    if (buf_ok(text))
+        error = durable_write(dir, name, buf_text(text), text->len) ? errno : 0;
 
     (void)umask(mask);
-    if (dir >= 0)
-        (void)close(dir);
-    return is_written;
+    (void)close(dir);
+    return error;
+}
+
+bool offsite_config_write(const char *name, const struct buf *text)
+{
+    SCOPED_BUF path = BUF_INIT;
+    int error = write_file(name, text);
+    if (error)
+        output_file_error("cannot write", offsite_config_path(name, &path), strerror(error));
+    return !error;
+}
+
+void offsite_config_write_record(const char *name, const struct buf *text)
+{
+    SCOPED_BUF path = BUF_INIT;
+    if (write_file(name, text))
+        (void)unlink(offsite_config_path(name, &path));
 }
 
 bool offsite_config_delete(const char *name)

@@ -37,6 +37,8 @@ void offsite_config_free(struct offsite_config *config);
 const char *offsite_config_path(const char *name, struct buf *path);
 /* Durably replaces such a file, with mode 0600. The directory is created if necessary. */
 bool offsite_config_write(const char *name, const struct buf *text) MUST_CHECK;
+/* Does the same, but prints nothing. If it fails, it deletes the file, which is then outdated. */
+void offsite_config_write_record(const char *name, const struct buf *text);
 bool offsite_config_delete(const char *name) MUST_CHECK; /* The file may be missing. */
 
 #endif

@@ -1,19 +1,14 @@
 /*
- * Implements `larder offsite run`. Each attempt is a child process, which reads the configuration,
- * chooses a machine of the store, and runs follow's copy. The parent keeps the schedule.
+ * Reads the configuration, chooses a machine of the store, and runs follow's copy.
  *
  * The *seal* is a file in TARGET that proves that TARGET is unchanged since the last round; see
  * history_apply_seal(). follow_job.h says when the copy calls may_begin(), may_continue(),
  * before_copy() and end_round().
  */
-#include <errno.h>
-#include <signal.h>
-#include <stdlib.h>
+#include "tools/larder/offsite/copy.h"
+
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #include "common/access/restore_key.h"
 #include "common/base/json.h"
@@ -21,22 +16,15 @@
 #include "tools/larder/api/offsite_reports.h"
 #include "tools/larder/follow/follow_job.h"
 #include "tools/larder/offsite/config.h"
-#include "tools/larder/offsite/options.h"
+#include "tools/larder/offsite/outcome.h"
 #include "tools/larder/offsite/saved_settings.h"
-#include "tools/larder/offsite/schedule.h"
 #include "tools/larder/offsite/store.h"
 #include "tools/larder/offsite/target.h"
 #include "tools/larder/terminal/commands.h"
-#include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
 enum {
     SETTINGS_MS = 5 * 60 * 1000, /* A continuous copy saves all settings this often. */
-    POLL_MS = 200,
-    /* These three are the same as in the package's units. */
-    RETRY_SECONDS = 10,
-    NIGHTLY_RETRY_SECONDS = 15 * 60,
-    NIGHTLY_HOUR = 3
 };
 
 struct copy {
@@ -52,8 +40,6 @@ struct copy {
     uint64_t save_at_ms;   /* When the settings of all buckets are next saved. */
     uint64_t report_at_ms; /* No success is reported to the store before this time. */
 };
-
-/* --- One attempt --- */
 
 /* Returns the file system of TARGET, or 0 unless it is an existing directory of this machine. */
 static dev_t find_device(const struct copy *copy)
@@ -84,7 +70,7 @@ static bool may_begin(void *arg)
     }
 
     copy->device = find_device(copy);
-    if (!offsite_target_check_marker(copy->target.path.data, copy->store.token.store))
+    if (!offsite_target_check_same(&copy->target))
         return false;
     if (copy->is_sealed && !write_seal(copy, ""))
         return false;
@@ -135,6 +121,7 @@ static void before_copy(void *arg, const struct buf *names, bool is_trusted)
 static bool may_continue(void *arg)
 {
     const struct copy *copy = arg;
+    offsite_outcome_note_progress(copy->counts.copied);
     if (find_device(copy) == copy->device)
         return true;
     output_error("TARGET has disappeared. Check that its disk is mounted");
@@ -178,7 +165,7 @@ static bool end_round(void *arg, const struct follow_round *round)
     /* SAVE_ALL also drops the settings of deleted buckets. That is safe even if an object could not
      * be copied, because this function is called only while the store's history is unbroken, which
      * means that the store has not been replaced or restored. */
-    if (!offsite_target_check_marker(path, copy->store.token.store) ||
+    if (!offsite_target_check_same(&copy->target) ||
         !offsite_save_settings(copy->store.client, path, SAVE_ALL, &copy->settings))
         return false;
     copy->save_at_ms = loop_now_ms() + SETTINGS_MS;
@@ -195,9 +182,19 @@ static bool end_round(void *arg, const struct follow_round *round)
     return true;
 }
 
+static bool end_and_record_round(void *arg, const struct follow_round *round)
+{
+    bool has_ended = end_round(arg, round);
+    if (round->has_impossible_key)
+        offsite_outcome_note_round(OUTCOME_FAILED);
+    else if (has_ended && round->complete_at)
+        offsite_outcome_note_round(OUTCOME_COMPLETE);
+    return has_ended;
+}
+
 static bool prepare(struct copy *copy)
 {
-    if (!offsite_lock(false) || !offsite_check_not_paused() || !offsite_config_load(&copy->config))
+    if (!offsite_config_load(&copy->config))
         return false;
     if (copy->config.origin != OFFSITE_SET_UP)
         return false; /* It was removed just now. */
@@ -210,7 +207,14 @@ static bool prepare(struct copy *copy)
 
     /* offsite_target_open() has already read the marker. If it is missing or names another store,
      * offsite_target_check_marker() reads it again and prints the error. */
-    if (strcmp(copy->target.store, store) != 0 && !offsite_target_check_marker(path, store))
+    if (strcmp(copy->target.store, store) != 0) {
+        (void)!offsite_target_check_marker(path, store);
+        return false;
+    }
+
+    /* A marker of 1.6.0 has no ID, and the store may have begun to demand access keys. */
+    bool needs_keys = copy->target.needs_keys || *copy->store.token.access_key;
+    if (!offsite_target_mark(&copy->target, store, needs_keys))
         return false;
 
     if (!offsite_target_read(path, OFFSITE_SEAL, &copy->seal))
@@ -232,7 +236,7 @@ static void name_misfits(struct buf *misfits)
             output_error("not copied: /%s", name);
 }
 
-static int attempt(const struct offsite_options *options, bool once)
+int offsite_copy(const struct offsite_options *options, bool once)
 {
     struct copy copy = {.once = once};
     int result = EXIT_FAILED;
@@ -242,6 +246,7 @@ static int attempt(const struct offsite_options *options, bool once)
                                                      .masters = copy.store.token.masters.data,
                                                      .source = (char[]){OFFSITE_REMOTE},
                                                      .target = copy.target.path.data,
+                                                     .target_id = copy.target.id,
                                                      .stamp = options->stamp,
                                                      .once = once,
                                                      .allow_deletions = options->allow_deletions,
@@ -250,7 +255,7 @@ static int attempt(const struct offsite_options *options, bool once)
                                                      .may_begin = may_begin,
                                                      .may_continue = may_continue,
                                                      .before_copy = before_copy,
-                                                     .end_round = end_round,
+                                                     .end_round = end_and_record_round,
                                                      .arg = &copy});
     }
 
@@ -265,111 +270,4 @@ static int attempt(const struct offsite_options *options, bool once)
     offsite_store_close(&copy.store);
     offsite_config_free(&copy.config);
     return result;
-}
-
-/* --- The schedule --- */
-
-/*
- * Runs one attempt in a child process, and returns its exit status.
- *
- * The child stops cleanly after SIGINT or SIGTERM, but a second signal of the same kind would end
- * it at once. It therefore gets its own session, so that Ctrl-C reaches only the parent. The parent
- * passes any interrupt on as SIGINT, because systemd sends SIGTERM to the child too.
- */
-static int attempt_in_child(const struct offsite_options *options, bool once)
-{
-    (void)!output_flush();
-    (void)signal(SIGCHLD, SIG_DFL);
-    pid_t child = fork();
-    if (child == 0) {
-        (void)setsid();
-        (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
-        exit(attempt(options, once));
-    }
-    if (child < 0) {
-        output_error("cannot start the copy: %s", strerror(errno));
-        return EXIT_FAILED;
-    }
-
-    /* The status stays -1 if an interrupt arrives before the child has exited. */
-    int status = -1;
-    while (!interrupt_seen() && !waitpid(child, &status, WNOHANG))
-        interrupt_sleep(POLL_MS);
-    if (status == -1) {
-        (void)kill(child, SIGINT);
-        (void)waitpid(child, &status, 0);
-    }
-    return WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_FAILED;
-}
-
-/*
- * Returns when the next attempt begins. After a nightly copy has succeeded, that is the next time
- * that the local clock shows NIGHTLY_HOUR.
- */
-static time_t next_attempt(bool nightly, int result)
-{
-    time_t now = time(NULL);
-    struct tm day;
-    if (!nightly)
-        return now + RETRY_SECONDS;
-    if (result != EXIT_OK || !localtime_r(&now, &day))
-        return now + NIGHTLY_RETRY_SECONDS;
-
-    return mktime(&(struct tm){.tm_year = day.tm_year,
-                               .tm_mon = day.tm_mon,
-                               .tm_mday = day.tm_mday + (day.tm_hour >= NIGHTLY_HOUR),
-                               .tm_hour = NIGHTLY_HOUR,
-                               .tm_isdst = -1});
-}
-
-/* Runs a copy that was set up by hand, which the package's units describe in their environment. */
-static int follow_by_hand(const struct offsite_options *options)
-{
-    char *source = getenv("SOURCE"), *target = getenv("TARGET");
-    if (!options->stamp || !source || !target || !getenv("LARDER_MASTER")) {
-        output_error("this machine has no copy to run. Create one with 'larder offsite setup'");
-        return EXIT_TROUBLE;
-    }
-    if (!offsite_lock(true) || !offsite_check_not_paused())
-        return EXIT_FAILED;
-
-    char *words[] = {"larder follow",
-                     options->once ? "--once" : "--no-once",
-                     "--stamp",
-                     options->stamp,
-                     source,
-                     target,
-                     NULL};
-    return follow_run(sizeof words / sizeof *words - 1, words);
-}
-
-int offsite_run_copy(const struct offsite_options *options)
-{
-    bool once = options->once || options->allow_deletions;
-    interrupt_watch();
-    do {
-        struct offsite_config config = {0};
-        bool is_loaded = offsite_config_load(&config);
-        bool is_set_up = config.origin == OFFSITE_SET_UP, nightly = config.nightly;
-        offsite_config_free(&config);
-        if (!is_loaded)
-            return EXIT_TROUBLE;
-        if (!is_set_up)
-            return follow_by_hand(options);
-
-        /* The operator runs --allow-deletions while the scheduled copy may hold the lock. End that
-         * attempt first, so that this one can take the lock. */
-        if (options->allow_deletions && !offsite_interrupt())
-            return EXIT_FAILED;
-        int result = attempt_in_child(options, once || nightly);
-        if (once)
-            return result;
-
-        /* EXIT_TROUBLE means that follow has refused to copy, as it does if the store is empty.
-         * That is retried too, at the nightly pace, so that the copy continues after a restore. */
-        time_t next = next_attempt(nightly || result == EXIT_TROUBLE, result);
-        while (time(NULL) < next && !interrupt_seen())
-            interrupt_sleep(1000);
-    } while (!interrupt_seen());
-    return EXIT_OK;
 }

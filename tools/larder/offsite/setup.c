@@ -247,26 +247,24 @@ static bool check_target(struct setup *setup)
 
 /* Writes the marker, unless it is right already. If it named another store, follow's history is
  * marked as doubtful, because that proves nothing about the files that are there now. */
-static bool claim_target(const struct setup *setup)
+static bool claim_target(struct setup *setup)
 {
     const struct offsite_token *token = &setup->store.token;
-    const struct offsite_target *target = &setup->target;
-    bool is_claimed = !strcmp(target->store, token->store), needs_keys = *token->access_key;
-    if (is_claimed && target->needs_keys == needs_keys)
-        return true;
+    struct offsite_target *target = &setup->target;
 
-    if (*target->store && !is_claimed) {
+    if (*target->store && strcmp(target->store, token->store) != 0) {
         struct history history = {0};
         SCOPED_BUF prefix = BUF_INIT;
         buf_addc(&prefix, '/');
-        bool is_open = history_open(&history, token->masters.data, &prefix, target->path.data);
+        bool is_open =
+            history_open(&history, token->masters.data, &prefix, target->path.data, target->id);
         if (is_open)
             history_doubt(&history);
         history_close(&history);
         if (!is_open)
             return false;
     }
-    return offsite_target_mark(target->path.data, token->store, needs_keys);
+    return offsite_target_mark(target, token->store, *token->access_key != '\0');
 }
 
 /* Refuses a file system that ignores case, by looking for the marker's folder in upper case. On a

@@ -163,44 +163,75 @@ bool offsite_target_read(const char *path, const char *name, struct buf *text)
     return false;
 }
 
-bool offsite_target_mark(const char *path, const char *store, bool needs_keys)
+bool offsite_target_mark(struct offsite_target *target, const char *store, bool needs_keys)
 {
+    bool lacks_id = !*target->id && offsite_path_is_local(buf_text(&target->base));
+    if (!lacks_id && !strcmp(target->store, store) && target->needs_keys == needs_keys)
+        return true;
+    if (lacks_id && durable_new_identity(target->id)) {
+        output_error("cannot generate an ID for TARGET: the kernel provides no random bytes");
+        return false;
+    }
+
     SCOPED_BUF text = BUF_INIT;
-    buf_addf(&text, "{\"store\":\"%s\",\"needs_keys\":%s}\n", store, needs_keys ? "true" : "false");
-    return offsite_target_write(path, OFFSITE_MARKER, &text);
+    (void)snprintf(target->store, sizeof target->store, "%s", store);
+    target->needs_keys = needs_keys;
+    buf_addf(&text, "{\"store\":\"%s\",\"needs_keys\":%s,\"id\":\"%s\"}\n", store,
+             needs_keys ? "true" : "false", target->id);
+    return offsite_target_write(buf_text(&target->path), OFFSITE_MARKER, &text);
 }
 
-/* A marker that is missing, or that an interrupted write has left incomplete, yields "". */
-static bool read_marker(const char *path, char store[IDENTITY_SIZE + 1], bool *needs_keys)
+/* Sets the marker's members of `marked`. A marker that is missing, or that an interrupted write has
+ * left incomplete, yields "". */
+static bool read_marker(const char *path, struct offsite_target *marked)
 {
     SCOPED_BUF text = BUF_INIT;
     if (!offsite_target_read(path, OFFSITE_MARKER, &text))
         return false;
 
     SCOPED_JSON *json = json_parse(buf_text(&text), text.len, NULL);
-    if (!json_copy_text(json, "store", store, IDENTITY_SIZE + 1))
-        *store = '\0';
-    *needs_keys = json_bool(json_member(json, "needs_keys"), false);
+    const char *id = string_member(json, "id");
+    if (strlen(id) != IDENTITY_SIZE || !hex_copy(marked->id, id, IDENTITY_SIZE))
+        *marked->id = '\0';
+    if (!json_copy_text(json, "store", marked->store, sizeof marked->store))
+        *marked->store = '\0';
+    marked->needs_keys = json_bool(json_member(json, "needs_keys"), false);
     return true;
 }
 
-bool offsite_target_check_marker(const char *path, const char *store)
+/* Checks that the store `found` in the marker is the wanted `store`. */
+static bool check_store(const char *path, const char *found, const char *store)
 {
-    char found[IDENTITY_SIZE + 1];
-    bool needs_keys;
-    if (!read_marker(path, found, &needs_keys))
-        return false;
-
     if (!*found)
-        output_error("TARGET lacks the copy's file " OFFSITE_MARKER ", so its disk is probably not "
-                     "mounted%s. Only if the copy is lost, begin a new copy with "
-                     "'larder offsite remove' and 'larder offsite setup'",
-                     offsite_path_is_local(path) ? ". Mount that disk"
-                                                 : ", or its passphrase is wrong. Check both");
+        output_error(
+            "TARGET lacks the copy's file " OFFSITE_MARKER ", so its disk is probably not "
+            "mounted%s. To begin a copy on another, empty disk, run 'larder offsite setup' "
+            "again. If the copy is lost, first run 'larder offsite remove'",
+            offsite_path_is_local(path) ? ". Mount that disk"
+                                        : ", or its passphrase is wrong. Check both");
     else if (strcmp(found, store) != 0)
         output_error("TARGET has the copy of another store. Mount the right disk, or run 'larder "
                      "offsite setup' again");
     return !strcmp(found, store);
+}
+
+bool offsite_target_check_marker(const char *path, const char *store)
+{
+    struct offsite_target found = {0};
+    return read_marker(path, &found) && check_store(path, found.store, store);
+}
+
+bool offsite_target_check_same(const struct offsite_target *target)
+{
+    struct offsite_target found = {0};
+    const char *path = buf_text(&target->path);
+    if (!read_marker(path, &found) || !check_store(path, found.store, target->store))
+        return false;
+
+    if (!strcmp(found.id, target->id))
+        return true;
+    output_error("TARGET's disk was exchanged, so the next attempt compares everything");
+    return false;
 }
 
 /* --- The contents --- */
@@ -252,7 +283,7 @@ bool offsite_target_open(struct offsite_target *target, const char *typed)
         return false;
     }
 
-    if (!read_marker(path, target->store, &target->needs_keys))
+    if (!read_marker(path, target))
         return false;
     if (is_encrypted && !*target->store && !check_passphrase(path))
         return false;

@@ -23,6 +23,7 @@ struct offsite_target {
     struct buf entries;
     char store[IDENTITY_SIZE + 1]; /* The ID in the marker, or "" if there is no marker. */
     bool needs_keys;               /* The marker says that its store demands access keys. */
+    char id[IDENTITY_SIZE + 1]; /* It distinguishes disks that take turns at one path, or is "". */
 };
 
 /* Fills a zeroed struct. A TARGET that does not exist has no entries. It fails if rclone is
@@ -44,8 +45,12 @@ bool offsite_target_read(const char *path, const char *name, struct buf *text) M
 /* Replaces a small file in the TARGET `path`. */
 bool offsite_target_write(const char *path, const char *name, const struct buf *text) MUST_CHECK;
 
-bool offsite_target_mark(const char *path, const char *store, bool needs_keys) MUST_CHECK;
+/* Writes the marker, unless it is right already. A TARGET on this machine gets an ID. */
+bool offsite_target_mark(struct offsite_target *target, const char *store,
+                         bool needs_keys) MUST_CHECK;
 /* Checks that the TARGET `path` has the marker of this store. */
 bool offsite_target_check_marker(const char *path, const char *store) MUST_CHECK;
+/* Checks that TARGET still has the marker with which it was opened. */
+bool offsite_target_check_same(const struct offsite_target *target) MUST_CHECK;
 
 #endif

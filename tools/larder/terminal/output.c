@@ -19,9 +19,16 @@
 #include "common/base/buf.h"
 #include "common/base/loop.h"
 #include "tools/larder/terminal/control_filter.h"
+#include "tools/larder/terminal/output_observer.h"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static bool transient_shown; /* Whether a transient line is on the terminal. Protected by `lock`. */
+static output_observer *current_observer;
+
+void output_observe(output_observer *observer)
+{
+    current_observer = observer;
+}
 
 bool output_is_terminal(void)
 {
@@ -67,7 +74,7 @@ static void write_locked(FILE *stream, const char *text, size_t len)
 static PRINTF_LIKE(2, 0) void print_locked(FILE *stream, const char *format, va_list args)
 {
     char *text;
-    if (!is_terminal_locked(stream)) {
+    if (!is_terminal_locked(stream) && !current_observer) {
         (void)vfprintf(stream, format, args);
         return;
     }
@@ -77,6 +84,8 @@ static PRINTF_LIKE(2, 0) void print_locked(FILE *stream, const char *format, va_
         (void)fputs("(out of memory)", stream);
         return;
     }
+    if (current_observer)
+        current_observer(stream == stdout ? OUTPUT_RESULT : OUTPUT_ERROR, text);
     write_locked(stream, text, (size_t)len);
     free(text);
 }
@@ -135,13 +144,20 @@ void output_transient(const char *line)
     (void)pthread_mutex_unlock(&lock);
 }
 
-void output_note(const char *line)
+static void print_note(const char *line)
 {
     (void)pthread_mutex_lock(&lock);
     erase_locked();
     write_locked(stderr, line, strlen(line));
     (void)fputc('\n', stderr);
     (void)pthread_mutex_unlock(&lock);
+}
+
+void output_note(const char *line)
+{
+    if (current_observer)
+        current_observer(OUTPUT_NOTE, line);
+    print_note(line);
 }
 
 /* ferror() also detects earlier writes that failed, whose results were not checked. */
@@ -208,7 +224,7 @@ static void show_if_due_locked(struct progress *progress)
     if (progress->every_ms == TERMINAL_EVERY_MS)
         output_transient(buf_text(&line));
     else
-        output_note(buf_text(&line));
+        print_note(buf_text(&line));
 }
 
 void progress_add(struct progress *progress, uint64_t count)

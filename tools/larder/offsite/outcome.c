@@ -1,0 +1,174 @@
+/* Collects the messages of an attempt to copy, and saves them whenever its outcome changes. */
+#include "tools/larder/offsite/outcome.h"
+
+#include <fcntl.h>
+#include <pthread.h>
+#include <string.h>
+
+#include "common/base/json.h"
+#include "common/base/json_writer.h"
+#include "common/base/log_observer.h"
+#include "common/base/loop.h"
+#include "tools/larder/offsite/config.h"
+#include "tools/larder/terminal/output_observer.h"
+
+/* A message is dropped if the record already has this many bytes. Warnings, of which there may be
+ * one per object, thus leave space for the errors. */
+enum { WARNINGS_BYTES = 1024, ERRORS_BYTES = 4096 };
+
+static const char *const state_names[] = {"none", "complete", "failed"};
+
+static struct {
+    pthread_mutex_t lock; /* The watch's thread prints errors too. */
+    bool once;
+    struct offsite_outcome saved;
+    struct buf results, messages; /* Those since the last complete round. */
+} attempt = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+/* --- The file --- */
+
+void offsite_outcome_load(struct offsite_outcome *outcome)
+{
+    SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
+    if (durable_read(AT_FDCWD, offsite_config_path(OFFSITE_OUTCOME_FILE, &path), &text))
+        return;
+
+    SCOPED_JSON *json = json_parse_names(buf_text(&text), text.len, NULL);
+    for (unsigned state = OUTCOME_NONE; state <= OUTCOME_FAILED; state++)
+        if (!strcmp(string_member(json, "state"), state_names[state]))
+            outcome->state = state;
+    outcome->time_ms = json_unsigned(json, "time_ms");
+    buf_adds(&outcome->results, string_member(json, "results"));
+    buf_adds(&outcome->messages, string_member(json, "messages"));
+    outcome->is_pending = json_bool(json_member(json, "pending"), false);
+    outcome->copied = json_unsigned(json, "copied");
+}
+
+void offsite_outcome_free(struct offsite_outcome *outcome)
+{
+    buf_free(&outcome->results);
+    buf_free(&outcome->messages);
+    *outcome = (struct offsite_outcome){0};
+}
+
+static void save(const struct offsite_outcome *outcome)
+{
+    SCOPED_BUF text = BUF_INIT;
+    json_begin(&text);
+    json_put_text(&text, "state", state_names[outcome->state]);
+    json_put_uint(&text, "time_ms", outcome->time_ms);
+    json_put_text(&text, "results", buf_text(&outcome->results));
+    json_put_text(&text, "messages", buf_text(&outcome->messages));
+    json_put_bool(&text, "pending", outcome->is_pending);
+    json_put_uint(&text, "copied", outcome->copied);
+    json_close_object(&text);
+    buf_addc(&text, '\n');
+    offsite_config_write_record(OFFSITE_OUTCOME_FILE, &text);
+}
+
+/* Saves the attempt's state with its messages, unless neither has changed. */
+static void set_state(enum outcome_state state)
+{
+    struct offsite_outcome *saved = &attempt.saved;
+    bool is_same_state = saved->state == state && !saved->is_pending;
+    if (is_same_state && (state == OUTCOME_COMPLETE || saved->messages.len == attempt.messages.len))
+        return;
+
+    offsite_outcome_free(saved);
+    saved->state = state;
+    saved->time_ms = loop_wall_ms();
+    buf_adds(&saved->results, buf_text(&attempt.results));
+    if (state == OUTCOME_FAILED || attempt.once)
+        buf_adds(&saved->messages, buf_text(&attempt.messages));
+    save(saved);
+}
+
+/* --- Messages --- */
+
+static void add_message(const char *text, size_t len, bool is_error)
+{
+    SCOPED_BUF line = BUF_INIT;
+    buf_addf(&line, "%.*s\n", (int)len, text);
+
+    pthread_mutex_lock(&attempt.lock);
+    bool fits = attempt.messages.len < (is_error ? ERRORS_BYTES : WARNINGS_BYTES);
+    if (fits && !strstr(buf_text(&attempt.messages), buf_text(&line)))
+        buf_adds(&attempt.messages, buf_text(&line));
+    if (is_error && !attempt.once)
+        set_state(OUTCOME_FAILED);
+    pthread_mutex_unlock(&attempt.lock);
+}
+
+static void on_log(enum log_level level, const char *line, size_t len)
+{
+    /* Drop the line's time, so that a repeated message is recorded only once. */
+    const char *space = memchr(line, ' ', len), *newline = line + len - 1;
+    if (space && level >= LOG_WARN)
+        add_message(space + 1, (size_t)(newline - space - 1), level == LOG_ERROR);
+}
+
+static void on_output(enum output_kind kind, const char *text)
+{
+    if (kind != OUTPUT_RESULT) {
+        add_message(text, strlen(text), kind == OUTPUT_ERROR);
+        return;
+    }
+
+    pthread_mutex_lock(&attempt.lock);
+    if (attempt.results.len < ERRORS_BYTES)
+        buf_adds(&attempt.results, text);
+    pthread_mutex_unlock(&attempt.lock);
+}
+
+/* --- The attempt --- */
+
+void offsite_outcome_begin(bool once)
+{
+    attempt.once = once;
+    offsite_outcome_load(&attempt.saved);
+    attempt.saved.is_pending = true;
+    save(&attempt.saved);
+
+    log_observe(on_log);
+    output_observe(on_output);
+}
+
+void offsite_outcome_note_progress(uint64_t copied)
+{
+    pthread_mutex_lock(&attempt.lock);
+    if (attempt.saved.state == OUTCOME_NONE && attempt.saved.copied != copied) {
+        attempt.saved.copied = copied;
+        save(&attempt.saved);
+    }
+    pthread_mutex_unlock(&attempt.lock);
+}
+
+void offsite_outcome_note_round(enum outcome_state state)
+{
+    if (attempt.once)
+        return;
+
+    pthread_mutex_lock(&attempt.lock);
+    set_state(state);
+    if (state == OUTCOME_COMPLETE) {
+        buf_clear(&attempt.results);
+        buf_clear(&attempt.messages);
+    }
+    pthread_mutex_unlock(&attempt.lock);
+}
+
+void offsite_outcome_end(bool has_succeeded)
+{
+    log_observe(NULL);
+    output_observe(NULL);
+
+    /* A continuous copy also ends with success if it is stopped while it is incomplete. */
+    if (!has_succeeded)
+        set_state(OUTCOME_FAILED);
+    else if (attempt.once)
+        set_state(OUTCOME_COMPLETE);
+
+    offsite_outcome_free(&attempt.saved);
+    buf_free(&attempt.results);
+    buf_free(&attempt.messages);
+}

@@ -1,0 +1,38 @@
+/*
+ * Records how this machine's last attempt to copy has fared, for `setup` and `status`. A single
+ * copy has its outcome when it ends. A continuous copy fails with each error, and is complete again
+ * after its next complete round.
+ */
+#ifndef LARDER_TOOLS_OFFSITE_OUTCOME_H
+#define LARDER_TOOLS_OFFSITE_OUTCOME_H
+
+#include <stdint.h>
+
+#include "common/base/buf.h"
+
+#define OFFSITE_OUTCOME_FILE "offsite.outcome"
+
+enum outcome_state { OUTCOME_NONE, OUTCOME_COMPLETE, OUTCOME_FAILED };
+
+struct offsite_outcome {
+    enum outcome_state state;
+    uint64_t time_ms;    /* When the copy reached that state. */
+    struct buf results;  /* What it has printed to standard output. */
+    struct buf messages; /* Its first warnings and errors, as lines. */
+    bool is_pending;     /* A later attempt has begun, and has no outcome yet. */
+    uint64_t copied;     /* With OUTCOME_NONE, the objects that have been copied so far. */
+};
+
+/* Fills a zeroed struct. A record that is missing or unreadable yields OUTCOME_NONE. */
+void offsite_outcome_load(struct offsite_outcome *outcome);
+void offsite_outcome_free(struct offsite_outcome *outcome);
+
+/* --- For the process that has the copy's lock --- */
+
+/* Begins to collect what the process prints and logs. */
+void offsite_outcome_begin(bool once);
+void offsite_outcome_note_progress(uint64_t copied);
+void offsite_outcome_note_round(enum outcome_state state);
+void offsite_outcome_end(bool has_succeeded);
+
+#endif

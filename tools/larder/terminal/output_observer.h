@@ -1,0 +1,13 @@
+/* Lets a command keep a record of what it prints (output.h), except for its progress. */
+#ifndef LARDER_TOOLS_OUTPUT_OBSERVER_H
+#define LARDER_TOOLS_OUTPUT_OBSERVER_H
+
+/* These come from say(), output_note() and output_error(). Only a result has its newlines. */
+enum output_kind { OUTPUT_RESULT, OUTPUT_NOTE, OUTPUT_ERROR };
+
+/* Gets each text on the thread that prints it. It must not print. */
+typedef void output_observer(enum output_kind kind, const char *text);
+/* Sets the observer, which may be NULL. Call this while there are no other threads. */
+void output_observe(output_observer *observer);
+
+#endif
