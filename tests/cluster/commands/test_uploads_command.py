@@ -1,10 +1,11 @@
 """`larder uploads` lists and aborts multipart uploads, and a full store advises it."""
 import re
+import subprocess
 
 from harness import quote
 from namespaces import NetworkTest
 from s3 import text, texts
-from supervised import ServerTest
+from supervised import LARDER, ServerTest
 
 
 def begin(s3, key, *parts):
@@ -57,10 +58,13 @@ class Uploads(ServerTest):
         begin(self.s3, "/photos/cat")
         added = self.store.larder("key", "add", "ann", "--bucket", "docs")
         secret_key = re.search(r"Secret key: +(\S+)", added)[1]
-        self.store.prefix = ["env", "LARDER_ACCESS_KEY=ann", "LARDER_SECRET_KEY=" + secret_key]
+        env = {"LARDER_MASTER": self.store.url, "LARDER_TLS_CA": self.store.settings["tls-ca"],
+               "LARDER_ACCESS_KEY": "ann", "LARDER_SECRET_KEY": secret_key, "LARDER_CONFIG_DIR": ""}
 
-        self.store.larder("uploads", "--abort", "--older", "0s", "photos", status=1)
-        self.store.larder("uploads", "--abort", "--older", "0s")
+        for buckets, exit_status in (["photos"], 1), ([], 0):
+            done = subprocess.run([LARDER, "uploads", "--abort", "--older", "0s", *buckets], env=env,
+                                  capture_output=True, timeout=600)
+            self.assertEqual(done.returncode, exit_status, done)
 
         self.assertEqual((self.open_keys("/docs"), self.open_keys("/photos")), ([], ["cat"]))
 
