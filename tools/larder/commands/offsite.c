@@ -26,7 +26,7 @@ struct action {
 
 static const struct action actions[] = {
     {"token", offsite_issue_token, 0, 0, "master|store|restore|without-tags"},
-    {"setup", offsite_setup, 1, 1, "master|store|local|nightly|name|take-over"},
+    {"setup", offsite_setup, 1, 1, "master|store|local|nightly|keep|name|take-over"},
     {"status", offsite_status, 0, 0, "master|store|local"},
     {"restore", offsite_restore, 0, 1,
      "master|store|local|from|at|overwrite|dry-run|yes|copy-of|settings-only|without-settings|"
@@ -123,6 +123,9 @@ int offsite_run(int argc, char **argv)
     const struct option_spec options[] = {
         {"nightly", 0, OPTION_FLAG, &o.nightly, 0, 0, NULL, NULL,
          "with 'setup', copy at 03:00, instead of within seconds of each change"},
+        {"keep", 0, OPTION_TEXT, &o.keep, 0, 0, NULL, "AGE",
+         "with 'setup', how long a TARGET on a disk keeps each night's state, or 0 for no nights "
+         "(default: 30d for a new copy, otherwise unchanged)"},
         {"name", 0, OPTION_TEXT, &o.name, 0, 0, NULL, "NAME",
          "with 'setup', the copy's name in the store's status (default: the host name)"},
         {"take-over", 0, OPTION_FLAG, &o.take_over, 0, 0, NULL, NULL,

@@ -11,7 +11,7 @@ struct offsite_options {
     bool restore;         /* This is for `token`. */
 
     /* These are for `setup`. */
-    char *name;
+    char *name, *keep;
     bool nightly, take_over;
 
     /* These are for `run`. */
