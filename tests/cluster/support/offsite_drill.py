@@ -88,19 +88,21 @@ class Host:
         self.env |= {"HOME": str(self.home), "LARDER_CONFIG_DIR": str(self.home)}
 
     def start_open_store(self):
-        self.server = self.test.local_machine()
+        """Starts the README's store, which has neither access keys nor TLS."""
+        self.server = self.test.local_machine(tls=False)
         self.server.start("disk")
         self.env["LARDER_STORE"] = str(self.server.home)
         return self
 
     def start_store(self):
         self.server = self.test.local_machine()
+        self.server.options.append("--tls")
         self.server.more = {"master": ["--sync=none"], "volume": ["--sync=none"]}
         (self.home / "password").write_text("for-this-test")
         self.server.start("disk", "--client-keys", "--root-user", "owner",
                           "--root-password-file", self.home / "password")
         self.env["LARDER_STORE"] = str(self.server.home)
-        self.s3 = self.server.s3()
+        self.s3, self.ca = self.server.s3(), self.server.settings["tls-ca"]
         return self
 
     def destroy(self):
@@ -133,14 +135,21 @@ class Host:
         return name, re.search(r"Secret key: +(\S+)", self.larder("key", "add", name, *options))[1]
 
     def s3_as(self, account):
-        return Endpoint("http://" + self.s3.host, account)
+        return Endpoint(self.s3.url, account)
+
+    def trust(self, site):
+        """Names the CA of the host `site` for all later commands, as larder-offsite(7) says."""
+        self.env["SSL_CERT_FILE"] = site.ca
+
+    def define_remote(self, name, s3):
+        access_key, secret_key = s3.account
+        self.run("rclone", "config", "create", name, "s3", "provider=Other", f"endpoint={s3.url}",
+                 f"access_key_id={access_key}", f"secret_access_key={secret_key}")
 
     def define_vault(self, site):
         """Defines the remote `vault:`, which encrypts into the bucket `copy` of the host `site`."""
-        access_key, secret_key = site.s3.account
-        self.run("rclone", "config", "create", "far-site", "s3", "provider=Other",
-                 f"endpoint=http://{site.s3.host}", f"access_key_id={access_key}",
-                 f"secret_access_key={secret_key}")
+        self.trust(site)
+        self.define_remote("far-site", site.s3)
         self.run("rclone", "config", "create", "vault", "crypt", "remote=far-site:copy", "password=phrase",
                  "--obscure")
 

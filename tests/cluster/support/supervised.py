@@ -63,6 +63,7 @@ class Endpoint(S3):
     def __init__(self, url, account):
         address = url.partition("//")[2]
         super().__init__(int(address.rpartition(":")[2]), account, address, tls=url.startswith("https:"))
+        self.url = url
 
     def begin(self, *request, **query):
         connection = Raw(self.port, 60, self.host.rpartition(":")[0], tls=self.tls)
@@ -316,11 +317,13 @@ class ServerTest(ClusterTest):
         self.addCleanup(self._close, machine)
         return machine
 
-    def local_machine(self):
+    def local_machine(self, tls=False):
         """Returns a machine whose loopback address no other test has, so that a row of ports is free."""
         port = free_port()
         host = "127.1.%d.%d" % divmod(port, 256)
         machine = self.machine(["--listen", host, "--port", port, "--s3", port + 10, "--console", port + 11])
+        if tls:
+            machine.options.append("--tls")
         machine.host, machine.port = host, port
         return machine
 

@@ -274,9 +274,7 @@ static bool import_objects(struct import *import, const struct endpoint *source,
                            const struct endpoint *larder, char *const *buckets, int count)
 {
     struct import_job job = {.import = import};
-    bool uses_tls = strstr(source->url, "https://") || strstr(larder->url, "https://");
-    bool ok = remote_open(&job.source, source) && remote_open(&job.larder, larder) &&
-              (!uses_tls || http_tls_load_system_cas());
+    bool ok = remote_open(&job.source, source) && remote_open(&job.larder, larder);
     if (!ok)
         output_error("could not start the import: %s", status_text(ST_NO_MEMORY));
 

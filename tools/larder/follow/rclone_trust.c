@@ -1,0 +1,75 @@
+/* Collects CA certificates in a file in memory, and names that file in rclone's environment. */
+#include "tools/larder/follow/rclone_trust.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+
+#include "common/base/buf.h"
+#include "common/base/durable.h"
+#include "common/http/http_tls.h"
+#include "tools/larder/terminal/output.h"
+
+/* Returns false if `path` is NULL, or if the file cannot be read. */
+static bool add_file(struct buf *bundle, const char *path)
+{
+    SCOPED_BUF text = BUF_INIT;
+    if (!path || durable_read(AT_FDCWD, path, &text))
+        return false;
+
+    buf_addf(bundle, "\n%s", buf_text(&text));
+    return true;
+}
+
+/* Adds the file that a variable names. Newer versions of rclone also accept a list with commas. */
+static void add_variable(struct buf *bundle, const char *name)
+{
+    const char *value = getenv(name);
+    if (!value || add_file(bundle, value))
+        return;
+
+    SCOPED_BUF list = BUF_INIT;
+    buf_adds(&list, value);
+    for (char *rest = list.data; rest;)
+        (void)add_file(bundle, strsep(&rest, ","));
+}
+
+/* Sets the variable to the path of a file with the bundle. Child processes inherit that file. */
+static bool export_bundle(const char *name, const struct buf *bundle)
+{
+    int file = memfd_create("larder", 0);
+    if (file < 0 || durable_write_all(file, bundle->data, bundle->len))
+        return false;
+
+    char path[32];
+    (void)snprintf(path, sizeof path, "/proc/self/fd/%d", file);
+    return !setenv(name, path, 1);
+}
+
+bool rclone_trust_extend(const char *other_file)
+{
+    /* Prefer SSL_CERT_FILE, with which rclone still reads the system's directory of certificates.
+     * TARGET's provider may need those. */
+    const char *chosen = getenv("RCLONE_CA_CERT");
+    const char *name = chosen && *chosen ? "RCLONE_CA_CERT" : "SSL_CERT_FILE";
+
+    SCOPED_BUF bundle = BUF_INIT;
+    http_tls_export_cas(&bundle);
+    (void)add_file(&bundle, other_file);
+    add_variable(&bundle, name);
+    add_variable(&bundle, "AWS_CA_BUNDLE");
+    (void)unsetenv("AWS_CA_BUNDLE"); /* With it, rclone 1.60 cannot open any S3 remote. */
+
+    if (!buf_ok(&bundle)) {
+        output_error("out of memory");
+        return false;
+    }
+    if (bundle.len && !export_bundle(name, &bundle)) {
+        output_error("cannot create a temporary file for rclone: %s", strerror(errno));
+        return false;
+    }
+    return true;
+}
