@@ -52,6 +52,7 @@
 #include "tools/larder/follow/follow_source.h"
 #include "tools/larder/follow/follow_withheld.h"
 #include "tools/larder/follow/rclone.h"
+#include "tools/larder/follow/rclone_trust.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -1018,6 +1019,10 @@ static int follow(void *arg, char *const *args, int count UNUSED)
                      "the default may belong to another store");
         return EXIT_TROUBLE;
     }
+
+    /* A job of `larder offsite` has prepared rclone's environment already. */
+    if (!follower->job && !rclone_trust_extend(NULL))
+        return EXIT_FAILED;
 
     /* Without a final slash, rclone would copy only an object that has the name of the folder. */
     SCOPED_BUF source = BUF_INIT;

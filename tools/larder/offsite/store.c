@@ -17,6 +17,7 @@
 #include "common/base/json.h"
 #include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/follow/rclone_trust.h"
 #include "tools/larder/offsite/options.h"
 #include "tools/larder/server/processes/child.h"
 #include "tools/larder/service/service.h"
@@ -163,32 +164,6 @@ static bool set_up_client(const struct offsite_token *token)
     return access_key_setup(path);
 }
 
-/* Adds the stores' CAs to those that rclone trusts. With SSL_CERT_FILE, rclone still reads the
- * system's directory of certificates, which TARGET's provider may need. */
-static bool extend_rclone_trust(const struct offsite_token *token)
-{
-    const char *name = variable("RCLONE_CA_CERT") ? "RCLONE_CA_CERT" : "SSL_CERT_FILE";
-    local_config_discover();
-    const char *files[] = {variable(name), variable("AWS_CA_BUNDLE"), local_config_ca()};
-
-    SCOPED_BUF bundle = BUF_INIT;
-    buf_adds(&bundle, buf_text(&token->ca));
-    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
-        SCOPED_BUF text = BUF_INIT;
-        if (files[i] && !durable_read(AT_FDCWD, files[i], &text))
-            buf_addf(&bundle, "\n%s", buf_text(&text));
-    }
-
-    (void)unsetenv("AWS_CA_BUNDLE"); /* With it, rclone 1.60 cannot open any S3 remote. */
-    if (!bundle.len)
-        return true;
-
-    char path[MEMORY_PATH_SIZE];
-    if (!share(&bundle, path))
-        return false;
-    return !setenv(name, path, 1);
-}
-
 /* Defines OFFSITE_REMOTE in the environment, which every later rclone inherits. */
 static bool define_remote(const struct offsite_store *store)
 {
@@ -205,7 +180,10 @@ static bool define_remote(const struct offsite_store *store)
             return false;
         }
     }
-    return extend_rclone_trust(&store->token);
+
+    /* Trust the store on this machine too, because it may be TARGET. */
+    local_config_discover();
+    return rclone_trust_extend(local_config_ca());
 }
 
 /* Tries each master, because a master that is cut off from the others responds with 503. */

@@ -1,0 +1,38 @@
+"""`larder follow` passes the store's CA on to rclone, which keeps the CAs that it trusted before."""
+from kinds import succeeded
+from offsite_drill import Host, needs_rclone
+from supervised import ServerTest
+
+
+@needs_rclone
+class FollowWithTls(ServerTest):
+    def setUp(self):
+        super().setUp()
+        self.store, self.backup = Host(self).start_store(), Host(self)
+        self.store.larder("put", "photos/cat", "-", data="cat")
+
+        name, secret = reader = self.store.add_key("reader", "--permissions", "read")
+        self.backup.define_remote("store", self.store.s3_as(reader))
+        self.backup.env |= {"LARDER_ACCESS_KEY": name, "LARDER_SECRET_KEY": secret}
+
+    def follow(self, target, *options):
+        self.backup.larder("follow", "--once", "-m", self.store.server.url, *options, "store:photos", target)
+
+    def test_the_ca_in_the_variable_suffices(self):
+        self.backup.env["LARDER_TLS_CA"] = self.store.ca
+
+        self.follow(self.backup.home / "copy")
+
+        self.assertEqual((self.backup.home / "copy/cat").read_text(), "cat")
+
+    def test_the_target_may_have_another_ca(self):
+        site = Host(self).start_store()
+        succeeded(site.s3.put("/copy"))
+        self.backup.define_remote("site", site.s3)
+        environment = self.backup.env
+
+        for variable in "SSL_CERT_FILE", "RCLONE_CA_CERT", "AWS_CA_BUNDLE":
+            with self.subTest(variable):
+                self.backup.env = environment | {variable: site.ca}
+                self.follow(f"site:copy/{variable}", "--tls-ca", self.store.ca)
+                self.assertEqual(site.s3.get(f"/copy/{variable}/cat").body, b"cat")
