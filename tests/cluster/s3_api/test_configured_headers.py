@@ -78,6 +78,11 @@ class ConfiguredHeaders(LockTest):
             self.ok(self.s3.copy(self.k, self.k, {name: value}))
             self.has(self.k, b"value", metadata)
 
+    def test_a_move_onto_itself_fails_before_the_client_deletes_the_source(self):
+        self.put()
+        as_s3cmd = {"x-amz-storage-class": "STANDARD", "x-amz-metadata-directive": "COPY"}
+        self.refused(self.s3.copy(self.k, self.k, as_s3cmd), 400, "InvalidRequest")
+
     def test_an_object_has_no_annotations(self):
         s3, k, version = self.s3, self.k, self.put()
         self.assertEqual(text(self.ok(s3.get(k, annotation="", versionId=version)), "AnnotationCount"), "0")
