@@ -206,6 +206,19 @@ class RebuildTest(Checksums):
             self.has(key, value, {"x-amz-meta-owner": "ann"})
             self.has_checksum(key, "CRC32", checksum("CRC32", value))
 
+    def test_larder_mv_keeps_a_composite_checksum(self):
+        c = self.store()
+        joined, moved = self.b + "/joined", self.b + "/moved"
+        upload, sums = self.begin(joined, "SHA256", "COMPOSITE")
+        self.ok(self.s3.post(joined, document("SHA256", sums), uploadId=upload))
+
+        self.assertEqual(c.larder("mv", joined, moved).returncode, 0)
+
+        self.has_checksum(moved, "SHA256", composite("SHA256", PARTS))
+        parts = self.s3.get(moved, {"x-amz-object-attributes": "ObjectParts"}, attributes="")
+        self.assertEqual(texts(parts, "ObjectParts/Part/ChecksumSHA256"), sums)
+        self.assertEqual(self.s3.get(moved, partNumber="2").body, PARTS[1])
+
     def test_checksums_survive(self):
         c = self.store()
         joined, copy = self.b + "/joined", self.b + "/copy"
