@@ -16,11 +16,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 
     name_filter_init(&filter, text);
     bool is_found = name_filter_matches(&filter, name);
+    bool is_globbed = name_filter_matches_glob(&filter, name);
     check(name_filter_matches(&filter, text), "a name contains itself");
 
     for (char *at = name; *at; at++)
         if (*at == 'a')
             *at = 'A';
     check(name_filter_matches(&filter, name) == is_found, "letter case does not matter");
+    check(name_filter_matches_glob(&filter, name) == is_globbed, "nor does it in a glob");
     return 0;
 }

@@ -56,6 +56,16 @@ def random_search(rng, sizes):
     return folder, ours, theirs
 
 
+def random_glob(rng, sizes):
+    """Works like random_search(), with a pattern that is made from the name of a file or a folder."""
+    path = rng.choice([name for name in sizes if "/" in name and not set(name) & set("*?[]\\")]).split("/")
+    name = rng.choice([path[-1], path[-1].swapcase(), path[-2]])
+    at = rng.randrange(len(name))
+    glob = rng.choice([name, name[:at + 1], name[:at] + "*", "*" + name[at:], f"*{name[at:at + 3]}*",
+                       f"{name[:at]}?{name[at + 1:]}", f"[a-m]*{name[-1]}", f"{name[0]}*[![:digit:]]"])
+    return rng.choice(["", path[0]]), ["--glob=" + glob], ["-iname", glob]
+
+
 class FindTest(ClusterTest):
     OPTIONS = with_endpoint("--sync", "none", volume_options=["--sync", "none"], volumes=1, subvolumes=1)
 
@@ -68,8 +78,8 @@ class FindTest(ClusterTest):
         self.assertEqual(self.cluster.larder("put", "-r", str(top), "share/").returncode, 0)
 
         matches = 0
-        for _ in range(int(os.environ.get("CLUSTER_ROUNDS", 40))):
-            folder, ours, theirs = random_search(rng, sizes)
+        for search in [random_search, random_glob] * int(os.environ.get("CLUSTER_ROUNDS", 40)):
+            folder, ours, theirs = search(rng, sizes)
             prefix = os.path.join("/share", folder, "")
             names = subprocess.check_output(["find", ".", "-type", "f", *theirs, "-printf", "%P\\n"],
                                             cwd=top / folder, env={**os.environ, "LC_ALL": "C"}, text=True)
@@ -130,27 +140,48 @@ class FindTest(ClusterTest):
 
     def test_habits_from_find_get_the_right_option(self):
         for args, option in ((["-size", "+1M"], "--larger"), (["docs/", "-mtime", "-1"], "--newer"),
-                             (["docs/", "q1"], "--name")):
+                             (["docs/", "q1"], "--name"), (["-iname", "q*"], "--glob")):
             self.assertIn(option, self.find(*args, exit_status=2))
         self.expect(self.cluster.put("/habits/full-size", "text"), 201)
         self.assertEqual(self.find("habits/", "-name", "-size"), ["/habits/full-size"])
 
     def test_a_script_is_told_only_about_a_mistaken_folder(self):
         self.expect(self.cluster.put("/slips/cafe.txt", "text"), 201)
-        for args, note in ((["*.pdf"], "--name"), (["slips/*.pdf"], "--name"),
+        for args, note in ((["*.pdf"], "--glob"), (["slips/*.pdf"], "--glob"), (["slops"], "no such bucket"),
                            ([".", "--name", "x"], "no current folder"), (["slips/cafe.txt"], "larder stat"),
                            (["slips/empty"], "^$"), (["slips/", "--name", "x*"], "^$")):
             done = self.cluster.larder("find", *args)
             self.assertEqual((done.returncode, done.stdout), (0, b""))
             self.assertRegex(done.stderr.decode(), note)
 
-    def test_a_terminal_is_told_how_to_widen_a_pattern(self):
-        self.expect(self.cluster.put("/wide/2026/q1.pdf", "text"), 201)
+    def test_a_pattern_in_name_says_how_it_differs_from_a_glob(self):
+        for key in "/wide/2026/q1.pdf", "/wide/q2.pdf", "/wide/quotes/a.pdf":
+            self.expect(self.cluster.put(key, "text"), 201)
+
+        done = self.cluster.larder("find", "wide", "--name=q*")
+        self.assertEqual((done.returncode, done.stdout), (0, b"/wide/q2.pdf\n/wide/quotes/a.pdf\n"))
+        self.assertRegex(done.stderr, b"skipped 1 object .* matched 1 object .*--glob")
+        self.assertEqual(self.cluster.larder("find", "wide", "--name=*.pdf").stderr, b"")
+        self.assertEqual(self.find("wide", "--glob=q*", "--name=2026"), ["/wide/2026/q1.pdf"])
+
+    def test_a_terminal_gets_readable_names_that_work_as_arguments(self):
+        self.expect(self.cluster.put("/shown/Müller 5%\u202e\u00a0", "text"), 201)
         for descriptor in (terminal := os.openpty()):
             self.addCleanup(os.close, descriptor)
-        done = subprocess.run([BIN + "/larder", "find", "-m", self.cluster.master.url, "wide", "--name=q1*"],
-                              stdout=terminal[1], stderr=subprocess.PIPE, text=True, timeout=60, check=True)
-        self.assertIn("Try a * at its start", done.stderr)
+
+        for command in "find", "ls":
+            subprocess.run([BIN + "/larder", command, "-m", self.cluster.master.url, "shown"],
+                           stdout=terminal[1], timeout=60, check=True)
+            with open(terminal[0], "rb", closefd=False) as screen:
+                shown = screen.readline().decode().strip()
+            self.assertEqual(shown, "/shown/Müller%205%25%E2%80%AE%C2%A0")
+        self.assertEqual(self.cluster.larder("get", shown).stdout, b"text")
+
+    def test_ls_tells_a_script_about_a_mistyped_bucket(self):
+        for prefix, note in ("phtos/", b"no bucket 'phtos'"), ("pht", b"^$"):
+            done = self.cluster.larder("ls", prefix)
+            self.assertEqual((done.returncode, done.stdout), (0, b""))
+            self.assertRegex(done.stderr, note)
 
     def test_a_failed_page(self):
         master = ListingMaster(self, 1500)

@@ -178,6 +178,7 @@ class OpenStore(ServerTest):
         self.assertEqual(self.screen("ls", "docs/"), ["No key begins with /docs/."])
         for prefix in ("dosc", "dosc/2030/", "s3://dosc"):
             self.assertIn("there is no bucket 'dosc'", self.screen("ls", "-l", prefix)[0])
+        for prefix in ("dosc", "docs/"):
             self.assertEqual(self.larder("ls", prefix), ("", ""))
 
     def test_rebuild_refers_to_the_procedure_for_this_store(self):

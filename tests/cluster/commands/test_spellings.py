@@ -125,6 +125,21 @@ class Spellings(ClusterTest):
             Row("larder put https://a.example/ file", {"/https://a.example/": b"local"}, "part of the key"),
             Row("larder put store1:3000/x file", {"/store1:3000/x": b"local"}, "--master"))
 
+    def test_moves_to_a_folder_without_its_slash_lose_nothing(self):
+        moves = "larder put docs/x file; for key in a x; do larder mv docs/$key %s; done"
+        self.check(
+            Row(moves % "docs/sub", {"/docs/a": None, "/docs/sub": b"stored", "/docs/x": b"local"},
+                "would be overwritten", 1),
+            Row(moves % "docs", {"/docs/a": None, "/docs": b"stored", "/docs/x": b"local"},
+                "would be overwritten", 1),
+            Row(moves % "docs/sub --raw", {"/docs/a": None, "/docs/sub": b"local"}),
+            Row(moves % "docs/plain", {"/docs/a": None, "/docs/plain": b"local"}))
+
+    def test_a_pipeline_with_a_name_that_looks_encoded(self):
+        twins = "larder put docs/x%2541 file; larder put docs/xA file; "
+        self.check(*(Row(f"{twins} larder {search} -0 | xargs -0r larder rm --raw", {"/docs/xA": b"local"},
+                         "needs --raw") for search in ("find docs/ --glob '*41'", "ls docs/x%")))
+
     def test_the_advice_to_add_raw_leads_to_the_same_key(self):
         self.check(
             Row("larder put s3://new/ file || larder put --raw /new/ file", {"/new/": b"local"},

@@ -54,6 +54,37 @@ START_TEST(names_match_in_any_spelling)
 }
 END_TEST
 
+START_TEST(a_glob_matches_the_last_components)
+{
+    static const struct row {
+        const char *name, *glob, *path;
+        bool is_found;
+    } rows[] = {
+        {"at the top", "IMG_*", "img_1.jpg", true},
+        {"in a subfolder", "IMG_*", "2030/may/IMG_1.jpg", true},
+        {"only the folder matches", "IMG_*", "IMG_old/notes", false},
+        {"a plain name", "M\u00dcLLER", "a/mu\u0308ller", true},
+        {"a part of a name", "port", "report", false},
+        {"brackets are a set", "a[1]", "a[1]", false},
+        {"a hidden file", "*", "a/.b", true},
+        {"two components", "may/*.jpg", "2030/may/a.jpg", true},
+        {"a star stays in its folder", "2030/*.jpg", "2030/may/a.jpg", false},
+        {"too few components", "*/*", "a", false},
+        {"a slash in a set", "[^/]", "a/b", true},
+        {"from the top", "/*.jpg", "a.jpg", true},
+        {"not at the top", "/*.jpg", "may/a.jpg", false},
+        {"a folder", "m?y", "may/", true},
+        {"a folder with its slash", "m?y/", "may/", true},
+        {"no path", "a", "", false},
+    };
+    FOR_EACH (row, rows) {
+        struct name_filter filter;
+        name_filter_init(&filter, row->glob);
+        ck_row(name_filter_matches_glob(&filter, row->path) == row->is_found);
+    }
+}
+END_TEST
+
 START_TEST(the_longest_names_fit)
 {
     static const char *const pieces[] = {"\ufb2c", "\u0344", "\xff", "a"};
@@ -114,9 +145,10 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {names_match_in_any_spelling, the_longest_names_fit,
-                                  ascii_patterns_agree_with_fnmatch,
-                                  a_ranking_keeps_the_first_items, NULL};
+    const TTest *const tests[] = {
+        names_match_in_any_spelling,     a_glob_matches_the_last_components,
+        the_longest_names_fit,           ascii_patterns_agree_with_fnmatch,
+        a_ranking_keeps_the_first_items, NULL};
     Suite *suite = suite_create("search");
     suite_case(suite, "search", tests);
     return suite_run(suite);

@@ -163,6 +163,16 @@ static bool matches_pattern(const uint32_t *pattern, const uint32_t *name)
     return !*pattern;
 }
 
+static unsigned count_slashes(const uint32_t *pattern)
+{
+    unsigned count = 0;
+    while (*pattern) {
+        (void)take_element(&pattern, 0);
+        count += pattern[-1] == '/';
+    }
+    return count;
+}
+
 /* --- The filter --- */
 
 static bool is_pattern(const char *text)
@@ -174,6 +184,7 @@ void name_filter_init(struct name_filter *filter, const char *text)
 {
     filter->is_pattern = is_pattern(text);
     fold(text, filter->text);
+    filter->slashes = count_slashes(filter->text);
 }
 
 bool name_filter_is_anchored(const char *text)
@@ -190,4 +201,42 @@ bool name_filter_matches(const struct name_filter *filter, const char *name)
     fold(name, folded);
     return u32_strstr(folded, filter->text) ||
            (filter->is_pattern && matches_pattern(filter->text, folded));
+}
+
+bool name_filter_contains(const struct name_filter *filter, const char *name)
+{
+    uint32_t folded[FOLDED_CAPACITY + 1];
+    if (!*filter->text)
+        return true;
+
+    fold(name, folded);
+    return u32_strstr(folded, filter->text) != NULL;
+}
+
+bool name_filter_matches_glob(const struct name_filter *filter, const char *path)
+{
+    uint32_t folded[FOLDED_CAPACITY + 1];
+    fold(path, folded);
+    size_t start = u32_strlen(folded);
+    if (u32_endswith(folded, U"/") && !u32_endswith(filter->text, U"/"))
+        folded[--start] = 0;
+
+    /* Go back over as many slashes as the pattern has, so that none is left for a wildcard. */
+    bool is_rooted = *filter->text == '/';
+    unsigned slashes = filter->slashes - is_rooted;
+    for (; start && (slashes || folded[start - 1] != '/'); start--)
+        slashes -= folded[start - 1] == '/';
+
+    if (is_rooted && start)
+        return false;
+    return matches_pattern(filter->text + is_rooted, folded + start);
+}
+
+size_t name_visible_character(const char *name)
+{
+    ucs4_t c;
+    int len = u8_strmbtouc(&c, (const uint8_t *)name);
+    if (len <= 0 || uc_is_general_category_withtable(c, UC_CATEGORY_MASK_C | UC_CATEGORY_MASK_Z))
+        return 0;
+    return uc_is_property_default_ignorable_code_point(c) ? 0 : (size_t)len;
 }

@@ -16,7 +16,8 @@
 enum { FOLDED_CAPACITY = 3 * KEY_CAPACITY };
 
 struct name_filter {
-    bool is_pattern; /* The text has '*', '?' or '['. */
+    bool is_pattern;  /* The text has '*', '?' or '['. */
+    unsigned slashes; /* The number of slashes that are not in a set such as "[^/]". */
     uint32_t text[FOLDED_CAPACITY + 1];
 };
 
@@ -27,5 +28,14 @@ bool name_filter_is_anchored(const char *text) MUST_CHECK;
 /* Returns whether the name contains the text literally, or matches it as a pattern. A pattern has
  * the syntax of the shell and must match the entire name, but its wildcards also match '/'. */
 bool name_filter_matches(const struct name_filter *filter, const char *name) MUST_CHECK;
+bool name_filter_contains(const struct name_filter *filter, const char *name) MUST_CHECK;
+/* Returns whether the text, as a pattern, matches the last component of `path`, as in
+ * `find -iname`. As in rclone, a pattern with several components matches the last components, and a
+ * pattern that begins with '/' matches the entire path. A folder's final slash is optional. */
+bool name_filter_matches_glob(const struct name_filter *filter, const char *path) MUST_CHECK;
+
+/* Returns the number of bytes in the first character of `name`, or 0 if a reader could not see it,
+ * as with a space, a control character or invalid UTF-8. */
+size_t name_visible_character(const char *name) MUST_CHECK;
 
 #endif

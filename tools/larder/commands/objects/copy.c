@@ -32,6 +32,9 @@ static const char replaced[] = "the source was replaced during the copy, so both
 static const char other_headers[] =
     "the destination exists with the same content but different headers, and this master runs "
     "without --overwrite. Delete the destination with 'larder rm', and run the command again";
+static const char like_folder[] =
+    "the destination seems to be a folder, but an object has that name too, and would be "
+    "overwritten. To move into the folder, end its name with '/'. To replace the object, add --raw";
 
 struct copy {
     struct batch_options options;
@@ -124,9 +127,11 @@ static enum batch_result find_source(struct batch_job *job, struct version_id ve
 
 /* Asks the master to copy the job's object to `to`, and sets `md5` to the MD5 of the copy. It first
  * looks up the source's current size and MD5, because the values in the job may be out of date. An
- * outdated MD5 could make delete_source() conclude that the source was replaced. */
+ * outdated MD5 could make delete_source() conclude that the source was replaced. With
+ * `may_be_folder`, it does not overwrite an object. */
 static enum batch_result copy_object(struct batch_job *job, struct version_id version,
-                                     const struct key *to, char md5[MD5_HEX + 1])
+                                     const struct key *to, bool may_be_folder,
+                                     char md5[MD5_HEX + 1])
 {
     const struct key *from = &job->object->key;
     struct listed_object source = {0};
@@ -136,7 +141,9 @@ static enum batch_result copy_object(struct batch_job *job, struct version_id ve
         return found;
 
     uint64_t ms = TIMEOUT_MS + source.size / BYTES_PER_MS;
+    const char *headers[] = {may_be_folder ? "If-None-Match: *" : NULL, NULL};
     const struct http_call_spec spec = {.method = "PUT",
+                                        .headers = headers,
                                         .has_body = true,
                                         .body = "",
                                         .timeout_ms = ms < INT_MAX ? (unsigned)ms : INT_MAX};
@@ -148,6 +155,8 @@ static enum batch_result copy_object(struct batch_job *job, struct version_id ve
     enum status st = ST_NO_MEMORY;
     if (buf_ok(&query))
         st = client_send_retrying(job->client, &spec, to, query.data);
+    if (may_be_folder && !st && client_status(job->client) == 412)
+        return batch_fail(job, "move", like_folder);
 
     bool created = !st && client_status(job->client) == 201;
     const char *reported = created ? client_header(job->client, "Content-Md5") : NULL;
@@ -259,8 +268,14 @@ static enum batch_result copy_item(void *arg, struct batch_job *job)
         return batch_fail(job, doing, why);
 
     enum batch_result result = copy->moves ? read_etag(job, condition) : BATCH_DONE;
-    if (result == BATCH_DONE)
-        result = copy_object(job, copy->version, &to, md5);
+    if (result != BATCH_DONE)
+        return result;
+
+    /* A loop of `mv KEY FOLDER` without the final slash would keep only its last object. */
+    bool may_lack_slash = !copy->recursive && !copy->to_folder && !copy->options.raw;
+    bool may_be_folder = copy->moves && may_lack_slash && target_may_be_folder(job->client, &to);
+
+    result = copy_object(job, copy->version, &to, may_be_folder, md5);
     if (result == BATCH_SAME)
         result = compare_headers(job, copy->version, doing, &to);
     if (copy->moves && result == BATCH_SAME)
@@ -268,7 +283,7 @@ static enum batch_result copy_item(void *arg, struct batch_job *job)
     if (copy->moves && result == BATCH_DONE)
         result = delete_source(job, condition, md5);
 
-    if (result == BATCH_DONE && !copy->recursive && !copy->to_folder && !copy->options.raw)
+    if (result == BATCH_DONE && may_lack_slash && (may_be_folder || !copy->moves))
         target_warn_if_folder(job->client, &to);
     return result;
 }

@@ -18,6 +18,7 @@
 #include "tools/larder/api/search/name_filter.h"
 #include "tools/larder/api/search/ranking.h"
 #include "tools/larder/commands/objects/key_printer.h"
+#include "tools/larder/commands/objects/target.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
@@ -27,14 +28,16 @@ enum { RANKED_MAX = 10000 };
 struct find {
     char *master;
     /* The conditions are lists, so that a repeated option cannot silently replace a condition. */
-    struct option_list name, larger, smaller, newer, older;
+    struct option_list glob, name, larger, smaller, newer, older;
     unsigned largest, newest;
     struct key_printer printer;
 
-    struct name_filter filter;
+    struct name_filter glob_filter, name_filter;
     unsigned long long larger_bytes, smaller_bytes;
     uint64_t newer_ms, older_ms; /* Each is 0 without its option. */
     uint64_t scanned;            /* The number of objects listed so far, matching or not. */
+    /* The numbers of objects that the pattern of --name has skipped or added, unlike a --glob. */
+    uint64_t skipped, added;
 };
 
 struct match {
@@ -56,15 +59,43 @@ static bool has_wanted_time(const struct find *find, const struct listed_object 
            (!find->older_ms || object->time_ms < find->older_ms);
 }
 
-/*
- * Returns whether the object meets all conditions. --name does not apply to the first `above` bytes
- * of its key, which name the folder that is searched.
- */
-static bool is_wanted(const struct find *find, const struct listed_object *object, size_t above)
+/* Returns whether the object meets all conditions except --name. `path` is the part of its key
+ * after the folder that is searched. */
+static bool is_candidate(const struct find *find, const struct listed_object *object,
+                         const char *path)
 {
     return !object_is_folder_marker(object) && has_wanted_size(find, object) &&
            has_wanted_time(find, object) &&
-           name_filter_matches(&find->filter, object->key.bytes + above);
+           (!find->glob.count || name_filter_matches_glob(&find->glob_filter, path));
+}
+
+/* Counts the object if find(1) would judge it differently than the pattern of --name has. */
+static void compare_with_glob(struct find *find, const char *path, bool is_match)
+{
+    const struct name_filter *filter = &find->name_filter;
+    if (!filter->is_pattern || name_filter_matches_glob(filter, path) == is_match)
+        return;
+
+    if (!is_match)
+        find->skipped++;
+    else if (!filter->slashes && !name_filter_contains(filter, path))
+        find->added++;
+}
+
+static void warn_of_differences(const struct find *find)
+{
+    SCOPED_BUF effect = BUF_INIT;
+    if (find->skipped)
+        progress_counts(&effect, "skipped # object~ with such a name", &find->skipped);
+    if (find->skipped && find->added)
+        buf_adds(&effect, ", and ");
+    if (find->added)
+        progress_counts(&effect, "matched # object~ with another name", &find->added);
+
+    if (effect.len)
+        output_error("warning: --name has %s, because its pattern also covers the names of "
+                     "subfolders. To search as find(1) does, use --glob instead",
+                     buf_text(&effect));
 }
 
 static bool precedes(const void *left, const void *right, const void *arg)
@@ -88,7 +119,13 @@ static enum status scan(struct find *find, struct object_list *list, struct rank
             return st == ST_NOT_FOUND ? ST_OK : st;
 
         match.position = find->scanned++;
-        if (!is_wanted(find, &match.object, list->prefix->len))
+        const char *path = match.object.key.bytes + list->prefix->len;
+        if (!is_candidate(find, &match.object, path))
+            continue;
+
+        bool is_match = name_filter_matches(&find->name_filter, path);
+        compare_with_glob(find, path, is_match);
+        if (!is_match)
             continue;
 
         if (!ranking->limit)
@@ -135,26 +172,25 @@ static const char *advice_for_folder(struct client *client, const struct buf *fo
                                      const char *typed)
 {
     if (strpbrk(buf_text(folder), "*?["))
-        return "The folder cannot be a pattern. Use --name, as in: larder find docs/ --name "
+        return "The folder cannot be a pattern. Use --glob, as in: larder find docs/ --glob "
                "'*.pdf'";
     if (strstr(buf_text(folder), "/./") || strstr(buf_text(folder), "/../"))
         return "A store has no current folder. To search the whole store, leave out the folder.";
     if (!arguments_is_folder(typed) && is_object(client, folder))
         return "That is the name of an object, and not of a folder. 'larder stat' shows it.";
+    if (target_lacks_bucket(client, folder))
+        return "There is no such bucket. 'larder bucket' lists the buckets.";
     return NULL;
 }
 
 /* Returns what the user could try after a search without a match, or NULL. */
 static const char *advice_for_name(const struct find *find, const struct buf *folder)
 {
-    if (!find->name.count)
+    if (!find->name.count && !find->glob.count)
         return !find->scanned && folder->len > 1 ? "To search for a name, use --name." : NULL;
-    if (!find->scanned || !find->filter.is_pattern)
-        return NULL;
-    if (name_filter_is_anchored(find->name.items[0]))
-        return "A pattern must match the entire rest of the key, including subfolders. Try a * "
-               "at its start.";
-    return "A --name with *, ? or [ is a pattern for the entire rest of the key.";
+    if (find->scanned && find->glob.count && !find->glob_filter.is_pattern)
+        return "--glob must match an entire name. To search for a part of a name, use --name.";
+    return NULL;
 }
 
 /* Says why nothing was found. Scripts expect silence, so they get this note only if the folder
@@ -200,6 +236,7 @@ static int search(void *arg, char *const *args, int count)
                      find->scanned);
     if (result == EXIT_OK && !printer->count)
         explain_empty(find, client, &folder, typed);
+    warn_of_differences(find);
     return result;
 }
 
@@ -230,23 +267,33 @@ static bool parse_time(const char *option, const struct option_list *values, uin
     return !fault && check_single(option, values);
 }
 
-static bool parse_conditions(struct find *find)
+static bool parse_name(const char *option, const struct option_list *values,
+                       struct name_filter *filter)
 {
-    const char *name = find->name.count ? find->name.items[0] : "";
+    const char *text = values->count ? values->items[0] : "";
     const char *fault = NULL;
-    if (find->largest && find->newest)
-        fault = "--largest and --newest cannot be combined";
-    else if (strlen(name) > KEY_CAPACITY)
-        fault = "--name is longer than any key";
-    else if (find->name.count && !*name) /* An unset shell variable must not select every object. */
-        fault = "--name is empty. To find objects of any name, leave it out";
+    if (strlen(text) > KEY_CAPACITY)
+        fault = "is longer than any key";
+    else if (values->count && !*text) /* An unset shell variable must not select every object. */
+        fault = "is empty. To find objects of any name, leave it out";
     if (fault) {
-        output_error("%s", fault);
+        output_error("%s %s", option, fault);
         return false;
     }
 
-    name_filter_init(&find->filter, name);
-    return check_single("--name", &find->name) &&
+    name_filter_init(filter, text);
+    return check_single(option, values);
+}
+
+static bool parse_conditions(struct find *find)
+{
+    if (find->largest && find->newest) {
+        output_error("--largest and --newest cannot be combined");
+        return false;
+    }
+
+    return parse_name("--glob", &find->glob, &find->glob_filter) &&
+           parse_name("--name", &find->name, &find->name_filter) &&
            parse_size("--larger", &find->larger, &find->larger_bytes) &&
            parse_size("--smaller", &find->smaller, &find->smaller_bytes) &&
            parse_time("--newer", &find->newer, &find->newer_ms) &&
@@ -259,8 +306,10 @@ static bool check_foreign_options(int argc, char **argv)
 {
     for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++) {
         const char *advice = NULL;
-        if (text_is_one_of("--name|-name", argv[i]))
+        if (text_is_one_of("--name|-name|--glob|-glob", argv[i]))
             i++;
+        else if (text_is_one_of("-iname|--iname", argv[i]))
+            advice = "--glob PATTERN";
         else if (strcmp(argv[i], "-size") == 0)
             advice = "--larger SIZE or --smaller SIZE";
         else if (text_is_one_of("-mtime|-mmin", argv[i]))
@@ -283,7 +332,7 @@ static int run(void *arg, char *const *args, int count)
                                      .last = S3_URL_FOLDER};
     if (count > 1) {
         output_error("find: there are too many arguments. Give one folder. To search for a name, "
-                     "use --name TEXT, and put a pattern in quotes");
+                     "use --name TEXT, or --glob with a pattern in quotes");
         return EXIT_TROUBLE;
     }
     if (!parse_conditions(find))
@@ -295,20 +344,22 @@ static const char summary[] =
     "Finds the objects in the folder PREFIX/ and its subfolders (default: the whole store) that\n"
     "meet all conditions, and prints them as 'larder ls' does. It skips the empty objects that\n"
     "only mark a folder.\n\n"
-    "--name searches the part of the key after PREFIX/, in any letter case. TEXT is not\n"
-    "percent-encoded. If it has *, ? or [, it also serves as a shell pattern for that entire\n"
-    "part, in which * matches a slash too. A backslash in a pattern makes the next character\n"
-    "literal.\n\n"
+    "--glob compares a shell pattern with each object's name after its last slash, as\n"
+    "'find -iname' does. A pattern such as 'may/*.jpg' also names the enclosing folder. A\n"
+    "backslash makes the next character literal.\n\n"
+    "--name searches for a text in the part of the key after PREFIX/. If TEXT has *, ? or [, it\n"
+    "also serves as a pattern for that entire part, in which * matches a slash too. Both options\n"
+    "ignore letter case, and their values are not percent-encoded.\n\n"
     "TIME is a date (2030-01-31), a local time ('2030-01-31 14:30') or an age (2h, 7d).\n\n"
     "Exit status: 0 success (even with no match), 1 the search is incomplete, 2 usage error.\n"
     "\n"
     "Examples:\n"
-    "  # Find a file by a part of its name.\n"
-    "  larder find docs/ --name report\n"
     "  # List the pictures that have arrived in the last two hours.\n"
-    "  larder find docs/ --name '*.jpg' --newer 2h\n"
+    "  larder find docs/ --glob '*.jpg' --newer 2h\n"
     "  # Show the ten largest objects of the store, with their sizes.\n"
-    "  larder find --largest 10 -h";
+    "  larder find --largest 10 -h\n"
+    "  # Delete temporary files. After -0, the next command needs --raw.\n"
+    "  larder find docs/ --glob '*.tmp' -0 | xargs -0r larder rm --raw";
 
 int find_run(int argc, char **argv)
 {
@@ -316,8 +367,10 @@ int find_run(int argc, char **argv)
     struct key_printer *printer = &find.printer;
     const struct option_spec options[] = {
         MASTER_OPTION(find.master),
+        {"glob", 0, OPTION_REPEATED, &find.glob, 0, 0, NULL, "PATTERN",
+         "only objects whose name matches this pattern, such as 'IMG_*'"},
         {"name", 0, OPTION_REPEATED, &find.name, 0, 0, NULL, "TEXT",
-         "only keys that contain this text, or match this pattern"},
+         "only keys that contain this text"},
         {"larger", 0, OPTION_REPEATED, &find.larger, 0, 0, NULL, "SIZE",
          "only objects larger than SIZE, such as 100M"},
         {"smaller", 0, OPTION_REPEATED, &find.smaller, 0, 0, NULL, "SIZE",

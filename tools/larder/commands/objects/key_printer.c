@@ -7,9 +7,11 @@
 #include <unistd.h>
 
 #include "common/base/json_writer.h"
+#include "common/base/text.h"
 #include "common/format/json_key.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/api/object_list.h"
+#include "tools/larder/api/search/name_filter.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
 
@@ -111,6 +113,12 @@ static void add_record_columns(const struct key_printer *printer, const struct i
                                struct buf *out)
 {
     const struct record *record = &info->record;
+    const char *state = key_state_text(record->state), *md5 = record->md5[0] ? record->md5 : "-";
+    int width = printer->has_headings ? 5 : 2;
+    if (!printer->has_records) {
+        buf_addf(out, "%-8s %13s %-32s %*s  ", state, "-", md5, width, "-");
+        return;
+    }
 
     /* With erasure coding, K fragments count as one copy, and each further one as another. */
     size_t copies = info->under_replicated
@@ -118,9 +126,42 @@ static void add_record_columns(const struct key_printer *printer, const struct i
                         : form_strength(record->labels, record->location_count, ALL_FILES);
     bool is_under_replicated = record->under_replicated || info->under_replicated;
 
-    buf_addf(out, "%-8s %13" PRIu64 " %-32s %*zu%s ", key_state_text(record->state),
-             record->generation, record->md5[0] ? record->md5 : "-", printer->has_headings ? 5 : 2,
-             copies, is_under_replicated ? "!" : " ");
+    buf_addf(out, "%-8s %13" PRIu64 " %-32s %*zu%s ", state, record->generation, md5, width, copies,
+             is_under_replicated ? "!" : " ");
+}
+
+/* Percent-encodes a key, except for its visible characters beyond ASCII. As an argument, the result
+ * still names the same key. */
+static void add_readable_key(const struct key *key, struct buf *out)
+{
+    for (const char *at = key->bytes; *at;) {
+        size_t len = name_visible_character(at);
+        if (len > 1)
+            buf_add(out, at, len);
+        else
+            key_encode(out, at, 1);
+        at += len ? len : 1;
+    }
+}
+
+static bool has_escape(const char *text)
+{
+    for (const char *at = strchr(text, '%'); at; at = strchr(at + 1, '%'))
+        if (hex_value(at[1]) >= 0 && hex_value(at[2]) >= 0)
+            return true;
+    return false;
+}
+
+/* Warns of the first unencoded key that another command would decode to a different key. */
+static void warn_if_misread(struct key_printer *printer, const struct key *key)
+{
+    if (!(printer->raw || printer->null) || printer->has_warned || !has_escape(key->bytes))
+        return;
+
+    printer->has_warned = true;
+    output_file_error("warning about", key->bytes,
+                      "a larder command that gets this name needs --raw, because it would "
+                      "otherwise decode the % and use another object");
 }
 
 /* Appends a key as a line of text. The key is the last column, because its length varies. */
@@ -137,6 +178,8 @@ static void add_line(const struct key_printer *printer, const struct info *info,
 
     if (printer->raw || printer->null)
         buf_add(out, info->key.bytes, info->key.len);
+    else if (printer->on_terminal)
+        add_readable_key(&info->key, out);
     else
         key_encode(out, info->key.bytes, info->key.len);
     buf_addc(out, printer->null ? '\0' : '\n');
@@ -145,7 +188,8 @@ static void add_line(const struct key_printer *printer, const struct info *info,
 void key_printer_begin(struct key_printer *printer)
 {
     bool has_columns = printer->long_format || printer->has_size_columns;
-    printer->has_headings = has_columns && !printer->null && isatty(STDOUT_FILENO);
+    printer->on_terminal = isatty(STDOUT_FILENO);
+    printer->has_headings = has_columns && !printer->null && printer->on_terminal;
     if (printer->json)
         say("{\"%s\": [", printer->versions ? "versions" : "keys");
 }
@@ -165,6 +209,7 @@ enum status key_printer_add_record(struct key_printer *printer, const struct inf
         if (printer->has_headings && !printer->count)
             add_headings(printer, &line);
         add_line(printer, info, object, &line);
+        warn_if_misread(printer, &info->key);
     }
 
     printer->count++;
@@ -178,9 +223,9 @@ enum status key_printer_add_object(struct key_printer *printer, const struct lis
     struct info info;
     info_init(&info);
     info.key = object->key;
-    info.record.state = KEY_LIVE;
+    info.record.state = printer->unlinked ? KEY_UNLINKED : KEY_LIVE;
     memcpy(info.record.md5, object->md5, MD5_HEX);
-    return key_printer_add_record(printer, &info, object);
+    return key_printer_add_record(printer, &info, printer->unlinked ? NULL : object);
 }
 
 int key_printer_end(const struct key_printer *printer, enum status st)

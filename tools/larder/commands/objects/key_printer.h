@@ -17,7 +17,8 @@ struct key_printer {
     bool raw;         /* Keys are not percent-encoded. */
     bool null;        /* Like `raw`, but each key is followed by a NUL. */
     bool has_records; /* The keys come from /admin/keys. */
-    bool has_headings;
+    bool unlinked;    /* The keys are unlinked. */
+    bool has_headings, on_terminal, has_warned;
     uint64_t count; /* The number of keys printed so far. */
 };
 

@@ -21,13 +21,13 @@
 #include "tools/larder/api/object_list.h"
 #include "tools/larder/api/s3_url.h"
 #include "tools/larder/commands/objects/key_printer.h"
+#include "tools/larder/commands/objects/target.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
 
 struct ls {
     char *master;
-    bool unlinked;
     bool sizes; /* Unless this is set, it is no error if sizes are unavailable. */
     struct key_printer printer;
     struct object_list objects;  /* The ordinary listing. */
@@ -51,7 +51,7 @@ static enum status print_records(struct ls *ls, struct client *client, const str
 {
     struct keylist *list = keylist_new(client, prefix->data, prefix->len);
     SCOPED_INFO info = {0};
-    enum key_state wanted = ls->unlinked ? KEY_UNLINKED : KEY_LIVE;
+    enum key_state wanted = ls->printer.unlinked ? KEY_UNLINKED : KEY_LIVE;
     enum status st = list ? ST_OK : ST_NO_MEMORY;
 
     while (!st) {
@@ -68,7 +68,7 @@ static enum status print_records(struct ls *ls, struct client *client, const str
         if (info.record.state != wanted)
             continue;
 
-        if ((ls->printer.has_size_columns || ls->printer.json) && !ls->unlinked)
+        if ((ls->printer.has_size_columns || ls->printer.json) && !ls->printer.unlinked)
             find_size(ls, &info.key);
         st = key_printer_add_record(&ls->printer, &info, ls->sized ? &ls->object : NULL);
     }
@@ -84,6 +84,7 @@ static enum status print_objects(struct ls *ls)
 {
     enum status st = ST_OK;
     ls->objects.quiet = false;
+    ls->objects.unlinked = ls->printer.unlinked;
     while (!st) {
         st = object_list_next(&ls->objects, &ls->object);
         if (!st)
@@ -111,9 +112,7 @@ static bool use_records(const struct ls *ls, struct client *client)
 {
     if (ls->printer.versions)
         return false;
-    if (ls->printer.long_format || ls->unlinked)
-        return true;
-    if (ls->sizes && !ls->printer.json)
+    if (ls->sizes && !ls->printer.json && !ls->printer.long_format && !ls->printer.unlinked)
         return false;
 
     /* This request only finds out whether the caller has the admin permission. */
@@ -135,16 +134,24 @@ static void suggest_slash(struct client *client, const struct buf *prefix)
                  buf_text(&name));
 }
 
-/* Says why a listing is empty. Only a terminal gets this note, because scripts expect silence. */
+/* Says why a listing is empty. Scripts expect silence, so they get this note only if the prefix has
+ * the complete name of a bucket that does not exist. */
 static void explain_empty(const struct ls *ls, struct client *client, const struct buf *prefix)
 {
-    SCOPED_BUF bucket = BUF_INIT, note = BUF_INIT;
-    buf_add(&bucket, prefix->data + 1, strcspn(prefix->data + 1, "/"));
-    buf_adds(&note, ls->unlinked ? "No unlinked key begins with " : "No key begins with ");
+    bool is_script = ls->printer.json || !ls->printer.on_terminal;
+    size_t bucket_len = strcspn(prefix->data + 1, "/");
+    if (is_script && (ls->printer.unlinked || !prefix->data[1 + bucket_len]))
+        return;
+    bool lacks_bucket = target_lacks_bucket(client, prefix);
+    if (is_script && !lacks_bucket)
+        return;
+
+    SCOPED_BUF note = BUF_INIT;
+    buf_adds(&note, ls->printer.unlinked ? "No unlinked key begins with " : "No key begins with ");
     key_encode(&note, prefix->data, prefix->len);
-    if (bucket.len && s3_url_bucket_is_missing(client, buf_text(&bucket))) {
+    if (lacks_bucket) {
         buf_adds(&note, ", and there is no bucket '");
-        key_encode(&note, bucket.data, bucket.len);
+        key_encode(&note, prefix->data + 1, bucket_len);
         buf_adds(&note, "'. 'larder bucket' lists the buckets");
     }
     buf_addc(&note, '.');
@@ -159,9 +166,10 @@ static int list_keys(void *arg, char *const *args, int count)
     int result = EXIT_TROUBLE;
 
     bool on_terminal = isatty(STDOUT_FILENO);
-    ls->sizes |= ls->printer.human_readable && !ls->unlinked && !ls->printer.json;
-    ls->printer.has_size_columns = ls->sizes || ls->printer.versions ||
-                                   (ls->printer.long_format && !ls->unlinked && on_terminal);
+    ls->sizes |= ls->printer.human_readable && !ls->printer.unlinked && !ls->printer.json;
+    ls->printer.has_size_columns =
+        ls->sizes || ls->printer.versions ||
+        (ls->printer.long_format && !ls->printer.unlinked && on_terminal);
 
     if (arguments_prefix(count ? args[0] : "", ls->printer.raw || ls->printer.null, &prefix))
         client = client_new(ls->master);
@@ -182,7 +190,7 @@ static int list_keys(void *arg, char *const *args, int count)
         if (st == ST_PEER && !ls->printer.has_records)
             suggest_slash(client, &prefix);
         result = key_printer_end(&ls->printer, st);
-        if (result == EXIT_OK && !ls->printer.count && !ls->printer.json && on_terminal)
+        if (result == EXIT_OK && !ls->printer.count)
             explain_empty(ls, client, &prefix);
     }
 
@@ -197,7 +205,7 @@ static int resolve_url(void *arg, char *const *args, int count)
                                      .raw = ls->printer.raw,
                                      .unencoded = ls->printer.null,
                                      .last = S3_URL_PREFIX};
-    if (ls->printer.versions && ls->unlinked) {
+    if (ls->printer.versions && ls->printer.unlinked) {
         output_error("--versions and --unlinked cannot be combined");
         return EXIT_TROUBLE;
     }
@@ -211,6 +219,7 @@ static const char summary[] =
     "--long prints STATE GENERATION MD5 COPIES KEY. MD5 is '-' if it is not known. If too\n"
     "few replicas can be read, COPIES is the number of readable ones, followed by '!'.\n"
     "With the code K+M, K fragments count as one copy, and each further fragment as another.\n"
+    "Without the admin permission, GENERATION and COPIES are '-'.\n"
     "--sizes prints BYTES DATE TIME KEY. On a terminal, --long includes these columns.\n"
     "--json prints {\"keys\": [{\"key\":encoded, \"state\":\"live\"|\"unlinked\", "
     "\"generation\":N,\n"
@@ -225,19 +234,20 @@ static const char summary[] =
     "Exit status: 0 success (even with no keys), 1 the listing is incomplete, 2 usage error.\n"
     "\n"
     "Examples:\n"
-    "  # List the keys in a bucket.\n"
-    "  larder ls docs/\n"
-    "  # Add their details, with sizes such as 1.5M.\n"
+    "  # List the keys in a bucket with their details, and with sizes such as 1.5M.\n"
     "  larder ls -lh docs/\n"
     "  # List the versions of an object.\n"
-    "  larder ls --versions docs/report.pdf";
+    "  larder ls --versions docs/report.pdf\n"
+    "  # Delete the keys with a prefix. After -0, the next command needs --raw.\n"
+    "  larder ls -0 docs/tmp- | xargs -0r larder rm --raw";
 
 int ls_run(int argc, char **argv)
 {
     struct ls ls = {0};
     const struct option_spec options[] = {
         MASTER_OPTION(ls.master),
-        {"unlinked", 'u', OPTION_FLAG, &ls.unlinked, 0, 0, NULL, NULL, "list only unlinked keys"},
+        {"unlinked", 'u', OPTION_FLAG, &ls.printer.unlinked, 0, 0, NULL, NULL,
+         "list only unlinked keys"},
         {"long", 'l', OPTION_FLAG, &ls.printer.long_format, 0, 0, NULL, NULL,
          "print details of each key"},
         {"sizes", 's', OPTION_FLAG, &ls.sizes, 0, 0, NULL, NULL, "print sizes, dates and times"},

@@ -11,6 +11,7 @@
 #include "common/format/bucket_name.h"
 #include "common/format/network/address.h"
 #include "common/format/objects/key.h"
+#include "tools/larder/api/client.h"
 #include "tools/larder/api/object_list.h"
 #include "tools/larder/api/s3_url.h"
 #include "tools/larder/files/tree.h"
@@ -181,6 +182,24 @@ bool target_check(const struct target *target)
     if (strstr(explanations[fault], "--raw"))
         target_explain_raw(target->typed);
     return is_allowed;
+}
+
+bool target_lacks_bucket(struct client *client, const struct buf *prefix)
+{
+    SCOPED_BUF bucket = BUF_INIT;
+    buf_add(&bucket, prefix->data + 1, strcspn(prefix->data + 1, "/"));
+    return bucket.len && s3_url_bucket_is_missing(client, buf_text(&bucket));
+}
+
+bool target_may_be_folder(struct client *client, const struct key *key)
+{
+    const char *name = key->bytes + 1;
+    if (!bucket_name_check(name) && s3_url_bucket_exists(client, name))
+        return true;
+
+    /* A 4xx response means that this user has no such folder, or that its name is too long. */
+    enum object_lookup found = object_list_find_folder(client, key->bytes, key->len);
+    return found == OBJECT_FOUND || (found == OBJECT_UNKNOWN && client_status(client) / 100 != 4);
 }
 
 void target_warn_if_folder(struct client *client, const struct key *key)

@@ -10,6 +10,7 @@
 
 #include "common/base/attr.h"
 
+struct buf;
 struct client;
 struct key;
 
@@ -53,9 +54,16 @@ bool target_check(const struct target *target) MUST_CHECK;
  * how to write the same key. */
 void target_explain_raw(const char *typed);
 
+/* Returns whether the key has the name of a bucket or a folder, or the master has failed to say. */
+bool target_may_be_folder(struct client *client, const struct key *key) MUST_CHECK;
+
 /* Warns if a new object has the name of a bucket or a folder, into which it was probably meant to
  * go. This takes a request. */
 void target_warn_if_folder(struct client *client, const struct key *key);
+
+/* Returns whether the bucket of a prefix, which begins with '/', is known not to exist. This takes
+ * a request. */
+bool target_lacks_bucket(struct client *client, const struct buf *prefix) MUST_CHECK;
 
 /* Returns whether the text begins with a scheme, such as "https://". */
 bool target_is_url(const char *text) MUST_CHECK;
