@@ -18,7 +18,7 @@ def run(program, *args):
 
 
 def commands():
-    names = re.findall(r"(?m)^  ([a-z][a-z-]*)  +\S", run("larder", "help").stdout)
+    names = re.findall(r"(?m)^  ([a-z][a-z-]*) +\S", run("larder", "help").stdout)
     return [["larder-master"], ["larder-volume"], *(["larder", name] for name in names if name != "help")]
 
 

@@ -90,11 +90,60 @@ class LocalConfig(ClusterTest):
         self.assertIn("in use by the master", self.tool("rebuild", "--store", "disk", "--db", "index",
                                                         "--volumes", self.cluster.names()[0], status=1))
         self.assertIn("has no client.conf", self.tool("ls", "--store", ".", status=2))
-        self.assertIn("only one", self.tool("ls", "--store", "disk", "-m", self.cluster.url, status=2))
+        self.assert_has_full_access("--store", "disk", "-m", self.cluster.url)
+        self.assertIn("only one", self.tool("ls", "--store", "disk", "-m", f"localhost:{self.cluster.port}",
+                                            status=2))
 
-    def test_nothing_local_is_used_for_a_named_server(self):
+    def test_a_listed_master_gets_the_local_ca_and_secret(self):
         self.edit_master()
-        url = self.cluster.url
+        address = f"127.0.0.1:{self.cluster.port}"
+        for spelling in address, f"https://{address}", f"HTTPS://{address}/,":
+            self.assert_has_full_access("-m", spelling)
+        self.assert_has_full_access(LARDER_MASTER=address)
+        self.tool("bench", address, "--op", "missing", "-n", "1")
+
+    def test_one_unlisted_master_withholds_the_secret(self):
+        self.edit_master()
+        masters = f"{self.cluster.url},https://127.0.0.1:{free_port()}"
+        self.assertRegex(self.tool("ls", "--tls-ca", CA.cert, "-m", masters, status=1), "401.*apply only to")
+
+    def test_an_ordinary_user_is_told_all_that_is_missing(self):
+        (self.home / "locked").touch(mode=0)
+        self.edit_master(f"secret = {self.home}/locked\ntls-ca = {self.home}/locked\n")
+        if os.geteuid() == 0:
+            self.wrapper = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"]
+        account = {"LARDER_ACCESS_KEY": "reader", "LARDER_SECRET_KEY": "pw"}
+
+        self.assertRegex(self.tool("ls", status=1), "sudo.*LARDER_TLS_CA.*LARDER_ACCESS_KEY")
+        self.assertNotIn("access key", self.tool("ls", status=1, **account))
+        self.tool("ls", LARDER_TLS_CA=CA.cert, **account)
+
+    def test_ls_shows_what_an_ordinary_access_key_may_know(self):
+        self.edit_master()
+        self.tool("put", "own/kept")
+        self.tool("put", "own/hidden%25")
+        self.tool("unlink", "own/hidden%25")
+        ls = "ls", "--credentials", ACCOUNTS, "own/"
+
+        self.assertRegex(self.tool(*ls, "-lh"), r"^live +- 9dd4e461\w+ +- +1B \S+ \S+ /own/kept\n$")
+        self.assertEqual(self.tool(*ls, "--unlinked"), "/own/hidden%25\n")
+        self.assertEqual(self.tool(*ls, "-ul").split(), ["unlinked", "-", "-", "-", "/own/hidden%25"])
+
+    def test_confirm_clock_does_not_fail_over(self):
+        self.make_store()
+        stopped = f"127.0.0.1:{free_port()}"
+        (self.home / "disk/client.conf").write_text(
+            f"master = https://{stopped},{self.cluster.url}\n{self.files}")
+        self.assertIn(stopped, self.tool("confirm-clock", "--store", "disk", status=1))
+
+        # This machine has only volumes.
+        self.edit("disk/client.conf", f"advertise = 127.0.0.1:{free_port()}\n")
+        self.assertIn("with -m", self.tool("confirm-clock", "--store", "disk", status=2))
+        self.assertIn("now trusts", self.tool("confirm-clock", "--store", "disk", "-m", self.cluster.url))
+
+    def test_nothing_local_is_used_for_an_unlisted_server(self):
+        self.edit_master()
+        url = f"https://localhost:{self.cluster.port}"
         self.assertIn("certificate", self.tool("ls", "-m", url, status=1))
         self.assertIn("401", self.tool("ls", "--tls-ca", CA.cert, status=1, LARDER_MASTER=url))
         self.tool("bench", url, "--tls-ca", CA.cert, "--op", "missing", "-n", "1", status=1)

@@ -47,7 +47,6 @@
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
-#include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/proxy.h"
 
@@ -438,13 +437,21 @@ static bool make_plan(struct settings *settings, const char *url)
         return false;
     }
 
-    static char first[ADDRESS_URL_SIZE]; /* The plan points into the URL. */
+    static char chosen[ADDRESS_URL_SIZE]; /* The plan points into the URL. */
     url = arguments_master(url ? url : settings->master);
-    if (url == local_config_master()) { /* The local configuration may list several masters. */
-        (void)snprintf(first, sizeof first, "%.*s", (int)strcspn(url, ","), url);
-        url = first;
-    }
     arguments_scheme(url);
+
+    /* Of several masters, use the first that responds. A comma may also be part of a path. */
+    struct address first;
+    size_t first_len = strcspn(url, ",");
+    if (url[first_len] && !address_parse(&first, url, first_len, 0)) {
+        SCOPED_CLIENT *client = client_new(url);
+        if (!client)
+            return false;
+        (void)snprintf(chosen, sizeof chosen, "%s", client_masters(client)[0]);
+        url = chosen;
+    }
+
     const char *why = benchplan_url(plan, url);
     if (why) {
         output_error("bench: '%s' is not a valid URL: %s. Use http[s]://HOST:PORT[/PATH]",

@@ -177,7 +177,10 @@ static bool has_ca; /* --tls-ca or LARDER_TLS_CA names a file. */
 
 void arguments_scheme(const char *servers)
 {
-    url_scheme_set(strcasestr(servers, "https://") || (has_ca && !strcasestr(servers, "http://")));
+    bool prefers_tls =
+        has_ca || (local_config_lists(servers) && strcasestr(local_config_master(), "https://"));
+    url_scheme_set(strcasestr(servers, "https://") ||
+                   (prefers_tls && !strcasestr(servers, "http://")));
 }
 
 /* Returns the option if it was given, and otherwise the variable. An empty value gives NULL. */
@@ -202,6 +205,20 @@ static bool is_command(const struct option_program *program, const char *name)
     return strcmp(program->name + strlen("larder "), name) == 0;
 }
 
+/* Loads the store in the directory `store`, and checks that the named masters belong to it. */
+static bool load_store_of(const char *store, const char *masters)
+{
+    if (!local_config_load_store(store))
+        return false;
+    if (local_config_lists(masters))
+        return true;
+
+    output_error("--store selects the store at %s, which does not list the master %s. Use only one "
+                 "of the two, or name one of those masters",
+                 local_config_master(), options_redact(masters));
+    return false;
+}
+
 /*
  * Loads the configuration of the local store, unless the command is meant for another store, which
  * must not get requests that are signed with the local secret. `first` is the first argument, or
@@ -211,18 +228,18 @@ static bool set_up_local(const struct option_program *program, const char *store
 {
     /* The argument of `larder bench` is a server's URL, so it counts like --master. */
     char **option = target_of(program, "master", OPTION_TEXT);
-    bool names_master = (option && *option && **option) || (first && is_command(program, "bench"));
-    bool names_store = store && *store;
-    if (names_master && names_store) {
-        output_error("--store and the address of a master both select a store; use only one");
-        return false;
-    }
+    const char *named = option ? *option : NULL;
+    if (first && is_command(program, "bench"))
+        named = first;
+    bool names_master = named && *named, names_store = store && *store;
+    if (names_master && names_store)
+        return load_store_of(store, named);
 
     if (names_store)
         (void)unsetenv("LARDER_MASTER"); /* An option overrides the environment. */
     if (names_master || path_option(NULL, "LARDER_MASTER")) {
-        if (option && !is_command(program, "bench"))
-            local_config_load_for(arguments_master(*option));
+        if (option)
+            local_config_load_for(arguments_master(named));
         return true;
     }
 

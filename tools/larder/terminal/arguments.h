@@ -28,7 +28,7 @@ bool arguments_connect(const char *master, char *ca, const char *secret) MUST_CH
  * local store's master, or 127.0.0.1:3000. */
 const char *arguments_master(const char *option);
 /* Sets url_scheme() from server addresses as the user typed them. If they have no scheme, TLS is
- * used only if a CA file was given. */
+ * used only if a CA file was given, or if they are masters of a local store with TLS. */
 void arguments_scheme(const char *servers);
 
 /* Checks that the number of arguments is between `min` and `max`. `command` is the full name, such

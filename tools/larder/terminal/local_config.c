@@ -49,8 +49,9 @@ static const struct option_program program = {
     .name = "larder", .options = options, .count = sizeof options / sizeof *options};
 
 /* The results. An empty buffer means that there is none. `skipped` is the sentence that
- * local_config_advise() appends. */
-static struct buf master, ca, secret, accounts, s3, disk, skipped;
+ * local_config_advise() appends, and `has_skipped_file` means that it is about an unusable file. */
+static struct buf master, own_address, ca, secret, accounts, s3, disk, skipped;
+static bool has_skipped_file;
 static bool from_server;  /* The results come from a client.conf. */
 static bool is_service;   /* local_config_discover() has found the store in server.conf. */
 static bool has_searched; /* local_config_discover() has run, so the user has named no store. */
@@ -93,6 +94,12 @@ static void add_master(const char *address)
     buf_addf(&master, "%s%s%s", master.len ? "," : "", needs_scheme ? "https://" : "", address);
 }
 
+static void forget_skipped(void)
+{
+    buf_free(&skipped);
+    has_skipped_file = false;
+}
+
 /* Keeps the files of the store that was found. A server without a certificate may still have CA
  * certificates, for etcd, but they must not turn on TLS here. */
 static void keep_files(const char *accounts_path)
@@ -103,7 +110,9 @@ static void keep_files(const char *accounts_path)
     keep_path(&accounts, accounts_path);
     if (is_set(parsed.s3_url))
         buf_adds(&s3, parsed.s3_url);
-    buf_free(&skipped);
+    if (is_set(parsed.advertise))
+        buf_adds(&own_address, parsed.advertise);
+    forget_skipped();
 }
 
 /* Keeps the settings of client.conf or volume.conf. Returns false if it names no master. */
@@ -184,10 +193,10 @@ static void prefer_surviving_copy(struct buf *path, const char *dir, const char 
 
 static void clear_results(void)
 {
-    struct buf *results[] = {&master, &ca, &secret, &accounts, &s3, &disk};
+    struct buf *results[] = {&master, &own_address, &ca, &secret, &accounts, &s3, &disk};
     for (size_t i = 0; i < sizeof results / sizeof results[0]; i++)
         buf_clear(results[i]);
-    from_server = false;
+    from_server = is_service = false;
 }
 
 /* Replaces the results with those of DIR/client.conf. Returns 0, or an errno as read_file() does,
@@ -278,36 +287,57 @@ bool local_config_load_store(const char *dir)
     return from_server;
 }
 
+/* Parses the first address of a list, and advances *list to the next. */
+static bool take_address(const char **list, struct address *address)
+{
+    size_t len = strcspn(*list, ",");
+    const char *why = address_parse(address, *list, len, ADDRESS_ANY_SCHEME);
+    *list += len + strspn(*list + len, ", ");
+    return !why;
+}
+
+static bool is_listed(const struct address *named)
+{
+    struct address local;
+    for (const char *list = buf_text(&master); *list && take_address(&list, &local);)
+        if (named->port == local.port && address_hosts_equal(named->host, local.host))
+            return !*named->scheme || !strcmp(named->scheme, *local.scheme ? local.scheme : "http");
+    return false;
+}
+
 bool local_config_lists(const char *masters)
 {
-    const char *local = local_config_master();
-    while (local && *masters) {
-        size_t len = strcspn(masters, ",");
-        const char *at = local;
-        while (at && (strcspn(at, ",") != len || memcmp(at, masters, len) != 0))
-            at = strchr(at, ',') ? strchr(at, ',') + 1 : NULL;
-        if (!at)
+    struct address named;
+    do {
+        if (!take_address(&masters, &named) || !is_listed(&named))
             return false;
-        masters += len + (masters[len] == ',');
-    }
-    return local != NULL;
+    } while (*masters);
+    return true;
 }
 
 void local_config_load_for(const char *masters)
 {
     const char *dir = getenv("LARDER_STORE");
-    bool is_loaded = false;
-    if (is_set(dir) && !proxy_is_used())
-        is_loaded = load_disk(dir) == 0;
+    if (proxy_is_used())
+        return;
 
-    if (is_loaded && !local_config_lists(masters)) {
-        buf_addf(&skipped,
-                 ". The CA and the cluster secret in %s were not used, because they apply only to "
-                 "%s",
-                 dir, buf_text(&master));
-        clear_results();
+    if (is_set(dir)) {
+        (void)load_disk(dir);
+        options_free(&program);
+    } else {
+        local_config_discover();
+        has_searched = false;
+        forget_skipped(); /* An unreadable file may belong to another store. */
     }
-    options_free(&program);
+    if (local_config_lists(masters))
+        return;
+
+    if (ca.len || secret.len)
+        buf_addf(&skipped,
+                 ". The CA and the cluster secret of this machine's store were not used, because "
+                 "they apply only to %s",
+                 buf_text(&master));
+    clear_results();
 }
 
 /* --- The services of the package --- */
@@ -365,7 +395,6 @@ void local_config_discover(void)
     local_config_find_dir(&dir);
 
     clear_results();
-    is_service = false;
     if (dir.len) {
         /* The first file that describes a store is used. */
         is_service = try_server(dir.data, "server.conf", NULL);
@@ -389,6 +418,11 @@ static const char *text_or_null(const struct buf *result)
 const char *local_config_master(void)
 {
     return text_or_null(&master);
+}
+
+const char *local_config_own_address(void)
+{
+    return text_or_null(&own_address);
 }
 
 const char *local_config_ca(void)
@@ -422,10 +456,29 @@ void local_config_skip(const char *path)
     if (skipped.len)
         return;
     int error = read_error(path);
-    buf_addf(&skipped, ". This machine's %s could not be %s (%s); %s, or use an access key", path,
+    buf_addf(&skipped, ". This machine's %s could not be %s (%s); %s", path,
              error ? "read" : "used", error ? strerror(error) : "its content is invalid",
              error == EACCES ? "run the command with sudo"
-                             : "restore the file, name another disk with --store");
+                             : "restore the file, or name another disk with --store");
+    has_skipped_file = true;
+}
+
+/* Appends all that the user has yet to set in order to do without this machine's files. */
+static void add_missing_variables(struct buf *message, bool has_credentials)
+{
+    const char *missing[3];
+    size_t count = 0;
+    if (!master.len && has_searched)
+        missing[count++] = "LARDER_MASTER to the store's URL";
+    if (!is_set(getenv("LARDER_TLS_CA")) && (!master.len || (ca.len && read_error(ca.data))))
+        missing[count++] = "LARDER_TLS_CA to a copy of the store's ca.pem";
+    if (!has_credentials)
+        missing[count++] = "LARDER_ACCESS_KEY and LARDER_SECRET_KEY to an access key";
+
+    for (size_t i = 0; i < count; i++) {
+        const char *separator = i + 1 < count ? ", " : ", and ";
+        buf_addf(message, "%s%s", i ? separator : ". Otherwise, set ", missing[i]);
+    }
 }
 
 void local_config_advise(struct buf *message)
@@ -433,6 +486,8 @@ void local_config_advise(struct buf *message)
     SCOPED_BUF dir = BUF_INIT;
     buf_adds(message, buf_text(&skipped));
     bool has_credentials = access_key_is_set() || secret_is_set();
+    if (has_skipped_file)
+        add_missing_variables(message, has_credentials);
     if (has_searched && !master.len && !has_credentials && running_store_find(&dir))
         buf_addf(message,
                  ". On this machine, it is enough to add --store %s, or to set "

@@ -20,9 +20,10 @@ void local_config_find_dir(struct buf *dir);
 /* Loads DIR/client.conf. If that disk has failed and server.conf lists it, this loads another of
  * the disks there. On failure, it prints an error and returns false. */
 bool local_config_load_store(const char *dir) MUST_CHECK;
-/* Loads the client.conf in LARDER_STORE if it lists each of the masters that the user has named.
- * Any other server must not get requests that are signed with that store's secret. It loads
- * nothing if a proxy is set up, because the same address may then lead to another machine. */
+/* Loads the store in LARDER_STORE, or otherwise that of the package, if it lists each of the
+ * masters that the user has named. Any other server must not get requests that are signed with that
+ * store's secret. It loads nothing if a proxy is set up, because the same address may then lead to
+ * another machine. */
 void local_config_load_for(const char *masters);
 /* Loads the first of server.conf, master.conf and volume.conf that describes a store. It skips
  * files that are missing, unreadable or invalid. It discards whatever was loaded before. */
@@ -32,8 +33,11 @@ bool local_config_is_service(void);
 
 /* Returns the masters, in the syntax of --master. */
 const char *local_config_master(void);
-/* Returns whether local_config_master() includes each of these masters. */
+/* Returns whether local_config_master() includes the host and port of each of these masters. A
+ * scheme is optional, but must not differ. */
 bool local_config_lists(const char *masters);
+/* Returns the HOST:PORT that this machine's master advertises, even if the machine runs none. */
+const char *local_config_own_address(void);
 /* These return the paths of the CA certificates, the cluster secret and the master's credentials
  * file. The files may be unreadable or missing. */
 const char *local_config_ca(void);

@@ -1,13 +1,61 @@
 /* Implements `larder confirm-clock`, which tells a master that its system clock is right. */
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/text.h"
+#include "common/format/network/address.h"
 #include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/server/network/network.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
+
+/* Returns the entry of the list that is on this machine, or NULL. */
+static const char *find_own(const char *masters)
+{
+    const char *own = local_config_own_address();
+    for (size_t len; *masters; masters += len + (masters[len] == ',')) {
+        struct address address;
+        len = strcspn(masters, ",");
+        if (address_parse(&address, masters, len, ADDRESS_ANY_SCHEME))
+            continue;
+        if (own ? text_equals(address.text, (size_t)address.len, own)
+                : network_has_address(address.host))
+            return masters;
+    }
+    return NULL;
+}
+
+/* Chooses a single master, so that the request cannot fail over to a clock that the user has not
+ * checked. Prints an error and returns false if it is unclear which master is meant. */
+static bool choose_master(const char *option, struct buf *master)
+{
+    const char *masters = arguments_master(option), *chosen = masters;
+    if (masters != option && strchr(masters, ','))
+        chosen = find_own(masters);
+    if (!chosen && masters != local_config_master())
+        chosen = masters;
+    if (!chosen) {
+        output_error("no clock was confirmed, because none of the masters %s is on this machine. "
+                     "Name the master whose clock you have checked with -m",
+                     masters);
+        return false;
+    }
+
+    buf_add(master, chosen, strcspn(chosen, ","));
+    if (!master->len)
+        output_error("the first master in the list is empty. Use -m HOST:PORT");
+    return master->len > 0;
+}
 
 static int confirm(void *arg, char *const *args UNUSED, int count UNUSED)
 {
-    SCOPED_CLIENT *client = client_new(*(char **)arg);
+    SCOPED_BUF master = BUF_INIT;
+    if (!choose_master(*(char **)arg, &master))
+        return EXIT_TROUBLE;
+    SCOPED_CLIENT *client = client_new(buf_text(&master));
     if (!client)
         return EXIT_TROUBLE;
 

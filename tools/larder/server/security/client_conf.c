@@ -78,7 +78,7 @@ void client_conf_write(const struct machine *machine)
         buf_adds(&text, "# 'larder server' writes this file, and 'larder --store DIR' reads it.\n"
                         "master = ");
         role_list_masters(machine, scheme, &text);
-        buf_addc(&text, '\n');
+        buf_addf(&text, "\nadvertise = %s\n", machine->own);
         add_s3(machine, scheme, &text);
         add_file(machine, disk, "tls-ca", machine->paths.ca, &text);
         add_file(machine, disk, "secret", machine->paths.secret, &text);
