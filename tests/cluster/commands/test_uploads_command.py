@@ -5,6 +5,7 @@ import subprocess
 from harness import quote
 from namespaces import NetworkTest
 from s3 import text, texts
+from store_secrets import VARIABLES
 from supervised import LARDER, ServerTest
 
 
@@ -23,8 +24,8 @@ def rows(output):
 class Uploads(ServerTest):
     def setUp(self):
         super().setUp()
-        self.store = self.local_machine()
-        self.store.start("a", "--tls")
+        self.store = self.local_machine(tls=True)
+        self.store.start("a", env=VARIABLES)
         self.s3 = self.store.s3()
         for bucket in "/docs", "/photos":
             self.expect(self.s3.put(bucket), 200)
