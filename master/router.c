@@ -164,7 +164,7 @@ static const struct route routes[] = {
     /* api/permit.c has rules of its own for this path. */
     {GET, PERMIT_ADMIN, ROUTE_OFFSITE, offsite_route_start, .reads_index = true},
     {POST, PERMIT_ADMIN, ROUTE_OFFSITE, offsite_route_start,
-     ON_ADMIN("name schedule age forget? ")},
+     ON_ADMIN("name schedule age failing? forget? ")},
     {GET, PERMIT_ADMIN, ROUTE_OIDC, .start = oidc_show},
     {POST, PERMIT_ADMIN, ROUTE_OIDC_CODE, oidc_redeem_code, ON_ADMIN("")},
     {POST, PERMIT_ADMIN, ROUTE_END_SESSIONS, oidc_end_sessions, ON_ADMIN("")},
