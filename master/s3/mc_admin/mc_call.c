@@ -152,7 +152,8 @@ static void warn_of_policy(const struct account_request *change)
 {
     SCOPED_BUF ignored = BUF_INIT, why = BUF_INIT;
     const char *document = change->wanted.details[DETAIL_DOCUMENT];
-    if (document && accounts_check_policy(document, DIALECT_MINIO, &ignored, &why) && ignored.len)
+    const char *dialect = change->wanted.details[DETAIL_DIALECT];
+    if (document && accounts_check_policy(document, dialect, &ignored, &why) && ignored.len)
         log_event(LOG_WARN, "master",
                   "account=%s warning=\"These actions have no effect in larder: %.256s\"",
                   change->name.data, ignored.data);

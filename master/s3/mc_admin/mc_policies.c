@@ -51,7 +51,11 @@ enum s3_error mc_create_policy(struct mc_call *call)
     if (!call->text.len || strlen(call->text.data) != call->text.len)
         return mc_refusal(call, S3_MalformedPolicy, "The policy must be JSON text in UTF-8");
     account_text_set(&call->change.wanted, DETAIL_DOCUMENT, call->text.data);
-    account_text_set(&call->change.wanted, DETAIL_DIALECT, DIALECT_MINIO);
+
+    /* A policy keeps its dialect, because the same words can allow more in the other one. */
+    bool exists = find_policy(call, buf_text(&call->subject));
+    account_text_set(&call->change.wanted, DETAIL_DIALECT,
+                     exists ? call->found.details[DETAIL_DIALECT] : DIALECT_MINIO);
     return change_policy(call, ACCOUNT_UPDATE);
 }
 

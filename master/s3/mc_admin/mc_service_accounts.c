@@ -32,8 +32,12 @@ static enum s3_error change_service(struct mc_call *call, enum account_action ac
     account_text_set(wanted, DETAIL_DESCRIPTION, body->description);
     if (body->has_document)
         account_text_set(wanted, DETAIL_DOCUMENT, buf_text(&body->document));
+
+    /* An inline policy keeps its dialect, like a named one. */
+    bool has_policy = action == ACCOUNT_UPDATE && call->found.details[DETAIL_DOCUMENT];
     if (body->document.len)
-        account_text_set(wanted, DETAIL_DIALECT, DIALECT_MINIO);
+        account_text_set(wanted, DETAIL_DIALECT,
+                         has_policy ? call->found.details[DETAIL_DIALECT] : DIALECT_MINIO);
     return mc_change_key(call, action, name);
 }
 

@@ -4,6 +4,7 @@ import http.server
 import json
 import threading
 
+import mc_admin
 from access import Secret, file_with
 from harness import SLOW, build_release, fetch, free_port, from_release, poll
 from imported_users import SECRET, policy, statement
@@ -72,6 +73,27 @@ class Users(Accounts):
         self.ok(self.add_policy(name, *statements, dialect="minio"))
         self.ok(self.post(access_key=name, secret_key=SECRET, policies=[name]))
         return S3(self.s3.port, (name, SECRET))
+
+    def test_an_edit_with_mc_keeps_the_meaning(self):
+        before, after = (policy(statement("Allow", "DeleteObject"), *more)
+                         for more in ([statement("Allow", "GetObject")], []))
+        self.ok(self.s3.put(self.b, VERSIONING, versioning=""))
+
+        for name, meaning, status in ("aws", {}, 403), ("minio", {"dialect": "minio"}, 204):
+            job = name + "-job"
+            self.ok(self.post(policy=name, document=json.dumps(before), **meaning))
+            self.ok(self.post(access_key=name, secret_key=SECRET, policies=[name]))
+            self.ok(self.post(access_key=job, secret_key=SECRET, parent=ROOT[0],
+                              document=json.dumps(before), **meaning))
+
+            self.ok(mc_admin.call(self.s3, "PUT", "add-canned-policy", json.dumps(after).encode(), name=name))
+            self.expect(mc_admin.call(self.s3, "POST", "update-service-account", {"newPolicy": after},
+                                      accessKey=job), 204)
+
+            for sender in S3(self.s3.port, (name, SECRET)), S3(self.s3.port, (job, SECRET)):
+                version = self.ok(self.s3.put(self.b + "/a", b"a")).headers["x-amz-version-id"]
+                self.expect(sender.get(self.b + "/a"), 403)
+                self.expect(sender.delete(self.b + "/a", versionId=version), status)
 
     def test_no_other_upload_publishes(self):
         grant = {"x-amz-grant-read": "uri=http://acs.amazonaws.com/groups/global/AllUsers"}

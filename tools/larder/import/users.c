@@ -224,8 +224,10 @@ static void report_conflict(void *arg, const char *original, const struct json *
         buf_addf(&why, ", and the %s '%s' uses it", group ? "group" : "access key", holder);
     else if (has_subject)
         buf_adds(&why, ", and --oidc-subject grants it");
-    buf_adds(&why, ". If MinIO's version is the right one, store it with 'mc admin policy create'. "
-                   "Otherwise, give larder's version another name");
+    buf_addf(&why,
+             ". If MinIO's version is the right one, store it with 'larder key policy set %s "
+             "FILE --meaning minio'. Otherwise, give larder's version another name",
+             name);
     output_error("the policy '%s' is different in larder%s", name, buf_text(&why));
     run->has_conflict = true;
 }
