@@ -8,8 +8,9 @@ from access import Secret, file_with
 from console import Console
 from console_user import User, text_of
 from harness import Cluster
-from s3 import S3Test, endpoint_of, with_endpoint
+from s3 import S3Test, endpoint_of, text, with_endpoint
 
+ALL_USERS = "uri=http://acs.amazonaws.com/groups/global/AllUsers"
 UPLOADS = ("<AbortIncompleteMultipartUpload><DaysAfterInitiation>2</DaysAfterInitiation>"
            "</AbortIncompleteMultipartUpload>")
 EVERYTHING = "".join(f"<AllowedMethod>{method}</AllowedMethod>" for method in
@@ -205,6 +206,30 @@ class ForeignRuleTest(S3Test):
         self.assertEqual(self.anonymous(), [403] * 3)
         self.expect(self.nobody.get(key, versionId="null"), 403)
         self.assertIn(b"manager", self.ok(self.s3.get(key, acl="", versionId="null")).body)
+
+    def begin_upload(self, key, headers=None):
+        return text(self.ok(self.s3.request("POST", key, b"", headers, uploads="")), "UploadId")
+
+    def test_an_open_upload_does_not_become_public(self):
+        key = self.b + "/z+ü &.bin"
+        self.begin_upload(self.b + "/private")
+        self.assertNotIn("ACL", self.bucket("--public", "off"))
+        upload = self.begin_upload(key, {"x-amz-grant-read": ALL_USERS})
+        etag = self.ok(self.s3.put(key, b"part", uploadId=upload, partNumber="1")).headers["etag"]
+
+        self.assertIn("The open upload of", self.bucket("--public", "off"))
+
+        parts = ("<CompleteMultipartUpload><Part><PartNumber>1</PartNumber>"
+                 f"<ETag>{etag}</ETag></Part></CompleteMultipartUpload>")
+        self.ok(self.s3.request("POST", key, parts.encode(), uploadId=upload))
+        self.ok(self.s3.get(key))
+        self.expect(self.nobody.get(key), 403)
+
+    def test_uploads_that_cannot_be_examined_are_reported(self):
+        self.begin_upload(self.b + "/a", {"x-amz-grant-read": ALL_USERS})
+        self.policy(self.allow("ListMultipartUploadParts", "/*", Effect="Deny"))
+
+        self.assertIn("open uploads may become public", self.bucket("--public", "off", status=1))
 
     def test_default_acls_are_not_requested(self):
         self.ok(self.s3.put(self.b + "/pub/a", None, {"x-amz-acl": "public-read"}, acl=""))

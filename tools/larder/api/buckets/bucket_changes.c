@@ -9,6 +9,7 @@
 #include "tools/larder/api/buckets/bucket_route.h"
 #include "tools/larder/api/buckets/buckets.h"
 #include "tools/larder/api/buckets/object_acls.h"
+#include "tools/larder/api/buckets/open_uploads.h"
 #include "tools/larder/api/client.h"
 
 enum fetch_result { FETCHED, FETCH_DENIED, FETCH_TOO_OLD, FETCH_FAILED };
@@ -277,9 +278,45 @@ static bool ignore_public_acls(const struct change *change, const struct xml *bl
                                change->why);
 }
 
+static void name_first_public(void *arg, const struct open_upload *upload)
+{
+    struct buf *name = arg;
+    if (upload->is_public && !name->len)
+        key_encode(name, upload->key.bytes, upload->key.len);
+}
+
+/* Returns whether the public access block is needed, because an open upload has a public ACL, which
+ * cannot be changed. Unless `may_block` is set, it reports that upload in `unmet` instead. Call it
+ * before the objects are examined, because an upload may become an object at any time. */
+static bool examine_uploads(const struct change *change, bool may_block, struct buf *notes)
+{
+    SCOPED_BUF name = BUF_INIT, cause = BUF_INIT;
+    bool is_listed =
+        open_uploads_list(change->client, change->bucket, "", name_first_public, &name, &cause);
+    if (name.len && may_block) {
+        buf_addf(notes, " The open upload of %s has a public ACL.", name.data);
+        return true;
+    }
+
+    const char *start = change->unmet->len ? ". The" : ": the";
+    if (name.len)
+        buf_addf(change->unmet,
+                 "%s open upload of %s will become a public object. Abort it, or try again when it "
+                 "is complete",
+                 start, name.data);
+    else if (!is_listed && client_status(change->client) == 501)
+        buf_adds(notes, " Open uploads were not examined, because that needs upgraded masters.");
+    else if (!is_listed || !buf_ok(&name))
+        buf_addf(change->unmet,
+                 "%s open uploads may become public objects, because they could not be examined%s",
+                 start, buf_text(&cause));
+    return false;
+}
+
 /*
- * Turns off public ACLs with the public access block, if the bucket uses ACLs. Returns false if a
- * request fails. In these cases, it sets *objects_remain instead, because ACLs still apply:
+ * Turns off public ACLs with the public access block, if the bucket or an open upload uses ACLs.
+ * Returns false if a request fails. In these cases, it sets *objects_remain instead, because ACLs
+ * still apply:
  *
  * - The bucket's ACL lets everyone upload, and the block would end those uploads too.
  *   confirm_private() then reports the ACL.
@@ -301,9 +338,12 @@ static bool close_acls(const struct change *change, struct buf *notes, bool *obj
              FETCH_FAILED;
 
     bool acls_apply = ok && bucket_document_heeds_acls(ownership.xml, block.xml);
-    bool sets_block = acls_apply && has_block == FETCHED && has_acl == FETCHED &&
-                      !grants_group_more_than_read(acl.xml) &&
-                      bucket_document_uses_acls(ownership.xml, acl.xml);
+    bool may_block = acls_apply && has_block == FETCHED && has_acl == FETCHED &&
+                     !grants_group_more_than_read(acl.xml);
+    bool sets_block = may_block && bucket_document_uses_acls(ownership.xml, acl.xml);
+    if (acls_apply && !sets_block)
+        sets_block = examine_uploads(change, may_block, notes);
+
     if (sets_block) {
         ok = ignore_public_acls(change, block.xml);
         buf_adds(

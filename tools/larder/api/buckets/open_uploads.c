@@ -59,6 +59,7 @@ static enum lookup add_up_parts(struct client *client, struct open_upload *uploa
         if (result != FOUND)
             return result;
 
+        upload->is_public = xml_has_text(page, "IsPublic", "true");
         for (const struct xml *part = xml_child(page, "Part"); part; part = xml_next(part)) {
             upload->parts++;
             upload->bytes += xml_number(part, "Size");

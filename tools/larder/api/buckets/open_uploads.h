@@ -21,6 +21,7 @@ struct open_upload {
     const char *id;
     uint64_t parts, bytes; /* The bytes are those of one replica. */
     uint64_t active_ms;    /* The time of the latest part, or of the start if there is no part. */
+    bool is_public;        /* The object would have a public ACL. */
 };
 
 /* The upload is valid only during the call. The function may use the client. */
