@@ -41,22 +41,10 @@ static bool is_same_text(const char *a, const char *b)
     return a && b ? strcmp(a, b) == 0 : a == b;
 }
 
-/* Returns whether a service account has this parent. The result is also true if memory runs out. */
-static bool has_children(const struct account_table *table, const char *parent)
-{
-    for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
-        SCOPED_ACCOUNT_TEXT child = {0};
-        bool may_be_child =
-            entry->line && strstr(entry->line, " parent=") && !strstr(entry->line, GROUPS_MARK);
-        if (may_be_child && (account_request_find(table, entry->name, &child) ||
-                             is_same_text(child.details[DETAIL_PARENT], parent)))
-            return true;
-    }
-    return false;
-}
-
 void account_export(const struct account_table *table, const char *guards, struct buf *out)
 {
+    struct account_table used = {0};
+    account_links_list(table, &used);
     buf_addf(out, EXPORT_HEADING "\n%s", guards);
 
     /*
@@ -66,21 +54,26 @@ void account_export(const struct account_table *table, const char *guards, struc
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
         if (!is_omitted(entry))
             buf_addf(out, "%s\n", entry->line);
-        else if (account_line_is_root(entry->line) && has_children(table, entry->name))
+        else if (account_line_is_root(entry->line) && account_table_find(&used, entry->name))
             buf_addf(out, EXPORT_ROOT "%s\n", entry->name);
     }
 
     buf_adds(out, EXPORT_END "\n");
-    out->failed |= table->failed;
+    out->failed |= table->failed || used.failed;
+    account_table_free(&used);
 }
 
 /* --- Whether a name still means the same --- */
 
 struct importing {
     struct account_import *import;
-    const char *text;            /* The file in UTF-8. */
     struct account_table saved;  /* The entries of the file. */
     struct account_table *table; /* The entries of the store, including those added so far. */
+    /* The remaining tables are sets of names, so that no entry needs a pass over all others. */
+    struct account_table comments,
+        guards;                /* The lines with a '#' in the file, and the store's guards. */
+    struct account_table used; /* What the store's own entries refer to. */
+    struct account_table same, different; /* The policies and groups that have been compared. */
 };
 
 static size_t line_length(const char *line)
@@ -94,14 +87,19 @@ static const char *next_line(const char *line)
     return line + strspn(line, "\r\n");
 }
 
-/* Returns whether `text` has the first line of `line`. */
-static bool has_line(const char *text, const char *line)
+/* Adds each line that starts with '#' to the set. */
+static void list_comments(const char *text, struct account_table *set)
 {
-    size_t len = line_length(line);
-    for (; *text; text = next_line(text))
-        if (line_length(text) == len && memcmp(text, line, len) == 0)
-            return true;
-    return false;
+    SCOPED_BUF line = BUF_INIT;
+    for (; *text; text = next_line(text)) {
+        if (*text != '#')
+            continue;
+
+        buf_clear(&line);
+        buf_add(&line, text, line_length(text));
+        set->failed |= !buf_ok(&line);
+        (void)account_table_find_or_add(set, buf_text(&line));
+    }
 }
 
 /* Returns whether a policy or a group is the same in the file as in the store. A built-in policy
@@ -119,14 +117,28 @@ static bool has_same_details(const struct importing *importing, const char *entr
     return true;
 }
 
+/* Works like has_same_details(), but remembers the result. All entries of that kind must have been
+ * imported already. */
+static bool compare_once(struct importing *importing, const char *entry)
+{
+    if (account_table_find(&importing->same, entry))
+        return true;
+    if (account_table_find(&importing->different, entry))
+        return false;
+
+    bool is_same = has_same_details(importing, entry);
+    (void)account_table_find_or_add(is_same ? &importing->same : &importing->different, entry);
+    return is_same;
+}
+
 /* These checks append the cause to `why` if they fail. */
 
-static bool check_policies(const struct importing *importing, const struct account_text *holder,
+static bool check_policies(struct importing *importing, const struct account_text *holder,
                            struct buf *why)
 {
     char entry[POLICY_ENTRY_SIZE];
     for (const char *list = holder->details[DETAIL_POLICIES]; policy_list_next(&list, entry);) {
-        if (!has_same_details(importing, entry)) {
+        if (!compare_once(importing, entry)) {
             buf_addf(why, "the policy '%s' is different or missing in this store",
                      entry + strlen(POLICY_ENTRY));
             return false;
@@ -135,14 +147,14 @@ static bool check_policies(const struct importing *importing, const struct accou
     return true;
 }
 
-static bool check_policies_and_groups(const struct importing *importing,
+static bool check_policies_and_groups(struct importing *importing,
                                       const struct account_text *holder, struct buf *why)
 {
     char entry[GROUP_ENTRY_SIZE];
     for (const char *list = holder->details[DETAIL_GROUPS]; groups_next(&list, entry);) {
         SCOPED_ACCOUNT_TEXT group = {0};
         if (account_request_find(&importing->saved, entry, &group) ||
-            !has_same_details(importing, entry)) {
+            !compare_once(importing, entry)) {
             buf_addf(why, "the group '%s' is different or missing in this store",
                      entry + strlen(GROUP_ENTRY));
             return false;
@@ -159,7 +171,7 @@ static bool was_root(const struct importing *importing, const char *name)
     SCOPED_BUF note = BUF_INIT;
     buf_addf(&note, EXPORT_ROOT "%s", name);
     return account_line_is_root(account_table_line(&importing->saved, name)) ||
-           (buf_ok(&note) && has_line(importing->text, note.data));
+           (buf_ok(&note) && account_table_find(&importing->comments, note.data));
 }
 
 static const char *after_secret(const char *line)
@@ -170,7 +182,7 @@ static const char *after_secret(const char *line)
 /* Checks that the parent `name` of a service account means the same as in the exported store. If
  * its secret key differs, the parent may be another person. That does not matter if the former
  * parent had every permission, like the first access key of each store. */
-static bool check_parent(const struct importing *importing, const char *name, struct buf *why)
+static bool check_parent(struct importing *importing, const char *name, struct buf *why)
 {
     const char *before = account_table_line(&importing->saved, name);
     const char *now = account_table_line(importing->table, name);
@@ -193,19 +205,15 @@ static bool check_parent(const struct importing *importing, const char *name, st
 /* Checks that nothing in the store refers to the new entry's name yet, because a new entry must not
  * change what the store's own access keys may do. */
 static bool check_name_is_unused(const struct importing *importing, const char *name,
-                                 enum kind kind, struct buf *why)
+                                 struct buf *why)
 {
-    SCOPED_BUF unused = BUF_INIT;
-    bool is_used = kind == USER && has_children(importing->table, name);
-    if (kind < USER)
-        is_used = !account_links_check_unused(name, importing->table, &unused);
-
+    bool is_used = account_table_find(&importing->used, name);
     if (is_used)
         buf_adds(why, "an access key or group of this store uses that name, and would change");
     return !is_used;
 }
 
-static bool check_entry(const struct importing *importing, const char *name, enum kind kind,
+static bool check_entry(struct importing *importing, const char *name, enum kind kind,
                         const struct account_text *account, struct buf *why)
 {
     const char *document = account->details[DETAIL_DOCUMENT];
@@ -217,7 +225,7 @@ static bool check_entry(const struct importing *importing, const char *name, enu
 
     if (kind == SERVICE_ACCOUNT)
         return check_parent(importing, account->details[DETAIL_PARENT], why);
-    return check_name_is_unused(importing, name, kind, why) &&
+    return check_name_is_unused(importing, name, why) &&
            check_policies_and_groups(importing, account, why);
 }
 
@@ -288,33 +296,62 @@ static enum status import_kind(struct importing *importing, enum kind kind)
 
 /* Checks that the file is a complete export, and that the store has its guards. Even `force` does
  * not accept a truncated export, because a line that has lost its prefixes covers all buckets. */
-static bool check_file(const struct account_import *import, const char *text, struct buf *why)
+static bool check_file(const struct importing *importing, struct buf *why)
 {
-    if (has_line(text, EXPORT_HEADING) && !has_line(text, EXPORT_END)) {
+    const struct account_table *comments = &importing->comments;
+    bool is_export = account_table_find(comments, EXPORT_HEADING);
+    if (is_export && !account_table_find(comments, EXPORT_END)) {
         buf_adds(why, "the export is truncated, because its last line is missing. Copy it again");
         return false;
     }
-    if (import->force)
+    if (importing->import->force)
         return true;
 
-    if (!has_line(text, EXPORT_HEADING)) {
+    if (!is_export) {
         buf_adds(why, "the file is not from 'larder key export'. If it is a saved credentials "
                       "file, first restore the bucket policies, and then add --force");
         return false;
     }
 
-    size_t skip = strlen(EXPORT_GUARD);
-    for (const char *line = text; *line; line = next_line(line)) {
-        if (strncmp(line, EXPORT_GUARD, skip) == 0 && !has_line(import->guards, line)) {
+    for (const struct account_entry *line = comments->first; line; line = line->next) {
+        const char *guard = text_after_prefix(line->name, EXPORT_GUARD);
+        if (guard && !account_table_find(&importing->guards, line->name)) {
             buf_addf(why,
-                     "the access keys could do more than before, because this store lacks %.*s. "
+                     "the access keys could do more than before, because this store lacks %s. "
                      "Run 'larder offsite restore' first. If you have removed that setting or its "
                      "bucket on purpose, add --force",
-                     (int)line_length(line + skip), line + skip);
+                     guard);
             return false;
         }
     }
     return true;
+}
+
+static enum status import_text(struct importing *importing, const char *text, struct buf *why)
+{
+    const struct account_import *import = importing->import;
+    list_comments(text, &importing->comments);
+    list_comments(import->guards ? import->guards : "", &importing->guards);
+    account_links_list(importing->table, &importing->used);
+    if (importing->comments.failed || importing->guards.failed || importing->used.failed)
+        return ST_NO_MEMORY;
+    if (!check_file(importing, why))
+        return ST_CONDITION;
+
+    enum status st = account_merge(&importing->saved, import->file, SOURCE_SEPARATE, why);
+    for (enum kind kind = 0; !st && kind < KINDS; kind++)
+        st = import_kind(importing, kind);
+    return st;
+}
+
+static void importing_free(struct importing *importing)
+{
+    account_table_free(&importing->saved);
+    account_table_free(&importing->comments);
+    account_table_free(&importing->guards);
+    account_table_free(&importing->used);
+    account_table_free(&importing->same);
+    account_table_free(&importing->different);
 }
 
 enum status account_import(struct account_import *import, struct account_table *table,
@@ -325,14 +362,10 @@ enum status account_import(struct account_import *import, struct account_table *
         buf_adds(why, "the file is not text. If it is compressed or encrypted, unpack it first");
         return ST_BAD_REQUEST;
     }
-    if (!check_file(import, buf_text(&text), why))
-        return ST_CONDITION;
 
-    struct importing importing = {.import = import, .text = buf_text(&text), .table = table};
-    enum status st = account_merge(&importing.saved, import->file, SOURCE_SEPARATE, why);
-    for (enum kind kind = 0; !st && kind < KINDS; kind++)
-        st = import_kind(&importing, kind);
-    account_table_free(&importing.saved);
+    struct importing importing = {.import = import, .table = table};
+    enum status st = import_text(&importing, buf_text(&text), why);
+    importing_free(&importing);
 
     import->report.notes = buf_text(&import->notes);
     return table->failed || import->added.failed || !buf_ok(&import->notes) ? ST_NO_MEMORY : st;

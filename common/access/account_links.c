@@ -23,17 +23,13 @@ static void explain_use(const char *used, const char *user, struct buf *why)
                  user, policy_entry_name(used));
 }
 
-/*
- * Returns false, and appends the reason to `why`, if a line of the table refers to the policy or
- * group `used`. With `by_groups`, only the lines of groups and their members count.
- */
-static bool check_unused(const char *used, const struct account_table *table, bool by_groups,
-                         struct buf *why)
+bool account_links_check_unused(const char *used, const struct account_table *table,
+                                struct buf *why)
 {
     const char *group = group_entry_name(used);
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
         SCOPED_ACCOUNT_TEXT user = {0};
-        if (!entry->line || (by_groups && !strstr(entry->line, GROUPS_MARK " policies=")))
+        if (!entry->line || !strstr(entry->line, DETAILS_MARK))
             continue;
         if (!account_request_read_line(&user, entry->line, why))
             return false;
@@ -49,17 +45,29 @@ static bool check_unused(const char *used, const struct account_table *table, bo
     return true;
 }
 
-bool account_links_check_unused(const char *entry, const struct account_table *table,
-                                struct buf *why)
+void account_links_list(const struct account_table *table, struct account_table *used)
 {
-    return check_unused(entry, table, false, why);
+    char name[GROUP_ENTRY_SIZE];
+    for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
+        SCOPED_ACCOUNT_TEXT user = {0};
+        if (!entry->line || !strstr(entry->line, DETAILS_MARK))
+            continue;
+        used->failed |= account_request_find(table, entry->name, &user) != ST_OK;
+
+        for (const char *list = user.details[DETAIL_POLICIES]; policy_list_next(&list, name);)
+            (void)account_table_find_or_add(used, name);
+        for (const char *list = user.details[DETAIL_GROUPS]; groups_next(&list, name);)
+            (void)account_table_find_or_add(used, name);
+        if (user.details[DETAIL_PARENT])
+            (void)account_table_find_or_add(used, user.details[DETAIL_PARENT]);
+    }
 }
 
-bool account_links_group_relies_on(const struct account_table *table, const char *entry)
+bool account_links_rely_on(const struct account_table *table, const char *entry)
 {
     SCOPED_BUF why = BUF_INIT;
     return policy_entry_has_builtin_name(entry) && account_table_line(table, entry) &&
-           !check_unused(entry, table, true, &why);
+           !account_links_check_unused(entry, table, &why);
 }
 
 bool account_links_check_policy(const char *name, const struct account_table *table,
@@ -100,7 +108,8 @@ bool account_links_check(const struct account_request *request, const struct acc
     /* A policy cannot be created or removed while a user or group has its name. */
     if (policy && (request->action == ACCOUNT_REMOVE ||
                    (request->action == ACCOUNT_ADD && !account_table_line(table, name))))
-        return check_unused(name, table, false, why) && check_unused(name, others, false, why);
+        return account_links_check_unused(name, table, why) &&
+               account_links_check_unused(name, others, why);
 
     if (list && !account_overrides_check(table, name, list, why))
         return false;

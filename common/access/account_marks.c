@@ -154,7 +154,7 @@ bool account_marks_mistyped_in_comment(const char *comment)
      * The words after CREDENTIALS_KEYS_MARK can begin without a '#'. An expiry date counts there if
      * it comes first, or if it follows a mark that has lost its '#'.
      */
-    if (*comment != '#' &&
+    if (*comment && *comment != '#' &&
         (starts_with_restriction(comment, true) || has_early_restriction(comment, *comment == '+')))
         return true;
 
@@ -164,10 +164,9 @@ bool account_marks_mistyped_in_comment(const char *comment)
     return false;
 }
 
-const char *account_marks_correct_root(const char *comment)
+bool account_marks_resemble_root(const char *text)
 {
-    /* The comment begins with the preceding mark if that is mistyped, or has no space after it. */
-    const char *after_keys = after_mark(comment, CREDENTIALS_KEYS_MARK);
-    const char *rest = account_marks_value(after_keys ? after_keys : comment, ACCOUNT_ROOT_MARK);
-    return rest && !*rest ? ACCOUNT_ROOT_MARK : comment;
+    const char *mark = strrchr(text, '#');
+    const char *rest = mark ? account_marks_value(mark, ACCOUNT_ROOT_MARK) : NULL;
+    return rest && !*rest;
 }

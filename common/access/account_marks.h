@@ -25,8 +25,9 @@ bool account_marks_mistyped_in_prefixes(const char *text) MUST_CHECK;
 /* Examines the text that the parser has taken for a comment. */
 bool account_marks_mistyped_in_comment(const char *comment) MUST_CHECK;
 
-/* Returns ACCOUNT_ROOT_MARK if the comment is some spelling of it, and otherwise the comment. Such
- * a line is corrected instead of disabled, because only the mark keeps its secret key revoked. */
-const char *account_marks_correct_root(const char *comment) MUST_CHECK;
+/* Returns whether a line or a comment ends with some spelling of ACCOUNT_ROOT_MARK. That may be an
+ * ordinary comment, so it is a reason to keep a secret key revoked, but never to remove or omit an
+ * access key. */
+bool account_marks_resemble_root(const char *text) MUST_CHECK;
 
 #endif

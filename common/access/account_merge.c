@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "common/access/account_links.h"
+#include "common/access/account_marks.h"
 #include "common/access/account_overrides.h"
 #include "common/access/account_stamp.h"
 #include "common/access/account_text.h"
@@ -83,7 +84,7 @@ static void refuse_unless_outdated(const struct merge *merge, const char *name)
  */
 static bool must_stay(const struct account_table *table, const char *name)
 {
-    return web_session_relies_on(table, name) || account_links_group_relies_on(table, name);
+    return web_session_relies_on(table, name) || account_links_rely_on(table, name);
 }
 
 /* --- A file without a stamp --- */
@@ -135,6 +136,25 @@ static bool import_line(const struct merge *merge, const char *name, const char 
         return false;
     }
     return is_new;
+}
+
+/* Release 1.6.0 imported a comment that resembles the root key's mark as that mark. This keeps such
+ * a line from counting as changed, which would undo the later changes of its account. */
+static void update_guessed_digest(struct account_table *table, const char *name,
+                                  const struct account_text *account, const char *line)
+{
+    struct account_entry *entry = account_table_find(table, name);
+    if (!entry || account_line_is_root(line) || is_as_imported(entry))
+        return;
+
+    SCOPED_ACCOUNT_TEXT marked = {0};
+    SCOPED_BUF guessed = BUF_INIT;
+    buf_adds(&marked.comment, ACCOUNT_ROOT_MARK);
+    account_text_compose(&guessed, name, account, &marked);
+    table->failed |= !buf_ok(&guessed);
+
+    if (entry->imported == account_line_digest(buf_text(&guessed), ACCOUNT_LINE))
+        entry->imported = account_line_digest(line, ACCOUNT_LINE);
 }
 
 /* Removes an entry that the imported file had before, but has no longer. The file may later add
@@ -238,7 +258,7 @@ static void mirror_line(const struct merge *merge, const char *name, const char 
  * since. */
 static void mirror_absence(const struct merge *merge, const struct account_entry *entry)
 {
-    if (merge->has_revoked_root && account_line_is_root(entry->line))
+    if (merge->has_revoked_root && account_marks_resemble_root(entry->line))
         return;
 
     bool is_edit =
@@ -322,6 +342,35 @@ static bool ends_membership(const struct merge *merge, const char *name, const c
     return account_request_find(merge->table, name, &stored) || stored.details[DETAIL_GROUPS];
 }
 
+/* Returns whether the store has this line, or had it when the file was last written or imported. */
+static bool is_known_line(const struct merge *merge, const char *name, const char *line)
+{
+    const struct account_entry *entry = account_table_find(merge->table, name);
+    if (entry && entry->line && account_overrides_match(entry->line, line))
+        return true;
+    if (merge->rules == RULES_IMPORT)
+        return entry && entry->imported == account_line_digest(line, ACCOUNT_LINE);
+    return account_stamp_has(&merge->stamp, line, ACCOUNT_LINE);
+}
+
+/* Refuses a misleading line (account_slips.h) that is new or has changed. A new secret key still
+ * applies, because it revokes the old one. Returns whether the line can be merged as usual. */
+static bool admit_misleading(const struct merge *merge, const char *name, const char *line)
+{
+    if (merge->rules == RULES_SEPARATE || is_known_line(merge, name, line))
+        return true;
+
+    const char *stored = account_table_line(merge->table, name);
+    if (stored && !revives_secret(merge, name, line) &&
+        (merge->rules == RULES_IMPORT || has_seen_secret(merge, stored)))
+        replace_secret(merge, name, line);
+
+    if (is_known_line(merge, name, line))
+        return true;
+    refuse(merge, name);
+    return false;
+}
+
 /* Applies one line under the chosen rules. A revoked root key is ignored without a refusal, because
  * every start of `larder server` writes its root key into the mirror, and that program reports it.
  */
@@ -330,8 +379,11 @@ static void merge_line(struct merge *merge, const struct account *given,
 {
     const char *name = account_name(given);
     bool is_root = merge->source == SOURCE_MIRROR && account_line_is_root(line);
+    bool may_be_root = merge->source == SOURCE_MIRROR && account_marks_resemble_root(line);
+    if (merge->rules == RULES_IMPORT && account_marks_resemble_root(line))
+        update_guessed_digest(merge->table, name, account, line);
 
-    if (is_root && revives_secret(merge, name, line)) {
+    if (may_be_root && revives_secret(merge, name, line)) {
         merge->has_revoked_root = true;
     } else if (!is_root && !account->details[DETAIL_GROUPS] && ends_membership(merge, name, line)) {
         refuse(merge, name);
@@ -345,7 +397,7 @@ static void merge_line(struct merge *merge, const struct account *given,
         account_overrides_keep(merge->table, name, account);
         account_text_compose(&imported, name, account, account);
 
-        if (is_root)
+        if (may_be_root)
             account_table_set(merge->table, name, buf_text(&imported));
         else
             account_table_import(merge->table, name, buf_text(&imported));
@@ -363,8 +415,7 @@ static void normalize_stored(struct account_table *table, const char *name, cons
     SCOPED_BUF line = BUF_INIT;
 
     bool may_need_normalizing =
-        stored && (strstr(stored, DETAILS_MARK) || strstr(given, DETAILS_PREFIX) ||
-                   account_line_is_root(given));
+        stored && (strstr(stored, DETAILS_MARK) || strstr(given, DETAILS_PREFIX));
     if (!may_need_normalizing || strcmp(stored, given) == 0)
         return;
 
@@ -393,7 +444,10 @@ static void merge_account(void *arg, const struct account_line *given)
     account_text_compose(&line, name, &account, &account);
     normalize_stored(table, name, buf_text(&line));
 
-    if (buf_ok(&line) && has_space_for(table, name, line.data))
+    bool is_admitted = buf_ok(&line) && has_space_for(table, name, line.data);
+    if (is_admitted && given->is_misleading)
+        is_admitted = admit_misleading(merge, name, line.data);
+    if (is_admitted)
         merge_line(merge, given->account, &account, line.data);
 
     struct account_entry *entry = account_table_find(table, name);

@@ -60,13 +60,15 @@ static bool has_changed(const struct account_table *table, const struct account_
     return entry->line && entry->revision > table->revision;
 }
 
-/* In a full table, only the lines that a change affects may grow, so that a removal succeeds. */
+/* If the table has never had an override, only the changed lines need a check. In a full table,
+ * only the lines that a change affects may grow, so that a removal succeeds. */
 void account_overrides_update(struct account_table *table)
 {
     const struct account_entry *entry;
-    bool updates_all = !table->size_limit;
+    bool updates_all = false;
     for (entry = table->first; entry && !updates_all; entry = entry->next)
-        updates_all = has_changed(table, entry) && policy_entry_has_builtin_name(entry->name);
+        updates_all = (!table->size_limit || has_changed(table, entry)) &&
+                      policy_entry_has_builtin_name(entry->name);
 
     for (entry = table->first; entry; entry = entry->next) {
         bool may_grow = entry->line && (updates_all || has_changed(table, entry));

@@ -231,6 +231,21 @@ static enum status edit(const struct account_request *request, struct account_ta
     return st;
 }
 
+/* Adds a new access key. That cannot lock anyone out, so only its own line needs a check. */
+static enum status add_key(const struct account_request *request, struct account_table *table,
+                           struct buf *why)
+{
+    enum status st = edit(request, table, why);
+    if (st)
+        return st;
+
+    SCOPED_ACCOUNT_TEXT added = {0};
+    const char *line = account_table_line(table, request->name.data);
+    if (!line)
+        return ST_NO_MEMORY;
+    return account_request_read_line(&added, line, why) ? ST_OK : ST_BAD_REQUEST;
+}
+
 /* Returns NULL, or why the request is invalid. It need not stem from account_request_parse(), so
  * this checks again that its name and secret key cannot add words to a line. */
 static const char *check_request(const struct account_request *request)
@@ -292,6 +307,10 @@ enum status account_request_apply(const struct account_request *request,
 
     if (!account_links_check(request, table, others, why))
         return ST_CONDITION;
+
+    /* Any spelling of ANONYMOUS means that account, so it may collide with another line. */
+    if (!policy && !account_table_line(table, name) && strcasecmp(name, ANONYMOUS) != 0)
+        return add_key(request, table, why);
 
     if (!count(&before, table, why))
         return ST_NO_MEMORY;

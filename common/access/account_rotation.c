@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "common/access/account_merge.h"
+#include "common/access/account_marks.h"
 #include "common/access/account_text.h"
 #include "common/access/credentials.h"
 #include "common/access/web_session.h"
@@ -67,7 +67,7 @@ static enum status replace_secret(struct account_table *table, const struct acco
         return ST_BAD_REQUEST;
 
     /* Every start offers the root password again, so its revocation must last. */
-    if (account_line_is_root(entry->line))
+    if (account_marks_resemble_root(entry->line))
         account_table_revoke(table, entry->line, true);
     else
         account_table_import(old, entry->name, entry->line);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/access/account_request.h"
+#include "common/access/credentials.h"
 
 #define EXPIRED_MS (UINT64_C(1000) * 60 * 60 * 24 * ACCOUNTS_EXPIRED_DAYS)
 
@@ -54,8 +55,8 @@ static bool is_obsolete(const struct account_table *table, const struct account_
                         uint64_t now_ms)
 {
     SCOPED_ACCOUNT_TEXT account = {0};
-    bool may_be_obsolete =
-        entry->line && entry->revision <= table->revision && strstr(entry->line, DETAILS_MARK);
+    bool may_be_obsolete = entry->line && entry->revision <= table->revision &&
+                           strstr(entry->line, DETAILS_MARK " " CREDENTIALS_EXPIRES);
     if (!may_be_obsolete || account_request_find(table, entry->name, &account))
         return false;
 

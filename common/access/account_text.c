@@ -7,6 +7,7 @@
 #include "common/access/account_merge.h"
 #include "common/access/credentials.h"
 #include "common/access/credentials_edit.h"
+#include "common/access/restore_key.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/text.h"
@@ -138,6 +139,17 @@ static const char *check_membership(const struct account_text *wanted,
                  "its groups, add '--group none'";
 }
 
+/* Returns whether the access key of a restore would become an ordinary one that can delete. */
+static bool frees_restore_key(const struct account_text *wanted, const struct account_text *old)
+{
+    unsigned permissions = wanted->permissions ? wanted->permissions : old->permissions;
+    bool is_restore_key = old->permissions == RESTORE_KEY_PERMISSIONS &&
+                          strcmp(buf_text(&old->prefixes), RESTORE_KEY_PREFIXES) == 0;
+    bool stays = permissions == old->permissions &&
+                 (!wanted->prefixes.len || buf_equal(&wanted->prefixes, &old->prefixes));
+    return is_restore_key && !stays && permissions & RIGHT_WRITE;
+}
+
 const char *account_text_check_change(const struct account_text *wanted,
                                       const struct account_text *old)
 {
@@ -147,6 +159,9 @@ const char *account_text_check_change(const struct account_text *wanted,
         why = check_membership(wanted, old);
     if (why || wanted->details[DETAIL_POLICIES])
         return why;
+    if (frees_restore_key(wanted, old))
+        return "this is the access key of a restore, and other buckets or permissions would let it "
+               "delete objects. Add a separate access key instead";
 
     /*
      * An account with only the metrics permission has no prefixes. With any other permission,

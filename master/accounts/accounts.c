@@ -60,6 +60,7 @@ enum {
 };
 
 enum { UNSTORED_MS = 10000, OVERSIZED_MS = 30000 };
+enum { SLIP_NAMES_MAX = 120 }; /* The length after which no more names are listed. */
 
 struct accounts {
     struct credentials *in_force;
@@ -68,7 +69,8 @@ struct accounts {
     _Atomic unsigned percent_full;
     /* The lock protects the remaining members, and serializes the changes of `in_force`. */
     pthread_mutex_t lock;
-    struct buf file;    /* The last content of the file that was valid and had accounts. */
+    struct buf file; /* The last content of the file that was valid and had accounts. */
+    struct account_slips file_slips, slips; /* The slips in `file`, and all that still matter. */
     const char *logged; /* Why the stored accounts were last unavailable, so it is logged once. */
     bool may_have_missed_rotation; /* The index had the previous secret, and is still behind. */
 };
@@ -92,18 +94,52 @@ static void free_policy(void *policy)
 
 static const struct policy_reader policy_reader = {parse_policy, free_policy};
 
-static void report_if_mistyped(void *arg UNUSED, const struct account_line *line)
+/* --- Slips --- */
+
+static void log_slips(const struct account_slips *slips)
 {
-    if (line->is_mistyped)
+    const struct account_entry *entry;
+    for (entry = slips->lines[SLIP_MISTYPED].first; entry; entry = entry->next)
         log_event(LOG_WARN, "master", "event=account-mistyped error=\"'%s' " MISTYPED_MARK "\"",
-                  account_name(line->account));
+                  entry->name);
+    for (entry = slips->lines[SLIP_MISLEADING].first; entry; entry = entry->next)
+        log_event(LOG_WARN, "master", "event=account-misleading error=\"'%s' " MISLEADING_LINE "\"",
+                  entry->name);
 }
 
-/* Logs a warning for each line that grants nothing because a mark such as '#+iam' is mistyped. */
-static void report_mistyped_marks(const struct buf *lines)
+/* Collects the slips in `lines`, which are those of `table`, and in the file. A mistyped line of
+ * the file no longer matters if `larder key` has replaced or removed its account. */
+static void update_slips(struct accounts *accounts, const struct account_table *table,
+                         const struct buf *lines)
 {
-    SCOPED_BUF why = BUF_INIT;
-    (void)!credentials_scan_eager(lines, "", report_if_mistyped, NULL, &why);
+    account_slips_free(&accounts->slips);
+    account_slips_find(&accounts->slips, lines);
+    log_slips(&accounts->slips);
+
+    for (enum account_slip kind = 0; kind < SLIP_KINDS; kind++) {
+        const struct account_entry *slip = accounts->file_slips.lines[kind].first;
+        for (; slip; slip = slip->next) {
+            const char *line = account_table_line(table, slip->name);
+            bool is_in_force = line && slip->line && !strcmp(line, slip->line);
+            if (is_in_force || kind == SLIP_MISLEADING)
+                account_table_import(&accounts->slips.lines[kind], slip->name, slip->line);
+        }
+    }
+}
+
+void accounts_name_slips(const struct master *master, enum account_slip kind, struct buf *names)
+{
+    struct accounts *accounts = master->accounts;
+    if (!accounts)
+        return;
+
+    (void)pthread_mutex_lock(&accounts->lock);
+    const struct account_entry *slip = accounts->slips.lines[kind].first;
+    for (; slip && names->len < SLIP_NAMES_MAX; slip = slip->next)
+        buf_addf(names, "%s'%.128s'", names->len ? ", " : "", slip->name);
+    if (slip)
+        buf_adds(names, " and others");
+    (void)pthread_mutex_unlock(&accounts->lock);
 }
 
 /* --- The file --- */
@@ -120,9 +156,19 @@ static enum status load_file(struct master *master, bool is_reload, struct buf *
     enum status st =
         credentials_read(master->config->credentials, is_reload, is_optional, &text, why);
 
+    /* For the other roles, account_merge() refuses single lines. */
+    bool needs_check = is_reload && master->config->credentials_role == SOURCE_SEPARATE;
+    if (!st && needs_check && !account_slips_check_edit(&accounts->file, &text, why))
+        st = ST_BAD_REQUEST;
+
     if (!st && text.len) {
-        report_mistyped_marks(&text);
+        struct account_slips slips = {0};
+        account_slips_find(&slips, &text);
+        log_slips(&slips);
+
         (void)pthread_mutex_lock(&accounts->lock);
+        account_slips_free(&accounts->file_slips);
+        accounts->file_slips = slips;
         struct buf old = accounts->file;
         accounts->file = text;
         accounts->inputs = 0;
@@ -165,6 +211,8 @@ void accounts_free(struct master *master)
         return;
     credentials_free(accounts->in_force);
     buf_free(&accounts->file);
+    account_slips_free(&accounts->file_slips);
+    account_slips_free(&accounts->slips);
     (void)pthread_mutex_destroy(&accounts->lock);
     free(accounts);
 }
@@ -323,7 +371,7 @@ static bool compute(struct master *master)
 
     report_lost_override(&stored.table);
     account_table_add_lines(&stored.table, why != NULL, &lines);
-    report_mistyped_marks(&lines);
+    update_slips(accounts, &stored.table, &lines);
     if (why && lines.len && master->config->credentials_role != SOURCE_MIRROR)
         suspend_builtin_policies(&stored.table, &lines);
 

@@ -10,6 +10,7 @@
 #define LARDER_MASTER_ACCOUNTS_H
 
 #include "common/access/account_merge.h"
+#include "common/access/account_slips.h"
 #include "master/buckets/value.h"
 
 struct account;
@@ -45,6 +46,9 @@ bool accounts_are_stored(const struct master *master) MUST_CHECK;
 
 /* Returns how full the stored table was at the last accounts_refresh(). */
 unsigned accounts_percent_full(const struct master *master);
+
+/* Appends the first few names whose lines had this slip at the last accounts_refresh(). */
+void accounts_name_slips(const struct master *master, enum account_slip kind, struct buf *names);
 
 /* Returns whether this master's mirror has had edits for a while that the store has not accepted.
  */

@@ -1059,6 +1059,31 @@ void health_of_replicas(struct volumes *volumes, const struct census_report *cen
                    confined, census->count.keys + census->internal.keys);
 }
 
+/* The names are in the advice, because a health probe shows the finding to anyone. */
+static void check_slips(const struct master *master, struct health *health)
+{
+    static const struct {
+        const char *what, *remedy;
+    } texts[SLIP_KINDS] = {
+        [SLIP_MISTYPED] =
+            {"a line of the credentials file grants nothing, because it seems to have "
+             "a mistyped mark such as '#+iam'",
+             "Correct the mark, or reword the comment, in the line of"},
+        [SLIP_MISLEADING] = {"a line of the credentials file may cover more buckets than it seems "
+                             "to",
+                             "Write either prefixes or '#+iam policies=LIST' in the line of"}};
+
+    for (enum account_slip kind = 0; kind < SLIP_KINDS; kind++) {
+        SCOPED_BUF names = BUF_INIT, advice = BUF_INIT;
+        accounts_name_slips(master, kind, &names);
+        if (!names.len)
+            continue;
+
+        buf_addf(&advice, "%s %s; see larder-access-keys(7)", texts[kind].remedy, names.data);
+        health_add(health, HEALTH_WARNING, buf_text(&advice), "%s", texts[kind].what);
+    }
+}
+
 static void check_accounts(const struct master *master, struct health *health)
 {
     struct credentials *credentials = master->credentials;
@@ -1067,6 +1092,8 @@ static void check_accounts(const struct master *master, struct health *health)
         health_add_labeled(health, CODE(PROBLEM_CODE_NO_ACCESS_KEYS),
                            credentials_are_empty(credentials) ? HEALTH_ALL : HEALTH_WARNING, NULL,
                            "%s", why);
+
+    check_slips(master, health);
 
     unsigned percent = accounts_percent_full(master);
     if (percent >= ACCOUNTS_CROWDED_PERCENT)

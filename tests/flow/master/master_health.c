@@ -91,6 +91,10 @@ unsigned accounts_percent_full(const struct master *master UNUSED)
 {
     return 0;
 }
+void accounts_name_slips(const struct master *master UNUSED, enum account_slip kind UNUSED,
+                         struct buf *names UNUSED)
+{
+}
 bool accounts_have_oversized_file(const struct master *master UNUSED)
 {
     return false;

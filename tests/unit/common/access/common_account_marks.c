@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/account_marks.h"
 #include "common/access/account_merge.h"
 #include "common/access/account_stamp.h"
 #include "common/access/account_text.h"
@@ -71,6 +72,8 @@ static bool grants_same_when_stored(const struct buf *file, const struct buf *ri
 {
     struct account_table table = {0};
     SCOPED_BUF why = BUF_INIT, lines = BUF_INIT, stored_rights = BUF_INIT;
+    /* An import refuses a misleading line unless the store has it already. */
+    ck_assert(!account_merge(&table, file, SOURCE_SEPARATE, &why));
     ck_assert(!account_merge(&table, file, SOURCE_IMPORT, &why));
     account_table_add_lines(&table, false, &lines);
     account_table_free(&table);
@@ -232,28 +235,28 @@ START_TEST(a_comment_stays_one_without_the_keys_mark)
 }
 END_TEST
 
-static bool is_stored_as_root(const char *pattern, unsigned *seed)
+static bool is_stored_like_root(const char *pattern, unsigned *seed)
 {
     struct account_table table = {0};
     SCOPED_BUF file = BUF_INIT, why = BUF_INIT;
     type_file(&file, pattern, seed);
     ck_assert(!account_merge(&table, &file, SOURCE_MIRROR, &why));
 
-    bool is_root = account_line_is_root(account_table_line(&table, "root"));
+    bool is_root = account_marks_resemble_root(account_table_line(&table, "root"));
     account_table_free(&table);
     return is_root;
 }
 
-START_TEST(every_spelling_marks_the_root_key)
+START_TEST(every_spelling_resembles_the_root_mark)
 {
     unsigned seed = 1;
     for (int round = 0; round < 300; round++)
-        ck_assert(is_stored_as_root("root s admin #[+keys #root-user ]", &seed));
+        ck_assert(is_stored_like_root("root s admin #[+keys #root-user ]", &seed));
 
-    ck_assert(!is_stored_as_root("root s admin # root user", NULL));
-    ck_assert(!is_stored_as_root("root s admin #+keys root-user", NULL));
-    ck_assert(!is_stored_as_root("root s read #+keys root-user", NULL));
-    ck_assert(!is_stored_as_root("root s admin # root-user of the old store", NULL));
+    ck_assert(!is_stored_like_root("root s admin # root user", NULL));
+    ck_assert(!is_stored_like_root("root s admin #+keys root-user", NULL));
+    ck_assert(!is_stored_like_root("root s read #+keys root-user", NULL));
+    ck_assert(!is_stored_like_root("root s admin # root-user of the old store", NULL));
 }
 END_TEST
 
@@ -263,7 +266,7 @@ int main(void)
                                   no_spelling_of_a_mark_grants_more,
                                   a_mirror_agrees_with_a_mistyped_line_that_is_stored,
                                   a_comment_stays_one_without_the_keys_mark,
-                                  every_spelling_marks_the_root_key,
+                                  every_spelling_resembles_the_root_mark,
                                   NULL};
     Suite *suite = suite_create("account_marks");
     suite_case(suite, "account_marks", tests);

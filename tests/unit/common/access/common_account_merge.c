@@ -204,14 +204,18 @@ END_TEST
 
 /* --- One merge for each rule --- */
 
-#define A               "a 1 read\n"
-#define B               "b 2 read\n"
-#define C               "c 3 read\n"
-#define ROOT(secret)    "root " secret " admin " ACCOUNT_ROOT_MARK "\n"
-#define GUARDED         " download,expires=1970-01-01T00:00:01Z /admin/policy #+iam "
-#define POLICY(name)    POLICY_ENTRY name " none" GUARDED "document={}\n"
-#define SIGN_IN(secret) WEB_SECRET_ENTRY " " secret GUARDED "document={}\n"
-#define CHILD           "child 4" GUARDED "parent=b\n"
+#define A                  "a 1 read\n"
+#define B                  "b 2 read\n"
+#define C                  "c 3 read\n"
+#define ROOT(secret)       "root " secret " admin " ACCOUNT_ROOT_MARK "\n"
+#define GUARDED            " download,expires=1970-01-01T00:00:01Z /admin/policy #+iam "
+#define POLICY(name)       POLICY_ENTRY name " none" GUARDED "document={}\n"
+#define SIGN_IN(secret)    WEB_SECRET_ENTRY " " secret GUARDED "document={}\n"
+#define CHILD              "child 4" GUARDED "parent=b\n"
+#define LIMITED(secret)    "b " secret " read /photos/\n"
+#define MISLEADING(secret) "b " secret " read /photos/ #+iam policies=readonly\n"
+#define READER(secret)     "b " secret GUARDED "policies=readonly\n"
+#define WRITER             "w 8" GUARDED "policies=readwrite\n"
 /* These macros write the stored form. The last imported file had the entries that are LISTED. */
 #define AT(revision) #revision " 0 0 "
 #define LISTED       "50 0 1 "
@@ -295,7 +299,27 @@ START_TEST(edits_of_a_mirror)
          .result = A ROOT("6")},
         {"a stored root key with a mistyped mark", TABLE AT(100) "root 6 admin #+root-user\n",
          .stamp = 100, .base = A ROOT("6"), .file = A "root 6 admin #+root-user\n",
-         .result = A ROOT("6")},
+         .result = A "root 6 admin #+root-user\n"},
+        {"a comment that was stored as the root key's mark", TABLE AT(100) ROOT("6"), .stamp = 100,
+         .base = A ROOT("6"), .file = A "root 6 admin # root-user\n",
+         .result = A "root 6 admin # root-user\n"},
+        {"a new misleading line", TABLE, .stamp = 100, .base = A, .file = A MISLEADING("2") C,
+         .result = A C, .refused = "'b'"},
+        {"a policy after a prefix", TABLE AT(100) LIMITED("2"), .stamp = 100,
+         .base = A LIMITED("2"), .file = A MISLEADING("7"), .result = A LIMITED("7"),
+         .refused = "'b'", .revokes = B},
+        {"an unchanged misleading line", TABLE AT(100) READER("2"), .stamp = 100,
+         .base = A READER("2"), .file = A MISLEADING("2"), .result = A READER("2")},
+        {"a rotated misleading line", TABLE AT(100) READER("2"), .stamp = 100,
+         .base = A READER("2"), .file = A MISLEADING("7"), .result = A READER("7")},
+        {"a misleading line of a lost table", "0 0\n", .stamp = 100, .base = A READER("2"),
+         .file = A MISLEADING("2"), .result = A READER("2")},
+        {"a deleted list of policies", TABLE AT(100) READER("2"), .stamp = 100,
+         .base = A READER("2"), .file = A "b 2 download #+iam\n", .result = A READER("2"),
+         .refused = "'b'"},
+        {"a user's override", TABLE AT(50) POLICY("readwrite") AT(50) WRITER, .stamp = 100,
+         .base = A POLICY("readwrite") WRITER, .file = A WRITER,
+         .result = A POLICY("readwrite") WRITER, .refused = "'policy#readwrite'"},
         {"a full table", USUAL, .is_full = true, .stamp = 100, .base = A B,
          .file = "a 1 write\nb 7 read\n" C, .result = A "b 7 read\n"},
         {"an old sign-in secret", TABLE AT(100) SIGN_IN("2"), .stamp = 100, .base = A,
@@ -377,6 +401,14 @@ START_TEST(imported_and_separate_files)
              TABLE LISTED POLICY("readonly") LISTED POLICY("writeonly"), .file = A,
              .result = A POLICY("readonly") POLICY("writeonly"),
              .refused = "'policy#readonly', 'policy#writeonly'"},
+            {"a user's override", TABLE LISTED POLICY("readwrite") LISTED WRITER, .file = A WRITER,
+             .result = A POLICY("readwrite") WRITER, .refused = "'policy#readwrite'"},
+            {"an override and its last user", TABLE LISTED POLICY("readwrite") LISTED WRITER,
+             .file = A, .result = A},
+            {"a policy after a prefix", TABLE LISTED LIMITED("2"), .file = A MISLEADING("7"),
+             .result = A LIMITED("7"), .refused = "'b'"},
+            {"an unchanged misleading line", TABLE LISTED READER("2"), .file = A MISLEADING("2"),
+             .result = A READER("2")},
             {"other policies", TABLE LISTED POLICY("team") LISTED POLICY("readwrite"), .file = A,
              .result = A},
         },

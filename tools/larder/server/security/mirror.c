@@ -179,16 +179,20 @@ static void report_refusal(const struct mirror *mirror, const char *names, const
 {
     int len = (int)strcspn(names, "\n");
     if (copy->len)
-        output_error("%s differed from the store's access keys in %.*s. The store has kept its "
-                     "own, because the file stems from another state of the store, or conflicts "
-                     "with a change there. Compare the file with its former content in %s, repeat "
-                     "the changes that you need with 'larder key', and delete that copy",
-                     mirror->path, len, names, copy->data);
+        output_error(
+            "%s differed from the store's access keys in %.*s. The store has kept its "
+            "own, because the file stems from another state of the store, conflicts "
+            "with a change there, removes a policy that is still needed, or has '#+iam' with "
+            "prefixes or without policies. Compare the file with its former content in %s, repeat "
+            "the changes that you need with 'larder key', and delete that copy",
+            mirror->path, len, names, copy->data);
     else
-        output_error("the store has refused %.*s in %s. If it has revoked those secret keys, give "
-                     "those lines new ones, or delete them. It also refuses a line that lacks the "
-                     "groups= of a stored member, or the removal of a policy that is still needed",
-                     len, names, mirror->path);
+        output_error(
+            "the store has refused %.*s in %s. If it has revoked those secret keys, give "
+            "those lines new ones, or delete them. It also refuses a line that lacks the "
+            "groups= of a stored member, a new or changed line that has '#+iam' with prefixes or "
+            "without policies, or the removal of a policy that is still needed",
+            len, names, mirror->path);
 }
 
 bool mirror_exchange(struct mirror *mirror)

@@ -15,6 +15,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "common/access/account_marks.h"
 #include "common/access/account_merge.h"
 #include "common/access/account_stamp.h"
 #include "common/access/account_text.h"
@@ -238,8 +239,11 @@ struct survey {
     /* The numbers of the line with the key's name, and of a line that marks another name as the
      * root key. They are 0 if there is no such line. */
     unsigned own_line, former_line;
-    /* The key's own line has the mark, has the given secret key, and needs no change at all. */
+    /* The key's own line has the mark in any spelling, has the given secret key, and needs no
+     * change at all. */
     bool is_marked, has_secret, is_current;
+    bool is_limited;
+    bool has_similar;  /* See `has_kept_similar`. */
     bool has_accounts; /* The file has any account. */
 };
 
@@ -250,17 +254,21 @@ static void survey_account(void *arg, const struct account_line *line)
     survey->has_accounts = true;
 
     bool is_marked = strcmp(line->comment, ACCOUNT_ROOT_MARK) == 0;
+    bool seems_marked = account_marks_resemble_root(line->comment);
+    bool may_do_all = account_may(account, RIGHT_KEYS, "/", 1) && !account_expires_ms(account);
     if (strcmp(account_name(account), survey->key->name) != 0) {
         if (is_marked)
             survey->former_line = line->number;
+        else
+            survey->has_similar |= seems_marked && account_may(account, RIGHT_ADMIN, "/", 1);
         return;
     }
 
     survey->own_line = line->number;
-    survey->is_marked = is_marked;
+    survey->is_marked = seems_marked;
+    survey->is_limited = !may_do_all;
     survey->has_secret = strcmp(account_secret(account), survey->key->secret.data) == 0;
-    survey->is_current = is_marked && survey->has_secret &&
-                         account_may(account, RIGHT_KEYS, "/", 1) && !account_expires_ms(account);
+    survey->is_current = is_marked && survey->has_secret && may_do_all;
 }
 
 /*
@@ -306,6 +314,8 @@ static bool edit_accounts(const struct root_key *key, const char *mark, struct b
     outcome->has_removed |= has_removed;
     outcome->has_taken_over |= survey.own_line && !survey.is_marked;
     outcome->has_replaced_secret |= survey.is_marked && !survey.has_secret;
+    outcome->has_lifted_limits |= survey.is_marked && survey.is_limited;
+    outcome->has_kept_similar |= survey.has_similar;
     outcome->has_added |= !survey.own_line && survey.has_accounts && !has_removed;
 
     SCOPED_BUF line = BUF_INIT;
@@ -325,6 +335,15 @@ static void report(const struct root_key *key)
     if (key->outcome.has_taken_over)
         output_error("%s names an existing access key, which now has the given secret key and all "
                      "permissions",
+                     key->origin);
+    if (key->outcome.has_kept_similar)
+        output_error("warning: another administrator's line in " MIRROR_NAME
+                     " has a comment like '" ACCOUNT_ROOT_MARK
+                     "'. If that is a former root access key, remove it with 'larder key remove'. "
+                     "Otherwise, reword the comment");
+    if (key->outcome.has_lifted_limits)
+        output_error("warning: the root access key had limits, which this start removes because %s "
+                     "is set. It has all permissions again, and does not expire",
                      key->origin);
     if (key->outcome.has_replaced_secret)
         output_error("warning: the root access key had another secret key, which this start "

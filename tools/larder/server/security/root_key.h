@@ -25,6 +25,8 @@ struct root_key_outcome {
      * key had the name, the root key had another secret key, and the key is new among existing
      * accounts. */
     bool has_changed, has_removed, has_taken_over, has_replaced_secret, has_added;
+    bool has_lifted_limits; /* The root key had fewer permissions, prefixes or an expiry date. */
+    bool has_kept_similar;  /* Another access key may be a former root key with a mistyped mark. */
 };
 
 struct root_key {

@@ -1,0 +1,80 @@
+"""An upgrade deletes and revives no access key whose line was written by hand, and names doubtful lines."""
+from access import basic
+from harness import build_release, fetch
+from store_secrets import ROOT, VARIABLES
+from supervised import LARDER, ServerTest
+
+BEFORE_MARKS, WITH_GUESSES = "4fd1e56f", "dd3da6e7"
+LINES = """ann secret read /photos/ # root-user
+ben secret read /photos/ # team groups=ops
+cat secret read /photos/ #+iam policies=readonly
+dan secret read /photos/
+"""
+
+
+class HandWrittenLines(ServerTest):
+    def begin(self, release):
+        store = self.store = self.local_machine()
+        store.program = build_release(release) + "/larder"
+        store.start("a", env=VARIABLES)
+        self.fill(store, {"/photos/a": b"a", "/payroll/a": b"a"})
+        store.stop()
+
+        self.mirror = store / "a/security/credentials"
+        self.edit("#revision=", LINES + "#revision=")
+        stamp = self.stamp()
+        store.start("a")
+        store.until("the lines are stored", lambda: self.stamp() != stamp)
+        store.stop()
+
+        store.program = LARDER
+        store.start("a", env=VARIABLES)
+
+    def stamp(self):
+        return self.mirror.read_text().partition("#revision=")[2]
+
+    def edit(self, old, new):
+        text, draft = self.mirror.read_text(), self.mirror.with_name("draft")
+        self.assertIn(old, text)
+        draft.touch(0o600)
+        draft.write_text(text.replace(old, new))
+        draft.rename(self.mirror)
+
+    def read(self, name, key="/photos/a", secret="secret"):
+        return fetch("GET", self.store.url + key + "?relay", None, basic(f"{name}:{secret}")).status
+
+    def assert_upgraded(self):
+        self.assertEqual([self.read(name) for name in ("ann", "ben", "cat")], [200, 403, 200])
+        status = " ".join(self.store.larder("status").split())
+        self.assertIn("reword the comment, in the line of 'ben'", status)
+        self.assertIn("policies=LIST' in the line of 'cat'", status)
+
+    def test_from_a_release_that_took_them_for_comments(self):
+        self.begin(BEFORE_MARKS)
+        self.assert_upgraded()
+
+        self.store.stop()
+        self.edit("# team groups=ops", "# of the operations team")
+        self.edit("dan secret read /photos/", "dan secret read /photos/ #+iam policies=readonly")
+        self.store.start("a", env=VARIABLES)
+
+        self.store.await_output("differed from the store's access keys in 'dan'")
+        self.assertEqual([self.read(name) for name in ("ann", "ben", "dan")], [200] * 3)
+        self.assertEqual(self.read("dan", "/payroll/a"), 403)
+        self.assertNotIn("'ben'", self.store.larder("status"))
+
+    def test_from_a_release_that_guessed_marks(self):
+        self.begin(WITH_GUESSES)
+        self.assert_upgraded()
+
+    def test_a_revoked_root_password_stays_revoked(self):
+        self.begin(BEFORE_MARKS)
+        self.store.larder("key", "add", ROOT[0], "--rotate")
+        self.store.until("the mirror has the new secret key", lambda: self.store.account() != ROOT)
+        rotated = self.store.account()[1]
+        self.store.stop()
+
+        self.edit(rotated + " admin #+keys #root-user", ROOT[1] + " admin #+keys # Root-User")
+        self.store.start("a", env=VARIABLES)
+
+        self.assertEqual([self.read(ROOT[0], secret=secret) for secret in (ROOT[1], rotated)], [403, 200])

@@ -1,0 +1,83 @@
+/* Lines that do not do what they seem to are found, and refused if they are new. */
+#include <string.h>
+
+#include "common/access/account_merge.h"
+#include "common/access/account_slips.h"
+#include "tests/unit/rows.h"
+
+#define MISLEADING "ann s read /photos/ #+iam policies=readonly\n"
+#define WRITER     "ann s download #+iam policies=readwrite\n"
+#define OVERRIDE   "policy#readwrite s download #+iam document={}\n"
+
+START_TEST(edits_of_a_separate_file)
+{
+    static const struct {
+        const char *name, *before, *after;
+        bool is_accepted;
+    } rows[] = {
+        {"a new line", "", MISLEADING, false},
+        {"a policy after a prefix", "ann s read /photos/", MISLEADING, false},
+        {"another policy", WRITER, MISLEADING, false},
+        {"a service account", "", "job s read /photos/ #+iam parent=root", false},
+        {"a group", "", "policy#group#g s read /photos/ #+iam policies=readonly", false},
+        {"a deleted list of policies", WRITER, "ann s download #+iam", false},
+        {"an unchanged line", MISLEADING, MISLEADING "ben s read", true},
+        {"a rotation", MISLEADING, "ann new read /photos/ #+iam policies=readonly", true},
+        {"disabling", MISLEADING, "ann s read /a/ #+iam policies=readonly status=disabled", true},
+        {"the manual's form", "", "ann s download /admin/policy #+iam policies=readonly", true},
+        {"no prefix", "", WRITER, true},
+        {"an override in use", WRITER OVERRIDE, WRITER, false},
+        {"an override and its user", WRITER OVERRIDE, "", true},
+    };
+    FOR_EACH (row, rows) {
+        SCOPED_BUF before = BUF_INIT, after = BUF_INIT, why = BUF_INIT;
+        buf_addf(&before, "root s keys\n%s", row->before);
+        buf_addf(&after, "root s keys\n%s", row->after);
+
+        ck_row(account_slips_check_edit(&before, &after, &why) == row->is_accepted);
+        ck_row(row->is_accepted == !why.len);
+    }
+}
+END_TEST
+
+START_TEST(limits_of_the_root_key)
+{
+    static const struct {
+        const char *name;
+        bool warns;
+    } rows[] = {
+        {"root s admin #+keys #root-user", false},
+        {"root s admin / #+keys #root-user", false},
+        {"root s admin #root-user", true},
+        {"root s admin /photos/ #+keys #root-user", true},
+        {"root s admin,expires=2030-01-01 #+keys #root-user", true},
+        {"ann s read # root-user", false},
+    };
+    FOR_EACH (row, rows)
+        ck_row((account_slips_root_warning(row->name) != NULL) == row->warns);
+}
+END_TEST
+
+START_TEST(a_guessed_root_mark_does_not_undo_later_limits)
+{
+    struct account_table table = {0};
+    SCOPED_BUF as_guessed = BUF_INIT, file = BUF_INIT, why = BUF_INIT;
+    buf_adds(&as_guessed, "ann s read,write #root-user\n");
+    buf_adds(&file, "ann s read,write # root-user\n");
+    ck_assert(!account_merge(&table, &as_guessed, SOURCE_IMPORT, &why));
+    account_table_set(&table, "ann", "ann s read /photos/ #root-user");
+
+    ck_assert(!account_merge(&table, &file, SOURCE_IMPORT, &why));
+    ck_assert(strstr(account_table_line(&table, "ann"), "read /photos/"));
+    account_table_free(&table);
+}
+END_TEST
+
+int main(void)
+{
+    const TTest *const tests[] = {edits_of_a_separate_file, limits_of_the_root_key,
+                                  a_guessed_root_mark_does_not_undo_later_limits, NULL};
+    Suite *suite = suite_create("account_slips");
+    suite_case(suite, "account_slips", tests);
+    return suite_run(suite);
+}
