@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/encryption/cipher_label.h"
 #include "common/format/objects/meta.h"
 #include "common/format/objects/stored_headers.h"
 #include "master/s3/names.h"
@@ -19,12 +20,24 @@ struct part_cursor part_cursor_begin(const struct meta *meta)
 
     /* The header has the form "MD5-COUNT UPLOAD_ID RUNS". */
     uint64_t count = strtoull(dash + 1, &end, 10);
-    return (struct part_cursor){.count = count <= PARTS_MAX ? count : 0,
+    struct part_cursor parts = {.count = count <= PARTS_MAX ? count : 0,
                                 .runs = end + strnlen(end, 1 + UPLOAD_ID)};
+    if (*parts.runs != ' ' && meta_is_encrypted(meta))
+        parts.divided_size = meta_client_size(meta);
+    return parts;
 }
 
 static bool read_run(struct part_cursor *parts)
 {
+    /* All parts but the last have the same size, because clients compute offsets from the first. */
+    if (parts->divided_size) {
+        uint64_t share = (parts->divided_size + parts->count - 1) / parts->count;
+        uint64_t rest = parts->divided_size - parts->offset;
+        parts->size = share < rest ? share : rest;
+        parts->run_remaining = 1;
+        return true;
+    }
+
     char *end;
     if (*parts->runs != ' ')
         return false;

@@ -6,7 +6,9 @@
  *
  *   " 3x5242880 1x17"
  *
- * The runs are omitted if there are too many to fit in the stored headers.
+ * The runs are omitted if there are too many to fit in the stored headers. They are also omitted if
+ * the parts were pieces of ciphertext, as in a restore. An encrypted object without runs is
+ * therefore divided evenly, which is harmless because its parts have no checksums.
  */
 #ifndef LARDER_MASTER_S3_PART_SIZES_H
 #define LARDER_MASTER_S3_PART_SIZES_H
@@ -26,6 +28,7 @@ struct part_cursor {
     uint64_t number, offset, size;
     uint64_t run_remaining; /* The number of parts left in the current run. */
     const char *runs;       /* The text of the remaining runs. */
+    uint64_t divided_size;  /* The size of an object that is divided evenly, or 0. */
 };
 
 /* Returns a cursor that is positioned before the first part. The cursor points into `meta`, which

@@ -103,7 +103,10 @@ class CiphertextTest(S3Test):
         got = self.ok(self.root.get("/files/a", {**keyed(), "x-amz-checksum-mode": "ENABLED"}))
         self.assertTrue(got.body == plain)
         self.assertNotIn("x-amz-checksum-crc32", got.headers)
-        self.refused(self.root.get("/files/a", keyed(), partNumber=2), 501, "NotImplemented")
+
+        pieces = [self.root.get("/files/a", keyed(), partNumber=number) for number in (1, 2)]
+        self.assertEqual([piece.headers.get("x-amz-mp-parts-count") for piece in pieces], ["2", "2"])
+        self.assertTrue(b"".join(piece.body for piece in pieces) == plain)
 
 
 class ListingTest(S3Test, ShardsTest):
