@@ -4,7 +4,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "common/access/account_export.h"
 #include "common/access/secret.h"
@@ -12,6 +15,7 @@
 #include "common/base/file_advice.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
+#include "common/base/text.h"
 #include "common/format/iso_time.h"
 #include "common/protocol/wire.h"
 #include "tools/larder/api/accounts.h"
@@ -44,9 +48,8 @@ static bool check_is_new(const struct edited_file *file, struct buf *why)
     return !file->content.len;
 }
 
-static bool save_export(struct client *client, const struct edited_file *file, struct buf *why)
+static bool fetch_export(struct client *client, struct buf *text, struct buf *why)
 {
-    SCOPED_BUF text = BUF_INIT;
     SCOPED_JSON *json = call_store(client, "export", NULL, why);
     if (!json)
         return false;
@@ -55,13 +58,45 @@ static bool save_export(struct client *client, const struct edited_file *file, s
     char now[ISO_TIME_TEXT];
     const char *export = string_member(json, EXPORT_MEMBER);
     int heading = (int)strcspn(export, "\n");
-    buf_addf(&text, "%.*s\n# exported at %s%s", heading, export, iso_time_text(loop_wall_ms(), now),
+    buf_addf(text, "%.*s\n# exported at %s%s", heading, export, iso_time_text(loop_wall_ms(), now),
              export + heading);
-    if (!*export || !buf_ok(&text)) {
+    if (!*export || !buf_ok(text)) {
         buf_addf(why, "%s sent no export. Upgrade that master", client_responder(client));
         return false;
     }
-    return edited_file_replace(file, &text, why);
+    return true;
+}
+
+/* Recognizes standard output, and a shell's >(COMMAND). A named pipe does not count, because
+ * another user may have planted it. */
+static int find_descriptor(const char *path)
+{
+    if (text_is_one_of("-|/dev/stdout", path))
+        return STDOUT_FILENO;
+
+    const char *digits = text_after_prefix(path, "/dev/fd/");
+    if (!digits)
+        digits = text_after_prefix(path, "/proc/self/fd/");
+    size_t len = digits ? strspn(digits, "0123456789") : 0;
+    return len && len <= 6 && !digits[len] ? (int)strtol(digits, NULL, 10) : -1;
+}
+
+static bool export_to_pipe(struct client *client, int descriptor, struct buf *why)
+{
+    struct stat info;
+    if (fstat(descriptor, &info) || !(S_ISFIFO(info.st_mode) || S_ISSOCK(info.st_mode))) {
+        buf_adds(why, "the output is not a pipe, so others might see the secret keys. Name a new "
+                      "file, or run 'larder key export - | gpg -c >FILE'");
+        return false;
+    }
+
+    SCOPED_BUF text = BUF_INIT;
+    if (!fetch_export(client, &text, why))
+        return false;
+    if (!durable_write_all(descriptor, buf_text(&text), text.len))
+        return true;
+    buf_addf(why, "cannot write the export to the pipe: %s", strerror(errno));
+    return false;
 }
 
 bool key_export_run(struct client *client, const char *path, struct buf *why)
@@ -73,12 +108,19 @@ bool key_export_run(struct client *client, const char *path, struct buf *why)
         return false;
     }
 
+    int descriptor = find_descriptor(path);
+    if (descriptor >= 0)
+        return export_to_pipe(client, descriptor, why);
+
+    SCOPED_BUF text = BUF_INIT;
     struct edited_file file = {.dir_fd = -1};
     bool ok = key_open_secret_file(&file, path, EXPORT_HEADING, why);
     if (ok)
         ok = check_is_new(&file, why);
     if (ok)
-        ok = save_export(client, &file, why);
+        ok = fetch_export(client, &text, why);
+    if (ok)
+        ok = edited_file_replace(&file, &text, why);
     edited_file_close(&file);
 
     if (ok)
