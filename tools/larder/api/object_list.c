@@ -17,9 +17,9 @@ static const struct json *items_of(const struct object_list *list)
     return json_member(list->page, list->versions ? "versions" : "values");
 }
 
-/* The list of unlinked keys does not percent-encode them, and writes a byte that is not UTF-8 as
+/* A list that has only keys does not percent-encode them, and writes a byte that is not UTF-8 as
  * \udcXX, which the JSON parser rejects. This parses it with such bytes and '%' encoded. */
-static struct json *parse_unlinked(const struct client *client)
+static struct json *parse_bare_keys(const struct client *client)
 {
     size_t len;
     const char *body = client_body(client, &len);
@@ -56,7 +56,7 @@ static void add_query(const struct object_list *list, const char *start, struct 
     url_put_uint(path, "limit", 1000);
     url_put_flag(path, "start=");
 
-    /* parse_unlinked() has encoded only some bytes of `start`, so encode it fully. */
+    /* parse_bare_keys() has encoded only some bytes of `start`, so encode it fully. */
     if (list->unlinked && !key_from_path(&key, start, strlen(start)))
         key_encode(path, key.bytes, key.len);
     else
@@ -78,7 +78,7 @@ static enum status fetch_page(struct object_list *list, const char *start)
     object_list_free(list);
     bool ok = !st && client_status(list->client) == 200;
     if (ok)
-        list->page = list->unlinked ? parse_unlinked(list->client) : client_json(list->client);
+        list->page = list->unlinked ? parse_bare_keys(list->client) : client_json(list->client);
     if (json_is_list(items_of(list)))
         return ST_OK;
 
@@ -158,7 +158,11 @@ enum object_lookup object_list_find_folder(struct client *client, const char *pa
     SCOPED_BUF target = BUF_INIT;
     key_encode(&target, path, len);
     buf_adds(&target, "/?list&limit=1");
-    SCOPED_JSON *page = buf_ok(&target) ? client_get_json(client, target.data, NULL) : NULL;
+    if (!buf_ok(&target) || client_request(client, "GET", target.data) ||
+        client_status(client) != 200)
+        return OBJECT_UNKNOWN;
+
+    SCOPED_JSON *page = parse_bare_keys(client);
     const struct json *keys = json_member(page, "keys");
     if (!json_is_list(keys))
         return OBJECT_UNKNOWN;

@@ -85,10 +85,13 @@ static enum presence find_key(struct client *client, const struct key *key, enum
 static enum presence find_listed(struct client *client, const struct key *prefix, const char *query,
                                  enum status *st)
 {
-    SCOPED_JSON *page = client_key_get_json(client, prefix, query, st);
+    *st = client_key_request(client, "GET", prefix, query);
     if (*st || client_status(client) != 200)
         return failure_of(client, *st);
 
+    size_t len;
+    const char *body = client_body(client, &len);
+    SCOPED_JSON *page = json_parse_names(body, len, NULL); /* A key need not be UTF-8. */
     const struct json *keys = json_member(page, "keys");
     enum presence presence = FAILED;
     if (json_is_list(keys))

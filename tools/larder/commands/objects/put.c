@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/text.h"
 #include "tools/larder/api/batch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/s3_url.h"
@@ -153,6 +154,21 @@ static bool check_not_folder(const struct put *put, const struct key *key, struc
     return false;
 }
 
+static void warn_unless_utf8(const struct key *key)
+{
+    size_t at = 0;
+    for (size_t step = 1; step && at < key->len; at += step)
+        step = text_utf8(key->bytes + at, key->len - at);
+    if (at == key->len)
+        return;
+
+    SCOPED_BUF name = BUF_INIT;
+    key_encode(&name, key->bytes, key->len);
+    output_error("warning: the name %s is not UTF-8, so 'larder offsite' cannot back up that "
+                 "object. Rename the file, and rename the object with 'larder mv'",
+                 buf_text(&name));
+}
+
 /* Stores an open file, and returns the exit status. */
 static int put_opened(const struct put *put, struct upload *upload, struct client *client,
                       const struct key *key)
@@ -174,6 +190,8 @@ static int put_opened(const struct put *put, struct upload *upload, struct clien
                               "empty file, use 'larder put FILE PREFIX/'");
         return EXIT_FAILED;
     }
+
+    warn_unless_utf8(key);
 
     /* Only a bare name is looked up, so that an ordinary upload needs no further request. */
     if (!put->options.raw && !strchr(put->target, '/'))
@@ -317,8 +335,10 @@ static enum batch_result store(const struct put *put, struct batch_job *job, str
         st = upload_send(upload, job->client, key, type_of(put, key, ""), &job->share);
     } while (upload->length >= 0 && client_should_retry(job->client, st, &tries));
 
-    if (!st && client_status(job->client) == 201)
+    if (!st && client_status(job->client) == 201) {
+        warn_unless_utf8(key);
         return BATCH_DONE;
+    }
 
     if (upload->failed || !upload_digest(upload, NULL))
         return BATCH_FAILED;
