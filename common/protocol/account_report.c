@@ -27,6 +27,8 @@ static void wire_report(struct wire *wire, struct account_report *report)
 
     if (wire_optional(wire, "s3", &report->has_s3))
         wire_text(wire, "s3", &report->s3);
+    if (wire_optional(wire, "s3_direct", &report->has_s3_direct))
+        wire_text(wire, "s3_direct", &report->s3_direct);
     if (wire_optional(wire, "name", &report->has_name))
         wire_text(wire, "name", &report->name);
 
@@ -50,8 +52,10 @@ void account_report_write(struct buf *out, struct account_report *report)
 bool account_report_read(struct account_report *report, const struct json *json)
 {
     /* Read `admin` first, because it is the fallback for a member that precedes it. */
-    *report = (struct account_report){
-        .admin = json_bool(json_member(json, "admin"), false), .s3 = "", .name = ""};
+    *report = (struct account_report){.admin = json_bool(json_member(json, "admin"), false),
+                                      .s3 = "",
+                                      .s3_direct = "",
+                                      .name = ""};
     struct wire wire = wire_reader(json, &report->memory);
     wire_report(&wire, report);
     return !report->memory.failed;

@@ -29,6 +29,9 @@ struct account_report {
      * it. */
     bool has_s3;
     const char *s3;
+    /* If `s3` is the master's --s3-url, this is the endpoint's own URL. Otherwise it is "". */
+    bool has_s3_direct;
+    const char *s3_direct;
     bool has_name; /* This is false for an anonymous caller, and in a store without credentials. */
     const char *name;
     /* The prefixes that the account or its policies name. */

@@ -44,6 +44,7 @@ bool offsite_copies_put(struct offsite_copies *copies, const struct offsite_copy
         return append(copies, copy);
 
     known->schedule = copy->schedule;
+    known->failing = copy->failing;
     if (copy->last_success)
         known->last_success = copy->last_success;
     return true;
@@ -84,6 +85,8 @@ void offsite_copies_merge(struct offsite_copies *copies, const struct offsite_co
             (void)append(copies, copy);
         else if (copy->last_success > known->last_success)
             *known = *copy;
+        else if (copy->last_success == known->last_success)
+            known->failing |= copy->failing;
     }
 }
 
@@ -98,6 +101,7 @@ static void wire_offsite_copy(struct wire *wire, struct offsite_copy *copy)
     wire_uint(wire, "last_success", &copy->last_success);
     wire_uint_if_any(wire, "age_seconds", &copy->age_seconds);
     wire_flag(wire, "overdue", &copy->overdue);
+    wire_flag(wire, "failing", &copy->failing);
     wire_close(wire);
 
     /* The reader leaves an invalid name empty, so that wire_offsite_copies() skips the copy. */

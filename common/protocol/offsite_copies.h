@@ -5,6 +5,7 @@
  *   GET ROUTE_OFFSITE                                     lists the copies.
  *   PUT ROUTE_OFFSITE?name=NAME&schedule=WORD             registers a copy.
  *   PUT ROUTE_OFFSITE?name=NAME&schedule=WORD&age=SECONDS also records a success of that age.
+ *   PUT ROUTE_OFFSITE?name=NAME&schedule=WORD&failing     marks it as failing until the next PUT.
  *   PUT ROUTE_OFFSITE?name=NAME&forget                    removes a copy.
  */
 #ifndef LARDER_COMMON_OFFSITE_COPIES_H
@@ -31,6 +32,7 @@ struct offsite_copy {
     /* These are Unix times in seconds, by the master's clock. */
     uint64_t registered;
     uint64_t last_success; /* This is 0 until the first copy is complete. */
+    bool failing;          /* Its last attempt has failed. */
     /* offsite_copies_assess() sets these. Without a success, the age counts from `registered`. */
     uint64_t age_seconds;
     bool overdue;
@@ -45,7 +47,7 @@ bool offsite_name_is_valid(const char *name) MUST_CHECK;
 
 /* Returns the copy with this name, or NULL. */
 struct offsite_copy *offsite_copies_find(struct offsite_copies *copies, const char *name);
-/* Adds a copy, or updates its schedule and any success. Returns false if the list is full. */
+/* Adds a copy, or updates its schedule and its outcome. Returns false if the list is full. */
 bool offsite_copies_put(struct offsite_copies *copies, const struct offsite_copy *copy) MUST_CHECK;
 void offsite_copies_remove(struct offsite_copies *copies, const char *name);
 /* Sets each copy's age at the Unix time `now`, and whether the copy is overdue. */

@@ -85,6 +85,12 @@ void offsite_route_add_metrics(const struct offsite_copies *copies, struct buf *
     for (size_t i = 0; i < copies->count; i++)
         buf_addf(out, "larder_offsite_overdue{copy=\"%s\"} %d\n", copies->list[i].name,
                  copies->list[i].overdue);
+
+    buf_adds(out, "# HELP larder_offsite_failing 1 if an offsite copy's last attempt has failed.\n"
+                  "# TYPE larder_offsite_failing gauge\n");
+    for (size_t i = 0; i < copies->count; i++)
+        buf_addf(out, "larder_offsite_failing{copy=\"%s\"} %d\n", copies->list[i].name,
+                 copies->list[i].failing);
 }
 
 /* Responds with the list or with an error, and frees the request. */
@@ -211,6 +217,8 @@ static void ask_shards(struct offsite_request *request)
         url_put_text(&path, "schedule", offsite_schedule_names[request->given.schedule]);
     if (operation == REPORT)
         url_put_uint(&path, "age", request->given.age_seconds);
+    if (request->given.failing)
+        url_put_flag(&path, "failing");
     if (operation == FORGET)
         url_put_flag(&path, "forget");
 
@@ -257,6 +265,7 @@ static const char *parse_change(struct offsite_request *request)
 
     if (!parse_schedule(req, &given->schedule))
         return "'schedule' must be nightly or continuous";
+    given->failing = http_request_has(req, "failing");
     given->registered = now_seconds();
     if (!http_request_has(req, "age")) {
         request->operation = REGISTER;

@@ -168,16 +168,18 @@ static void describe(const struct master *master, struct http_request *req,
         account_release(anonymous);
     }
 
-    struct account_report report = {.has_policies = has_policies,
-                                    .admin = account_may(account, RIGHT_ADMIN, "/", 1),
-                                    .has_keys = true,
-                                    .keys = master->credentials &&
-                                            account_may(account, RIGHT_KEYS, "/", 1),
-                                    .overwrite = master->config->overwrite,
-                                    .has_s3 = true,
-                                    .s3 = s3_public_url(url, master->config, req),
-                                    .has_name = named,
-                                    .name = named ? account_name(account) : ""};
+    struct account_report report = {
+        .has_policies = has_policies,
+        .admin = account_may(account, RIGHT_ADMIN, "/", 1),
+        .has_keys = true,
+        .keys = master->credentials && account_may(account, RIGHT_KEYS, "/", 1),
+        .overwrite = master->config->overwrite,
+        .has_s3 = true,
+        .s3 = s3_public_url(url, master->config, req),
+        .has_s3_direct = master->config->s3_url && account_may(account, RIGHT_READ, "/", 1),
+        .s3_direct = url,
+        .has_name = named,
+        .name = named ? account_name(account) : ""};
 
     report.may = permissions_for(&report.memory, &sender, prefix);
 

@@ -79,7 +79,7 @@ class Setup(Site, ServerTest):
         self.fill(self.source, {"/greeting": b"hello"})
         said = self.shell("AWS_CA_BUNDLE=/dev/null larder offsite setup ./copy --nightly --name usb")
         self.assertIn("lacks 1 object outside any bucket", said)
-        for part in "no old versions, so", "larder key export", "3 objects copied, 0 deleted", "offsite run":
+        for part in "night for 30 days", "larder key export", "3 objects copied, 0 deleted", "offsite run":
             self.assertIn(part, said)
         self.assertEqual((self.home / "etc/offsite.json").stat().st_mode & 0o777, 0o600)
         self.assertIn("usb (nightly) last succeeded", self.shell("larder offsite status"))

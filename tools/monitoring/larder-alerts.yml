@@ -131,6 +131,15 @@ groups:
           summary: "The offsite copy {{ $labels.copy }} is overdue"
           description: "Run 'larder offsite status' on the machine that makes the copy."
 
+      # A nightly copy tries again after 15 minutes.
+      - alert: LarderOffsiteFailing
+        expr: min by (store, copy) (larder_offsite_failing) == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The offsite copy {{ $labels.copy }} keeps failing"
+          description: "Run 'larder offsite status' on the machine that makes the copy."
+
       - alert: LarderEventsLate
         expr: max by (store, target) (larder_webhook_oldest_seconds) > 300
         for: 5m

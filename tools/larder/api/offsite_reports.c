@@ -65,6 +65,17 @@ enum status offsite_report(struct client *client, const char *name, enum offsite
     return send_request(client, "PUT", &path, "report the copy's success to the store", why);
 }
 
+enum status offsite_report_failing(struct client *client, const char *name,
+                                   enum offsite_schedule schedule, bool is_failing, struct buf *why)
+{
+    SCOPED_BUF path = BUF_INIT;
+    begin_path(&path, name);
+    url_put_text(&path, "schedule", offsite_schedule_names[schedule]);
+    if (is_failing)
+        url_put_flag(&path, "failing");
+    return send_request(client, "PUT", &path, "report the copy's outcome to the store", why);
+}
+
 enum status offsite_forget(struct client *client, const char *name, struct buf *why)
 {
     SCOPED_BUF path = BUF_INIT;
@@ -118,6 +129,9 @@ void offsite_describe(struct buf *out, const struct offsite_copy *copy)
         add_age(out, copy->age_seconds);
         buf_adds(out, ", and has not succeeded yet");
     }
+
+    if (copy->failing)
+        buf_adds(out, "; its last attempt failed");
 }
 
 void offsite_advise(struct buf *out, const struct offsite_copy *copy)

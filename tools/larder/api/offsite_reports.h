@@ -20,6 +20,10 @@ enum status offsite_register(struct client *client, const char *name,
  * writes to the index, so a continuous copy calls it only every OFFSITE_REPORT_SECONDS. */
 enum status offsite_report(struct client *client, const char *name, enum offsite_schedule schedule,
                            uint64_t age_seconds, struct buf *why) MUST_CHECK;
+/* Records whether the last attempt has failed. Releases up to 1.6.0 refuse a failure. */
+enum status offsite_report_failing(struct client *client, const char *name,
+                                   enum offsite_schedule schedule, bool is_failing,
+                                   struct buf *why) MUST_CHECK;
 enum status offsite_list(struct client *client, struct offsite_copies *copies,
                          struct buf *why) MUST_CHECK;
 /* This also succeeds if the store does not know the name. */
@@ -27,7 +31,7 @@ enum status offsite_forget(struct client *client, const char *name, struct buf *
 
 /* Appends a line's worth, such as "usb (nightly) last succeeded 5 hours ago", without a period. */
 void offsite_describe(struct buf *out, const struct offsite_copy *copy);
-/* Appends what to do about an overdue copy, without a final period. */
+/* Appends what to do about an overdue or failing copy, without a final period. */
 void offsite_advise(struct buf *out, const struct offsite_copy *copy);
 
 #endif

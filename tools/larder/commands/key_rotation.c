@@ -24,7 +24,9 @@
 #include "common/http/client/http_signing.h"
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/api/offsite_reports.h"
 #include "tools/larder/files/edited_file.h"
+#include "tools/larder/offsite/renewal.h"
 #include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/terminal/access_key.h"
 #include "tools/larder/terminal/output.h"
@@ -44,6 +46,7 @@ struct rotation {
     size_t skipped;        /* The number of access keys that a separate master's file defines. */
     /* Whether new secret keys have been sent, and whether an earlier file has become FILE.old-N. */
     bool has_sent, has_renamed;
+    struct offsite_copies copies;
     struct buf *why;
 };
 
@@ -264,6 +267,10 @@ static bool rotate(struct rotation *rotation)
         if (!save(rotation, &content))
             break;
 
+        /* List the copies while the caller's secret key works. An older master knows none. */
+        SCOPED_BUF ignored = BUF_INIT;
+        (void)!offsite_list(rotation->client, &rotation->copies, &ignored);
+
         rotation->has_sent = true;
         rotation->response = accounts_call(rotation->client, &call, rotation->why);
         if (rotation->response)
@@ -353,7 +360,12 @@ static void add_unchanged(const struct rotation *rotation, bool json, struct buf
 static void describe(const struct rotation *rotation, bool json, struct buf *out)
 {
     const char *path = rotation->file.path;
+    SCOPED_BUF locked_out = BUF_INIT;
+    offsite_advise_new_tokens(&locked_out, &rotation->copies);
+
     if (json) {
+        if (locked_out.len)
+            output_note(buf_text(&locked_out));
         json_begin(out);
         json_put_text(out, "file", path);
         json_put_uint(out, "rotated", rotation->count);
@@ -375,6 +387,7 @@ static void describe(const struct rotation *rotation, bool json, struct buf *out
 
     buf_adds(out, "\nlarder cannot change these secrets, so replace them yourself:\n");
     add_unchanged(rotation, json, out);
+    buf_adds(out, buf_text(&locked_out));
     buf_adds(out,
              "\nThis command does not replace the cluster secret and the CA. If they have leaked,\n"
              "and a machine still has them, follow larder-secrets(7), and then run it again.\n");

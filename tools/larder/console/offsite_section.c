@@ -1,4 +1,4 @@
-/* Renders the age of each offsite copy, and the heading that warns of an overdue copy. */
+/* Renders the age of each offsite copy, and the heading that warns of a copy in trouble. */
 #include "tools/larder/console/offsite_section.h"
 
 #include "tools/larder/api/offsite_reports.h"
@@ -12,6 +12,10 @@ bool offsite_section_begin_warning(struct page *page, const struct offsite_copie
             page_begin_health(page, "care", "The store works, but its offsite copy is overdue");
             return true;
         }
+        if (copies->list[i].failing) {
+            page_begin_health(page, "care", "The store works, but its offsite copy has failed");
+            return true;
+        }
     }
     return false;
 }
@@ -23,7 +27,7 @@ void offsite_section_add(struct buf *out, const struct offsite_copies *copies)
         SCOPED_BUF text = BUF_INIT, advice = BUF_INIT;
 
         offsite_describe(&text, copy);
-        if (copy->overdue) {
+        if (copy->overdue || copy->failing) {
             offsite_advise(&advice, copy);
             html(out, "<p id='offsite:$u' class='problem care'><b>Offsite copy: $t.</b><br>$s.</p>",
                  copy->name, buf_text(&text), buf_text(&advice));

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -117,24 +118,43 @@ static void load_by_hand(struct offsite_config *config)
     }
 }
 
-/*
- * Sets those of the path variables that are unset from `saved`, which may be NULL. It then notes
- * the values of all of them in `config->environment`, as absolute paths.
- */
+/* Sets those of the path variables that are unset from `saved`, which may be NULL. */
 static void load_environment(struct offsite_config *config, const struct json *saved)
 {
-    json_begin(&config->environment);
-    for (size_t i = 0; i < sizeof path_variables / sizeof *path_variables; i++) {
-        const char *name = path_variables[i];
-        if (*string_member(saved, name))
-            (void)setenv(name, string_member(saved, name), 0);
+    for (size_t i = 0; i < sizeof path_variables / sizeof *path_variables; i++)
+        if (*string_member(saved, path_variables[i]))
+            (void)setenv(path_variables[i], string_member(saved, path_variables[i]), 0);
 
-        const char *value = getenv(name);
-        char *absolute = value && *value != '/' ? realpath(value, NULL) : NULL;
-        if (value)
-            json_put_text(&config->environment, name, absolute ? absolute : value);
-        free(absolute);
-    }
+    if (saved)
+        json_add_value(&config->environment, saved);
+    else
+        buf_adds(&config->environment, "{}");
+}
+
+/* Sets `path` to the value of a variable, as an absolute path. Returns false if it is unset. */
+static bool read_path_variable(const char *name, struct buf *path)
+{
+    const char *value = getenv(name);
+    if (!value)
+        return false;
+
+    char *absolute = *value != '/' ? realpath(value, NULL) : NULL;
+    buf_clear(path);
+    buf_adds(path, absolute ? absolute : value);
+    free(absolute);
+    return true;
+}
+
+void offsite_config_note_environment(struct offsite_config *config)
+{
+    SCOPED_BUF path = BUF_INIT;
+    (void)read_path_variable("LARDER_STORE", &config->store_dir);
+
+    buf_clear(&config->environment);
+    json_begin(&config->environment);
+    for (size_t i = 0; i < sizeof path_variables / sizeof *path_variables; i++)
+        if (read_path_variable(path_variables[i], &path))
+            json_put_text(&config->environment, path_variables[i], buf_text(&path));
     json_close_object(&config->environment);
 }
 
@@ -152,19 +172,57 @@ bool offsite_config_load(struct offsite_config *config)
         return false;
     }
 
-    SCOPED_JSON *json = json_parse(buf_text(&text), text.len, NULL);
+    char why[200];
+    SCOPED_JSON *json = json_parse(buf_text(&text), text.len, why);
+    if (!json) {
+        output_error("%s is not valid JSON: %s. Correct the file, or delete it and run 'larder "
+                     "offsite setup' again",
+                     path.data, why);
+        return false;
+    }
+
     const char *token = string_member(json, "token");
     config->origin = OFFSITE_SET_UP;
     config->nightly = json_bool(json_member(json, "nightly"), false);
     config->keep_seconds = json_unsigned(json, "keep_seconds");
     buf_adds(&config->name, string_member(json, "name"));
     buf_adds(&config->target, string_member(json, "target"));
+    buf_adds(&config->store_dir, string_member(json, "store_dir"));
     load_environment(config, json_member(json, "environment"));
 
     if (config->target.len && !offsite_token_parse(&config->token, token, strlen(token)))
         return true;
-    output_error("%s is corrupt. Delete it, and run 'larder offsite setup' again", path.data);
+    output_error("%s lacks a valid \"%s\". Correct the file, or delete it and run 'larder offsite "
+                 "setup' again",
+                 path.data, config->target.len ? "token" : "target");
     return false;
+}
+
+void offsite_config_read_name(struct buf *name)
+{
+    SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
+    if (durable_read(AT_FDCWD, offsite_config_path(OFFSITE_CONFIG_FILE, &path), &text))
+        return;
+
+    SCOPED_JSON *json = json_parse(buf_text(&text), text.len, NULL);
+    buf_adds(name, string_member(json, "name"));
+}
+
+/* If the lock's file cannot be created, there is no configuration that this process can change. */
+int offsite_config_lock(void)
+{
+    SCOPED_BUF path = BUF_INIT;
+    int lock = open(offsite_config_path(OFFSITE_CONFIG_FILE ".lock", &path),
+                    O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (lock >= 0)
+        (void)flock(lock, LOCK_EX);
+    return lock;
+}
+
+void offsite_config_unlock(int lock)
+{
+    if (lock >= 0)
+        (void)close(lock);
 }
 
 bool offsite_config_save(const struct offsite_config *config, const struct offsite_token *token)
@@ -175,6 +233,7 @@ bool offsite_config_save(const struct offsite_config *config, const struct offsi
     json_begin(&text);
     json_put_text(&text, "name", buf_text(&config->name));
     json_put_text(&text, "target", buf_text(&config->target));
+    json_put_text(&text, "store_dir", buf_text(&config->store_dir));
     json_put_bool(&text, "nightly", config->nightly);
     json_put_uint(&text, "keep_seconds", config->keep_seconds);
     json_put_raw(&text, "environment", buf_text(&config->environment));
@@ -190,6 +249,7 @@ void offsite_config_free(struct offsite_config *config)
     buf_free(&config->source);
     buf_free(&config->target);
     buf_free(&config->name);
+    buf_free(&config->store_dir);
     buf_free(&config->environment);
     offsite_token_free(&config->token);
 }

@@ -19,19 +19,28 @@ struct offsite_config {
     enum offsite_origin origin;
     struct buf source; /* This is set only for OFFSITE_BY_HAND, as in "store:" or "store:photos". */
     struct buf target, name;
+    struct buf store_dir; /* The --store or LARDER_STORE of `setup`, if it had one. */
     bool nightly;
     uint64_t keep_seconds; /* How long nights are kept. With 0, none is added or removed. */
     struct offsite_token token;
-    struct buf environment; /* A JSON object with the variables below, as loading has left them. */
+    struct buf environment; /* A JSON object with the variables below. */
 };
 
 /* Fills a zeroed struct, and restores the variables with which `setup` found rclone's files and
  * the history, unless they are set. A machine without a copy is no failure. */
 bool offsite_config_load(struct offsite_config *config) MUST_CHECK;
+/* Puts the present values of those variables, and of LARDER_STORE, into the configuration. */
+void offsite_config_note_environment(struct offsite_config *config);
 /* Saves a loaded configuration with this token instead of its own. */
 bool offsite_config_save(const struct offsite_config *config,
                          const struct offsite_token *token) MUST_CHECK;
 void offsite_config_free(struct offsite_config *config);
+/* Appends the name of this machine's copy, if that can be read. It prints nothing. */
+void offsite_config_read_name(struct buf *name);
+
+/* Waits until no other process is changing the configuration. Pass the result to the second. */
+int offsite_config_lock(void) MUST_CHECK;
+void offsite_config_unlock(int lock);
 
 /* Sets `path` to that of a file in the configuration's directory, and returns it. */
 const char *offsite_config_path(const char *name, struct buf *path);

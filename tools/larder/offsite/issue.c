@@ -1,4 +1,6 @@
 /* Implements `larder offsite token`. Standard output gets only the token. */
+#include "tools/larder/offsite/issue.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -69,8 +71,9 @@ static bool add_access_key(struct client *admin, const struct offsite_options *o
         output_error("cannot generate an access key: the kernel provides no random bytes");
         return false;
     }
-    (void)snprintf(token->access_key, sizeof token->access_key, "%s-%.8s",
-                   options->restore ? "restore" : "offsite", suffix);
+    if (!*token->access_key)
+        (void)snprintf(token->access_key, sizeof token->access_key, "%s-%.8s",
+                       options->restore ? "restore" : "offsite", suffix);
     buf_adds(&wanted.secret, token->secret_key);
 
     SCOPED_BUF why = BUF_INIT;
@@ -82,15 +85,27 @@ static bool add_access_key(struct client *admin, const struct offsite_options *o
     return false;
 }
 
+bool offsite_issue_reader(struct client *admin, struct offsite_token *token)
+{
+    return add_access_key(admin, &(struct offsite_options){0}, token);
+}
+
+bool offsite_issue_addresses(struct client *admin, struct offsite_token *token)
+{
+    if (!offsite_fetch_store_id(admin, token->store))
+        return false;
+
+    buf_clear(&token->masters);
+    buf_clear(&token->ca);
+    for (const char *const *master = client_masters(admin); *master; master++)
+        buf_addf(&token->masters, "%s%s", token->masters.len ? "," : "", *master);
+    return add_ca(token);
+}
+
 static bool fill(struct offsite_token *token, const struct offsite_options *options)
 {
     SCOPED_CLIENT *admin = offsite_admin_client();
-    if (!admin || !offsite_fetch_store_id(admin, token->store))
-        return false;
-
-    for (const char *const *master = client_masters(admin); *master; master++)
-        buf_addf(&token->masters, "%s%s", token->masters.len ? "," : "", *master);
-    if (!add_ca(token))
+    if (!admin || !offsite_issue_addresses(admin, token))
         return false;
 
     /* A store that has accepted an unsigned listing needs no access key. */

@@ -10,13 +10,14 @@
 #include "common/base/log_observer.h"
 #include "common/base/loop.h"
 #include "tools/larder/offsite/config.h"
+#include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/output_observer.h"
 
 /* A message is dropped if the record already has this many bytes. Warnings, of which there may be
  * one per object, thus leave space for the errors. */
 enum { WARNINGS_BYTES = 1024, ERRORS_BYTES = 4096 };
 
-static const char *const state_names[] = {"none", "complete", "failed"};
+static const char *const state_names[] = {"none", "awaited", "complete", "failed"};
 
 static struct {
     pthread_mutex_t lock; /* The watch's thread prints errors too. */
@@ -51,6 +52,23 @@ void offsite_outcome_free(struct offsite_outcome *outcome)
     *outcome = (struct offsite_outcome){0};
 }
 
+enum outcome_state offsite_outcome_state(void)
+{
+    struct offsite_outcome outcome = {0};
+    offsite_outcome_load(&outcome);
+    enum outcome_state state = outcome.state;
+    offsite_outcome_free(&outcome);
+    return state;
+}
+
+void offsite_outcome_print_messages(const struct offsite_outcome *outcome)
+{
+    (void)!output_flush();
+    for (const char *at = buf_text(&outcome->messages), *end; (end = strchr(at, '\n'));
+         at = end + 1)
+        output_error("%.*s", (int)(end - at), at);
+}
+
 static void save(const struct offsite_outcome *outcome)
 {
     SCOPED_BUF text = BUF_INIT;
@@ -64,6 +82,19 @@ static void save(const struct offsite_outcome *outcome)
     json_close_object(&text);
     buf_addc(&text, '\n');
     offsite_config_write_record(OFFSITE_OUTCOME_FILE, &text);
+}
+
+void offsite_outcome_await(void)
+{
+    save(&(struct offsite_outcome){.state = OUTCOME_AWAITED, .time_ms = loop_wall_ms()});
+}
+
+void offsite_outcome_fail(const char *message)
+{
+    struct offsite_outcome outcome = {.state = OUTCOME_FAILED, .time_ms = loop_wall_ms()};
+    buf_addf(&outcome.messages, "%s\n", message);
+    save(&outcome);
+    offsite_outcome_free(&outcome);
 }
 
 /* Saves the attempt's state with its messages, unless neither has changed. */
@@ -136,7 +167,7 @@ void offsite_outcome_begin(bool once)
 void offsite_outcome_note_progress(uint64_t copied)
 {
     pthread_mutex_lock(&attempt.lock);
-    if (attempt.saved.state == OUTCOME_NONE && attempt.saved.copied != copied) {
+    if (attempt.saved.state == OUTCOME_AWAITED && attempt.saved.copied != copied) {
         attempt.saved.copied = copied;
         save(&attempt.saved);
     }

@@ -12,7 +12,8 @@
 
 #define OFFSITE_OUTCOME_FILE "offsite.outcome"
 
-enum outcome_state { OUTCOME_NONE, OUTCOME_COMPLETE, OUTCOME_FAILED };
+/* OUTCOME_AWAITED lasts from `setup` until the first copy has ended. */
+enum outcome_state { OUTCOME_NONE, OUTCOME_AWAITED, OUTCOME_COMPLETE, OUTCOME_FAILED };
 
 struct offsite_outcome {
     enum outcome_state state;
@@ -20,12 +21,19 @@ struct offsite_outcome {
     struct buf results;  /* What it has printed to standard output. */
     struct buf messages; /* Its first warnings and errors, as lines. */
     bool is_pending;     /* A later attempt has begun, and has no outcome yet. */
-    uint64_t copied;     /* With OUTCOME_NONE, the objects that have been copied so far. */
+    uint64_t copied;     /* With OUTCOME_AWAITED, the objects that have been copied so far. */
 };
 
 /* Fills a zeroed struct. A record that is missing or unreadable yields OUTCOME_NONE. */
 void offsite_outcome_load(struct offsite_outcome *outcome);
 void offsite_outcome_free(struct offsite_outcome *outcome);
+enum outcome_state offsite_outcome_state(void);
+/* Prints the messages to standard error. */
+void offsite_outcome_print_messages(const struct offsite_outcome *outcome);
+
+/* These replace the record while no attempt is running. The second is for one that was killed. */
+void offsite_outcome_await(void);
+void offsite_outcome_fail(const char *message);
 
 /* --- For the process that has the copy's lock --- */
 

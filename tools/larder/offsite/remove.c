@@ -7,6 +7,7 @@
 #include "tools/larder/api/offsite_reports.h"
 #include "tools/larder/offsite/config.h"
 #include "tools/larder/offsite/options.h"
+#include "tools/larder/offsite/outcome.h"
 #include "tools/larder/offsite/schedule.h"
 #include "tools/larder/offsite/store.h"
 #include "tools/larder/terminal/commands.h"
@@ -65,8 +66,11 @@ static bool remove_own_copy(struct offsite_config *config)
     if (!offsite_disable() || !retire_file_by_hand())
         return false;
 
-    /* Delete the configuration, and the file of any pause. */
-    if (!offsite_config_delete(OFFSITE_CONFIG_FILE) || !offsite_resume())
+    /* Delete the configuration, the last outcome, and the file of any pause. */
+    int lock = offsite_config_lock();
+    bool is_deleted = offsite_config_delete(OFFSITE_CONFIG_FILE);
+    offsite_config_unlock(lock);
+    if (!is_deleted || !offsite_config_delete(OFFSITE_OUTCOME_FILE) || !offsite_resume())
         return false;
 
     say("This machine no longer copies the store. The files in TARGET remain.\n");

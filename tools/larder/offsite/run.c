@@ -1,6 +1,6 @@
 /*
  * Implements `larder offsite run`. Each attempt is a child process (copy.h), and the parent keeps
- * the schedule.
+ * the schedule. The parent also renews the token, and tells the store when the copy fails.
  */
 #include <errno.h>
 #include <signal.h>
@@ -11,21 +11,89 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/loop.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/api/offsite_reports.h"
 #include "tools/larder/offsite/config.h"
 #include "tools/larder/offsite/copy.h"
 #include "tools/larder/offsite/outcome.h"
+#include "tools/larder/offsite/renewal.h"
 #include "tools/larder/offsite/schedule.h"
+#include "tools/larder/offsite/store.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
 enum {
     POLL_MS = 200,
-    /* These three are the same as in the package's units. */
+    CHECK_MS = 10 * 1000, /* The outcome of a continuous copy is checked this often. */
+    /* These two are the same as in the package's units. */
     RETRY_SECONDS = 10,
-    NIGHTLY_RETRY_SECONDS = 15 * 60,
-    NIGHTLY_HOUR = 3
+    NIGHTLY_RETRY_SECONDS = 15 * 60
 };
+
+/* --- Failures --- */
+
+static bool report_outcome(struct offsite_config *config)
+{
+    SCOPED_BUF why = BUF_INIT;
+    char id[IDENTITY_SIZE + 1];
+    SCOPED_CLIENT *client = offsite_token_client(&config->token);
+    if (!client || !offsite_fetch_store_id(client, id) || strcmp(id, config->token.store) != 0)
+        return false;
+
+    struct offsite_copies copies;
+    if (offsite_list(client, &copies, &why))
+        return false;
+
+    /* Report only a change, because a report writes to the index. */
+    const struct offsite_copy *copy = offsite_copies_find(&copies, buf_text(&config->name));
+    bool is_failing = offsite_outcome_state() == OUTCOME_FAILED;
+    if (!copy || copy->failing == is_failing)
+        return true;
+    return !offsite_report_failing(client, copy->name, copy->schedule, is_failing, &why);
+}
+
+static bool is_saved_token(const struct offsite_token *token)
+{
+    struct offsite_config saved = {0};
+    bool is_same = offsite_config_load(&saved) &&
+                   buf_equal(&saved.token.masters, &token->masters) &&
+                   buf_equal(&saved.token.ca, &token->ca) &&
+                   !strcmp(saved.token.secret_key, token->secret_key);
+    offsite_config_free(&saved);
+    return is_same;
+}
+
+/* Waits for a continuous attempt, which retries by itself, and keeps the store informed. Returns
+ * the child's status, or -1 if it must be ended because of an interrupt or a renewed token. */
+static int supervise(pid_t child, const struct offsite_token *token)
+{
+    int status = -1;
+    bool owes_report = false;
+    uint64_t check_ms = loop_now_ms() + CHECK_MS;
+
+    while (!interrupt_seen() && !waitpid(child, &status, WNOHANG)) {
+        interrupt_sleep(POLL_MS);
+        if (loop_now_ms() < check_ms)
+            continue;
+
+        bool is_failing = offsite_outcome_state() == OUTCOME_FAILED;
+        if (is_failing)
+            offsite_renew_token();
+        if (is_failing && !is_saved_token(token))
+            break;
+
+        if (is_failing || owes_report) {
+            bool is_reported = offsite_run_apart(report_outcome);
+            owes_report = is_failing || !is_reported;
+        }
+        check_ms = loop_now_ms() + CHECK_MS;
+    }
+    return status;
+}
+
+/* --- One attempt --- */
 
 static int attempt(const struct offsite_options *options, bool once)
 {
@@ -45,7 +113,8 @@ static int attempt(const struct offsite_options *options, bool once)
  * it at once. It therefore gets its own session, so that Ctrl-C reaches only the parent. The parent
  * passes any interrupt on as SIGINT, because systemd sends SIGTERM to the child too.
  */
-static int attempt_in_child(const struct offsite_options *options, bool once)
+static int attempt_in_child(const struct offsite_options *options,
+                            const struct offsite_token *token, bool once)
 {
     (void)!output_flush();
     (void)signal(SIGCHLD, SIG_DFL);
@@ -61,34 +130,35 @@ static int attempt_in_child(const struct offsite_options *options, bool once)
     }
 
     /* The status stays -1 if an interrupt arrives before the child has exited. */
-    int status = -1;
-    while (!interrupt_seen() && !waitpid(child, &status, WNOHANG))
+    int status = once ? -1 : supervise(child, token);
+    while (once && !interrupt_seen() && !waitpid(child, &status, WNOHANG))
         interrupt_sleep(POLL_MS);
     if (status == -1) {
         (void)kill(child, SIGINT);
         (void)waitpid(child, &status, 0);
     }
+
+    if (WIFSIGNALED(status) && !offsite_is_running())
+        offsite_outcome_fail("the copy was killed, or has crashed");
+    if (offsite_outcome_state() == OUTCOME_FAILED)
+        (void)!offsite_run_apart(report_outcome);
     return WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_FAILED;
 }
 
-/*
- * Returns when the next attempt begins. After a nightly copy has succeeded, that is the next time
- * that the local clock shows NIGHTLY_HOUR.
- */
-static time_t next_attempt(bool nightly, int result)
-{
-    time_t now = time(NULL);
-    struct tm day;
-    if (!nightly)
-        return now + RETRY_SECONDS;
-    if (result != EXIT_OK || !localtime_r(&now, &day))
-        return now + NIGHTLY_RETRY_SECONDS;
+/* --- The schedule --- */
 
-    return mktime(&(struct tm){.tm_year = day.tm_year,
-                               .tm_mon = day.tm_mon,
-                               .tm_mday = day.tm_mday + (day.tm_hour >= NIGHTLY_HOUR),
-                               .tm_hour = NIGHTLY_HOUR,
-                               .tm_isdst = -1});
+/* Waits until the next attempt is due. EXIT_TROUBLE means that follow has refused to copy, as it
+ * does if the store is empty. That is retried too, so that the copy continues after a restore. */
+static void await_next_attempt(bool nightly, int result)
+{
+    time_t next = time(NULL) + RETRY_SECONDS;
+    if (nightly && result == EXIT_OK)
+        next = offsite_next_night(time(NULL));
+    else if (nightly || result == EXIT_TROUBLE)
+        next = time(NULL) + NIGHTLY_RETRY_SECONDS;
+
+    while (time(NULL) < next && !interrupt_seen())
+        interrupt_sleep(1000);
 }
 
 /* Runs a copy that was set up by hand, which the package's units describe in their environment. */
@@ -112,33 +182,43 @@ static int follow_by_hand(const struct offsite_options *options)
     return follow_run(sizeof words / sizeof *words - 1, words);
 }
 
-int offsite_run_copy(const struct offsite_options *options)
+/* Makes attempts until a signal arrives. The caller frees `config`. */
+static int keep_copying(const struct offsite_options *options, struct offsite_config *config)
 {
     bool once = options->once || options->allow_deletions;
-    interrupt_watch();
     do {
-        struct offsite_config config = {0};
-        bool is_loaded = offsite_config_load(&config);
-        bool is_set_up = config.origin == OFFSITE_SET_UP, nightly = config.nightly;
-        offsite_config_free(&config);
-        if (!is_loaded)
+        /* `setup` has just tried the token, and waits for the outcome of a single copy. */
+        bool is_first = offsite_outcome_state() == OUTCOME_AWAITED;
+        if (!is_first)
+            offsite_renew_token();
+
+        offsite_config_free(config);
+        *config = (struct offsite_config){0};
+        if (!offsite_config_load(config))
             return EXIT_TROUBLE;
-        if (!is_set_up)
+        if (config->origin != OFFSITE_SET_UP)
             return follow_by_hand(options);
 
         /* The operator runs --allow-deletions while the scheduled copy may hold the lock. End that
          * attempt first, so that this one can take the lock. */
         if (options->allow_deletions && !offsite_interrupt())
             return EXIT_FAILED;
-        int result = attempt_in_child(options, once || nightly);
+        int result = attempt_in_child(options, &config->token, once || config->nightly || is_first);
         if (once)
             return result;
 
-        /* EXIT_TROUBLE means that follow has refused to copy, as it does if the store is empty.
-         * That is retried too, at the nightly pace, so that the copy continues after a restore. */
-        time_t next = next_attempt(nightly || result == EXIT_TROUBLE, result);
-        while (time(NULL) < next && !interrupt_seen())
-            interrupt_sleep(1000);
+        bool follows_at_once = is_first && !config->nightly && result == EXIT_OK;
+        if (!follows_at_once)
+            await_next_attempt(config->nightly, result);
     } while (!interrupt_seen());
     return EXIT_OK;
+}
+
+int offsite_run_copy(const struct offsite_options *options)
+{
+    struct offsite_config config = {0};
+    interrupt_watch();
+    int result = keep_copying(options, &config);
+    offsite_config_free(&config);
+    return result;
 }

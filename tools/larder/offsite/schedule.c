@@ -4,6 +4,7 @@
  */
 #include "tools/larder/offsite/schedule.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -25,11 +26,27 @@
 #define TIMER_STAMP     "/var/lib/systemd/timers/stamp-" NIGHTLY_TIMER
 
 enum { STOP_MS = 60 * 1000, POLL_MS = 50 };
+enum { NIGHTLY_HOUR = 3, HOUR_SECONDS = 60 * 60 }; /* The timer has the same hour. */
 
 static bool exists(const char *name)
 {
     SCOPED_BUF path = BUF_INIT;
     return !access(offsite_config_path(name, &path), F_OK);
+}
+
+time_t offsite_next_night(time_t now)
+{
+    struct tm day = {0};
+    (void)localtime_r(&now, &day);
+    struct tm night = {.tm_year = day.tm_year,
+                       .tm_mon = day.tm_mon,
+                       .tm_mday = day.tm_mday + (day.tm_hour >= NIGHTLY_HOUR),
+                       .tm_hour = NIGHTLY_HOUR,
+                       .tm_isdst = -1};
+
+    /* If summer time skips that hour, mktime() may choose the hour before it. */
+    time_t next = mktime(&night);
+    return night.tm_hour < NIGHTLY_HOUR ? next + HOUR_SECONDS : next;
 }
 
 /* --- The lock --- */
@@ -131,10 +148,31 @@ bool offsite_has_units(void)
     return strstr(buf_text(&state), "=loaded") != NULL;
 }
 
-bool offsite_enable(bool nightly, bool starts)
+bool offsite_enable(bool nightly)
 {
-    return systemctl("enable", starts ? "--now" : NULL, nightly ? NIGHTLY_TIMER : CONTINUOUS_UNIT,
-                     NULL);
+    if (!systemctl("enable", "--now", nightly ? NIGHTLY_TIMER : CONTINUOUS_UNIT, NULL))
+        return false;
+    return nightly ? systemctl("start", "--no-block", NIGHTLY_UNIT, NULL) : true;
+}
+
+bool offsite_is_unit_at_work(bool nightly)
+{
+    SCOPED_BUF state = BUF_INIT;
+    if (!systemctl("show", "--property=SubState,Job", nightly ? NIGHTLY_UNIT : CONTINUOUS_UNIT,
+                   &state))
+        return false;
+
+    const char *text = buf_text(&state), *job = strstr(text, "Job=");
+    bool is_queued = job && isdigit((unsigned char)job[strlen("Job=")]);
+    return strstr(text, "=start") || strstr(text, "=running") ||
+           (is_queued && !strstr(text, "=auto-restart"));
+}
+
+bool offsite_is_timer_stopped(void)
+{
+    SCOPED_BUF state = BUF_INIT;
+    return systemctl("show", "--property=ActiveState", NIGHTLY_TIMER, &state) &&
+           !strstr(buf_text(&state), "=active");
 }
 
 bool offsite_disable(void)

@@ -1,12 +1,14 @@
 /*
  * Implements `larder offsite setup`. It checks TARGET, writes the marker, saves the configuration,
- * enables the units, and makes the first copy. After an interruption, each step can be repeated.
+ * and starts the first copy. After an interruption, each step can be repeated.
  */
+#include <dirent.h>
 #include <errno.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "common/base/loop.h"
 #include "common/base/text.h"
 #include "tools/larder/api/buckets/buckets.h"
 #include "tools/larder/api/client.h"
@@ -14,6 +16,9 @@
 #include "tools/larder/api/offsite_reports.h"
 #include "tools/larder/follow/follow_history.h"
 #include "tools/larder/offsite/config.h"
+#include "tools/larder/offsite/first_copy.h"
+#include "tools/larder/offsite/keep.h"
+#include "tools/larder/offsite/nights.h"
 #include "tools/larder/offsite/options.h"
 #include "tools/larder/offsite/schedule.h"
 #include "tools/larder/offsite/store.h"
@@ -34,6 +39,7 @@ struct setup {
     struct offsite_store store;
     struct offsite_target target;
     struct bucket_list buckets;
+    uint64_t keep_seconds; /* The value of --keep, if that was given. */
 };
 
 /* --- Checks --- */
@@ -113,6 +119,46 @@ static bool check_directory(const char *path, bool is_new)
     return false;
 }
 
+/* Returns whether the directory has anything but `name`, "lost+found" and hidden files. */
+static bool has_other_entries(const char *path, const char *name)
+{
+    DIR *dir = opendir(path);
+    if (!dir)
+        return errno != ENOENT;
+
+    bool has = false;
+    for (const struct dirent *entry; !has && (entry = readdir(dir));)
+        has = *entry->d_name != '.' && strcmp(entry->d_name, name) != 0 &&
+              !text_is_one_of("lost+found|" OFFSITE_RESERVED, entry->d_name);
+    (void)closedir(dir);
+    return has;
+}
+
+static bool is_mount_point(const char *path)
+{
+    SCOPED_BUF parent = BUF_INIT;
+    struct stat own, above;
+    return !stat(path, &own) && !stat(offsite_target_join(path, "..", &parent), &above) &&
+           own.st_dev != above.st_dev;
+}
+
+/* Returns whether TARGET's file system has nothing but the directories that lead to TARGET. That
+ * distinguishes a new disk from the empty mount point of a disk that is missing. */
+static bool is_on_empty_disk(const char *base)
+{
+    SCOPED_BUF path = BUF_INIT;
+    buf_adds(&path, base);
+
+    for (const char *name = ""; *buf_text(&path) == '/' && !has_other_entries(path.data, name);) {
+        if (is_mount_point(path.data))
+            return true;
+        char *slash = strrchr(path.data, '/');
+        *slash = '\0';
+        name = slash + 1;
+    }
+    return false;
+}
+
 static bool has_bucket(const struct setup *setup, const char *name, size_t len)
 {
     for (size_t i = 0; i < setup->buckets.count; i++)
@@ -145,7 +191,9 @@ static bool check_contents(struct setup *setup)
     }
 
     const char *marked = setup->target.store;
-    struct target_facts facts = {.is_configured = setup->config.origin == OFFSITE_SET_UP,
+    bool expects_copy =
+        setup->config.origin == OFFSITE_SET_UP && !is_on_empty_disk(setup->target.base.data);
+    struct target_facts facts = {.is_configured = expects_copy,
                                  .is_store_empty = objects == OBJECT_ABSENT,
                                  .takes_over = setup->options->take_over};
     if (*marked)
@@ -284,6 +332,34 @@ static bool lacks_attributes(const char *base)
            errno == ENOTSUP;
 }
 
+/* Decides how long nights are kept. Only --keep changes that for a copy that is already set up,
+ * because nights take space and retain deleted objects. */
+static bool choose_keep(struct setup *setup)
+{
+    struct offsite_config *config = &setup->config;
+    bool can_keep = nights_are_possible(&setup->target);
+
+    if (setup->options->keep) {
+        config->keep_seconds = setup->keep_seconds;
+    } else if (config->origin != OFFSITE_SET_UP && can_keep) {
+        struct nights nights = {0};
+        bool is_listed = nights_list(&setup->target, &nights);
+        config->keep_seconds = keep_default(&nights, loop_wall_ms());
+        nights_free(&nights);
+        return is_listed;
+    }
+
+    /* A full disk cannot link either, and a shorter period is the way to free its space. */
+    if (can_keep || !config->keep_seconds || has_file(&setup->target.base, OFFSITE_NIGHTS))
+        return true;
+    output_error("TARGET cannot keep nights, because that needs a disk of this machine with hard "
+                 "links. %s, and use --keep 0",
+                 offsite_path_is_local(setup->target.base.data)
+                     ? "Format the disk with ext4, or do without earlier states"
+                     : "Turn on versioning in TARGET instead");
+    return false;
+}
+
 /* Chooses the copy's name, and makes the store expect the copy. A failure is only printed, because
  * a store that cannot do so yet must not prevent a backup. */
 static void announce(struct setup *setup)
@@ -317,7 +393,11 @@ static bool save(struct setup *setup)
     buf_clear(&config->target);
     buf_adds(&config->target, setup->target.path.data);
     announce(setup);
-    if (!offsite_config_save(config, token))
+
+    int lock = offsite_config_lock();
+    bool is_saved = offsite_config_save(config, token);
+    offsite_config_unlock(lock);
+    if (!is_saved)
         return false;
 
     bool replaces_key = *old->access_key && !strcmp(old->store, token->store) &&
@@ -343,13 +423,17 @@ static void explain(const struct setup *setup)
             "larder cannot tell whether TARGET keeps old versions. If it "
             "does not, a deletion or an\noverwrite reaches the copy for good."};
 
-    say("The copy '%s' is set up to run %s.\n%s\n"
-        "It has the current objects and the buckets' settings, but no old versions, tags or "
+    const struct offsite_config *config = &setup->config;
+    say("The copy '%s' is set up to run %s.\n", buf_text(&config->name),
+        config->nightly ? "every night at 03:00" : "continuously");
+    if (config->keep_seconds)
+        progress_print("TARGET keeps each night for # day~, so you can restore an earlier state.",
+                       (const uint64_t[]){config->keep_seconds / KEEP_DAY_SECONDS});
+    else
+        say("%s\n", versions[offsite_target_versions(&setup->target)]);
+    say("It has the current objects and the buckets' settings, but no old versions, tags or "
         "locks.\n"
-        "It has no access keys either. Save those in the store with 'larder key export FILE'.\n",
-        buf_text(&setup->config.name),
-        setup->config.nightly ? "every night at 03:00" : "continuously",
-        versions[offsite_target_versions(&setup->target)]);
+        "It has no access keys either. Save those in the store with 'larder key export FILE'.\n");
 
     if (lacks_attributes(setup->target.base.data))
         say("TARGET's file system has no extended attributes, so the copy lacks the objects'\n"
@@ -362,6 +446,8 @@ static bool configure(struct setup *setup)
 {
     if (!offsite_config_load(&setup->config) || !check_earlier_copy(setup))
         return false;
+    offsite_config_note_environment(&setup->config);
+
     if (!offsite_store_get_token(&setup->store, setup->options, false) ||
         !offsite_store_connect(&setup->store))
         return false;
@@ -370,37 +456,10 @@ static bool configure(struct setup *setup)
 
     if (!claim_target(setup) || !check_case(&setup->target.path))
         return false;
-    if (!save(setup))
+    if (!choose_keep(setup) || !save(setup))
         return false;
     explain(setup);
     return true;
-}
-
-/*
- * Makes the first copy in the foreground, and then starts the schedule. The units are enabled
- * before that copy, but only the nightly timer is started then, because the continuous unit would
- * compete for the lock.
- */
-static int start(bool nightly)
-{
-    bool has_units = offsite_has_units();
-    if (!offsite_disable())
-        return EXIT_FAILED;
-    if (has_units && !offsite_enable(nightly, nightly))
-        return EXIT_FAILED;
-
-    say("Making the first copy.\n");
-    int result = offsite_run_copy(&(struct offsite_options){.once = true});
-
-    if (has_units && !offsite_enable(nightly, true))
-        return EXIT_FAILED;
-    if (!has_units)
-        say("No further copy is scheduled, because that needs systemd, the package's units, and "
-            "root.\n"
-            "Keep this command running instead: larder offsite run\n");
-    else if (result != EXIT_OK)
-        say("The copy is set up, and will be tried again; see 'larder offsite status'.\n");
-    return result == EXIT_OK ? EXIT_OK : EXIT_FAILED;
 }
 
 int offsite_setup(const struct offsite_options *options)
@@ -411,6 +470,13 @@ int offsite_setup(const struct offsite_options *options)
     }
 
     struct setup setup = {.options = options};
+    const char *why = options->keep ? keep_parse(options->keep, &setup.keep_seconds) : NULL;
+    if (why) {
+        output_error("--keep: '%s' %s. Give the days, as in 90d, or 0 to add no nights",
+                     options->keep, why);
+        return EXIT_TROUBLE;
+    }
+
     bool is_configured = configure(&setup);
     buckets_free(&setup.buckets);
     offsite_target_free(&setup.target);
@@ -419,5 +485,5 @@ int offsite_setup(const struct offsite_options *options)
 
     if (!is_configured)
         return EXIT_FAILED;
-    return start(options->nightly);
+    return offsite_make_first_copy(options->nightly) ? EXIT_OK : EXIT_FAILED;
 }

@@ -4,7 +4,11 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/offsite_reports.h"
 #include "tools/larder/offsite/config.h"
+#include "tools/larder/offsite/keep.h"
+#include "tools/larder/offsite/nights.h"
 #include "tools/larder/offsite/options.h"
+#include "tools/larder/offsite/outcome.h"
+#include "tools/larder/offsite/renewal.h"
 #include "tools/larder/offsite/schedule.h"
 #include "tools/larder/offsite/store.h"
 #include "tools/larder/offsite/target.h"
@@ -29,7 +33,7 @@ static bool list_copies(struct client *client, const char *name)
         offsite_describe(&text, copy);
         say("The copy %s.\n", buf_text(&text));
         if (!name || !strcmp(name, copy->name))
-            is_current &= copy->last_success && !copy->overdue;
+            is_current &= copy->last_success && !copy->overdue && !copy->failing;
     }
 
     if (!is_known)
@@ -38,33 +42,109 @@ static bool list_copies(struct client *client, const char *name)
     return is_current;
 }
 
+/* Prints the outcome of the last attempt, and returns false if that has failed. */
+static bool check_last_attempt(const struct offsite_outcome *outcome, bool is_running)
+{
+    struct night ended = night_of(outcome->time_ms, true);
+    bool was_cut_off = outcome->is_pending && !is_running;
+
+    if (outcome->state == OUTCOME_FAILED)
+        say("Result:   FAILED at %s\n", ended.name);
+    else if (was_cut_off)
+        say("Result:   FAILED, because the last attempt was cut off\n");
+    else if (outcome->state == OUTCOME_COMPLETE)
+        say("Result:   complete at %s\n", ended.name);
+    else if (outcome->state == OUTCOME_AWAITED)
+        progress_print("Result:   none yet; the first copy has # object~ so far", &outcome->copied);
+
+    offsite_outcome_print_messages(outcome);
+    return outcome->state != OUTCOME_FAILED && !was_cut_off;
+}
+
+/* Checks that something will make the next copy, as far as this machine can know. */
+static bool check_schedule(bool nightly, bool is_running)
+{
+    bool has_units = offsite_has_units();
+    if (!nightly && !is_running) {
+        output_error("the continuous copy is not at work. Either '%s' is stopped, or it is waiting "
+                     "to retry after an error",
+                     has_units ? "larder-offsite.service" : "larder offsite run");
+        return false;
+    }
+
+    /* This is no failure, because cron or a udev rule may start the copy instead. */
+    if (nightly && has_units && offsite_is_timer_stopped())
+        output_note("The nightly timer is stopped. Unless something else starts the copy, run\n"
+                    "'systemctl enable --now larder-offsite-nightly.timer'.");
+    return true;
+}
+
+static bool list_nights(const struct offsite_config *config, const struct offsite_target *target)
+{
+    struct nights nights = {0};
+    bool is_listed = nights_list(target, &nights);
+
+    if (config->keep_seconds)
+        progress_print("TARGET keeps each night for # day~.",
+                       (const uint64_t[]){config->keep_seconds / KEEP_DAY_SECONDS});
+    else if (nights_are_possible(target))
+        say("The copy adds no nights, so a deletion or an overwrite reaches it for good. To keep\n"
+            "earlier states, run: larder offsite setup TARGET%s --keep 30d\n",
+            config->nightly ? " --nightly" : "");
+
+    if (nights.count)
+        say("To restore one of these nights, run 'larder offsite restore [PATH] --at TIME':\n");
+    for (size_t i = 0; i < nights.count; i++) {
+        struct night shown = night_of(nights.items[i].time_ms, true);
+        say("  %s%s\n", shown.name, nights.items[i].is_complete ? "" : "  incomplete");
+    }
+    nights_free(&nights);
+    return is_listed;
+}
+
+static bool check_target(const struct offsite_config *config, const char *store)
+{
+    if (!offsite_target_check_marker(buf_text(&config->target), store))
+        return false;
+
+    struct offsite_target target = {0};
+    bool is_well = offsite_target_open(&target, buf_text(&config->target));
+    if (is_well)
+        is_well = list_nights(config, &target);
+    offsite_target_free(&target);
+    return is_well;
+}
+
 /* Prints the state of the copy that was set up on this machine, and returns whether all is well. */
 static bool check_own_copy(struct offsite_config *config)
 {
     /* Omit a remote's parameters, which follow a comma, because they may contain secrets. */
     const char *target = buf_text(&config->target);
     size_t shown = offsite_path_is_local(target) ? strlen(target) : strcspn(target, ",");
+
+    /* Check the lock twice, so that an attempt that begins or ends now does not seem cut off. */
+    struct offsite_outcome outcome = {0};
     bool is_running = offsite_is_running();
+    offsite_outcome_load(&outcome);
+    is_running |= offsite_is_running();
+
     say("Name:     %s\nStore:    %s\nTarget:   %.*s\nSchedule: %s, %s\n", buf_text(&config->name),
         buf_text(&config->token.masters), (int)shown, target,
         config->nightly ? "nightly" : "continuous", is_running ? "copying" : "not copying now");
     if (offsite_has_units())
         say("Log:      journalctl -t larder-offsite\n");
-    (void)!output_flush();
 
-    struct offsite_store store = {0};
-    bool is_well = is_running || config->nightly;
-    if (!is_well)
-        output_error("the continuous copy is not at work. Either '%s' is stopped, or it is waiting "
-                     "to retry after an error",
-                     offsite_has_units() ? "larder-offsite.service" : "larder offsite run");
+    bool is_well = check_last_attempt(&outcome, is_running);
+    offsite_outcome_free(&outcome);
+    is_well &= check_schedule(config->nightly, is_running);
     is_well &= offsite_check_not_paused();
 
+    struct offsite_store store = {0};
     if (offsite_store_connect_saved(&store, &config->token))
         is_well &= list_copies(store.client, buf_text(&config->name));
     else
         is_well = false;
-    is_well &= offsite_target_check_marker(target, store.token.store);
+    is_well &= check_target(config, store.token.store);
 
     offsite_store_close(&store);
     return is_well;
@@ -76,6 +156,8 @@ static bool check_own_copy(struct offsite_config *config)
  */
 static bool check(struct offsite_config *config, bool names_store)
 {
+    if (!names_store)
+        offsite_renew_token();
     if (!names_store && !offsite_config_load(config))
         return false;
     if (config->origin == OFFSITE_SET_UP)

@@ -7,17 +7,23 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/base/json.h"
+#include "common/protocol/account_report.h"
+#include "common/protocol/headers.h"
 #include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/follow/rclone_trust.h"
+#include "tools/larder/offsite/config.h"
 #include "tools/larder/offsite/options.h"
 #include "tools/larder/server/processes/child.h"
 #include "tools/larder/service/service.h"
@@ -44,23 +50,76 @@ static const char *variable(const char *name)
 
 /* --- The administrator's store --- */
 
-struct client *offsite_admin_client(void)
+/* Loads the configuration of the store on this machine. It is no failure if there is none. */
+static bool find_local_store(void)
 {
     SCOPED_BUF running = BUF_INIT;
-    if (!variable("LARDER_MASTER")) {
-        const char *dir = variable("LARDER_STORE");
-        if (!dir)
-            local_config_discover();
-        if (!dir && !local_config_master() && running_store_find(&running))
-            dir = buf_text(&running);
-        if (dir && !local_config_load_store(dir))
-            return NULL;
-    }
+    const char *dir = variable("LARDER_STORE");
+    if (!dir)
+        local_config_discover();
+    if (!dir && !local_config_master() && running_store_find(&running))
+        dir = buf_text(&running);
+    return dir ? local_config_load_store(dir) : true;
+}
 
-    const char *masters = arguments_master(NULL);
+static struct client *connect_as_admin(const char *masters)
+{
     if (!arguments_connect(masters, NULL, NULL))
         return NULL;
     return client_new(masters);
+}
+
+struct client *offsite_admin_client(void)
+{
+    if (!variable("LARDER_MASTER") && !find_local_store())
+        return NULL;
+    return connect_as_admin(arguments_master(NULL));
+}
+
+struct client *offsite_local_admin_client(const char *dir)
+{
+    /* The shell's variables may be meant for another store. */
+    (void)unsetenv("LARDER_TLS_CA");
+    (void)unsetenv("LARDER_SECRET_FILE");
+
+    bool is_loaded = *dir ? local_config_load_store(dir) : false;
+    if (!is_loaded)
+        is_loaded = find_local_store();
+    return is_loaded && local_config_master() ? connect_as_admin(local_config_master()) : NULL;
+}
+
+static bool run_silently(bool (*step)(struct offsite_config *config))
+{
+    int nowhere = open("/dev/null", O_WRONLY | O_CLOEXEC);
+    if (nowhere < 0)
+        return false;
+    (void)dup2(nowhere, STDERR_FILENO);
+    (void)close(nowhere);
+
+    struct offsite_config config = {0};
+    bool is_set_up = offsite_config_load(&config) && config.origin == OFFSITE_SET_UP;
+    bool result = is_set_up ? step(&config) : false;
+    offsite_config_free(&config);
+    return result;
+}
+
+bool offsite_run_apart(bool (*step)(struct offsite_config *config))
+{
+    if (interrupt_seen())
+        return false;
+
+    (void)!output_flush();
+    (void)signal(SIGCHLD, SIG_DFL);
+    pid_t child = fork();
+    if (child == 0) {
+        (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+        _exit(run_silently(step) ? EXIT_SUCCESS : EXIT_FAILURE);
+    }
+
+    int status = -1;
+    while (child > 0 && waitpid(child, &status, 0) < 0 && errno == EINTR)
+        (void)kill(child, SIGTERM);
+    return status == 0;
 }
 
 static bool run_larder(const char *const *words, struct buf *output)
@@ -209,11 +268,42 @@ bool offsite_fetch_store_id(struct client *client, char id[IDENTITY_SIZE + 1])
     return false;
 }
 
-/*
- * Checks that the master that responds belongs to the token's store, and sets the URL of `s3` to
- * its S3 endpoint.
- */
-static bool find_endpoint(struct offsite_store *store, struct endpoint *s3)
+struct client *offsite_token_client(const struct offsite_token *token)
+{
+    if (!proxy_setup(NULL) || !set_up_client(token))
+        return NULL;
+    return client_new(buf_text(&token->masters));
+}
+
+static bool was_refused(const struct client *client)
+{
+    return client_status(client) == 401 || client_status(client) == 403;
+}
+
+enum token_verdict offsite_try_token(const struct offsite_token *token)
+{
+    char id[IDENTITY_SIZE + 1];
+    SCOPED_CLIENT *client = offsite_token_client(token);
+    if (!client)
+        return TOKEN_FAILED;
+    if (offsite_fetch_store_id(client, id))
+        return strcmp(id, token->store) ? TOKEN_FAILED : TOKEN_ACCEPTED;
+    if (!was_refused(client))
+        return TOKEN_FAILED;
+
+    /* A valid access key may describe itself, even if it lacks the permission to list. */
+    if (*token->access_key && client_request(client, "GET", ROUTE_ACCOUNT))
+        return TOKEN_FAILED;
+    return was_refused(client) ? TOKEN_KEY_REFUSED : TOKEN_FAILED;
+}
+
+/* The S3 endpoint of one master. The URL of `direct` is "" unless the store has an s3-url. */
+struct endpoints {
+    struct endpoint published, direct;
+};
+
+/* Checks that the master that responds belongs to the token's store, and finds its S3 endpoint. */
+static bool find_endpoints(struct offsite_store *store, struct endpoints *found)
 {
     char id[IDENTITY_SIZE + 1];
     if (!offsite_fetch_store_id(store->client, id))
@@ -225,30 +315,94 @@ static bool find_endpoint(struct offsite_store *store, struct endpoint *s3)
         return false;
     }
 
-    SCOPED_JSON *account =
+    SCOPED_JSON *json =
         client_expect_json(store->client, ROUTE_ACCOUNT, "find the S3 endpoint", NULL);
-    if (account && endpoint_set_url(s3, string_member(account, "s3"))) {
+    if (!json)
+        return false;
+
+    struct account_report account;
+    (void)!account_report_read(&account, json); /* The URLs need no memory. */
+    *found = (struct endpoints){store->s3, store->s3};
+    if (endpoint_set_url(&found->direct, account.s3_direct))
+        *found->direct.url = '\0';
+    bool has_endpoint = !endpoint_set_url(&found->published, account.s3);
+    wire_memory_free(&account.memory);
+
+    if (!has_endpoint)
         output_error("%s has no S3 endpoint, which rclone needs. Start that master with --s3 PORT",
                      client_responder(store->client));
+    return has_endpoint;
+}
+
+/* Returns the HTTP status of a read that demands one of these epochs, or 0 without a response. */
+static int probe_epochs(const struct endpoint *endpoint, const char *epochs)
+{
+    SCOPED_BUF header = BUF_INIT;
+    struct remote remote;
+    buf_addf(&header, HEADER_IF_EPOCH ":%s\n", epochs);
+    if (remote_open(&remote, endpoint))
+        (void)remote_send(&remote, &(struct remote_request){.method = "HEAD",
+                                                            .bucket = "larder-offsite",
+                                                            .key = "probe",
+                                                            .headers = buf_text(&header)});
+
+    int status = remote.http;
+    remote_close(&remote);
+    return status;
+}
+
+/* Returns whether the endpoint responds, and belongs to the client's store. Behind a tunnel or a
+ * container's ports, a master's own address may lead to another store. */
+static bool leads_to_store(const struct endpoint *endpoint, struct client *client)
+{
+    SCOPED_BUF epochs = BUF_INIT;
+    SCOPED_JSON *json = client_get_json(client, LINEAGE_PATH, NULL);
+    const struct json *shards = json_member(json, "lineage");
+    for (size_t i = 0; i < json_count(shards); i++)
+        buf_addf(&epochs, " %s", string_member(json_item(shards, i), "epoch"));
+
+    return epochs.len && probe_epochs(endpoint, " none") == 412 &&
+           probe_epochs(endpoint, buf_text(&epochs)) == 404;
+}
+
+static bool has_tls(const struct endpoint *endpoint)
+{
+    return !strncmp(endpoint->url, "https:", strlen("https:"));
+}
+
+/* Prefers the master's own address, which does not depend on a proxy. But if only that proxy has
+ * TLS, the objects must not cross the network without it. */
+static bool choose_endpoint(struct offsite_store *store)
+{
+    struct endpoints found;
+    if (!find_endpoints(store, &found))
         return false;
-    }
-    return account != NULL;
+
+    struct address direct;
+    store->s3 = found.published;
+    if (!*found.direct.url ||
+        address_parse(&direct, found.direct.url, strlen(found.direct.url), ADDRESS_ANY_SCHEME))
+        return true;
+
+    bool loses_tls =
+        has_tls(&found.published) && !has_tls(&found.direct) && !address_is_loopback(direct.host);
+    if (!loses_tls && leads_to_store(&found.direct, store->client))
+        store->s3 = found.direct;
+    return true;
 }
 
 bool offsite_store_connect(struct offsite_store *store)
 {
     const struct offsite_token *token = &store->token;
     interrupt_watch();
-    if (!proxy_setup(NULL) || !set_up_client(token))
-        return false;
 
     store->s3 = (struct endpoint){.region = "us-east-1"};
     if (*token->access_key) {
         store->s3.access_key = token->access_key;
         store->s3.secret_key = token->secret_key;
     }
-    store->client = client_new(buf_text(&token->masters));
-    if (store->client && find_endpoint(store, &store->s3))
+    store->client = offsite_token_client(token);
+    if (store->client && choose_endpoint(store))
         return define_remote(store);
 
     if (interrupt_seen())
@@ -275,8 +429,9 @@ bool offsite_store_connect_saved(struct offsite_store *store, struct offsite_tok
 
 bool offsite_store_has_moved(struct offsite_store *store)
 {
-    struct endpoint now = {0};
-    return find_endpoint(store, &now) && strcmp(now.url, store->s3.url) != 0;
+    struct endpoints now;
+    return find_endpoints(store, &now) && strcmp(now.published.url, store->s3.url) != 0 &&
+           strcmp(now.direct.url, store->s3.url) != 0;
 }
 
 void offsite_store_close(struct offsite_store *store)

@@ -11,6 +11,7 @@
 /* rclone's path of the store, after offsite_store_connect(). BUCKET/KEY may follow. */
 #define OFFSITE_REMOTE "larderstore:"
 
+struct offsite_config;
 struct offsite_options;
 
 /* The struct starts zeroed, and must not be moved. */
@@ -31,15 +32,26 @@ bool offsite_store_connect(struct offsite_store *store) MUST_CHECK;
 /* Moves the token into the store, and connects. */
 bool offsite_store_connect_saved(struct offsite_store *store,
                                  struct offsite_token *token) MUST_CHECK;
-/* Returns whether connecting again would choose another S3 endpoint. */
+/* Returns whether the master that responds now has another S3 endpoint. */
 bool offsite_store_has_moved(struct offsite_store *store) MUST_CHECK;
 void offsite_store_close(struct offsite_store *store);
+
+/* Connects only to the token's masters. Returns NULL after an error. */
+struct client *offsite_token_client(const struct offsite_token *token) MUST_CHECK;
+enum token_verdict { TOKEN_ACCEPTED, TOKEN_KEY_REFUSED, TOKEN_FAILED };
+enum token_verdict offsite_try_token(const struct offsite_token *token) MUST_CHECK;
+
+/* Calls `step` with the saved configuration in a child process, which may connect to a store, and
+ * prints no errors. Returns its result, or false if this machine has no copy. */
+bool offsite_run_apart(bool (*step)(struct offsite_config *config)) MUST_CHECK;
 
 /* Removes an access key from the store on this machine. A failure is only printed. */
 void offsite_remove_local_key(const char *name);
 
 /* Connects as an administrator instead, like `larder key`. Returns NULL after an error. */
 struct client *offsite_admin_client(void) MUST_CHECK;
+/* Does that only for a store on this machine, preferably the one in `dir`, which may be "". */
+struct client *offsite_local_admin_client(const char *dir) MUST_CHECK;
 bool offsite_fetch_store_id(struct client *client, char id[IDENTITY_SIZE + 1]) MUST_CHECK;
 
 #endif

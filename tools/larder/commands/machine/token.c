@@ -1,6 +1,7 @@
 /* Implements `larder token`. Standard output goes to `larder join`, so it gets only the token. */
 #include "common/format/network/address.h"
 #include "tools/larder/commands/machine/store_steps.h"
+#include "tools/larder/offsite/renewal.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/service/conf_edit.h"
 #include "tools/larder/terminal/arguments.h"
@@ -104,10 +105,24 @@ static bool print_token(const struct job *job)
     return false;
 }
 
+static void name_locked_out_copies(const struct job *job)
+{
+    SCOPED_BUF text = BUF_INIT;
+    service_become_root(); /* Only root can read the name of this machine's own copy. */
+    offsite_advise_new_tokens(&text, &job->store.status.offsite);
+    service_become_user(&job->service);
+    if (text.len)
+        output_note(buf_text(&text));
+}
+
 static bool work(struct job *job)
 {
     if (!job_require_store(job))
         return false;
+
+    const struct membership *members = job->survey.members;
+    bool gains_tls = !members->tls && !members->tls_declined;
+    bool locks_out = !is_exposed(job) && (gains_tls || !members->secured);
     if (!is_exposed(job) && !expose(job))
         return false;
     if (job_end_if_dry_run(job))
@@ -120,6 +135,8 @@ static bool work(struct job *job)
             return false;
     }
 
+    if (locks_out)
+        name_locked_out_copies(job);
     if (is_exposed(job))
         return print_token(job);
     output_error("no machine can join, because this machine advertises %s. Bring its network up, "

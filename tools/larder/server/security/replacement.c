@@ -175,7 +175,8 @@ bool replacement_apply(struct machine *machine, const struct token *last)
     buf_clear(&token->ca_key);
     if (issues && revocations_have_ca(revoked, &on_disk))
         output_error("the new cluster secret has replaced the store's CA. Give every client the "
-                     "new ca.pem, and remove the old file from it. The secret keys stay valid "
+                     "new ca.pem, and remove the old file from it. An offsite copy at another site "
+                     "needs a new token. The secret keys stay valid "
                      "until you run 'larder key rotate-all FILE'");
 
     /* A machine with a certificate of its own may still trust the CA that its token has. */

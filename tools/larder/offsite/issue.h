@@ -1,0 +1,14 @@
+/* The steps of `larder offsite token`. If they return false, they have printed why. */
+#ifndef LARDER_TOOLS_OFFSITE_ISSUE_H
+#define LARDER_TOOLS_OFFSITE_ISSUE_H
+
+#include "tools/larder/offsite/token.h"
+
+struct client;
+
+/* Sets the token's store ID, masters and CA to those of the administrator's store. */
+bool offsite_issue_addresses(struct client *admin, struct offsite_token *token) MUST_CHECK;
+/* Creates an access key that can only read. It keeps any name that the token has for it. */
+bool offsite_issue_reader(struct client *admin, struct offsite_token *token) MUST_CHECK;
+
+#endif
