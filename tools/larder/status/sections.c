@@ -79,7 +79,7 @@ static void print_offsite(const struct offsite_copies *copies, unsigned columns)
         SCOPED_BUF text = BUF_INIT, advice = BUF_INIT;
 
         offsite_describe(&text, copy);
-        if (copy->overdue) {
+        if (copy->overdue || copy->failing) {
             offsite_advise(&advice, copy);
             section_line(columns, "warning: the offsite copy %s", buf_text(&text));
             section_line(columns, "  %s.", buf_text(&advice));
