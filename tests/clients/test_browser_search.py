@@ -88,7 +88,7 @@ class SearchTest(BrowserCase):
         for key, body in (("/odd", b""), ("/odd/marker/", b""), ("/odd/data/", b"x"),
                           ("/odd/data/Cafe\u0301 [1]", b"x")):
             self.expect(self.s3.put(key, body), 200)
-        self.open("/keys?prefix=/&subfolders=1&filter=odd*/")
+        self.open("/keys?prefix=/&subfolders=1&filter=*/")
         self.expect_rows(["odd/data/"])
 
         self.click("#select-all")

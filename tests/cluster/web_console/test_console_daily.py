@@ -175,7 +175,7 @@ class DailyWorkTest(ClusterTest):
     def test_previews(self):
         for name, body, words in (("utf16", "naïve\r\n".encode("utf-16"), "naïve"),
                                   ("latin1", b"na\xefve", "na%EFve"),
-                                  ("binary", bytes(range(256)), "Only images and text"),
+                                  ("binary", bytes(range(256)), "Only text, images"),
                                   ("long", ("語" * 6000 + "tail").encode(), "語These are the first 16")):
             self.put("/team/" + name, body)
             page = text_of(self.expect(self.reader.get("/object?key=/team/" + name), 200))

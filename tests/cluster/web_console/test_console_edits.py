@@ -63,13 +63,24 @@ class EditTest(ClusterTest):
     def test_only_the_next_piece_is_accepted(self):
         begun = self.expect(self.user.begin_upload("/pieces", 4), 202)
         self.expect(self.user.send_piece(begun, 0, b"ab"), 202)
-        for offset, piece in ((0, b"ab"), (3, b"d"), (2, b"cde"), (2, b""), ("x", b"cd")):
+        for offset, piece in ((0, b"a"), (1, b"b"), (3, b"d"), (2, b"cde"), (2, b""), ("x", b"cd")):
             self.expect(self.user.send_piece(begun, offset, piece), 400)
         self.expect(self.cluster.get("/pieces"), 404)
         self.expect(self.user.send_piece(begun, 2, b"cd"), 201)
         self.assertEqual(self.cluster.get("/pieces").body, b"abcd")
         for size in ("", -1, 1 << 63):
             self.expect(self.user.begin_upload("/sized", size), 400)
+
+    def test_each_request_can_be_repeated(self):
+        chosen = "&id=" + "a" * 64
+        for _ in range(2):
+            begun = self.expect(self.user.begin_upload("/twice", 4, chosen), 202)
+        for offset, piece, status in (0, b"ab", 202), (0, b"ab", 202), (2, b"cd", 201), (2, b"cd", 201):
+            self.expect(self.user.send_piece(begun, offset, piece), status)
+
+        self.assertEqual(self.cluster.get("/twice").body, b"abcd")
+        self.expect(self.user.begin_upload("/twice", 4, chosen), 201)
+        self.expect(self.user.begin_upload("/short", 4, "&id=a"), 400)
 
     def test_the_number_of_uploads_is_limited(self):
         begun = [self.user.begin_upload(f"/many/{i}", 1) for i in range(13)]

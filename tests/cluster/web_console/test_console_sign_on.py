@@ -62,10 +62,10 @@ def send(console, method, target, headers):
 class Flow:
     """Presses the button, and signs in at the issuer. finish() returns to the console."""
 
-    def __init__(self, console, issuer, origin=None, cookie=""):
+    def __init__(self, console, issuer, origin=None, cookie="", page=""):
         origin = origin or console.url
         self.console, self.host = console, {"Host": urlsplit(origin).netloc}
-        self.begun = send(console, "POST", "/sign-in/start",
+        self.begun = send(console, "POST", "/sign-in/start?" + urlencode({"next": page}),
                           {**self.host, "Origin": origin, "Cookie": cookie})
         assert self.begun.status == 200, text_of(self.begun)
         self.cookie = self.begun.cookies["larder-sign-on"].split(";")[0]
@@ -143,6 +143,12 @@ class SignOnTest(ClusterTest):
         self.assertIn("form-action 'self';", done.headers["content-security-policy"])
         self.assertNotIn(flow.result["code"], self.console.log_text() + self.cluster.master.log_text())
         self.refused(flow.finish(), "invalid_grant")
+
+    def test_the_requested_page_follows(self):
+        search = "/keys?prefix=/team/a%20b;c/&filter=x"
+        too_long = "/object?" + "%20" * 999
+        for requested, shown in (search, search), ("//other.test", "/keys"), (too_long, "/keys"):
+            self.assertEqual(next_url(Flow(self.console, self.issuer, page=requested).finish()), shown)
 
     def test_only_the_browser_that_began_can_finish(self):
         flow, other = self.flow(), self.flow()

@@ -47,8 +47,11 @@ START_TEST(a_result_that_nobody_collects_frees_its_slot)
     const struct buf page = BUF_INIT;
     struct uploads *all = uploads_new(PAUSE_MS);
     struct upload *last = NULL;
-    for (int i = 0; i < UPLOADS_MAX; i++)
-        ck_assert_ptr_nonnull(last = upload_begin(all, "id", 6));
+    char ids[UPLOADS_MAX][2] = {{0}};
+    for (int i = 0; i < UPLOADS_MAX; i++) {
+        ids[i][0] = (char)('a' + i);
+        ck_assert_ptr_nonnull(last = upload_begin(all, ids[i], 6));
+    }
     ck_assert_ptr_null(upload_begin(all, "id", 6));
     upload_end(last, 412, &page);
     ck_assert_ptr_nonnull(upload_begin(all, "id", 6));
@@ -56,10 +59,30 @@ START_TEST(a_result_that_nobody_collects_frees_its_slot)
 }
 END_TEST
 
+START_TEST(only_a_stored_upload_is_remembered)
+{
+    const struct buf page = BUF_INIT;
+    struct uploads *all = uploads_new(PAUSE_MS);
+    struct upload *upload = upload_begin(all, "id", 0);
+    ck_assert_int_eq(uploads_state(all, "id"), UPLOAD_BUSY);
+    ck_assert_ptr_null(upload_begin(all, "id", 0));
+
+    upload_end(upload, 503, &page);
+    ck_assert_int_eq(uploads_state(all, "id"), UPLOAD_UNKNOWN);
+
+    upload_end(upload_begin(all, "id", 0), 201, &page);
+    ck_assert_int_eq(uploads_state(all, "id"), UPLOAD_STORED);
+    ck_assert_int_eq(uploads_state(all, ""), UPLOAD_UNKNOWN);
+    ck_assert_ptr_null(upload_begin(all, "id", 0));
+    uploads_free(all);
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {an_abandoned_upload_is_aborted,
-                                  a_result_that_nobody_collects_frees_its_slot, NULL};
+                                  a_result_that_nobody_collects_frees_its_slot,
+                                  only_a_stored_upload_is_remembered, NULL};
     Suite *suite = suite_create("tool/uploads");
     (void)suite_case(suite, "uploads", tests);
     return suite_run(suite);

@@ -90,6 +90,12 @@ async function stayLive(every) {
   showState("plain", "reload to update");
 }
 
+const player = main.querySelector("audio, video");
+if (player) {
+  player.onerror = () => { document.getElementById("unplayable").hidden = !player.error; };
+  player.onerror();
+}
+
 const notice = document.getElementById("notice");
 if (notice) {
   const query = location.pathname === "/" ? "" : location.search.replace(/[?&]done=\w*$/, "");

@@ -1,5 +1,5 @@
-// Adds what forms cannot do without a script: selecting all rows, copying a field, and continuing a
-// long deletion or restore.
+// Adds what forms cannot do without a script: selecting all rows, copying a field, moving the focus,
+// and continuing a long deletion, rename or restore.
 document.body.classList.add("scripted");
 
 document.addEventListener("change", ({target}) => {
@@ -25,4 +25,18 @@ if (once) {
   addEventListener("pageshow", event => event.persisted && location.reload());
 }
 
-document.querySelector("[data-continue] form")?.submit();
+// The key "/" leads to the filter. After a search, typing continues at the end of its text.
+const filter = () => document.getElementById("search");
+filter()?.setSelectionRange(filter().value.length, filter().value.length);
+document.addEventListener("keydown", event => {
+  const isTyping = event.target.matches("input:not([type=checkbox])");
+  if (event.key !== "/" || event.ctrlKey || event.metaKey || isTyping || !filter()) return;
+  event.preventDefault();
+  filter().focus();
+});
+
+// Typing replaces the old name, but keeps its extension.
+const newName = document.querySelector("#rename [name=name]");
+newName?.setSelectionRange(0, newName.value.replace(/(.)\.\w+$/, "$1").length);
+
+document.querySelector("[data-continue] form, form[data-continue]")?.submit();

@@ -6,6 +6,7 @@
 
 #include "common/base/attr.h"
 
+struct buf;
 struct console;
 struct json;
 struct visit;
@@ -89,6 +90,25 @@ void route_tags(struct visit *visit);
 /* POST /share shows a link to it that works for `seconds`. */
 void route_share(struct visit *visit);
 
+/* --- objects/streams.c --- */
+
+/* GET /download?key= sends an object, or its `version`, as an attachment. */
+void route_download(struct visit *visit);
+/* GET /preview?key= sends an object for an element of its page. If `etag` is given and the object
+ * has another, it responds with 412, because a player asks for ranges without a condition. */
+void route_preview(struct visit *visit);
+/* GET /events?prefix= forwards the master's ?watch stream. */
+void route_events(struct visit *visit);
+
+/* --- objects/renames.c --- */
+
+/* GET /rename?key= and GET /rename?prefix= show the form. */
+void route_ask_new_name(struct visit *visit);
+/* POST /rename gives the object or the folder the new `name`. If that is taken, it asks first,
+ * unless `replace` has the other object's ETag, or `merge` is given for a folder. A large folder
+ * takes several requests, and each responds with a page that continues at `start`. */
+void route_rename(struct visit *visit);
+
 /* --- objects/version_routes.c --- */
 
 /* GET /versions?key=&start= shows one page of an object's versions. */
@@ -111,7 +131,10 @@ void route_restore_folder(struct visit *visit);
 
 /* POST /upload?key=&size=[&replace] begins an upload, and responds with 202 and the upload's ID. If
  * the key exists, it responds with 412 unless `replace` is given, or with 409 if the master does
- * not overwrite. An empty object is stored at once, with the status 201. */
+ * not overwrite. An empty object is stored at once, with the status 201.
+ *
+ * If the browser chooses the `id` itself, it can repeat any request whose response was lost. The
+ * status 503 means that a later attempt may succeed. */
 void edit_begin_upload(struct visit *visit);
 /* PUT /upload?id=&offset= adds the next piece. It responds with 202 if more must follow, and with
  * 201 when the object is stored. It can also fail in the same ways as the POST. */
@@ -143,11 +166,17 @@ bool sign_in_find(struct visit *visit) MUST_CHECK;
  * Renders a page and returns false if the request must not continue. */
 bool sign_in_confirm(struct visit *visit) MUST_CHECK;
 
+/* Appends the path and query of the page that the user has asked for before signing in, if any. */
+void sign_in_requested_page(const struct visit *visit, struct buf *next);
+/* Returns `next` if it is a page of this console, and otherwise the user's first page. */
+const char *sign_in_destination(const char *next, bool is_admin);
+
 /* Renders the sign-in page. `problem` may be NULL. */
 void sign_in_ask(struct visit *visit, int status, const char *problem);
 /* Stores visit->login, and sets its cookie. On failure, it renders a page and returns false. */
 bool sign_in_add(struct visit *visit) MUST_CHECK;
-/* Returns the SHA256_HEX characters of the cookie "PREFIX-PORT", or NULL. They have no NUL. */
+/* Returns the SHA256_HEX characters of the cookie "PREFIX-PORT", or NULL. They have no NUL, and
+ * may be followed by a '.' and more text. */
 const char *sign_in_cookie(const struct visit *visit, const char *prefix);
 
 /* --- sign_on.c --- */

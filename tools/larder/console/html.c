@@ -6,6 +6,7 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdarg.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
@@ -103,8 +104,17 @@ static void add_date(struct buf *out, uint64_t ms)
     char text[40];
     struct tm parts;
     time_t seconds = (time_t)(ms / 1000);
-    if (ms && localtime_r(&seconds, &parts))
-        buf_add(out, text, strftime(text, sizeof text, "<time>%Y-%m-%d %H:%M</time>", &parts));
+    if (!ms || !localtime_r(&seconds, &parts))
+        return;
+
+    /* Show the zone as an offset, because abbreviations such as IST are ambiguous. */
+    long minutes = labs(parts.tm_gmtoff) / 60;
+    buf_add(out, text, strftime(text, sizeof text, "<time>%Y-%m-%d %H:%M ", &parts));
+    if (minutes)
+        buf_addf(out, "%c%02ld:%02ld", parts.tm_gmtoff < 0 ? '-' : '+', minutes / 60, minutes % 60);
+    else
+        buf_adds(out, "UTC");
+    buf_adds(out, "</time>");
 }
 
 void html(struct buf *out, const char *markup, ...)

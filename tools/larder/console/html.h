@@ -18,7 +18,7 @@ struct buf;
  *   $i  a uint64_t, as in 1234567
  *   $n  a uint64_t, as in 1,234,567
  *   $b  a uint64_t number of bytes, as in 1.2 MiB
- *   $d  a uint64_t Unix time in milliseconds, shown in local time
+ *   $d  a uint64_t Unix time in milliseconds, shown in local time with its zone
  *
  * $p takes no argument. It appends a plural "s" unless the previous number was 1.
  */

@@ -26,6 +26,8 @@ static void begin_document(struct page *page, const char *title, const char *nex
          title);
     if (next_url)
         html(&page->out, "<meta http-equiv=refresh content='0;url=$t'>", next_url);
+    if (page->has_filter)
+        html(&page->out, "<a id=skip class=button href=#search>Skip to the filter</a>");
     html(&page->out, "<header><b><img src=/icon.svg alt=''>larder</b>");
 }
 
@@ -69,7 +71,7 @@ void page_begin(struct page *page, const char *title)
         html(out, "<p id=problem class=bad role=alert>$s</p>", page->problem);
 }
 
-void page_sign_in(struct page *page, const char *problem, bool offers_sign_on)
+void page_sign_in(struct page *page, const char *problem, const char *next, bool offers_sign_on)
 {
     begin_document(page, "Sign in", NULL);
     html(&page->out, "</header>\n<main data-refresh=0>"
@@ -80,12 +82,17 @@ void page_sign_in(struct page *page, const char *problem, bool offers_sign_on)
          "<label>Access key<input name=access-key autocomplete=username autocapitalize=none "
          "spellcheck=false required autofocus></label>"
          "<label>Secret key<input name=secret-key type=password autocomplete=current-password "
-         "required></label><button class='primary busy'>Sign in</button>");
+         "required></label><button class='primary busy'>Sign in</button>"
+         "<input type=hidden name=next value='$t'>",
+         next);
 
     /* The second button has its own form, so that it does not send the fields above. */
     if (offers_sign_on)
-        html(&page->out, "<button id=sign-on form=sign-on-form>Sign in with single sign-on</button>"
-                         "</form><form id=sign-on-form method=post action=/sign-in/start>");
+        html(&page->out,
+             "<button id=sign-on form=sign-on-form>Sign in with single sign-on</button>"
+             "</form><form id=sign-on-form method=post action=/sign-in/start>"
+             "<input type=hidden name=next value='$t'>",
+             next);
     html(&page->out, "</form></main>\n");
 }
 

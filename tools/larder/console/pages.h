@@ -15,6 +15,7 @@
 #include "tools/larder/api/buckets/settings.h"
 #include "tools/larder/api/object_properties.h"
 #include "tools/larder/console/objects/folder_list.h"
+#include "tools/larder/console/objects/preview.h"
 #include "tools/larder/console/objects/selection.h"
 #include "tools/larder/console/store.h"
 
@@ -48,6 +49,7 @@ struct page {
     /* The query of the search to which a deletion returns, with its '?'. It is empty if there is no
      * search. Links and forms pass it on in the parameter "back". */
     char back[BACK_SIZE];
+    bool has_filter;                        /* The page begins with a link to its filter. */
     bool has_signed_on;                     /* The user has come through single sign-on. */
     bool hides_overview, hides_access_keys; /* The user lacks the permission for them. */
 };
@@ -82,8 +84,9 @@ void page_add_selection(struct page *page, const char *action, const char *folde
 
 void page_overview(struct page *page, const struct survey *survey);
 void page_error(struct page *page, const char *title, const char *text);
-/* `problem` says why the user is asked to sign in again, and may be NULL. */
-void page_sign_in(struct page *page, const char *problem, bool offers_sign_on);
+/* `problem` says why the user is asked to sign in again, and may be NULL. `next` is the page to
+ * show afterwards, or "". */
+void page_sign_in(struct page *page, const char *problem, const char *next, bool offers_sign_on);
 /* Renders a page from which the browser continues to `url` at once, during a single sign-on. */
 void page_forward(struct page *page, const char *url);
 
@@ -167,19 +170,11 @@ struct object_page {
     enum bucket_versioning versioning;
     uint64_t size, time_ms;
     char md5[MD5_HEX + 1];
-    struct buf type;
+    struct buf type, etag;
     struct buf headers; /* The names and values of stored headers, each followed by a NUL. */
     struct object_properties properties;
     const struct tag_form *typed; /* Tags that could not be saved, or NULL. */
-    enum {
-        PREVIEW_NONE,
-        PREVIEW_EMPTY,
-        PREVIEW_ENCRYPTED,
-        PREVIEW_TOO_LARGE,
-        PREVIEW_FAILED,
-        PREVIEW_IMAGE,
-        PREVIEW_TEXT
-    } preview;
+    enum preview_kind preview;
     struct buf text;
 };
 

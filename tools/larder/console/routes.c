@@ -3,9 +3,6 @@
  *
  *   GET  /                      shows the overview
  *   GET  /keys?prefix=&start=   shows one page of a folder, or of a search (folder_list.h)
- *   GET  /download?key=         sends an object, or its &version=, as an attachment
- *   GET  /preview?key=          sends an image for an object's page
- *   GET  /events?prefix=        forwards the master's ?watch stream
  *   POST /repair, /scrub, ...   performs an action and redirects to the overview
  *   POST /sign-in, /sign-out    begin and end a login (sign_in.c)
  *   POST /sign-in/start         begins a single sign-on (sign_on.c)
@@ -19,19 +16,14 @@
  */
 #include "tools/larder/console/routes.h"
 
-#include <stdlib.h>
 #include <string.h>
 
-#include "common/format/objects/key.h"
 #include "common/format/placement/placement.h"
-#include "common/http/client/http_client.h"
 #include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/disk_checks.h"
-#include "tools/larder/api/versions.h"
 #include "tools/larder/console/callback.h"
 #include "tools/larder/console/handlers.h"
-#include "tools/larder/console/objects/preview.h"
 #include "tools/larder/console/traffic_section.h"
 #include "tools/larder/console/visit.h"
 
@@ -58,7 +50,7 @@ static const char *const notices[][2] = {
     {"settings", "The settings were saved."},  {"tags", "The tags were saved."},
     {"folder", "The folder was created."},     {"policy", "The policy was saved."},
     {"no_policy", "The policy was removed."},  {"group", "The group was saved."},
-    {"no_group", "The group was removed."}};
+    {"no_group", "The group was removed."},    {"rename", "Renamed."}};
 
 /* --- Pages --- */
 
@@ -99,108 +91,6 @@ static void show_traffic(struct visit *visit)
     else
         page_traffic(&visit->page, &survey);
     survey_free(&survey);
-}
-
-/* --- Streams --- */
-
-/*
- * Passes a piece of the master's response on to the browser, and returns false to end the transfer.
- * The body of an error response is discarded.
- */
-static bool forward_chunk(void *arg, const char *data, size_t len)
-{
-    struct visit *visit = arg;
-    if (!visit_is_signed_in(visit))
-        return false; /* A stream ends with its login. */
-
-    visit->streaming = client_status(visit->session.client) == 200;
-    if (!visit->streaming)
-        return true;
-    return web_send(visit->request, data, len);
-}
-
-/* Streams the master's response for visit->path to the browser, at the browser's pace. `count`
- * tracks the streams of this kind. `header` is an extra request header, or NULL. */
-static void stream(struct visit *visit, atomic_uint *count, const char *header, const char *doing)
-{
-    struct session *session = &visit->session;
-    const char *fields[] = {header, NULL};
-    const struct http_call_spec spec = {.method = "GET",
-                                        .headers = fields,
-                                        .write = forward_chunk,
-                                        .arg = visit,
-                                        .stall_ms = STREAM_STALL_MS};
-    if (!visit_begin_stream(visit, count))
-        return;
-
-    enum status st = client_send(session->client, &spec, visit->path.data);
-    session->status = st ? 0 : client_status(session->client);
-    if (!visit->streaming && session->status != 200) {
-        client_why(session->client, st, &session->why);
-        visit_fail(visit, doing);
-    }
-    atomic_fetch_sub(count, 1);
-}
-
-/* Sends an object as an attachment. It first asks the master for the object's length and ETag with
- * a HEAD request. The GET that follows has If-Match, so it returns the same version. The object's
- * stored headers are not forwarded.
- *
- * A preview has the type of an image. An <img> element ignores that it is an attachment and in a
- * sandbox, but each of the two keeps an SVG file's scripts from running if the user opens its URL.
- */
-static void send_object(struct visit *visit, bool is_preview)
-{
-    struct web_request *request = visit->request;
-    struct client *client = visit->session.client;
-    SCOPED_BUF condition = BUF_INIT;
-    struct version_id version;
-    char query[VERSIONS_QUERY];
-
-    if (!visit_parse_version(visit, "version", &version) ||
-        !visit_parse_key(visit, "key", version.kind ? versions_query(version, query) : "?relay"))
-        return;
-
-    bool found = store_request(&visit->session, "HEAD", visit->path.data, NULL);
-    if (!found || !client_header(client, "Content-Length")) {
-        visit_fail(visit, "read the object");
-        return;
-    }
-
-    const char *name = strrchr(visit->key, '/') + 1;
-    request->length = strtoll(client_header(client, "Content-Length"), NULL, 10);
-    request->type = is_preview
-                        ? preview_image_type(visit->key, client_header(client, "Content-Type"))
-                        : "application/octet-stream";
-    if (!request->type) {
-        visit_refuse(visit, 415, "No preview", "This object is not an image.");
-        return;
-    }
-
-    request->sandboxed = is_preview;
-    buf_adds(&request->disposition, *name ? "attachment; filename*=UTF-8''" : "attachment");
-    key_encode(&request->disposition, name, strlen(name));
-
-    if (client_header(client, "ETag"))
-        buf_addf(&condition, "If-Match: %s", client_header(client, "ETag"));
-    stream(visit, &visit->console->downloads, condition.data, "read the object");
-}
-
-static void download(struct visit *visit)
-{
-    send_object(visit, false);
-}
-
-static void preview(struct visit *visit)
-{
-    send_object(visit, true);
-}
-
-static void watch(struct visit *visit)
-{
-    visit->request->type = "text/event-stream";
-    if (visit_parse_key(visit, "prefix", "?watch"))
-        stream(visit, &visit->console->watches, NULL, "watch the objects");
 }
 
 /* --- Actions --- */
@@ -259,12 +149,14 @@ static const struct {
     {HTTP_POST, TAB_OBJECTS, "/keys", route_filter_folder},
     {HTTP_GET, TAB_OBJECTS, "/new-folder", route_name_folder},
     {HTTP_POST, TAB_OBJECTS, "/new-folder", route_create_folder},
-    {HTTP_GET, TAB_OBJECTS, "/events", watch},
-    {HTTP_GET, TAB_OBJECTS, "/download", download},
+    {HTTP_GET, TAB_OBJECTS, "/events", route_events},
+    {HTTP_GET, TAB_OBJECTS, "/download", route_download},
     {HTTP_GET, TAB_OBJECTS, "/zip", route_zip_folder},
     {HTTP_POST, TAB_OBJECTS, "/zip", route_zip_selected},
-    {HTTP_GET, TAB_OBJECTS, "/preview", preview},
+    {HTTP_GET, TAB_OBJECTS, "/preview", route_preview},
     {HTTP_GET, TAB_OBJECTS, "/object", route_object},
+    {HTTP_GET, TAB_OBJECTS, "/rename", route_ask_new_name},
+    {HTTP_POST, TAB_OBJECTS, "/rename", route_rename},
     {HTTP_POST, TAB_OBJECTS, "/tags", route_tags},
     {HTTP_POST, TAB_OBJECTS, "/share", route_share},
     {HTTP_POST, TAB_OBJECTS, "/upload", edit_begin_upload},
@@ -385,6 +277,9 @@ void routes_respond(void *arg, struct web_request *request)
 
     if (visit.page.out.len || !buf_ok(&visit.page.out)) {
         buf_free(&request->disposition);
+        buf_free(&request->etag);
+        buf_free(&request->content_range);
+        request->policy = WEB_PAGE;
         request->type = "text/html; charset=utf-8";
     }
     request->body = visit.page.out;

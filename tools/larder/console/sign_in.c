@@ -19,7 +19,7 @@
 
 #define COOKIE_NAME "larder-console"
 
-enum { FORM_MAX = 8192 };
+enum { FORM_MAX = 8192, NEXT_SIZE = 4096 };
 
 static void set_cookie(struct visit *visit, const char *id, unsigned seconds)
 {
@@ -38,14 +38,59 @@ const char *sign_in_cookie(const struct visit *visit, const char *prefix)
     if (!found || strstr(found + 1, name))
         return NULL;
     found += strlen(name);
-    return strcspn(found, "; ") == SHA256_HEX ? found : NULL;
+    return strcspn(found, ".; ") == SHA256_HEX ? found : NULL;
+}
+
+/* Returns whether `target` has the form /NAME or /NAME?QUERY, which cannot lead to another site. */
+static bool is_own_page(const char *target)
+{
+    if (*target != '/')
+        return false;
+    for (const char *at = target; *at; at++)
+        if (!isgraph((unsigned char)*at))
+            return false;
+
+    size_t len = strcspn(target + 1, "?");
+    return len && strspn(target + 1, "abcdefghijklmnopqrstuvwxyz-") == len;
+}
+
+const char *sign_in_destination(const char *next, bool is_admin)
+{
+    if (is_own_page(next))
+        return next;
+    return is_admin ? "/" : "/keys";
+}
+
+void sign_in_requested_page(const struct visit *visit, struct buf *next)
+{
+    const struct web_request *request = visit->request;
+    const char *path = buf_text(&request->path);
+    char target[NEXT_SIZE];
+
+    /* Replace a download with its page, because it would leave the sign-in form on the screen. */
+    if (strcmp(path, "/download") == 0 || strcmp(path, "/preview") == 0)
+        path = "/object";
+    else if (strcmp(path, "/zip") == 0)
+        path = "/keys";
+
+    bool fits;
+    if (request->method == HTTP_GET)
+        fits = snprintf(target, sizeof target, "%s%s%s", path, request->form.len ? "?" : "",
+                        buf_text(&request->form)) < NEXT_SIZE;
+    else
+        fits = visit_parameter(visit, "next", target, sizeof target);
+    if (fits && is_own_page(target))
+        buf_adds(next, target);
 }
 
 void sign_in_ask(struct visit *visit, int status, const char *problem)
 {
+    SCOPED_BUF next = BUF_INIT;
+    sign_in_requested_page(visit, &next);
+
     visit->request->status = status;
     visit->page.user = NULL;
-    page_sign_in(&visit->page, problem, visit->console->offers_sign_on);
+    page_sign_in(&visit->page, problem, buf_text(&next), visit->console->offers_sign_on);
 }
 
 bool sign_in_find(struct visit *visit)
@@ -172,7 +217,9 @@ static void try_key(struct visit *visit)
     } else if (!valid) {
         sign_in_ask(visit, 403, "The access key or the secret key is wrong.");
     } else if (sign_in_add(visit)) {
-        visit_redirect(visit, visit->page.hides_overview ? "/keys" : "/");
+        SCOPED_BUF next = BUF_INIT;
+        sign_in_requested_page(visit, &next);
+        visit_redirect(visit, sign_in_destination(buf_text(&next), !visit->page.hides_overview));
     }
 }
 

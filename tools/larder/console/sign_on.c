@@ -47,7 +47,8 @@ enum {
     OFFER_CACHE_MS = 5 * 1000, /* The page then uses the result for this long. */
     BEGIN_MS = 10 * 1000,
     REDEEM_MS = 60 * 1000, /* The master may have to send several requests to the issuer. */
-    CODE_SIZE = 8192
+    CODE_SIZE = 8192,
+    COOKIE_SIZE = 4000 /* Browsers drop a cookie that exceeds 4 KiB with its name. */
 };
 
 /* The cookie contains these bytes in hex. */
@@ -220,10 +221,22 @@ static bool put_challenge(struct buf *url, const char *verifier)
     return buf_ok(url);
 }
 
+/* Appends a '.' and the requested page to the flow's cookie, if there is such a page and it fits.
+ */
+static void keep_requested_page(const struct visit *visit, char cookie[COOKIE_SIZE])
+{
+    SCOPED_BUF next = BUF_INIT, encoded = BUF_INIT;
+    sign_in_requested_page(visit, &next);
+    buf_addc(&encoded, '.');
+    key_encode(&encoded, buf_text(&next), next.len);
+    if (next.len && buf_ok(&encoded) && encoded.len < COOKIE_SIZE - SHA256_HEX)
+        memcpy(cookie + SHA256_HEX, encoded.data, encoded.len + 1);
+}
+
 static bool forward_to_issuer(struct visit *visit, struct flow *flow)
 {
     SCOPED_BUF url = BUF_INIT;
-    char cookie[SHA256_HEX + 1];
+    char cookie[COOKIE_SIZE];
 
     visit->request->secure = flow->callback.secure;
     flow->cookie =
@@ -243,6 +256,7 @@ static bool forward_to_issuer(struct visit *visit, struct flow *flow)
         return false;
 
     crypto_hex((const unsigned char *)&flow->cookie, cookie);
+    keep_requested_page(visit, cookie);
     set_flow_cookie(visit, flow, cookie, FLOW_SECONDS);
     page_forward(&visit->page, url.data);
     return true;
@@ -365,6 +379,16 @@ static bool redeem(struct visit *visit, const struct flow *flow, const char *cod
     return ok;
 }
 
+static void forward_to_requested_page(struct visit *visit, bool is_admin)
+{
+    const char *cookie = sign_in_cookie(visit, FLOW_COOKIE);
+    const char *encoded = cookie && cookie[SHA256_HEX] == '.' ? cookie + SHA256_HEX + 1 : "";
+    char next[COOKIE_SIZE];
+    long len = key_decode(next, sizeof next - 1, encoded, strcspn(encoded, "; "));
+    next[len > 0 ? len : 0] = 0;
+    page_forward(&visit->page, sign_in_destination(next, is_admin));
+}
+
 /* Begins the login, after the master has said whose temporary access key it is. */
 static void admit(struct visit *visit)
 {
@@ -383,7 +407,7 @@ static void admit(struct visit *visit)
         if (sign_in_add(visit)) {
             if (has_prompt_cookie(visit))
                 set_prompt_cookie(visit, 0);
-            page_forward(&visit->page, may.admin ? "/" : "/keys");
+            forward_to_requested_page(visit, may.admin);
         }
     }
 

@@ -2,7 +2,11 @@
 // script creates are outside <main>, because console.js replaces the contents of <main>.
 const target = () => document.getElementById("upload");
 const PIECE = 1024 * 1024; // The console accepts no larger request body.
+const REQUEST_MS = 150_000; // The console accepts no slower piece.
+const PATIENCE_MS = 300_000; // Requests are repeated for this long, or while the browser is offline.
+const RESTARTS = 5; // A file is sent again this often if the console has given up its upload.
 const queue = [];
+let failures = []; // The items in the panel that the user can retry.
 let panel;
 let batch; // The counts and choices of the uploads in progress, or undefined if there are none.
 
@@ -22,15 +26,46 @@ function showSummary() {
   if (queue.length) parts.push(`${queue.length} to go`);
   panel.querySelector("p").textContent = parts.join(", ");
   panel.querySelector("button").textContent = queue.length ? "Cancel" : "Close";
+  panel.querySelector("#retry").hidden = queue.length > 0 || !failures.length;
 }
 
-// Sends one request to /upload. The status of the result is 0 if there is no response.
-async function send(method, query, item, body) {
+// Sends one request to /upload. The status of the result is 0 if the console has not responded.
+async function sendOnce(method, query, item, body) {
   try {
-    const response = await fetch(`/upload?${query}`, {method, body, headers: {"Larder-Token": item.token}});
-    return {status: response.status, text: await response.text()};
+    const response = await fetch(`/upload?${query}`,
+      {method, body, headers: {"Larder-Token": item.token}, signal: AbortSignal.timeout(REQUEST_MS)});
+    const isProxyError = response.status >= 502 && !response.headers.has("Larder-Console");
+    return {status: isProxyError ? 0 : response.status, text: await response.text()};
   } catch {
     return {status: 0};
+  }
+}
+
+// Shows why the upload is waiting, and waits for some seconds or until the user cancels.
+async function pause(item, response, seconds) {
+  showResult(item, "care", reason(response));
+  panel.querySelector("p").textContent = `Trying again, ${queue.length} to go`;
+  for (let i = 0; i < seconds && !batch.canceled; i++)
+    await new Promise(resolve => setTimeout(resolve, 1000));
+}
+
+// Repeats a request while it fails temporarily. The patience belongs to the batch, so that the remaining
+// files do not each wait for it again.
+async function send(method, query, item, body) {
+  let refusal;
+  for (let tries = 1; ; tries++) {
+    const response = await sendOnce(method, query, item, body);
+    if (response.status && response.status !== 503) {
+      batch.failingSince = undefined;
+      // If the store's refusal has ended the upload, that refusal has the reason.
+      return response.status === 404 && refusal ? {...refusal, status: 404} : response;
+    }
+
+    if (response.status) refusal = response;
+    if (!batch.failingSince || !navigator.onLine) batch.failingSince = Date.now();
+    if (batch.canceled || Date.now() - batch.failingSince > PATIENCE_MS) return response;
+    await pause(item, response, Math.min(tries, 3));
+    if (batch.canceled) return response;
   }
 }
 
@@ -39,30 +74,51 @@ function abandon() {
   if (batch?.open) navigator.sendBeacon("/cancel-upload", new URLSearchParams(batch.open));
 }
 
+function showProgress(item, value) {
+  item.row.lastChild.replaceWith(element("progress", {className: "busy", ariaLabel: "Progress", value}));
+  showSummary();
+}
+
+function randomId() {
+  const bytes = crypto.getRandomValues(new Uint8Array(32));
+  return Array.from(bytes, byte => byte.toString(16).padStart(2, "0")).join("");
+}
+
 // Begins an upload, sends the file piece by piece, and returns the last response. Canceling takes
-// effect between pieces, so that a file that is reported as canceled has not been stored.
-async function transfer(item, replace) {
-  const {file, token} = item;
-  const bar = element("progress", {className: "busy", ariaLabel: "Progress", value: 0});
-  item.row.lastChild.replaceWith(bar);
-  const query = `key=${item.key}&size=${file.size}${replace ? "&replace" : ""}`;
-  let response = await send("POST", query, item, new Blob([], {type: file.type}));
-  if (response.status !== 202) return response;
-  const id = response.text;
+// effect between requests, so that a file that is reported as canceled has not been stored.
+async function transferOnce(item, replace) {
+  const {file, token} = item, id = randomId();
+  const query = `key=${item.key}&id=${id}&size=${file.size}${replace ? "&replace" : ""}`;
   batch.open = {id, token};
-  for (let offset = 0; response.status === 202 && !batch.canceled; offset += PIECE) {
-    bar.value = offset / file.size;
-    const piece = file.slice(offset, offset + PIECE);
-    response = await send("PUT", `id=${id}&offset=${offset}`, item, piece);
+  showProgress(item, 0);
+  let response = await send("POST", query, item, new Blob([], {type: file.type}));
+
+  let offset = 0;
+  for (; response.status === 202 && !batch.canceled; offset += PIECE) {
+    showProgress(item, offset / file.size);
+    // Read the piece first, because fetch() reports an unreadable file like a lost connection.
+    const piece = await file.slice(offset, offset + PIECE).arrayBuffer().catch(() => null);
+    response = piece ? await send("PUT", `id=${id}&offset=${offset}`, item, new Blob([piece]))
+      : {isUnreadable: true};
   }
+
   if (response.status !== 201) abandon();
   batch.open = undefined;
-  return response;
+  return {...response, mayBeStored: offset >= file.size && [0, 503].includes(response.status)};
+}
+
+async function transfer(item, replace) {
+  for (let restarts = 0; ; restarts++) {
+    const response = await transferOnce(item, replace);
+    if (response.status !== 404 || restarts === RESTARTS) return response;
+    await pause(item, response, 2 ** restarts);
+    if (batch.canceled) return response;
+  }
 }
 
 function reason(response) {
-  if (!response.status)
-    return "The connection to the console was lost, or the file could not be read. Try again.";
+  if (response.isUnreadable) return "The browser could not read the file. If it has changed, choose it again.";
+  if (!response.status) return "The connection to the console was lost.";
   const page = new DOMParser().parseFromString(response.text, "text/html");
   return page.querySelector("#verdict p, .problem")?.textContent ??
     (response.status === 401 ? "You are no longer signed in." : `HTTP status ${response.status}.`);
@@ -97,6 +153,7 @@ async function upload(item) {
     response = await transfer(item, true);
   }
   if (response.status === 201) return ["uploaded", "good", "Uploaded"];
+  if (response.mayBeStored) return ["failed", "bad", reason(response) + " The file may have been stored."];
   if (batch.canceled) return ["canceled", "plain", "Canceled"];
   return ["failed", "bad", reason(response)];
 }
@@ -111,10 +168,19 @@ async function work() {
     batch.counts[outcome]++;
     showResult(item, tone, text);
     if (outcome === "failed") item.row.parentNode.prepend(item.row);
+    if (outcome === "failed") failures.push(item);
     queue.shift();
   }
   showSummary();
   batch = undefined;
+}
+
+function retry() {
+  for (const item of failures.splice(0)) {
+    showResult(item, "plain", "Waiting");
+    queue.push(item);
+  }
+  work();
 }
 
 function cancelOrClose() {
@@ -127,9 +193,11 @@ function enqueue(files, {folder, token}) {
   if (!files.length) return;
   if (!batch) {
     panel?.remove();
+    failures = [];
     panel = element("section", {id: "uploads", className: "card"},
       element("div", {className: "work"}, element("h3", {}, "Uploads"), element("p", {role: "status"}),
-        element("button", {onclick: cancelOrClose})),
+        element("button", {onclick: cancelOrClose}),
+        element("button", {id: "retry", onclick: retry}, "Retry")),
       element("ul"));
     document.body.append(panel);
   }

@@ -27,6 +27,16 @@ void visit_refuse_with(struct visit *visit, int status, const char *title, struc
     visit_refuse(visit, status, title, visit_sentence(why));
 }
 
+/* Returns the status with which to report that the session's last request has failed. */
+static int failure_status(const struct visit *visit)
+{
+    int status = visit->session.status;
+    bool is_temporary = !status || status == 409 || status == 503;
+    if (is_temporary && strcmp(buf_text(&visit->request->path), "/upload") == 0)
+        return 503; /* upload.js then tries again. */
+    return status == 404 ? 404 : 502;
+}
+
 void visit_fail(struct visit *visit, const char *doing)
 {
     SCOPED_BUF text = BUF_INIT;
@@ -48,7 +58,7 @@ void visit_fail(struct visit *visit, const char *doing)
             buf_adds(&text, " Run 'larder console --credentials FILE' with an access key that "
                             "permits this.");
     }
-    visit_refuse(visit, status == 404 ? 404 : 502, title, buf_text(&text));
+    visit_refuse(visit, failure_status(visit), title, buf_text(&text));
 }
 
 void visit_fail_with(struct visit *visit, const char *doing, const struct buf *why)

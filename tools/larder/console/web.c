@@ -53,9 +53,18 @@ struct web {
 
 /* --- Responses --- */
 
+static const char *const policies[] = {
+    [WEB_PAGE] = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
+                 "media-src 'self'; object-src 'self'; frame-src 'self'; connect-src 'self'; "
+                 "form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
+    [WEB_SANDBOX] = "sandbox; default-src 'none'; frame-ancestors 'none'",
+    [WEB_PDF] =
+        "default-src 'none'; object-src 'self'; form-action 'none'; frame-ancestors 'self'"};
+
 static void refuse(struct connection *connection, int status, const char *text)
 {
     connection_add_header(connection, "Content-Type", "text/plain");
+    connection_add_header(connection, "Content-Security-Policy", policies[WEB_PAGE]);
     connection_end(connection, status, text, strlen(text));
 }
 
@@ -73,8 +82,10 @@ static void add_headers(struct exchange *exchange, int64_t length)
     connection_add_header(connection, "Content-Length", length < 0 ? NULL : digits);
     connection_add_header(connection, "Content-Type", request->type);
     connection_add_header(connection, "Content-Disposition", request->disposition.data);
-    if (request->sandboxed)
-        connection_add_header(connection, "Content-Security-Policy", "sandbox; default-src 'none'");
+    connection_add_header(connection, "Content-Security-Policy", policies[request->policy]);
+    connection_add_header(connection, "ETag", request->etag.data);
+    connection_add_header(connection, "Accept-Ranges", request->etag.len ? "bytes" : NULL);
+    connection_add_header(connection, "Content-Range", request->content_range.data);
     connection_add_header(connection, "Location", request->location.data);
     connection_add_header(connection, "Set-Cookie", request->cookie.data);
     connection_add_header(connection, "Set-Cookie", request->flow_cookie.data);
@@ -168,7 +179,12 @@ static void exchange_free(struct exchange *exchange)
     buf_free(&request->cookies);
     buf_free(&request->content_type);
     buf_free(&request->token);
+    buf_free(&request->range);
+    buf_free(&request->if_range);
+    buf_free(&request->if_match);
     buf_free(&request->peer);
+    buf_free(&request->etag);
+    buf_free(&request->content_range);
     buf_free(&request->location);
     buf_free(&request->disposition);
     buf_free(&request->cookie);
@@ -281,6 +297,9 @@ static bool copy_request(struct web_request *request, struct connection *connect
     buf_adds(&request->cookies, connection_header(connection, "Cookie"));
     buf_add(&request->content_type, type, strcspn(type, "\r\n"));
     buf_adds(&request->token, connection_header(connection, HEADER_TOKEN));
+    buf_adds(&request->range, connection_header(connection, "Range"));
+    buf_adds(&request->if_range, connection_header(connection, "If-Range"));
+    buf_adds(&request->if_match, connection_header(connection, "If-Match"));
     connection_add_peer(connection, &request->peer);
 
     connection_take_body(connection, &request->content);
@@ -292,7 +311,8 @@ static bool copy_request(struct web_request *request, struct connection *connect
 
     return buf_ok(&request->path) && buf_ok(&request->form) && buf_ok(&request->cookies) &&
            buf_ok(&request->content_type) && buf_ok(&request->token) && buf_ok(&request->peer) &&
-           buf_ok(&request->content) && buf_ok(&request->host);
+           buf_ok(&request->content) && buf_ok(&request->host) && buf_ok(&request->range) &&
+           buf_ok(&request->if_range) && buf_ok(&request->if_match);
 }
 
 static void begin_exchange(struct web *web, struct connection *connection)
@@ -330,11 +350,6 @@ static void arrived(void *arg, struct connection *connection)
     connection_add_header(connection, "Cache-Control", "no-store");
     connection_add_header(connection, "X-Content-Type-Options", "nosniff");
     connection_add_header(connection, "Cross-Origin-Resource-Policy", "same-origin");
-    connection_add_header(
-        connection, "Content-Security-Policy",
-        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
-        "connect-src 'self'; form-action 'self'; base-uri 'none'; "
-        "frame-ancestors 'none'");
 
     /* An unknown host name could be a DNS rebinding attack. The port is ignored, because a tunnel
      * or a proxy may use a different one. */

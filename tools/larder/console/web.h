@@ -20,6 +20,13 @@ enum { WEB_THREADS = 110 }; /* The limit on concurrent handlers. Further request
 struct option_list;
 struct web;
 
+/* What a browser may do with a response. This selects the Content-Security-Policy. */
+enum web_policy {
+    WEB_PAGE,    /* It may use the console's own scripts, styles and previews. */
+    WEB_SANDBOX, /* If it is opened as a page, it gets no origin and no scripts. */
+    WEB_PDF      /* The console's pages may embed it. It gets no scripts. */
+};
+
 struct web_request {
     enum http_method method; /* HTTP_GET, which includes HEAD, or HTTP_POST or HTTP_PUT. */
     struct buf path;
@@ -27,13 +34,15 @@ struct web_request {
     struct buf content; /* The body of a PUT. */
     /* The Host, Cookie, Content-Type and Larder-Token headers. */
     struct buf host, cookies, content_type, token;
-    struct buf peer; /* The browser's "ADDRESS:PORT". */
-    bool secure;     /* The browser uses TLS, either to this server or to a proxy. */
+    struct buf range, if_range, if_match; /* The headers with these names. */
+    struct buf peer;                      /* The browser's "ADDRESS:PORT". */
+    bool secure; /* The browser uses TLS, either to this server or to a proxy. */
     /* The handler sets the members below before its first call to web_send(). */
     int status;       /* The HTTP status, initially 200. */
     int64_t length;   /* The length of a streamed response, initially -1 for unknown. */
     const char *type; /* The Content-Type, as a static string. */
-    bool sandboxed;   /* If a browser opens the body as a page, it gets no origin and no scripts. */
+    enum web_policy policy;
+    struct buf etag, content_range; /* A response with an ETag also offers ranges. */
     /* The Location, Content-Disposition and three Set-Cookie headers, which are omitted if empty.
      */
     struct buf location, disposition, cookie, flow_cookie, prompt_cookie;

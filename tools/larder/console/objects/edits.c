@@ -1,4 +1,6 @@
 /* This file handles the console's requests that upload objects. */
+#include <string.h>
+
 #include "common/http/client/http_client.h"
 #include "common/protocol/headers.h"
 #include "tools/larder/api/client.h"
@@ -107,40 +109,71 @@ static void put_object(struct visit *visit, const struct permissions *may, struc
         visit_fail(visit, "upload the file");
 }
 
-/* Responds with the upload's ID, and then stores the pieces as other requests deliver them. The
- * result becomes the response to the last of those requests. */
-static void run_upload(struct visit *visit, const struct permissions *may, uint64_t size)
+/* Sets the response, except for UPLOAD_ENDED, which comes with its own. */
+static void respond(struct visit *visit, const char *id, enum upload_outcome outcome)
 {
     struct web_request *request = visit->request;
-    char id[SHA256_HEX + 1];
-    struct upload *upload = NULL;
-    if (login_random_token(id))
-        upload = upload_begin(visit->console->uploads, id, size);
+    if (outcome == UPLOAD_CONTINUES) {
+        request->status = 202;
+        request->type = "text/plain";
+        buf_adds(&request->body, id);
+        web_respond_early(request);
+    } else if (outcome == UPLOAD_STORED) {
+        request->status = 201;
+    } else if (outcome == UPLOAD_BUSY) {
+        visit_refuse(visit, 503, "The upload is busy", "The store is still writing the file.");
+    } else if (outcome == UPLOAD_UNKNOWN) {
+        visit_refuse(visit, 404, "The upload has ended",
+                     "The upload was canceled, or it paused for too long. Try again.");
+    } else if (outcome == UPLOAD_MISPLACED) {
+        visit_refuse(visit, 400, "Invalid piece",
+                     "This is not the next piece of the file. Upload the file again.");
+    }
+}
+
+/* Responds with the upload's ID, and then stores the pieces as other requests deliver them. The
+ * result becomes the response to the last of those requests. */
+static void run_upload(struct visit *visit, const struct permissions *may, const char *id,
+                       uint64_t size)
+{
+    struct web_request *request = visit->request;
+    struct upload *upload = upload_begin(visit->console->uploads, id, size);
     if (!upload) {
         visit_refuse(visit, 503, "Too many uploads",
                      "The console is busy with other uploads. Try again when one has ended.");
         return;
     }
 
-    if (size) {
-        request->status = 202;
-        request->type = "text/plain";
-        buf_adds(&request->body, id);
-        web_respond_early(request);
-    }
+    if (size)
+        respond(visit, id, UPLOAD_CONTINUES);
 
     put_object(visit, may, upload, size);
     upload_end(upload, request->status, &visit->page.out);
 }
 
+/* Reads the ID that the browser has chosen, or else chooses one. */
+static bool choose_id(const struct visit *visit, char id[SHA256_HEX + 1])
+{
+    if (!visit_has(visit, "id"))
+        return login_random_token(id);
+    return visit_parameter(visit, "id", id, SHA256_HEX + 1) && strlen(id) == SHA256_HEX;
+}
+
 void edit_begin_upload(struct visit *visit)
 {
-    struct permissions may = {0};
+    char id[SHA256_HEX + 1];
     uint64_t size;
-    if (!visit_number(visit, "size", &size))
-        visit_refuse(visit, 400, "Nothing was uploaded", "The size of the file is invalid.");
+    if (!visit_number(visit, "size", &size) || !choose_id(visit, id)) {
+        visit_refuse(visit, 400, "Nothing was uploaded", "The upload's size or ID is invalid.");
+        return;
+    }
+
+    struct permissions may = {0};
+    enum upload_outcome state = uploads_state(visit->console->uploads, id);
+    if (state != UPLOAD_UNKNOWN)
+        respond(visit, id, state);
     else if (check_upload(visit, &may))
-        run_upload(visit, &may, size);
+        run_upload(visit, &may, id, size);
     permissions_free(&may);
 }
 
@@ -153,15 +186,7 @@ void edit_continue_upload(struct visit *visit)
     if (visit_parameter(visit, "id", id, sizeof id) && visit_number(visit, "offset", &offset))
         outcome = uploads_feed(visit->console->uploads, id, offset, &request->content,
                                &request->status, &visit->page.out);
-
-    if (outcome == UPLOAD_CONTINUES)
-        request->status = 202;
-    else if (outcome == UPLOAD_UNKNOWN)
-        visit_refuse(visit, 404, "The upload has ended",
-                     "The upload was canceled, or it paused for too long. Try again.");
-    else if (outcome == UPLOAD_MISPLACED)
-        visit_refuse(visit, 400, "Invalid piece",
-                     "This is not the next piece of the file. Upload the file again.");
+    respond(visit, id, outcome);
 }
 
 void edit_cancel_upload(struct visit *visit)

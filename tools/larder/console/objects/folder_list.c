@@ -87,7 +87,8 @@ static bool is_wanted(const struct scan *scan, const struct folder_row *row)
     const char *name = row->key + scan->above;
     if (*scan->after.key && !precedes(&scan->after, row, &scan->view->order))
         return false;
-    return name_filter_matches(&scan->filter, name);
+    return name_filter_contains(&scan->filter, name) ||
+           name_filter_matches_glob(&scan->filter, name);
 }
 
 /* Adds the row of an object, or of a folder if `object` is NULL, if it belongs on the page. This

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "common/base/json.h"
-#include "tools/larder/api/search/name_filter.h"
 #include "tools/larder/console/html.h"
 #include "tools/larder/console/pages.h"
 
@@ -67,6 +66,9 @@ static void add_actions(struct page *page, const struct folder *folder, const ch
     html(out, "<p id=bucket-links>");
     if (folder->may.write && parent[1])
         html(out, "<a href='/new-folder?prefix=$u'>New folder</a> ", parent);
+    bool is_subfolder = parent[1] && strchr(parent + 1, '/')[1];
+    if (folder->may.write && offers_zip(folder) && is_subfolder)
+        html(out, "<a href='/rename?prefix=$u'>Rename folder</a> ", parent);
     if (offers_zip(folder) && parent[1])
         html(out, "<a href='/zip?prefix=$u'>Download folder</a> ", parent);
     if (folder->may.list && page_may_have_versions(folder->versioning))
@@ -153,14 +155,16 @@ static void add_heading(struct buf *out, const struct folder_view *view, enum fo
 }
 
 /* Appends the filter's form. The form uses POST so that the prefix can stay in its URL, because a
- * field cannot carry every byte that a prefix may have. */
+ * field cannot carry every byte that a prefix may have. The fragment returns the focus to the
+ * field. */
 static void add_filter(struct page *page, const struct folder_view *view)
 {
     html(&page->out,
-         "<form id=filter method=post action='/keys?prefix=$u&amp;sort=$t'>"
-         "<input type=hidden name=token value=$t><input type=search name=filter value='$t' "
+         "<form id=filter method=post action='/keys?prefix=$u&amp;sort=$t#search'>"
+         "<input type=hidden name=token value=$t><input id=search type=search name=filter "
+         "value='$t' "
          "placeholder='Filter this folder' aria-label='Filter this folder' "
-         "autocapitalize=none>",
+         "aria-keyshortcuts=/ autocapitalize=none>",
          view->prefix, folder_order_name(view->order), page->token, view->filter);
     page_add_checkbox(&page->out, "subfolders", "1", "Include subfolders", view->subfolders);
     html(&page->out, "<button>Filter</button></form>");
@@ -228,9 +232,8 @@ static void add_no_match(struct buf *out, const struct folder *folder)
 
     if (!view->subfolders)
         html(out, " To search further, tick <em>Include subfolders</em>.");
-    if (name_filter_is_anchored(view->filter))
-        html(out, " A pattern must match the entire $t, so try <b>*$t</b>.",
-             view->subfolders ? "path below this folder" : "name", view->filter);
+    if (strpbrk(view->filter, "*?[") && *view->filter != '*')
+        html(out, " A pattern must match the entire name, so try <b>*$t</b>.", view->filter);
     html(out, "</p>");
 }
 
@@ -349,6 +352,7 @@ void page_folder(struct page *page, const struct folder *folder)
 {
     struct buf *out = &page->out;
 
+    page->has_filter = folder->may.list;
     page_begin(page, folder->view.prefix);
     html(out, "<section id=place><h1>");
     size_t above = page_add_folders(out, folder->view.prefix);

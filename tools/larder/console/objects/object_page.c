@@ -33,6 +33,8 @@ static void add_actions(struct page *page, const struct object_page *object)
     html(out, "<section id=actions><p>");
     if (is_readable)
         html(out, "<a class='button primary busy' href='/download?key=$u'>Download</a>", key);
+    if (is_readable && object->versions.may.write)
+        html(out, " <a class=button href='/rename?key=$u'>Rename</a>", key);
     if (object->versions.may.write)
         html(out, " <a class=button href='/delete?key=$u'>Delete</a>", key);
     html(out, "</p>");
@@ -52,15 +54,29 @@ static void add_actions(struct page *page, const struct object_page *object)
 static void add_preview(struct buf *out, const struct object_page *object)
 {
     static const char *const reasons[] = {
-        [PREVIEW_NONE] = "Only images and text have a preview.",
+        [PREVIEW_NONE] = "Only text, images, sound, video and PDF files have a preview.",
         [PREVIEW_EMPTY] = "This object is empty.",
         [PREVIEW_ENCRYPTED] = "This object is encrypted with a client's key. Read it through S3.",
         [PREVIEW_TOO_LARGE] = "This image is too large for a preview.",
         [PREVIEW_FAILED] = "The content could not be read. Download the object to see why."};
+    const char *key = object->versions.key, *etag = buf_text(&object->etag);
+    const char *player = object->preview == PREVIEW_AUDIO ? "audio" : "video";
 
     html(out, "<section id=preview><h2>Preview</h2><div class=card>");
     if (object->preview == PREVIEW_IMAGE)
-        html(out, "<img src='/preview?key=$u' alt='Preview of the image'>", object->versions.key);
+        html(out, "<img src='/preview?key=$u' alt='Preview of the image'>", key);
+    else if (object->preview == PREVIEW_AUDIO || object->preview == PREVIEW_VIDEO)
+        html(out,
+             "<$t controls preload=metadata src='/preview?key=$u&amp;etag=$u'></$t>"
+             "<p id=unplayable class=empty hidden>The browser could not play this object. Reload "
+             "the page, or download the object.</p>",
+             player, key, etag, player);
+    else if (object->preview == PREVIEW_PDF)
+        html(out,
+             "<object type=application/pdf data='/preview?key=$u&amp;etag=$u' "
+             "aria-label='Preview of the document'><p class=empty>This browser cannot show the PDF "
+             "file here. Download it instead.</p></object>",
+             key, etag);
     else if (object->preview == PREVIEW_TEXT)
         html(out, "<pre tabindex=0>\n$l</pre>", buf_text(&object->text));
     else

@@ -42,6 +42,8 @@ static bool read_details(struct visit *visit, struct object_page *object)
     const char *type = client_header(client, "Content-Type");
     const char *md5 = client_header(client, "Content-MD5");
     const char *modified = client_header(client, "Last-Modified");
+    const char *etag = client_header(client, "ETag");
+    buf_adds(&object->etag, etag ? etag : "");
     buf_adds(&object->type, type ? type : "");
     if (client_header(client, HEADER_ENCRYPTED_SIZE))
         object->preview = PREVIEW_ENCRYPTED;
@@ -78,8 +80,11 @@ static void read_preview(struct visit *visit, struct object_page *object)
         object->preview = PREVIEW_EMPTY;
         return;
     }
-    if (preview_image_type(visit->key, buf_text(&object->type))) {
-        object->preview = object->size <= PREVIEW_IMAGE_MAX ? PREVIEW_IMAGE : PREVIEW_TOO_LARGE;
+
+    const struct preview_format *format = preview_format(visit->key, buf_text(&object->type));
+    if (format) {
+        bool is_too_large = format->kind == PREVIEW_IMAGE && object->size > PREVIEW_IMAGE_MAX;
+        object->preview = is_too_large ? PREVIEW_TOO_LARGE : format->kind;
         return;
     }
 
@@ -127,6 +132,7 @@ static void show_object(struct visit *visit, const struct key *key, const struct
     permissions_free(&object.versions.may);
     json_free(object.versions.list);
     buf_free(&object.type);
+    buf_free(&object.etag);
     buf_free(&object.headers);
     buf_free(&object.text);
 }

@@ -9,24 +9,34 @@
 #include "common/base/text.h"
 #include "tools/larder/files/media_type.h"
 
-static const char *find_image_type(const char *type)
+static const struct preview_format *find_format(const char *type)
 {
-    static const char *const types[] = {
-        "image/avif", "image/bmp",     "image/gif",  "image/jpeg",
-        "image/png",  "image/svg+xml", "image/webp", "image/vnd.microsoft.icon"};
+    static const struct preview_format formats[] = {
+        {"image/avif", PREVIEW_IMAGE},   {"image/bmp", PREVIEW_IMAGE},
+        {"image/gif", PREVIEW_IMAGE},    {"image/jpeg", PREVIEW_IMAGE},
+        {"image/png", PREVIEW_IMAGE},    {"image/svg+xml", PREVIEW_IMAGE},
+        {"image/webp", PREVIEW_IMAGE},   {"image/vnd.microsoft.icon", PREVIEW_IMAGE},
+        {"audio/aac", PREVIEW_AUDIO},    {"audio/flac", PREVIEW_AUDIO},
+        {"audio/mp4", PREVIEW_AUDIO},    {"audio/mpeg", PREVIEW_AUDIO},
+        {"audio/ogg", PREVIEW_AUDIO},    {"audio/wav", PREVIEW_AUDIO},
+        {"audio/webm", PREVIEW_AUDIO},   {"audio/x-m4a", PREVIEW_AUDIO},
+        {"audio/x-wav", PREVIEW_AUDIO},  {"video/mp4", PREVIEW_VIDEO},
+        {"video/ogg", PREVIEW_VIDEO},    {"video/quicktime", PREVIEW_VIDEO},
+        {"video/webm", PREVIEW_VIDEO},   {"video/x-matroska", PREVIEW_VIDEO},
+        {"application/pdf", PREVIEW_PDF}};
     size_t len = type ? strcspn(type, "; ") : 0;
-    for (size_t i = 0; len && i < sizeof types / sizeof *types; i++)
-        if (strlen(types[i]) == len && strncasecmp(type, types[i], len) == 0)
-            return types[i];
+    for (size_t i = 0; len && i < sizeof formats / sizeof *formats; i++)
+        if (strlen(formats[i].type) == len && strncasecmp(type, formats[i].type, len) == 0)
+            return &formats[i];
     return NULL;
 }
 
 /* Falls back on the key's extension, because many clients store every object with a default
  * type. */
-const char *preview_image_type(const char *key, const char *type)
+const struct preview_format *preview_format(const char *key, const char *type)
 {
-    const char *found = find_image_type(type);
-    return found ? found : find_image_type(media_type(key));
+    const struct preview_format *found = find_format(type);
+    return found ? found : find_format(media_type(key));
 }
 
 /* Removes the last character if the end of the preview may have cut it. */

@@ -1,6 +1,6 @@
 /*
- * This module decides how to preview an object. Text is escaped into the page. An image is loaded
- * by an <img> element, in which browsers run no scripts.
+ * This module decides how to preview an object. Text is escaped into the page. Other content is
+ * loaded by an element that runs no scripts in the console's origin.
  */
 #ifndef LARDER_TOOLS_PREVIEW_H
 #define LARDER_TOOLS_PREVIEW_H
@@ -14,10 +14,27 @@ struct buf;
 
 enum { PREVIEW_TEXT_MAX = 16 * 1024, PREVIEW_IMAGE_MAX = 32 * 1024 * 1024 };
 
-/* Returns the media type with which to send an image, or NULL if the object is not one that
- * browsers show. The result is one of a few static strings, never the stored `type` itself, which
- * may be NULL. */
-const char *preview_image_type(const char *key, const char *type);
+enum preview_kind {
+    PREVIEW_NONE,
+    PREVIEW_EMPTY,
+    PREVIEW_ENCRYPTED,
+    PREVIEW_TOO_LARGE,
+    PREVIEW_FAILED,
+    PREVIEW_TEXT,
+    PREVIEW_IMAGE,
+    PREVIEW_AUDIO,
+    PREVIEW_VIDEO,
+    PREVIEW_PDF
+};
+
+struct preview_format {
+    const char *type; /* The media type with which to send the object. */
+    enum preview_kind kind;
+};
+
+/* Returns the object's format, or NULL if browsers cannot show or play it. The result comes from a
+ * fixed table, and never has the stored `type` itself, which may be NULL. */
+const struct preview_format *preview_format(const char *key, const char *type);
 /* Converts the first bytes of an object to text. Returns false if they are not text. */
 bool preview_text(struct buf *text, const struct buf *start) MUST_CHECK;
 

@@ -2,6 +2,7 @@
 #include "tools/larder/console/objects/uploads.h"
 
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -11,6 +12,7 @@
 #include "tools/larder/terminal/interrupt.h"
 
 enum { SIGNAL_MS = 100 }; /* A waiting reader checks this often whether a signal has arrived. */
+enum { STORED_IDS = 4096 };
 
 struct upload {
     struct uploads *all;
@@ -18,9 +20,10 @@ struct upload {
     uint64_t size, offset; /* `offset` is the number of bytes that have been read. */
     const char *data;      /* The unread part of the current piece, which has `left` bytes. */
     size_t left;
-    bool feeding; /* A thread is in uploads_feed(). */
-    bool over;    /* No more pieces are accepted. */
-    int status;   /* The result, or 0 until upload_end(). */
+    size_t piece_len; /* The length of the latest piece. */
+    bool feeding;     /* A thread is in uploads_feed(). */
+    bool over;        /* No more pieces are accepted. */
+    int status;       /* The result, or 0 until upload_end(). */
     const struct buf *page;
 };
 
@@ -29,15 +32,19 @@ struct uploads {
     pthread_cond_t changed;
     unsigned pause_ms;
     struct upload slots[UPLOADS_MAX];
+    char stored[STORED_IDS][SHA256_HEX + 1]; /* A ring of IDs. */
+    size_t stored_count;
 };
 
 struct uploads *uploads_new(unsigned pause_ms)
 {
-    struct uploads *all = malloc(sizeof *all);
-    if (all)
-        *all = (struct uploads){.lock = PTHREAD_MUTEX_INITIALIZER,
-                                .changed = PTHREAD_COND_INITIALIZER,
-                                .pause_ms = pause_ms};
+    struct uploads *all = calloc(1, sizeof *all);
+    if (!all)
+        return NULL;
+
+    (void)pthread_mutex_init(&all->lock, NULL);
+    (void)pthread_cond_init(&all->changed, NULL);
+    all->pause_ms = pause_ms;
     return all;
 }
 
@@ -64,11 +71,48 @@ static void wait_or_abort(struct upload *upload, uint64_t until_ms)
         (void)pthread_cond_timedwait(&upload->all->changed, &upload->all->lock, &wake);
 }
 
+static bool is_same_id(const char *a, const char *b)
+{
+    return strlen(a) == strlen(b) && crypto_equal(a, b, strlen(a));
+}
+
+static struct upload *find(struct uploads *all, const char *id)
+{
+    for (struct upload *at = all->slots; at < all->slots + UPLOADS_MAX; at++)
+        if (at->id && is_same_id(at->id, id))
+            return at;
+    return NULL;
+}
+
+static enum upload_outcome state_of(struct uploads *all, const char *id)
+{
+    const struct upload *upload = find(all, id);
+    if (upload && (upload->feeding || !upload->size))
+        return UPLOAD_BUSY;
+    if (upload && !upload->over)
+        return UPLOAD_CONTINUES;
+
+    /* The ID of a stored upload permits nothing, so it needs no comparison in constant time. */
+    for (size_t i = 0; i < all->stored_count && i < STORED_IDS; i++)
+        if (strcmp(all->stored[i], id) == 0)
+            return UPLOAD_STORED;
+    return UPLOAD_UNKNOWN;
+}
+
+enum upload_outcome uploads_state(struct uploads *all, const char *id)
+{
+    (void)pthread_mutex_lock(&all->lock);
+    enum upload_outcome state = state_of(all, id);
+    (void)pthread_mutex_unlock(&all->lock);
+    return state;
+}
+
 struct upload *upload_begin(struct uploads *all, const char *id, uint64_t size)
 {
     struct upload *upload = NULL;
     (void)pthread_mutex_lock(&all->lock);
-    for (size_t i = 0; !upload && i < UPLOADS_MAX; i++)
+    bool is_new = !find(all, id) && state_of(all, id) == UPLOAD_UNKNOWN;
+    for (size_t i = 0; is_new && !upload && i < UPLOADS_MAX; i++)
         if (!all->slots[i].id) {
             upload = &all->slots[i];
             *upload = (struct upload){.all = all, .id = id, .size = size, .over = !size};
@@ -112,6 +156,9 @@ void upload_end(struct upload *upload, int status, const struct buf *page)
     (void)pthread_mutex_lock(&all->lock);
     upload->status = status;
     upload->page = page;
+    if (status == 201)
+        (void)snprintf(all->stored[all->stored_count++ % STORED_IDS], sizeof *all->stored, "%s",
+                       upload->id);
     (void)pthread_cond_broadcast(&all->changed);
 
     /*
@@ -127,15 +174,6 @@ void upload_end(struct upload *upload, int status, const struct buf *page)
     (void)pthread_mutex_unlock(&all->lock);
 }
 
-static struct upload *find(struct uploads *all, const char *id)
-{
-    size_t len = strlen(id);
-    for (struct upload *at = all->slots; at < all->slots + UPLOADS_MAX; at++)
-        if (at->id && !at->over && strlen(at->id) == len && crypto_equal(at->id, id, len))
-            return at;
-    return NULL;
-}
-
 /* Lends a piece to the reader, and waits until it has been read or the upload has a result. The
  * wait needs no timeout, because the reader's request to the master has one. */
 static enum upload_outcome feed(struct upload *upload, const struct buf *piece, int *status,
@@ -143,7 +181,7 @@ static enum upload_outcome feed(struct upload *upload, const struct buf *piece, 
 {
     struct uploads *all = upload->all;
     upload->data = piece->data;
-    upload->left = piece->len;
+    upload->left = upload->piece_len = piece->len;
     upload->feeding = true;
     (void)pthread_cond_broadcast(&all->changed);
 
@@ -165,11 +203,15 @@ enum upload_outcome uploads_feed(struct uploads *all, const char *id, uint64_t o
 {
     (void)pthread_mutex_lock(&all->lock);
     struct upload *upload = find(all, id);
-    enum upload_outcome outcome = upload ? UPLOAD_MISPLACED : UPLOAD_UNKNOWN;
-    bool is_next_piece = upload && !upload->feeding && offset == upload->offset && piece->len &&
-                         piece->len <= upload->size - offset;
-    if (is_next_piece)
-        outcome = feed(upload, piece, status, page);
+    enum upload_outcome outcome = state_of(all, id);
+    if (upload && outcome == UPLOAD_CONTINUES) {
+        bool is_next = offset == upload->offset && piece->len <= upload->size - offset;
+        bool is_repeated = piece->len == upload->piece_len && offset + piece->len == upload->offset;
+        if (!piece->len || (!is_next && !is_repeated))
+            outcome = UPLOAD_MISPLACED;
+        else if (is_next)
+            outcome = feed(upload, piece, status, page);
+    }
     notify_and_unlock(all);
     return outcome;
 }

@@ -3,6 +3,9 @@
  *
  * The thread that begins an upload reads the stream and stores it. The thread of each piece lends
  * its data to the reader, and waits until that has been read. No piece is copied or queued.
+ *
+ * A browser repeats a request if it has lost the response. The module therefore recognizes the
+ * previous piece of each upload, and the IDs of the uploads that were stored last.
  */
 #ifndef LARDER_TOOLS_UPLOADS_H
 #define LARDER_TOOLS_UPLOADS_H
@@ -28,7 +31,7 @@ void uploads_free(struct uploads *all); /* Accepts NULL. */
 /* --- For the reader --- */
 
 /* Begins an upload of `size` bytes. `id` must stay valid until upload_end(). Returns NULL if
- * UPLOADS_MAX are in progress. */
+ * UPLOADS_MAX are in progress, or if the ID is taken. */
 struct upload *upload_begin(struct uploads *all, const char *id, uint64_t size) MUST_CHECK;
 /* Waits for up to `max` bytes. Returns their number, 0 at the end, or -1 if the upload was canceled
  * or abandoned, or a signal has arrived. */
@@ -42,10 +45,15 @@ void upload_end(struct upload *upload, int status, const struct buf *page);
 enum upload_outcome {
     UPLOAD_CONTINUES, /* The piece has been read, and more must follow. */
     UPLOAD_ENDED,     /* *status and `page` have the result. */
+    UPLOAD_STORED,    /* An earlier request has ended the upload with the status 201. */
+    UPLOAD_BUSY,      /* An earlier request is still in progress. */
     UPLOAD_UNKNOWN,   /* No upload with this ID is in progress. */
     UPLOAD_MISPLACED  /* The piece is empty, too long or not the next one, and was ignored. */
 };
 
+/* Returns UPLOAD_CONTINUES if the upload awaits a piece, or else UPLOAD_STORED, UPLOAD_BUSY or
+ * UPLOAD_UNKNOWN. */
+enum upload_outcome uploads_state(struct uploads *all, const char *id) MUST_CHECK;
 /* Passes on the piece that starts at `offset`. For the last piece, it waits for the result. */
 enum upload_outcome uploads_feed(struct uploads *all, const char *id, uint64_t offset,
                                  const struct buf *piece, int *status, struct buf *page) MUST_CHECK;

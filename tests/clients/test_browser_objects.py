@@ -1,0 +1,316 @@
+"""Interrupted transfers, players, renames and the keyboard, in Chromium with TLS and a limited access key."""
+import base64
+import contextlib
+import os
+import pathlib
+import select
+import socket
+import socketserver
+import tempfile
+import threading
+import time
+
+import sample_media
+from access import basic, file_with
+from browser import ENTER, TAB, BrowserCase
+from certificates import Authority
+from console import Console
+from harness import SLOW, poll
+
+MIB = 1 << 20
+ACCOUNTS = file_with("team team-secret read,write /team/\n")
+TEAM = basic("team:team-secret")
+
+
+class Link(socketserver.ThreadingTCPServer):
+    """Forwards connections to `port`, and counts the bytes that the browser receives. If `before_cut` is set,
+    it is called once when a connection has received 3 MiB, and that connection is then closed."""
+    daemon_threads = True
+    request_queue_size = 64
+
+    def __init__(self, port):
+        super().__init__(("127.0.0.1", 0), Forwarder)
+        self.port, self.received, self.before_cut = port, 0, None
+        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
+
+
+class Forwarder(socketserver.BaseRequestHandler):
+    def handle(self):
+        link, received = self.server, 0
+        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", link.port)) as console:
+            other = {self.request: console, console: self.request}
+            while received < 3 * MIB or not link.before_cut:
+                ready = select.select(list(other), [], [])[0][0]
+                data = ready.recv(1 << 16)
+                if not data:
+                    return
+                other[ready].sendall(data)
+                if ready is console:
+                    received += len(data)
+                    link.received += len(data)
+
+            link.before_cut()
+            link.before_cut = None
+
+
+class ObjectsTest(BrowserCase):
+    OPTIONS = {"master_options": ["--overwrite", "--credentials", ACCOUNTS], "volumes": 1, "subvolumes": 1}
+    BROWSER_FLAGS = ("--ignore-certificate-errors",)
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cert, key = Authority().issue()
+        cls.console = cls.enterClassContext(
+            Console(cls.cluster, "--login", "--tls-cert", cert, "--tls-key", key))
+
+    def open(self, path, url=None):
+        """Signs in if necessary, which must lead to the same page."""
+        self.browser.do("url", url=(url or self.console.url) + path)
+        if self.browser.value("Boolean(document.getElementById('sign-in'))"):
+            self.type("[name=access-key]", "team")
+            self.type("[name=secret-key]", "team-secret" + ENTER)
+        self.element("body.uploads #user")
+
+    def put(self, key, body, **headers):
+        self.expect(self.cluster.put(key, body, **TEAM, **headers), 201)
+
+    def stored(self, key):
+        return self.expect(self.cluster.get(key, **TEAM), 200).body
+
+    def wait_for(self, expression):
+        self.browser.until(expression, lambda: self.browser.value(expression))
+
+    def devtools(self, command, **parameters):
+        return self.browser.do("goog/cdp/execute", cmd=command, params=parameters)
+
+    def expect_to_fit(self):
+        for width in 340, 1000:
+            self.browser.emulate("setDeviceMetricsOverride", width=width, height=800, deviceScaleFactor=1,
+                                 mobile=True)
+            self.assertEqual(self.browser.value("document.documentElement.scrollWidth"), width)
+        self.browser.emulate("clearDeviceMetricsOverride")
+
+    # --- Uploads ---
+
+    def pick(self, files):
+        folder = pathlib.Path(tempfile.mkdtemp(dir=self.home))
+        for name, body in files.items():
+            (folder / name).write_bytes(body)
+        self.type("#picker", "\n".join(str(folder / name) for name in files))
+
+    def expect_uploaded(self, folder, files):
+        poll("the uploads end", 300 * SLOW, every=0.5,
+             condition=lambda: self.browser.value("uploads.querySelector('button').innerText") == "Close")
+        self.assertEqual(self.browser.value("uploads.querySelector('p').innerText"), f"{len(files)} uploaded")
+        for name, body in files.items():
+            self.assertTrue(self.stored(folder + name) == body, name)
+
+    def intercept(self, script):
+        """Runs `script` instead of each request of an upload. It can use `url`, `count` and `send()`."""
+        self.browser.do("execute/sync", args=[], script="""
+            const real = fetch;
+            let count = 0;
+            window.fetch = async (url, options) => {
+              const send = () => real(url, options);
+              if (!url.startsWith('/upload')) return send();
+              count++;
+              %s
+            };""" % script)
+
+    def set_offline(self, offline):
+        self.devtools("Network.enable")
+        self.devtools("Network.emulateNetworkConditions", offline=offline, latency=0, downloadThroughput=-1,
+                      uploadThroughput=-1)
+
+    def test_200_uploads_survive_ten_seconds_offline(self):
+        files = {f"{number:03}.bin": os.urandom(3 * MIB if number == 3 else number) for number in range(200)}
+        self.open("/keys?prefix=/team/many/")
+        self.intercept(f"""
+            if (url.endsWith('offset={MIB}') && !window.release) await new Promise(go => window.release = go);
+            return send();""")
+        self.pick(files)
+        self.wait_for("Boolean(window.release)")
+
+        self.addCleanup(self.set_offline, False)
+        self.set_offline(True)
+        self.browser.value("release()")
+        self.browser.shows("Trying again, 197 to go")
+        self.expect_to_fit()
+        time.sleep(10)
+
+        self.set_offline(False)
+        self.expect_uploaded("/team/many/", files)
+
+    def test_every_response_of_an_upload_is_lost_once(self):
+        files = {"empty": b"", "large": os.urandom(2 * MIB + 1)}
+        self.open("/keys?prefix=/team/lost/")
+        self.intercept("""
+            const response = await send();
+            if (count % 2) throw new TypeError();
+            return response;""")
+
+        self.pick(files)
+        self.expect_uploaded("/team/lost/", files)
+
+    def test_an_abandoned_upload_begins_again(self):
+        files = {"large": os.urandom(2 * MIB)}
+        self.open("/keys?prefix=/team/again/")
+        self.intercept("""
+            if (count === 3)
+              await real(url.replace('/', '/cancel-'), {method: 'POST', headers: options.headers});
+            return send();""")
+
+        self.pick(files)
+        self.expect_uploaded("/team/again/", files)
+
+    def test_an_upload_waits_for_the_master(self):
+        self.open("/keys?prefix=/team/restart/")
+        self.browser.value("void (performance.now = () => 0)")  # This stops the page's refresh.
+        self.intercept("if (count === 2) await new Promise(go => window.release = go); return send();")
+        self.pick({"a": b"a"})
+        self.wait_for("Boolean(window.release)")
+
+        self.cluster.master.kill()
+        self.browser.value("release()")
+        self.browser.shows("Trying again")
+        self.cluster.master.start()
+        self.expect_uploaded("/team/restart/", {"a": b"a"})
+
+    def test_an_unconfirmed_upload_is_not_called_canceled_and_can_be_retried(self):
+        self.open("/keys?prefix=/team/retry/")
+        self.intercept("if (count > 1 && !window.isBack) throw new TypeError(); return send();")
+        self.pick({"a": b"a"})
+        self.browser.shows("Trying again")
+
+        self.click("#uploads button")
+        self.browser.shows("may have been stored")
+        self.expect_to_fit()
+
+        self.browser.value("window.isBack = true")
+        self.click("#retry")
+        self.expect_uploaded("/team/retry/", {"a": b"a"})
+
+    # --- Downloads ---
+
+    def download_with_a_cut(self, name, meanwhile):
+        """Returns the saved content, and the number of bytes that were transferred."""
+        link = self.enterContext(Link(self.console.port))
+        self.addCleanup(link.shutdown)
+        link.before_cut = meanwhile
+        self.open("/object?key=/team/" + name, "https://127.0.0.1:%d" % link.server_address[1])
+        self.click("#actions .primary")
+
+        file = self.browser.downloads / name
+        self.browser.until("the download ends", lambda: file.exists() and file.stat().st_size)
+        self.assertIsNone(link.before_cut)
+        return file.read_bytes(), link.received
+
+    def test_a_download_resumes(self):
+        body = os.urandom(6 * MIB)
+        self.put("/team/resumed.dat", body)
+
+        saved, transferred = self.download_with_a_cut("resumed.dat", lambda: None)
+        self.assertTrue(saved == body)
+        self.assertLess(transferred, 9 * MIB)
+
+    def test_a_download_never_joins_two_versions(self):
+        new = os.urandom(6 * MIB)
+        self.put("/team/replaced.dat", bytes(6 * MIB))
+
+        saved, _ = self.download_with_a_cut("replaced.dat", lambda: self.put("/team/replaced.dat", new))
+        self.assertTrue(saved == new)
+
+    # --- Previews ---
+
+    def picture(self, color):
+        url = self.browser.do("execute/sync", args=[color], script="""
+            const pen = document.createElement('canvas').getContext('2d');
+            pen.fillStyle = arguments[0];
+            pen.fillRect(0, 0, 300, 150);
+            return pen.canvas.toDataURL('image/webp', 0.8);""")
+        return base64.b64decode(url.partition(",")[2])
+
+    def test_a_video_plays_from_its_middle(self):
+        pictures = [self.picture("red")] * 100 + [self.picture("blue")] * 100
+        self.put("/team/film.webm", sample_media.video(pictures, 100_000))
+        self.open("/object?key=/team/film.webm")
+        self.wait_for("(window.player = document.querySelector('video')).duration === 200")
+
+        self.browser.value("(player.muted = true, player.currentTime = 100, player.play())")
+        self.wait_for("player.currentTime > 100.2")
+        self.assertEqual(self.browser.value("player.played.start(0)"), 100)
+        red, _, blue, _ = self.browser.do("execute/sync", args=[], script="""
+            const pen = document.createElement('canvas').getContext('2d');
+            pen.drawImage(player, 0, 0);
+            return [...pen.getImageData(9, 9, 1, 1).data];""")
+        self.assertGreater(blue, red + 200)
+        self.expect_to_fit()
+
+    def test_sound_has_a_player(self):
+        self.put("/team/quiet.wav", sample_media.silence(3))
+        self.open("/object?key=/team/quiet.wav")
+        self.wait_for("document.querySelector('audio').duration === 3")
+        self.expect_to_fit()
+
+    def test_an_unplayable_video_is_explained(self):
+        self.put("/team/broken.mp4", b"no video")
+        self.open("/object?key=/team/broken.mp4")
+        self.browser.shows("could not play")
+
+    def test_a_pdf_file_opens_in_the_viewer(self):
+        self.put("/team/report.pdf", sample_media.document("Annual report", 5 * MIB))
+        self.open("/object?key=/team/report.pdf")
+
+        def has_viewer():
+            targets = self.devtools("Target.getTargets")["targetInfos"]
+            return any(each["type"] == "iframe" and "report.pdf" in each["url"] for each in targets)
+        self.browser.until("the viewer has the file", has_viewer)
+        self.expect_to_fit()
+
+    def test_no_object_runs_a_script(self):
+        script = "<script>localStorage.ran = 1</script>"
+        page, drawing = "<!doctype html>" + script, f"<svg xmlns='http://www.w3.org/2000/svg'>{script}</svg>"
+        for name, body, kind in (("a.html", page, "text/html"), ("a.svg", drawing, "image/svg+xml"),
+                                 ("a.pdf", page, "text/html"), ("b.svg", drawing, "application/pdf"),
+                                 ("a.mp4", page, "text/html")):
+            self.put("/team/" + name, body, Content_Type=kind)
+            self.open("/object?key=/team/" + name)
+            self.browser.do("url", url=f"{self.console.url}/preview?key=/team/{name}")
+
+        self.open("/keys")
+        self.assertIsNone(self.browser.value("localStorage.ran"))
+
+    # --- Renames and the keyboard ---
+
+    def test_a_rename_asks_before_it_replaces(self):
+        self.put("/team/drafts/draft.txt", b"new")
+        self.put("/team/drafts/<b> 'é' 100%.txt", b"old")
+        self.open("/object?key=/team/drafts/draft.txt")
+        self.click("[href^='/rename']")
+        self.element(".scripted #rename :focus")
+        self.expect_to_fit()
+
+        self.browser.press("<b> 'é' 100%" + ENTER)
+        self.browser.shows("<b> 'é' 100%.txt already exists")
+        self.assertEqual(self.stored("/team/drafts/<b> 'é' 100%.txt"), b"old")
+        self.expect_to_fit()
+
+        self.click("#rename button")
+        self.element("#preview")
+        self.assertEqual(self.stored("/team/drafts/<b> 'é' 100%.txt"), b"new")
+
+    def test_the_filter_is_near_and_keeps_the_focus(self):
+        self.put("/team/photos/2030/IMG_1.jpg", b"x")
+        self.open("/keys?prefix=/team/photos/&subfolders=1")
+        self.browser.press(TAB + ENTER)
+        self.element("#search:focus")
+
+        for keys, text in ("img", "img"), ("_*", "img_*"):
+            self.browser.press(keys + ENTER)
+            self.element(f".scripted #search[value='{text}']:focus")
+        self.browser.shows("2030/IMG_1.jpg")
+
+        self.browser.press(TAB + "/")
+        self.assertEqual(self.browser.value("document.activeElement.value"), "img_*")
+        self.expect_to_fit()

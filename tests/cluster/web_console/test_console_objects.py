@@ -1,0 +1,210 @@
+"""Ranges, renames and times in the console, and the page that follows a sign-in."""
+import html
+import http.client
+import http.server
+import os
+import re
+import threading
+import time
+from unittest import mock
+
+from access import file_with
+from console import Console
+from console_user import User, text_of
+from harness import ClusterTest, fetch
+from http11 import quote
+from s3 import endpoint_of, texts, with_endpoint
+
+ACCOUNTS = "root root-secret admin\nteam team-secret read,write /team/\nreader reader-secret read /team/\n"
+
+
+def action_of(page):
+    return html.unescape(re.search(r"action='(/rename[^']*)'", page.body.decode())[1])
+
+
+class TeamCase(ClusterTest):
+    OPTIONS = with_endpoint("--overwrite", "--credentials", file_with(ACCOUNTS), volumes=1, subvolumes=1)
+
+    def setUp(self):
+        self.console = self.enterContext(Console(self.cluster, "--login"))
+        self.user = User(self.console, "team", "team-secret")
+        self.s3 = endpoint_of(self.cluster.master, account=("root", "root-secret"))
+        self.s3.put("/team")
+        self.folder = f"/team/{self._testMethodName}/"
+
+    def put(self, objects, headers=None):
+        for name, body in objects.items():
+            self.expect(self.s3.put(self.folder + name, body, headers), 200)
+
+    def contents(self):
+        prefix = self.folder.removeprefix("/team/")
+        keys = texts(self.s3.get("/team", prefix=prefix), "Contents/Key")
+        return {key.removeprefix(prefix): self.s3.get("/team/" + key).body for key in keys}
+
+
+class PageTest(TeamCase):
+    def download(self, headers):
+        return fetch("GET", f"{self.console.url}/download?key={self.folder}a", None,
+                     self.user.cookie | headers)
+
+    def test_ranges(self):
+        self.put({"a": b"012345"})
+        for wanted, status, sent, body in (("2-", 206, "bytes 2-5/6", b"2345"),
+                                           ("0-", 206, "bytes 0-5/6", b"012345"),
+                                           ("-1", 206, "bytes 5-5/6", b"5"), ("6-", 416, "bytes */6", b""),
+                                           ("0-1,3-4", 200, None, b"012345"), ("x", 200, None, b"012345")):
+            response = self.expect(self.download({"Range": "bytes=" + wanted}), status)
+            self.assertEqual((response.headers.get("content-range"), response.body), (sent, body))
+
+    def test_a_range_never_continues_another_version(self):
+        self.put({"a": b"old"}, {"Content-Type": "video/mp4"})
+        etag = self.download({}).headers["etag"]
+        page = self.user.get(f"/object?key={self.folder}a").body.decode()
+        source = html.unescape(re.search(r"<video[^>]* src='([^']*)'", page)[1])
+        self.assertEqual(self.download({"Range": "bytes=1-", "If-Range": etag}).body, b"ld")
+        self.assertEqual(self.user.get(source).body, b"old")
+
+        self.put({"a": b"new"}, {"Content-Type": "video/mp4"})
+        self.assertEqual(self.download({"Range": "bytes=1-", "If-Range": etag}).body, b"new")
+        self.expect(self.download({"Range": "bytes=1-", "If-Match": etag}), 412)
+        self.expect(self.user.get(source), 412)
+
+    def test_times_have_their_zone(self):
+        self.put({"a": b"x"})
+        for zone, shown in ("UTC0", "UTC"), ("IST-5:30", "+05:30"), ("NST3:30", "-03:30"):
+            with mock.patch.dict(os.environ, TZ=zone), Console(self.cluster, "--login") as console:
+                page = User(console, "team", "team-secret").get("/keys?prefix=" + self.folder)
+            self.assertIn(f" {shown}</time>", page.body.decode())
+
+    def sign_in(self, secret, page):
+        return User(self.console).post("/sign-in", next=page, **{"access-key": "team", "secret-key": secret})
+
+    def test_a_sign_in_returns_to_the_requested_page(self):
+        def kept(form):
+            return html.unescape(re.search(r"name=next value='([^']*)'", form.body.decode())[1])
+
+        search = "/keys?prefix=/team/%C3%A9'/&filter=a"
+        for requested, shown in (search, search), ("/download?key=/team/a", "/object?key=/team/a"):
+            again = self.sign_in("wrong", kept(self.console.get(requested)))
+            self.assertEqual(self.sign_in("team-secret", kept(again)).headers["location"], shown)
+
+    def test_a_sign_in_never_leads_to_another_site(self):
+        for page in ("//other.test", "/\\other.test", "https://other.test", "/\t/other.test",
+                     "/a/..//other.test",
+                     "/keys?\r\nA: b", "/oauth_callback?begin", "/keys?" + "x" * 5000):
+            self.assertEqual(self.sign_in("team-secret", page).headers["location"], "/keys")
+
+
+class RenameTest(TeamCase):
+    def rename(self, old, new):
+        kind = "prefix" if old.endswith("/") else "key"
+        return self.user.post(f"/rename?{kind}={quote(self.folder + old)}", name=new)
+
+    def finish(self, response):
+        while response.status == 200:
+            response = self.user.post(action_of(response))
+        return response
+
+    def before_first(self, method, action):
+        """Uses a console whose first request with this method reaches the master only after `action`."""
+        master, pending = self.cluster.master, {method: action}
+
+        class Relay(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                pending.pop(self.command, lambda: None)()
+                connection = http.client.HTTPConnection("127.0.0.1", master.port)
+                connection.request(self.command, self.path, headers=dict(self.headers))
+                response = connection.getresponse()
+
+                self.send_response_only(response.status)
+                for name, value in response.getheaders():
+                    if name.lower() not in ("transfer-encoding", "connection"):
+                        self.send_header(name, value)
+                self.end_headers()
+                self.wfile.write(response.read())
+                connection.close()
+
+            do_HEAD = do_PUT = do_DELETE = do_GET
+
+        relay = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Relay))
+        threading.Thread(target=relay.serve_forever, args=(0.02,)).start()
+        self.addCleanup(relay.shutdown)
+        console = self.enterContext(Console(self.cluster, "--login", "-m", f"127.0.0.1:{relay.server_port}"))
+        self.user = User(console, "team", "team-secret")
+
+    def test_headers_and_tags_move(self):
+        self.put({"a +%41": b"x"},
+                 {"Content-Type": "text/csv", "x-amz-meta-by": "ann", "x-amz-tagging": "k=v"})
+        self.expect(self.rename("a +%41", " é?&%42 "), 303)
+
+        self.assertEqual(self.contents(), {"é?&%42": b"x"})
+        headers = self.s3.get(self.folder + "é?&%42").headers
+        self.assertEqual([headers[name] for name in ("content-type", "x-amz-meta-by", "x-amz-tagging-count")],
+                         ["text/csv", "ann", "1"])
+
+    def test_a_multipart_object(self):
+        key = self.folder + "a"
+        upload, = texts(self.s3.post(key, b"", uploads=""), "UploadId")
+        parts = [bytes(5 << 20), b"end"]
+        for number, part in enumerate(parts, 1):
+            self.expect(self.s3.put(key, part, uploadId=upload, partNumber=number), 200)
+        self.expect(self.s3.complete(key, upload, parts), 200)
+
+        self.expect(self.rename("a", "b"), 303)
+        self.assertTrue(self.contents() == {"b": b"".join(parts)})
+
+    def test_refusals_change_nothing(self):
+        self.put({"a": b"x", "d/a": b"x"})
+        for old, new in (("a", ""), ("a", ".."), ("a", "a"), ("a", "b/"), ("a", "n" * 1023), ("d/", "d/"),
+                         ("d/", "d/e")):
+            self.expect(self.rename(old, new), 400)
+        for prefix in "/", "/team/":
+            self.expect(self.user.post("/rename", prefix=prefix, name="b"), 400)
+        for old in "absent", "absent/":
+            self.expect(self.rename(old, "b"), 404)
+
+        self.user = User(self.console, "reader", "reader-secret")
+        self.assertIn("denied access", text_of(self.rename("a", "b")))
+        self.assertEqual(self.contents(), {"a": b"x", "d/a": b"x"})
+
+    def test_consent_covers_only_the_object_in_question(self):
+        self.put({"a": b"a", "b": b"b"})
+        question = self.expect(self.rename("a", "b"), 409)
+
+        self.put({"b": b"newer"})
+        question = self.expect(self.user.post(action_of(question)), 409)
+        self.assertEqual(self.contents(), {"a": b"a", "b": b"newer"})
+
+        self.expect(self.user.post(action_of(question)), 303)
+        self.assertEqual(self.contents(), {"b": b"a"})
+
+    def test_a_new_destination_is_kept(self):
+        self.put({"a": b"a"})
+        self.before_first("PUT", lambda: self.put({"b": b"theirs"}))
+
+        self.expect(self.rename("a", "b"), 409)
+        self.assertEqual(self.contents(), {"a": b"a", "b": b"theirs"})
+
+    def test_a_new_source_is_kept(self):
+        self.put({"a": b"a"})
+        self.before_first("DELETE", lambda: self.put({"a": b"theirs"}))
+
+        self.assertIn("another client has changed it", text_of(self.rename("a", "b")))
+        self.assertEqual(self.contents(), {"a": b"theirs", "b": b"a"})
+
+    def test_a_folder_takes_several_rounds(self):
+        self.put({"d/": b"", "d/%41 +é": b"1", "d/sub/../b": b"2", "d2": b"3"})
+        self.before_first("PUT", lambda: time.sleep(3.1))
+
+        progress = self.expect(self.rename("d/", "e"), 200)
+        self.expect(self.finish(progress), 303)
+        self.assertEqual(self.contents(), {"e/": b"", "e/%41 +é": b"1", "e/sub/../b": b"2", "d2": b"3"})
+
+    def test_a_merge_replaces_nothing(self):
+        objects = {"d/": b"", "d/a": b"1", "d/b": b"2", "e/": b"", "e/a": b"3"}
+        self.put(objects)
+        question = self.expect(self.rename("d/", "e"), 409)
+        self.assertEqual(self.contents(), objects)
+
+        self.assertIn("1 stayed", text_of(self.finish(self.user.post(action_of(question)))))
+        self.assertEqual(self.contents(), {"d/a": b"1", "e/": b"", "e/a": b"3", "e/b": b"2"})

@@ -1,0 +1,83 @@
+/* This file renders the forms and the progress of a rename. */
+#include "tools/larder/console/objects/rename_pages.h"
+
+#include "tools/larder/console/html.h"
+
+/* Begins a form, and leaves the URL of its action open for more parameters. */
+static void begin_form(struct page *page, const struct rename *rename)
+{
+    html(&page->out, "<form id=rename class=panel method=post action='/rename?$t=$u",
+         rename->is_folder ? "prefix" : "key", rename->from);
+}
+
+/* Ends a form and its page. `go` labels the button, and `stop` the link that leads back. */
+static void end_form(struct page *page, const struct rename *rename, const char *tone,
+                     const char *go, const char *stop)
+{
+    html(&page->out,
+         "<input type=hidden name=token value=$t><p class=buttons><a href='/keys?prefix=$u'>$t</a> "
+         "<button class='primary $t'>$t</button></p></form></main>\n",
+         page->token, rename->parent, stop, tone, go);
+}
+
+void page_rename(struct page *page, const struct rename *rename)
+{
+    page_begin(page, "Rename");
+    begin_form(page, rename);
+    html(&page->out,
+         "'><h1>Rename this $t</h1><p><b>$t</b></p><label>New name<input name=name value='$t' "
+         "required autofocus autocapitalize=none autocomplete=off></label>"
+         "<small>$t is copied with its headers and tags, and then deleted. Old versions, locks, "
+         "ACLs and shared links do not move.</small>",
+         rename->is_folder ? "folder" : "object", rename->from, rename->name,
+         rename->is_folder ? "Each object" : "The object");
+    end_form(page, rename, "busy", "Rename", "Cancel");
+}
+
+void page_confirm_replace(struct page *page, const struct rename *rename, const char *etag,
+                          bool keeps_versions)
+{
+    page_begin(page, "Rename");
+    begin_form(page, rename);
+    html(&page->out,
+         "&amp;name=$u&amp;replace=$u'><h1>Replace this object?</h1>"
+         "<p><b>$t</b> already exists. $t</p>",
+         rename->name, etag, rename->to.bytes,
+         keeps_versions ? "Its content is kept as an old version."
+                        : "Replacing it cannot be undone without versioning.");
+    end_form(page, rename, "bad", "Replace", "Cancel");
+}
+
+void page_confirm_merge(struct page *page, const struct rename *rename)
+{
+    page_begin(page, "Rename");
+    begin_form(page, rename);
+    html(&page->out,
+         "&amp;name=$u&amp;merge'><h1>Merge these folders?</h1><p><b>$t</b> already exists. None "
+         "of its objects will be replaced. An object whose name is taken stays in <b>$t</b>.</p>",
+         rename->name, rename->to.bytes, rename->from);
+    end_form(page, rename, "busy", "Merge", "Cancel");
+}
+
+void page_renaming(struct page *page, const struct rename *rename, const char *next)
+{
+    page_begin(page, "Renaming");
+    begin_form(page, rename);
+    html(&page->out,
+         "&amp;name=$u&amp;merge&amp;start=$u&amp;renamed=$i&amp;skipped=$i' data-continue>"
+         "<h1>Renaming $t</h1><p>$n object$p renamed so far. If you leave this page, the others "
+         "keep their names.</p><progress class=busy aria-label=Progress></progress>",
+         rename->name, next, rename->renamed, rename->skipped, rename->from, rename->renamed);
+    end_form(page, rename, "busy", "Continue", "Stop");
+}
+
+void page_partly_renamed(struct page *page, const struct rename *rename)
+{
+    page_begin_health(page, "care", "Some objects were not renamed");
+    html(&page->out,
+         "<p>$n object$p moved to <a href='/keys?prefix=$u'>$t</a>, and $n stayed in "
+         "<a href='/keys?prefix=$u'>$t</a>. An object stays if its new name is taken or too long, "
+         "or if it is encrypted with a client's key.</p></section></main>\n",
+         rename->renamed, rename->to.bytes, rename->to.bytes, rename->skipped, rename->from,
+         rename->from);
+}

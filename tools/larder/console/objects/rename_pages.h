@@ -1,0 +1,27 @@
+/* These functions render the pages that rename an object or a folder. */
+#ifndef LARDER_TOOLS_RENAME_PAGES_H
+#define LARDER_TOOLS_RENAME_PAGES_H
+
+#include "tools/larder/console/pages.h"
+
+struct rename {
+    const char *from; /* The key, or the prefix of the folder. */
+    bool is_folder;
+    char parent[KEY_CAPACITY + 1]; /* The folder that contains both names. */
+    char name[KEY_CAPACITY + 1];   /* The new name within `parent`. */
+    struct key to;
+    uint64_t renamed, skipped; /* The folder's objects so far. */
+};
+
+/* Asks for the new name. */
+void page_rename(struct page *page, const struct rename *rename);
+/* Asks whether to replace the object that has the new name and this ETag. */
+void page_confirm_replace(struct page *page, const struct rename *rename, const char *etag,
+                          bool keeps_versions);
+/* Asks whether to add the objects to the folder that has the new name. */
+void page_confirm_merge(struct page *page, const struct rename *rename);
+/* Renders a folder's progress, with a form that continues at the key `next`. */
+void page_renaming(struct page *page, const struct rename *rename, const char *next);
+void page_partly_renamed(struct page *page, const struct rename *rename);
+
+#endif
