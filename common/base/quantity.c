@@ -5,38 +5,58 @@
 #include "common/base/quantity.h"
 
 #include <ctype.h>
-#include <stdbool.h>
+#include <limits.h>
+#include <stdio.h>
 
 #include "common/base/text.h"
+
+enum { MINUTE_MS = 60000, DAY_MS = 86400000, MILLION = 1000000 };
+
+/* A percentage is stored as its millionths plus this number, which is larger than any disk. */
+#define SHARE_BASE (ULLONG_MAX - MILLION)
 
 struct unit {
     const char *names; /* The spellings of the unit, separated by '|'. */
     unsigned long long scale;
 };
 
-static const struct unit durations[] = {{"w|week|weeks", 604800000},
-                                        {"d|day|days", 86400000},
+static const struct unit durations[] = {{"y|yr|yrs|year|years", 365ULL * DAY_MS},
+                                        {"w|wk|wks|week|weeks", 604800000},
+                                        {"d|day|days", DAY_MS},
                                         {"h|hr|hrs|hour|hours", 3600000},
-                                        {"m|min|mins|minute|minutes", 60000},
+                                        {"m|min|mins|minute|minutes", MINUTE_MS},
                                         {"s|sec|secs|second|seconds", 1000},
                                         {"ms|msec|msecs|millisecond|milliseconds", 1},
                                         {NULL, 0}};
-static const struct unit sizes[] = {{"t|tb|ti|tib", 1ULL << 40}, {"g|gb|gi|gib", 1ULL << 30},
-                                    {"m|mb|mi|mib", 1ULL << 20}, {"k|kb|ki|kib", 1ULL << 10},
-                                    {"b|byte|bytes", 1},         {NULL, 0}};
+static const struct unit sizes[] = {{"p|pb|pi|pib", 1ULL << 50},
+                                    {"t|tb|ti|tib", 1ULL << 40},
+                                    {"g|gb|gi|gib", 1ULL << 30},
+                                    {"m|mb|mi|mib", 1ULL << 20},
+                                    {"k|kb|ki|kib", 1ULL << 10},
+                                    {"b|byte|bytes", 1},
+                                    {NULL, 0}};
 
 static const struct {
     const struct unit *units;
     unsigned long long default_scale; /* The scale of a number that has no unit. */
     const char *malformed;
 } kinds[] = {
-    {durations, 1000, "is not a duration such as 500ms, 90s, 1m30s, 1.5h or 2 days"},
-    {sizes, 1, "is not a size such as 4096, 64k, 512 MiB or 1.5G"},
+    [QUANTITY_DURATION] = {durations, 1000,
+                           "is not a duration such as 500ms, 90s, 1m30s, 1.5h or 2 days"},
+    [QUANTITY_SIZE] = {sizes, 1, "is not a size such as 4096, 64k, 512 MiB or 1.5G"},
+    [QUANTITY_RATE] = {sizes, 1, "is not a size per second, such as 50M or 50MiB/s"},
+    [QUANTITY_SPACE] = {sizes, 1,
+                        "is not a size such as 10G, or a percentage below 100 such as 5%"},
+    [QUANTITY_DAYS] = {durations, DAY_MS,
+                       "is not a period with a whole number of days, such as 30, 30d, 2w or 1y"},
+    [QUANTITY_MINUTES] = {durations, MINUTE_MS,
+                          "is not a whole number of minutes, such as 15, 15m or 1h"},
 };
 
 const char quantity_ambiguous[] =
     "is ambiguous: '.' or ',' could be a thousands separator; write 1500 or 1.5";
 const char quantity_too_large[] = "is too large";
+const char quantity_months[] = "has months, whose length varies; write days instead, such as 30d";
 
 /* Returns the unit that `word` names, searching from `next` onward, or NULL if there is none. A
  * capital "M" is not accepted for minutes, because it could mean months. */
@@ -44,7 +64,7 @@ static const struct unit *find_unit(const struct unit *next, const char *word, s
 {
     for (; next->names; next++)
         if (text_choice(next->names, word, len) >= 0)
-            return next->scale == 60000 && len == 1 && *word == 'M' ? NULL : next;
+            return next->scale == MINUTE_MS && len == 1 && *word == 'M' ? NULL : next;
     return NULL;
 }
 
@@ -109,7 +129,8 @@ static bool add_scaled(unsigned long long *sum, const struct number *number,
            !__builtin_add_overflow(*sum, product, sum);
 }
 
-const char *quantity_parse(enum quantity kind, const char *text, size_t len, unsigned long long *to)
+static const char *parse_sum(enum quantity kind, const char *text, size_t len,
+                             unsigned long long *to)
 {
     const struct unit *next = kinds[kind].units;
     const char *malformed = kinds[kind].malformed;
@@ -129,6 +150,10 @@ const char *quantity_parse(enum quantity kind, const char *text, size_t len, uns
             at++;
         unsigned long long scale = kinds[kind].default_scale;
         if (at > word) {
+            bool has_months = text_choice("mo|mon|month|months", word, (size_t)(at - word)) >= 0;
+            if (has_months && kinds[kind].units == durations)
+                return quantity_months;
+
             next = find_unit(next, word, (size_t)(at - word));
             if (!next)
                 return malformed;
@@ -150,4 +175,70 @@ const char *quantity_parse(enum quantity kind, const char *text, size_t len, uns
 
     *to = sum;
     return NULL;
+}
+
+/* Parses the number before the percent sign at `sign`. */
+static const char *parse_share(const char *text, const char *sign, unsigned long long *to)
+{
+    const char *malformed = kinds[QUANTITY_SPACE].malformed, *at = skip_spaces(text, sign);
+    struct number number;
+    const char *problem = parse_number(&at, sign, malformed, &number);
+    if (problem)
+        return problem;
+
+    unsigned long long share = 0;
+    if (skip_spaces(at, sign) != sign || !add_scaled(&share, &number, MILLION / 100) ||
+        share >= MILLION)
+        return malformed;
+    *to = SHARE_BASE + share;
+    return NULL;
+}
+
+const char *quantity_parse(enum quantity kind, const char *text, size_t len, unsigned long long *to)
+{
+    if (kind == QUANTITY_SPACE && len && text[len - 1] == '%')
+        return parse_share(text, text + len - 1, to);
+    if (kind == QUANTITY_RATE && len > 2 && text_equals(text + len - 2, 2, "/s"))
+        len -= 2;
+
+    unsigned long long sum = 0;
+    const char *problem = parse_sum(kind, text, len, &sum);
+    if (problem)
+        return problem;
+    if (kind == QUANTITY_SPACE && sum >= SHARE_BASE)
+        return quantity_too_large;
+
+    bool is_counted = kind == QUANTITY_DAYS || kind == QUANTITY_MINUTES;
+    unsigned long long unit = is_counted ? kinds[kind].default_scale : 1;
+    if (sum % unit)
+        return kinds[kind].malformed;
+    *to = sum / unit;
+    return NULL;
+}
+
+unsigned long long quantity_space_of(unsigned long long space, unsigned long long total)
+{
+    if (space < SHARE_BASE)
+        return space;
+
+    unsigned long long share = space - SHARE_BASE;
+    return total / MILLION * share + total % MILLION * share / MILLION;
+}
+
+bool quantity_has_unit(const char *text, size_t len)
+{
+    for (size_t i = 0; i < len; i++)
+        if (isalpha((unsigned char)text[i]))
+            return true;
+    return false;
+}
+
+const char *quantity_duration_text(unsigned long long ms, char text[QUANTITY_TEXT])
+{
+    const struct unit *unit = durations;
+    while (unit->scale > DAY_MS || (unit->scale > ms && unit->scale > 1))
+        unit++;
+    (void)snprintf(text, QUANTITY_TEXT, "%llu%.*s", ms / unit->scale,
+                   (int)strcspn(unit->names, "|"), unit->names);
+    return text;
 }

@@ -16,23 +16,41 @@
 enum { TEXT_MAX = 64, DATE_LENGTH = 10, SKEW_MS = 60 * 1000 };
 
 static const char invalid[] = "is not a time. Write it like 2030-01-31, '2030-01-31 14:30', "
-                              "2030-01-31T14:30:00Z or '2h ago'";
+                              "2030-01-31T14:30:00Z or 2h";
+
+#define CENTURY_MS (100ULL * 365 * 86400 * 1000)
+
+/* What a text leaves unsaid. */
+struct context {
+    uint64_t now_ms;
+    bool is_future;
+    enum default_zone zone;
+};
 
 /* A number without a unit is refused, because it is more likely a year or a date than seconds. */
-static const char *parse_ago(const char *text, uint64_t now_ms, uint64_t *ms)
+static const char *parse_distance(const struct context *context, const char *text, uint64_t *ms)
 {
-    unsigned long long ago;
-    if (*text == '-')
+    if (*text == (context->is_future ? '+' : '-'))
         text++;
+    else if (context->is_future && !strncasecmp(text, "in ", 3))
+        text += 3;
     size_t len = strlen(text);
-    if (len > 3 && !strcasecmp(text + len - 3, "ago"))
+    if (!context->is_future && len > 3 && !strcasecmp(text + len - 3, "ago"))
         len -= 3;
-    while (len && text[len - 1] == ' ')
-        len--;
 
-    if (strspn(text, DIGITS ".,") >= len || quantity_parse(QUANTITY_DURATION, text, len, &ago))
+    unsigned long long distance;
+    const char *why = quantity_parse(QUANTITY_DURATION, text, len, &distance);
+    if (why == quantity_months)
+        return why;
+    if (why || !quantity_has_unit(text, len))
         return invalid;
-    *ms = ago < now_ms ? now_ms - ago : 0;
+
+    if (!context->is_future)
+        *ms = distance < context->now_ms ? context->now_ms - distance : 0;
+    else if (distance <= CENTURY_MS)
+        *ms = context->now_ms + distance;
+    else
+        return "is more than 100 years";
     return NULL;
 }
 
@@ -48,18 +66,19 @@ static uint64_t from_local(uint64_t ms)
 }
 
 /* `date` begins with YYYY-MM-DD, and `clock` has the form H:MM[:SS[.FRACTION]][ZONE]. */
-static const char *parse_clock(const char *date, const char *clock, uint64_t *ms)
+static const char *parse_clock(const struct context *context, const char *date, const char *clock,
+                               uint64_t *ms)
 {
     char iso[2 * TEXT_MAX];
     size_t hours = strspn(clock, DIGITS), len = strspn(clock, DIGITS ":.");
     const char *zone = clock + len + strspn(clock + len, " ");
 
-    /* A time without seconds means the start of its minute. A time without a fraction means the end
-     * of its second. */
+    /* A time without seconds means the start of its minute. A past time without a fraction means
+     * the end of its second. */
     const char *rest = "";
     if (len == hours + 3)
         rest = ":00";
-    else if (len == hours + 6)
+    else if (len == hours + 6 && !context->is_future)
         rest = ".999";
     if (!strcasecmp(zone, "UTC") || !strcasecmp(zone, "GMT"))
         zone = "Z";
@@ -72,40 +91,69 @@ static const char *parse_clock(const char *date, const char *clock, uint64_t *ms
                    (int)len, clock, rest, zone, strlen(zone) == 3 ? ":00" : "");
     if (!iso_time_parse(iso, ms))
         return invalid;
-    if (!*zone)
+    if (!*zone && context->zone == IN_LOCAL_TIME)
         *ms = from_local(*ms);
     return NULL;
 }
 
-static const char *parse_any(const char *text, uint64_t now_ms, uint64_t *ms)
+/* Writes the date that is `days` after today. */
+static bool write_date(const struct context *context, int days, char date[TEXT_MAX])
 {
-    size_t digits = strspn(text, DIGITS);
-    if (text[digits] == ':') {
-        char today[TEXT_MAX];
-        struct tm tm;
-        time_t now = (time_t)(now_ms / 1000);
-        if (!localtime_r(&now, &tm) || !strftime(today, sizeof today, "%F", &tm))
-            return invalid;
-        return parse_clock(today, text, ms);
-    }
+    struct tm tm;
+    time_t now = (time_t)(context->now_ms / 1000);
+    if (!(context->zone == IN_UTC ? gmtime_r(&now, &tm) : localtime_r(&now, &tm)))
+        return false;
 
-    if (digits != 4 || text[digits] != '-' || strlen(text) < DATE_LENGTH)
-        return parse_ago(text, now_ms, ms);
+    tm.tm_mday += days;
+    (void)timegm(&tm); /* This carries the day over into the month. */
+    return strftime(date, TEXT_MAX, "%F", &tm) > 0;
+}
 
-    const char *clock = text + DATE_LENGTH;
-    if (!*clock)
-        return parse_clock(text, "0:00", ms);
-    size_t gap = strspn(clock, "Tt ");
-    return gap ? parse_clock(text, clock + gap, ms) : invalid;
+/* `rest` is what follows the date in the text. */
+static const char *parse_day(const struct context *context, const char *date, const char *rest,
+                             uint64_t *ms)
+{
+    if (!*rest)
+        return parse_clock(context, date, "0:00", ms);
+    size_t gap = strspn(rest, "Tt ");
+    return gap ? parse_clock(context, date, rest + gap, ms) : invalid;
+}
+
+static const char *parse_any(const struct context *context, const char *typed, uint64_t *ms)
+{
+    char copy[TEXT_MAX], date[TEXT_MAX];
+    if (snprintf(copy, sizeof copy, "%s", typed) >= TEXT_MAX)
+        return invalid;
+
+    const char *text = text_trim(copy);
+    size_t digits = strspn(text, DIGITS), word = strcspn(text, " ");
+    int day = text_choice("yesterday|today|tomorrow", text, word);
+    if (day >= 0)
+        return write_date(context, day - 1, date) ? parse_day(context, date, text + word, ms)
+                                                  : invalid;
+    if (text[digits] == ':')
+        return write_date(context, 0, date) ? parse_clock(context, date, text, ms) : invalid;
+    if (digits == 4 && text[digits] == '-' && strlen(text) >= DATE_LENGTH)
+        return parse_day(context, text, text + DATE_LENGTH, ms);
+    if (!text_is_one_of("now", text))
+        return parse_distance(context, text, ms);
+
+    *ms = context->now_ms;
+    return NULL;
+}
+
+const char *future_time_parse(const char *text, uint64_t now_ms, enum default_zone zone,
+                              uint64_t *ms)
+{
+    const char *why = parse_any(&(struct context){now_ms, true, zone}, text, ms);
+    if (why)
+        return why;
+    return *ms <= now_ms ? "is in the past" : NULL;
 }
 
 const char *past_time_parse(const char *text, uint64_t now_ms, uint64_t *ms)
 {
-    char copy[TEXT_MAX];
-    if (snprintf(copy, sizeof copy, "%s", text) >= TEXT_MAX)
-        return invalid;
-
-    const char *why = parse_any(text_trim(copy), now_ms, ms);
+    const char *why = parse_any(&(struct context){now_ms, false, IN_LOCAL_TIME}, text, ms);
     if (why)
         return why;
     if (!*ms)

@@ -49,6 +49,7 @@ class SecuredTest(S3Test):
         self.assertEqual(download(url), (b"data", 200))
         self.assertEqual(download(url, "-X", "DELETE")[1], 403)
         self.assertEqual(download(url.replace("/a?", "/b?"))[1], 403)
+        self.assertIn("Expires=7200&", self.share(self.key, "--expires", "in 2 hours"))
         url = self.share(self.key, "--expires", "1s")
         poll("the URL expires", 30 * SLOW, lambda: download(url)[1] == 403, every=0.5)
         for text, cause in (("7d1s", "7 days"), ("9999999d", "7 days"), ("0", "second"), ("soon", "soon")):

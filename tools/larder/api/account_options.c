@@ -18,28 +18,25 @@
 #include "common/base/file_advice.h"
 #include "common/base/loop.h"
 #include "common/base/options.h"
-#include "common/base/quantity.h"
 #include "common/base/text.h"
 #include "common/format/objects/key.h"
+#include "common/format/past_time.h"
 
-#define S3_SCHEME  "s3://"
-#define CENTURY_MS (100ULL * 365 * 86400 * 1000)
+#define S3_SCHEME "s3://"
 
 enum { SECRET_FILE_MAX = 4096 };
 
-/* Parses a duration of up to a century. A number without a unit is refused, because 2030 is more
- * likely a year than a number of seconds. */
-static bool parse_duration(const char *text, unsigned long long *ms)
+/* Rounds the time up to a second. Without a zone, it is in UTC, as in the credentials file. */
+static const char *parse_typed_time(const char *text, uint64_t now_ms, uint64_t *ms)
 {
-    bool has_unit = text[strspn(text, "0123456789")] != 0;
-    if (!has_unit || quantity_parse(QUANTITY_DURATION, text, strlen(text), ms))
-        return false;
-    return *ms > 0 && *ms <= CENTURY_MS;
+    const char *fault = future_time_parse(text, now_ms, IN_UTC, ms);
+    if (!fault)
+        *ms = (*ms + 999) / 1000 * 1000;
+    return fault;
 }
 
 bool account_options_expiry(const char *label, const char *text, uint64_t *ms, struct buf *why)
 {
-    unsigned long long duration;
     uint64_t now_ms = loop_wall_ms();
     const char *fault = NULL;
 
@@ -47,14 +44,12 @@ bool account_options_expiry(const char *label, const char *text, uint64_t *ms, s
         *ms = EXPIRES_NEVER;
     else if (credentials_parse_time(text, ms))
         fault = *ms <= now_ms ? "is in the past" : NULL;
-    else if (parse_duration(text, &duration))
-        *ms = (now_ms + duration + 999) / 1000 * 1000; /* Round up to a second. */
     else
-        fault = "is not a date (2030-01-31), a time (2030-01-31T12:00:00Z), a duration (90d) or "
-                "'never'";
+        fault = parse_typed_time(text, now_ms, ms);
 
     if (fault)
-        buf_addf(why, "%s: '%.100s' %s", label, options_redact(text), fault);
+        buf_addf(why, "%s: '%.100s' %s. For no expiry, write 'never'", label, options_redact(text),
+                 fault);
     return !fault;
 }
 

@@ -1,20 +1,27 @@
-/* Tests the forms in which people write a point in the past. */
+/* Tests the forms in which people write a point in time. */
 #include <stdlib.h>
 #include <time.h>
 
 #include "common/format/iso_time.h"
 #include "common/format/past_time.h"
+#include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
 
 /* It is 00:30 on 2 July 2030 in a zone that is one hour ahead of UTC, and two in summer. */
-static const char *parse(const char *text)
+static uint64_t start_clock(void)
 {
-    static char iso[ISO_TIME_TEXT];
-    uint64_t now_ms, ms;
+    uint64_t now_ms;
     ck_assert(!setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1));
     tzset();
     ck_assert(iso_time_parse("2030-07-01T22:30:00Z", &now_ms));
-    const char *why = past_time_parse(text, now_ms, &ms);
+    return now_ms;
+}
+
+static const char *parse(const char *text)
+{
+    static char iso[ISO_TIME_TEXT];
+    uint64_t ms;
+    const char *why = past_time_parse(text, start_clock(), &ms);
     return why ? why : iso_time_text(ms, iso);
 }
 
@@ -30,6 +37,10 @@ START_TEST(forms)
         {"2030-01-31T14:30+02", "2030-01-31T12:30:00.000Z"},
         {"0:10", "2030-07-01T22:10:00.000Z"},
         {"1h30m", "2030-07-01T21:00:00.000Z"},
+        {"1y", "2029-07-01T22:30:00.000Z"},
+        {"now", "2030-07-01T22:30:00.000Z"},
+        {"today", "2030-07-01T22:00:00.000Z"},
+        {"Yesterday 14:30", "2030-07-01T12:30:00.000Z"},
         {"-1d", "2030-06-30T22:30:00.000Z"},
         {"2 hours ago", "2030-07-01T20:30:00.000Z"},
     };
@@ -50,9 +61,40 @@ START_TEST(refusals)
 }
 END_TEST
 
+START_TEST(future_times)
+{
+    static const struct row {
+        const char *name;
+        enum default_zone zone;
+        const char *result;
+    } rows[] = {
+        {"2031-01-31", IN_UTC, "2031-01-31T00:00:00.000Z"},
+        {"2031-01-31", IN_LOCAL_TIME, "2031-01-30T23:00:00.000Z"},
+        {"2031-01-31 14:30:05", IN_UTC, "2031-01-31T14:30:05.000Z"},
+        {"2031-01-31 14:30 +02", IN_UTC, "2031-01-31T12:30:00.000Z"},
+        {"tomorrow", IN_UTC, "2030-07-02T00:00:00.000Z"},
+        {"tomorrow 9:00", IN_LOCAL_TIME, "2030-07-03T07:00:00.000Z"},
+        {"1 year", IN_UTC, "2031-07-01T22:30:00.000Z"},
+        {"+1d", IN_UTC, "2030-07-02T22:30:00.000Z"},
+        {"in 1 hour", IN_UTC, "2030-07-01T23:30:00.000Z"},
+        {"yesterday", IN_UTC, "in the past"},
+        {"2h ago", IN_UTC, "not a time"},
+        {"2031", IN_UTC, "not a time"},
+        {"6 months", IN_UTC, "write days"},
+        {"101y", IN_UTC, "100 years"},
+    };
+    FOR_EACH (row, rows) {
+        char iso[ISO_TIME_TEXT];
+        uint64_t ms;
+        const char *why = future_time_parse(row->name, start_clock(), row->zone, &ms);
+        ck_row(strstr(why ? why : iso_time_text(ms, iso), row->result) != NULL);
+    }
+}
+END_TEST
+
 int main(void)
 {
-    const TTest *const tests[] = {forms, refusals, NULL};
+    const TTest *const tests[] = {forms, refusals, future_times, NULL};
     Suite *suite = suite_create("past_time");
     suite_case(suite, "past_time", tests);
     return suite_run(suite);

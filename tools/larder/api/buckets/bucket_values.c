@@ -49,27 +49,23 @@ static const char *parse_quota(const char *text, uint64_t *quota)
 /* Sets either *days or *years. */
 static const char *parse_period(const char *text, unsigned *days, unsigned *years)
 {
-    uint64_t number;
-    if (!decimal_next(&text, &number))
-        number = UINT64_MAX; /* The check of the range below refuses this. */
-
-    while (text_space(text))
-        text += text_space(text);
-    bool in_years = text_is_one_of("y|year|years", text),
-         in_weeks = text_is_one_of("w|week|weeks", text);
-    if (*text && !in_years && !in_weeks && !text_is_one_of("d|day|days", text))
-        return "is not a whole number of days, weeks or years, such as 30, 30d, 2w or 1y";
-
+    unsigned long long number;
+    const char *problem = quantity_parse(QUANTITY_DAYS, text, strlen(text), &number);
+    if (problem)
+        return problem;
     if (!number)
         return "is less than one day; to turn the setting off, use 'off'";
-    unsigned unit_days = in_weeks ? 7 : 1;
-    if (number > (in_years ? YEARS_MAX : YEARS_MAX * YEAR_DAYS / unit_days))
+    if (number > (unsigned long long)YEARS_MAX * YEAR_DAYS)
         return "is not a period of 1 day to 100 years, such as 30d";
 
-    if (in_years)
-        *years = (unsigned)number;
+    /* S3 tells a retention in years from a retention in days. */
+    const char *unit = text;
+    while (*unit && !isalpha((unsigned char)*unit))
+        unit++;
+    if (tolower((unsigned char)*unit) == 'y' && number % YEAR_DAYS == 0)
+        *years = (unsigned)(number / YEAR_DAYS);
     else
-        *days = (unsigned)number * unit_days;
+        *days = (unsigned)number;
     return NULL;
 }
 

@@ -4,7 +4,10 @@
 #include <string.h>
 
 #include "common/access/account_text.h"
+#include "common/base/loop.h"
 #include "common/base/quantity.h"
+#include "common/base/text.h"
+#include "common/format/past_time.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/s3_url.h"
 #include "tools/larder/terminal/access_key.h"
@@ -68,10 +71,23 @@ static int share_key(void *arg, char *const *args, int count UNUSED)
     return made ? EXIT_OK : EXIT_FAILED;
 }
 
+/* Parses a duration, or the time at which it ends. As in `aws s3 presign`, a number is seconds. */
+static const char *parse_lifetime(const char *text, unsigned long long *ms)
+{
+    if (!quantity_parse(QUANTITY_DURATION, text, strlen(text), ms))
+        return NULL;
+
+    uint64_t now_ms = loop_wall_ms(), end_ms;
+    const char *why = future_time_parse(text, now_ms, IN_LOCAL_TIME, &end_ms);
+    if (!why)
+        *ms = end_ms - now_ms;
+    return why;
+}
+
 static bool read_expires(const char *text, unsigned *seconds)
 {
     unsigned long long ms = DEFAULT_SECONDS * 1000ULL;
-    const char *why = text ? quantity_parse(QUANTITY_DURATION, text, strlen(text), &ms) : NULL;
+    const char *why = text ? parse_lifetime(text, &ms) : NULL;
     if (!why && ms > SHARE_SECONDS_MAX * 1000ULL)
         why = "is more than the 7 days that S3 allows. For a lasting URL, make the bucket public "
               "with 'larder bucket NAME --public on'";
@@ -79,6 +95,8 @@ static bool read_expires(const char *text, unsigned *seconds)
         why = "is less than a second";
     if (why)
         output_error("--expires: '%.100s' %s", text, why);
+    else if (text && decimal_parse(text, &(uint64_t){0}))
+        output_error("warning: --expires: '%s' means seconds. Add a unit: s, m, h or d", text);
     *seconds = (unsigned)(ms / 1000);
     return !why;
 }
@@ -113,7 +131,7 @@ int share_run(int argc, char **argv)
         MASTER_OPTION(command.master),
         {"raw", 0, OPTION_FLAG, &command.raw, 0, 0, NULL, NULL, "do not percent-decode KEY"},
         {"expires", 0, OPTION_TEXT, &command.expires, 0, 0, NULL, "TIME",
-         "how long the URL works, at most 7d (default: 1d)"},
+         "how long or until when the URL works, at most 7d (default: 1d)"},
         {"endpoint", 0, OPTION_TEXT, &command.endpoint, 0, 0, NULL, "URL",
          "S3 endpoint as recipients reach it (default: LARDER_S3_ENDPOINT, or the master's)"},
         VERSION_OPTION(command.version, "share this version instead of the current one"),
