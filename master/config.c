@@ -167,6 +167,8 @@ static const struct option_spec specs[] = {
     {"relay", 0, OPTION_FLAG, &parsed.relay, 0, 0, NULL, NULL,
      "pass objects and changes on to other servers, instead of redirecting clients there (default: "
      "off)"},
+    {"name", 0, OPTION_LIST, &parsed.names, 0, 0, NULL, "HOST,...",
+     "further host names at which browsers may reach a store without access keys (default: none)"},
     {"cors", 0, OPTION_LIST, &parsed.cors, 0, 0, NULL, "ORIGIN,...",
      "origins of the web pages that may use the store; '*' allows all (default: none, except those "
      "in a bucket's CORS rules)"},

@@ -68,6 +68,7 @@ struct config {
     bool relay;
     bool founding; /* The store is new and lacks its other machines, so it refuses writes. */
     struct option_list cors;
+    struct option_list names; /* Further host names under which browsers may use an open store. */
     struct option_list trusted_proxies;
     struct oidc_options oidc;
     char *credentials;         /* The path of the credentials file, or NULL. */

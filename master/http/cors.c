@@ -111,6 +111,9 @@ bool cors_is_unknown_host(const struct config *config, const struct http_request
     for (size_t i = 0; i < config->cors.count; i++)
         if (origin_is_within(host, config->cors.items[i]))
             return false;
+    for (size_t i = 0; i < config->names.count; i++)
+        if (origin_is_within(host, config->names.items[i]))
+            return false;
     return !origin_is_within(host, config->listen) && !origin_is_within(host, config->advertise) &&
            !origin_is_within(host, config->s3_domain) && !origin_is_within(host, config->s3_url);
 }

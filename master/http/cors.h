@@ -34,8 +34,7 @@ bool cors_is_foreign_change(const struct http_request *req) MUST_CHECK;
 
 #define CORS_UNKNOWN_HOST                                                                          \
     "a browser may not use this host name for a store that has no access keys, because it could "  \
-    "belong to another site. Use localhost or an IP address, or allow the name with --cors "       \
-    "http://NAME"
+    "belong to another site. Use localhost or an IP address, or allow the name with --name HOST"
 /* Returns whether the request may result from DNS rebinding (http_rebinding.h), and no option names
  * its host. */
 bool cors_is_unknown_host(const struct config *config, const struct http_request *req) MUST_CHECK;

@@ -1,6 +1,7 @@
 """A web page of another site cannot change a store that has no access keys."""
 from harness import Cluster, fetch, raw
 from s3 import S3Test, endpoint_of, with_endpoint
+from supervised import ServerTest
 
 FOREIGN, ALLOWED = "https://other.test", "https://app.example"
 REBOUND = {"Host": "other.example", "Connection": "keep-alive", "Accept-Language": "en"}
@@ -64,3 +65,14 @@ class OpenStore(S3Test):
         for client, headers in clients.items():
             with self.subTest(client):
                 self.expect(send(self.cluster.master, "GET", "/?list", headers), 200)
+
+
+class NamedStore(ServerTest):
+    def test_a_browser_may_use_the_names_of_the_store(self):
+        store = self.local_machine(tls=False)  # Only an open store without TLS checks the name.
+        store.start("data", "--name", "files.example,photos.example")
+        self.expect(store.s3().put("/docs"), 200)
+
+        for name, expected in ("photos.example", 200), ("other.example", 403):
+            headers = {**REBOUND, "Host": name, "Origin": "http://" + name}
+            self.expect(store.s3().request("PUT", "/docs/a", b"", headers), expected)
