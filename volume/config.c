@@ -75,8 +75,8 @@ static const struct option_spec specs[] = {
      "TIME", "idle timeout for downloads (default: 10m)"},
     {"max-value", 0, OPTION_SIZE, &parsed.max_value, 0, 0, NULL, "SIZE",
      "maximum object size; larger uploads get 413 (default: no limit)"},
-    {"reserve", 0, OPTION_SIZE, &parsed.reserve, 0, 0, NULL, "SIZE",
-     "space to keep free on each disk (default: 5%, at most 1GiB)"},
+    {"reserve", 0, OPTION_SIZE, &parsed.reserve, 0, 0, NULL, "SPACE",
+     "size or percentage to keep free on each disk (default: 5%, at most 1GiB)"},
     {"scrub-days", 0, OPTION_UNSIGNED, &parsed.scrub_days, 0, 3650, NULL, "DAYS",
      "check every file for corruption once in this many days; 0 means only on request (default: "
      "30)"},

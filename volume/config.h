@@ -40,7 +40,7 @@ struct config {
     unsigned upload_pause_ms;       /* idle timeout for uploads */
     unsigned download_pause_ms;     /* idle timeout for downloads */
     unsigned long long max_value;   /* maximum object size in bytes; 0 for no limit */
-    unsigned long long reserve;     /* bytes to keep free per disk; ULLONG_MAX for the default */
+    unsigned long long reserve;     /* a QUANTITY_SPACE per disk; ULLONG_MAX for the default */
     unsigned scrub_days;            /* days per scrub pass; 0 to scrub only on request */
     char *wake_hours_text;          /* as given, or NULL */
     struct wake_hours wake_hours;   /* in local time */

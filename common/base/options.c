@@ -27,6 +27,7 @@
 #include "common/base/options_trace.h"
 #include "common/base/quantity.h"
 #include "common/base/text.h"
+#include "common/base/tilde.h"
 #include "common/base/version.h"
 
 enum { OPTIONS_MAX = 128 };
@@ -48,9 +49,14 @@ static bool is_flag(const struct option_spec *option)
     return option->kind == OPTION_FLAG || option->kind == OPTION_SWITCH;
 }
 
+static bool has_placeholder(const struct option_spec *option, const char *placeholder)
+{
+    return option->argument && strcmp(option->argument, placeholder) == 0;
+}
+
 static bool takes_any_text(const struct option_spec *option)
 {
-    return option->argument && strcmp(option->argument, "VALUE") == 0;
+    return has_placeholder(option, "VALUE");
 }
 
 /* The codes that getopt returns for long options. They are larger than any letter. The option's
@@ -108,8 +114,71 @@ static bool parse_whole(const struct option_spec *option, const char *value, uin
 {
     if (decimal_parse_bytes(value, strlen(value), whole))
         return true;
-    return option->argument && !strcmp(option->argument, "PERCENT") &&
-           decimal_next(&value, whole) && !strcmp(value + strspn(value, " "), "%");
+    return has_placeholder(option, "PERCENT") && decimal_next(&value, whole) &&
+           !strcmp(value + strspn(value, " "), "%");
+}
+
+/* Parses a number, a duration or a size, for which some placeholders allow further spellings.
+ * Returns NULL, or a phrase that follows the quoted value. */
+static const char *parse_number(const struct option_spec *option, const char *value,
+                                unsigned long long *number)
+{
+    static const struct {
+        const char *placeholder;
+        enum quantity kind;
+    } special[] = {{"RATE", QUANTITY_RATE},
+                   {"SPACE", QUANTITY_SPACE},
+                   {"DAYS", QUANTITY_DAYS},
+                   {"MINUTES", QUANTITY_MINUTES}};
+    for (size_t i = 0; i < sizeof special / sizeof *special; i++)
+        if (has_placeholder(option, special[i].placeholder))
+            return quantity_parse(special[i].kind, value, strlen(value), number);
+
+    if (option->kind != OPTION_UNSIGNED)
+        return quantity_parse(option->kind == OPTION_SIZE ? QUANTITY_SIZE : QUANTITY_DURATION,
+                              value, strlen(value), number);
+
+    uint64_t whole;
+    if (!parse_whole(option, value, &whole))
+        return "is not a whole number";
+    *number = whole;
+    return NULL;
+}
+
+/* Prints the option's range as an error. Always returns false. */
+static bool out_of_range(const struct option_program *program, const struct option_spec *option,
+                         const char *where, const char *value)
+{
+    char problem[80], low[QUANTITY_TEXT], high[QUANTITY_TEXT];
+    unsigned long long max = option->max ? option->max : UINT32_MAX;
+    if (option->kind == OPTION_DURATION)
+        (void)snprintf(problem, sizeof problem, "is not between %s and %s",
+                       quantity_duration_text(option->min, low), quantity_duration_text(max, high));
+    else
+        (void)snprintf(problem, sizeof problem, "is not between %llu and %llu", option->min, max);
+    return bad_value(program, where, value, problem);
+}
+
+/* Warns of a number without a unit if the default in the help has a larger unit than seconds or
+ * bytes. The user may have meant that unit, unless the number is too large for that. */
+static void warn_if_bare(const struct option_program *program, const struct option_spec *option,
+                         const char *where, const char *value, unsigned long long number)
+{
+    static const char mark[] = "(default: ";
+    const char *standard = option->help ? strstr(option->help, mark) : NULL;
+    bool is_size = option->kind == OPTION_SIZE;
+    if (!standard || !number || (is_size && number > 1024) ||
+        quantity_has_unit(value, strlen(value)))
+        return;
+
+    standard += strlen(mark);
+    const char *unit = standard + strspn(standard, "0123456789");
+    const char *larger = is_size ? "%|KiB|MiB|GiB" : "m|h|d";
+    if (text_choice(larger, unit, strcspn(unit, ",;) ")) >= 0)
+        (void)fprintf(stderr,
+                      "%s: %s: warning: '%s' means %s %s. Add a unit, as in the default %.*s\n",
+                      program->name, where, value, value, is_size ? "bytes" : "seconds",
+                      (int)strcspn(standard, ",;) "), standard);
 }
 
 /* Sets an option that is a number, a duration or a size. Only a size is stored in 64 bits. The
@@ -118,27 +187,15 @@ static bool set_number(const struct option_program *program, const struct option
                        const char *where, const char *value)
 {
     unsigned long long number = 0;
-    uint64_t whole = 0;
-    const char *problem = NULL;
-
-    if (option->kind != OPTION_UNSIGNED)
-        problem = quantity_parse(option->kind == OPTION_SIZE ? QUANTITY_SIZE : QUANTITY_DURATION,
-                                 value, strlen(value), &number);
-    else if (parse_whole(option, value, &whole))
-        number = whole;
-    else
-        problem = "is not a whole number";
+    const char *problem = parse_number(option, value, &number);
     if (problem)
         return bad_value(program, where, value, problem);
 
     bool fits = in_limits(option, number) && (option->kind == OPTION_SIZE || number <= UINT32_MAX);
-    if (!fits) {
-        char limits[80];
-        (void)snprintf(limits, sizeof limits, "is not between %llu and %llu%s", option->min,
-                       option->max ? option->max : UINT32_MAX,
-                       option->kind == OPTION_DURATION ? " milliseconds" : "");
-        return bad_value(program, where, value, limits);
-    }
+    if (!fits)
+        return out_of_range(program, option, where, value);
+    if (option->kind != OPTION_UNSIGNED)
+        warn_if_bare(program, option, where, value, number);
 
     if (option->kind == OPTION_SIZE)
         *(unsigned long long *)option->target = number;
@@ -263,8 +320,20 @@ static void warn_if_replaced(const struct option_program *program, const struct 
                       program->name, where, value, before);
 }
 
+/* Checks the directory or directories that an option has been set to. */
+static bool check_tildes(const struct option_program *program, const struct option_spec *option,
+                         const char *where)
+{
+    const struct option_list single = {option->target, 1};
+    const struct option_list *paths = is_list(option) ? option->target : &single;
+    for (size_t i = 0; i < paths->count; i++)
+        if (tilde_is_mistake(paths->items[i]))
+            return bad_value(program, where, paths->items[i], TILDE_ADVICE);
+    return true;
+}
+
 /* Sets an option from the command line or a config file. On failure, it prints an error and returns
- * false. The target is then unchanged, except that a list may have gained some items. */
+ * false. A list or a directory may have changed even so. */
 static bool set_option(const struct option_program *program, const struct option_spec *option,
                        const char *where, const char *value)
 {
@@ -293,7 +362,7 @@ static bool set_option(const struct option_program *program, const struct option
 
     if (!is_stored)
         return fail(program, where, "out of memory");
-    return true;
+    return !has_placeholder(option, "DIR") || check_tildes(program, option, where);
 }
 
 /* Sets an option, and reports it to the trace. `file` is NULL for the command line. */
@@ -373,7 +442,7 @@ static bool check_directory(const struct option_program *program, const char *wh
 static char *clean_value(const struct option_program *program, const struct option_spec *option,
                          const char *where, char *value)
 {
-    bool directory = option->argument && strcmp(option->argument, "DIR") == 0;
+    bool directory = has_placeholder(option, "DIR");
     char *quote = *value == '"' || *value == '\'' ? strchr(value + 1, *value) : NULL;
     const char *rest = quote ? text_trim(quote + 1) : NULL;
 

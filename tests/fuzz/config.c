@@ -25,7 +25,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     struct option_list list = {NULL, 0};
     unsigned number = 3;
     unsigned duration = 1000;
-    unsigned long long size = 0;
+    unsigned long long space = 0, size = 0;
     bool flag = false;
     unsigned choice = 0;
     const struct option_spec specs[] = {
@@ -34,6 +34,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
         {"port", 'p', OPTION_UNSIGNED, &number, 1, 65535, NULL, "PORT", "a number"},
         {"voltimeout", 0, OPTION_DURATION, &duration, 1, 3600000, NULL, "TIME", "a duration"},
         {"max-value", 0, OPTION_SIZE, &size, 0, 0, NULL, "SIZE", "a size"},
+        {"reserve", 0, OPTION_SIZE, &space, 0, 0, NULL, "SPACE", "a space (default: 5%)"},
         {"overwrite", 0, OPTION_FLAG, &flag, 0, 0, NULL, NULL, "a flag"},
         {"sync", 0, OPTION_CHOICE, &choice, 0, 0, "full|none", "WHAT", "a choice"},
     };

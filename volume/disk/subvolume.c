@@ -44,6 +44,7 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/nanoseconds.h"
+#include "common/base/quantity.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/disk_queue.h"
 #include "volume/disk/identity.h"
@@ -358,7 +359,7 @@ static uint64_t reserve_of(const struct subvolume *sub)
 {
     const uint64_t min = 20 << 20, max = 1 << 30, share = sub->total / 20;
     if (sub->home->reserve != SUBVOLUME_RESERVE_DEFAULT)
-        return sub->home->reserve;
+        return quantity_space_of(sub->home->reserve, sub->total);
     if (share < min && sub->total >= 2 * min)
         return min;
     return share < max ? share : max;

@@ -69,7 +69,7 @@ struct subvolume_home {
     int records_fd;             /* DIR/.larder/subvolumes */
     const struct disk *disk;    /* not owned */
     struct disk_queues *queues; /* not owned */
-    uint64_t reserve;           /* bytes to keep free, or SUBVOLUME_RESERVE_DEFAULT */
+    uint64_t reserve;           /* a QUANTITY_SPACE, or SUBVOLUME_RESERVE_DEFAULT */
     bool sync;                  /* false with --sync=none */
     unsigned spin_up_ms;        /* 0, unless the disks may sleep; see subvolume_is_resting() */
     char temp_prefix[20];       /* starts the names of this process's temporary files */

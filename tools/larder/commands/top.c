@@ -138,8 +138,8 @@ int top_run(int argc, char **argv)
     struct top top = {.minutes = 5, .limit = 10};
     const struct option_spec options[] = {
         MASTER_OPTION(top.master),
-        {"minutes", 0, OPTION_UNSIGNED, &top.minutes, 1, TRAFFIC_MINUTES, NULL, "N",
-         "count the requests of the last N minutes, up to 60 (default: 5)"},
+        {"minutes", 0, OPTION_UNSIGNED, &top.minutes, 1, TRAFFIC_MINUTES, NULL, "MINUTES",
+         "count the requests of the last MINUTES, up to 60 (default: 5)"},
         {"sort", 0, OPTION_CHOICE, &top.sort, 0, 0, "requests|errors|received|sent", "COLUMN",
          "sort by requests, errors, received or sent (default: requests)"},
         {"limit", 'n', OPTION_UNSIGNED, &top.limit, 1, 100000, NULL, "N",

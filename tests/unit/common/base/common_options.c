@@ -214,12 +214,18 @@ START_TEST(durations)
     }
     static const struct {
         const char *text, *said;
-    } bad[] = {{"x", "a duration such as"},    {"1y", "a duration such as"},
-               {"-1s", "a duration such as"},  {"s", "a duration such as"},
-               {"1h30", "a duration such as"}, {"30s 1m", "a duration such as"},
-               {"5M", "a duration such as"},   {"1 000 s", "a duration such as"},
-               {"1,500s", "thousands"},        {"1.500.000", "thousands"},
-               {"99999d", "milliseconds"},     {"99999999999999999d", "too large"}};
+    } bad[] = {{"x", "a duration such as"},
+               {"1x", "a duration such as"},
+               {"-1s", "a duration such as"},
+               {"s", "a duration such as"},
+               {"1h30", "a duration such as"},
+               {"30s 1m", "a duration such as"},
+               {"5M", "a duration such as"},
+               {"1 000 s", "a duration such as"},
+               {"1,500s", "thousands"},
+               {"1.500.000", "thousands"},
+               {"60d", "and 49d"},
+               {"99999999999999999d", "too large"}};
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         ck_assert_msg(!set("voltimeout", bad[i].text), "accepted '%s'", bad[i].text);
         ck_assert_msg(strstr(printed(), bad[i].said) && strstr(printed(), bad[i].text),

@@ -481,7 +481,7 @@ int rebalance_run(int argc, char **argv)
     struct rebalance rebalance = {.waits = true};
     const struct option_spec options[] = {
         MASTER_OPTION(rebalance.master),
-        {"rate", 0, OPTION_SIZE, &rebalance.rate, 0, 0, NULL, "BYTES",
+        {"rate", 0, OPTION_SIZE, &rebalance.rate, 0, 0, NULL, "RATE",
          "maximum bytes to move per second (default: no limit)"},
         {"jobs", 0, OPTION_UNSIGNED, &rebalance.jobs, 1, JOBS_MAX, NULL, "N",
          "objects to move at a time (default: 4 per volume, at least 16)"},

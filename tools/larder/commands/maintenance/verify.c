@@ -954,7 +954,7 @@ int verify_run(int argc, char **argv)
          "check like --deep, and also list the objects that exist only in the directories DIR"},
         {"json", 'j', OPTION_FLAG, &verify.json, 0, 0, NULL, NULL,
          "print the result as one JSON document"},
-        {"rate", 0, OPTION_SIZE, &verify.rate, 0, 0, NULL, "BYTES",
+        {"rate", 0, OPTION_SIZE, &verify.rate, 0, 0, NULL, "RATE",
          "with --deep, maximum bytes to read per second (default: no limit)"},
         {"without", 0, OPTION_LIST, &verify.without, 0, 0, NULL, "VOLUME,...",
          "volumes, machines, directories or disks (VOLUME/svXX) to skip"},

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "common/base/text.h"
+#include "common/base/tilde.h"
 #include "tools/larder/terminal/output.h"
 
 static const struct list_option {
@@ -88,6 +89,12 @@ static bool has_other(const struct option_list *dirs, const char *word)
 
 bool stray_words_check(const struct stray_word *stray, const struct server_options *options)
 {
+    for (size_t i = 0; i < options->dirs.count; i++)
+        if (tilde_is_mistake(options->dirs.items[i])) {
+            output_error("'%s' " TILDE_ADVICE, options->dirs.items[i]);
+            return false;
+        }
+
     if (!stray->word ||
         !(has_other(&options->dirs, stray->word) || has_other(&options->replace, stray->word)))
         return true;
