@@ -443,6 +443,7 @@ static void wire_store_status(struct wire *wire, struct store_status *status)
         wire_end_line(wire);
     }
 
+    wire_flag(wire, "offsite_unknown", &status->offsite_unknown);
     if (!wire->out || status->offsite.count) {
         wire_offsite_copies(wire, &status->offsite);
         wire_break(wire);

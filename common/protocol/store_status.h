@@ -280,6 +280,7 @@ struct store_status {
     struct status_webhook *webhooks;
     size_t webhook_count;
     struct offsite_copies offsite;
+    bool offsite_unknown; /* A master could not read its list of copies in time. */
     struct status_repair repair;
     struct status_sweep sweep;
     struct status_audit audit;

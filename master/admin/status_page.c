@@ -69,7 +69,7 @@ struct page_request {
     /* The remaining members belong to the job until it is done. */
     struct availability_input read;
     struct forecast forecast;
-    bool has_forecast;
+    bool has_forecast, has_offsite;
     struct offsite_copies offsite;
 };
 
@@ -112,7 +112,7 @@ static void read_input(void *arg)
     struct master *master = request->worker->master;
     if (request->wants_roster)
         availability_read(master, &request->read);
-    (void)offsite_route_read(master, &request->offsite);
+    request->has_offsite = offsite_route_read(master, &request->offsite) == ST_OK;
     if (request->wants_forecast)
         request->has_forecast = make_forecast(master, &request->forecast);
 }
@@ -341,13 +341,22 @@ static void add_requests(const struct master *master, struct status_requests *re
         requests->responses[i] = sum.responses[i];
 }
 
-static void add_offsite(const struct page_request *request, const struct shard_statuses *shards,
-                        struct offsite_copies *copies)
+static bool knows_offsite(const struct page_request *request)
 {
-    if (request->is_read)
-        *copies = request->offsite;
-    for (size_t i = 0; shards && i < shards->count; i++)
-        offsite_copies_merge(copies, &shards->list[i].offsite);
+    return request->is_read && request->has_offsite;
+}
+
+static void add_offsite(const struct page_request *request, const struct shard_statuses *shards,
+                        struct store_status *status)
+{
+    status->offsite_unknown = !knows_offsite(request);
+    if (!status->offsite_unknown)
+        status->offsite = request->offsite;
+
+    for (size_t i = 0; shards && i < shards->count; i++) {
+        offsite_copies_merge(&status->offsite, &shards->list[i].offsite);
+        status->offsite_unknown |= shards->list[i].offsite_unknown;
+    }
 }
 
 /* Sends the status. `shards` is NULL to describe only this master. */
@@ -398,7 +407,7 @@ static void reply_status(const struct page_request *request, const struct shard_
     erasure_status_fill(master, shards, &census, &status);
     totals_page_fill_status(master, shards, &status);
     webhook_status_fill(master, shards, &status);
-    add_offsite(request, shards, &status.offsite);
+    add_offsite(request, shards, &status);
 
     if (!shards)
         janitor_fill_status(master->janitor, &status);
@@ -665,7 +674,13 @@ static void reply_metrics(struct page_request *request)
     bucket_metrics(master, &text);
     traffic_metrics(&text);
     webhook_status_metrics(master, &text);
-    if (request->is_read)
+
+    buf_addf(&text,
+             "# HELP larder_offsite_unknown 1 if the list of offsite copies was not read in time.\n"
+             "# TYPE larder_offsite_unknown gauge\n"
+             "larder_offsite_unknown %d\n",
+             !knows_offsite(request));
+    if (knows_offsite(request))
         offsite_route_add_metrics(&request->offsite, &text);
 
     http_text_reply(request->req, 200, HTTP_TEXT_METRICS, &text);

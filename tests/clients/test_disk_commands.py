@@ -97,7 +97,6 @@ class Mistakes(JobsTest):
         """The first replacement is killed before its refill, so the test does not depend on speed."""
         self.check(self.alone("store1", 3, "replicas=2"), on("store1", f"""
             fill; plug new /mnt/disk2
-            await 'grep "objects have fewer than 2 available replicas" <(larder status)'
             refuses 'must stay for now' larder disk remove --replicas 1 /mnt/disk3/larder
             refuses 'must stay for now' larder disk replace /mnt/disk3/larder
             killed 'before start' larder disk replace /mnt/disk2/larder

@@ -1,8 +1,8 @@
 """The store remembers the age of each offsite copy, and only a token's access key may report it."""
 import json
+import re
 
 from access import basic
-from availability import await_status
 from harness import SLOW, fetch, poll
 from masters import MastersTest
 from sessions import policy, statement
@@ -11,6 +11,7 @@ from supervised import Endpoint, ServerTest, objects, snapshot
 from timing import real_timeouts
 
 HOUR = 3600
+UNKNOWN = '"offsite_unknown"|\nlarder_offsite_unknown 1|offsite copies: unknown'
 ROOT_KEY = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=the-root-password"]
 
 
@@ -23,14 +24,21 @@ def report(server, hours, account=None, name="usb"):
     return change(server, f"name={name}&schedule=nightly&age={hours * HOUR}", account)
 
 
+def known(read):
+    """Repeats `read` only while its text says that the copies are unknown."""
+    def attempt():
+        text = read()
+        return not re.search(UNKNOWN, text) and text
+    return poll("the master reads its index", 30 * SLOW, attempt)
+
+
+def page_of(server, page):
+    return fetch("GET", f"{server.url}/admin/{page}").body.decode()
+
+
 def overdue(server, page="status"):
-    copies = json.loads(fetch("GET", f"{server.url}/admin/{page}").body).get("offsite", [])
+    copies = json.loads(known(lambda: page_of(server, page))).get("offsite", [])
     return {copy["name"]: copy.get("overdue", False) for copy in copies}
-
-
-def await_overdue(server, expected, page="status"):
-    """The status leaves the copies out if the master takes more than a second to read them."""
-    poll(f"the copies are {expected}", 30 * SLOW, lambda: overdue(server, page) == expected)
 
 
 def paths_without_stamps(volume):
@@ -80,16 +88,16 @@ class OneMachine(ServerTest):
         volume = paths_without_stamps(store / "a/volume")
 
         self.expect(change(store, "name=usb&schedule=nightly"), 200)
-        await_status(status, "has not succeeded yet")
+        self.assertIn("has not succeeded yet", known(status))
         self.expect(report(store, 5), 200)
-        await_status(status, "offsite copy: usb (nightly) last succeeded 5 hours ago")
+        self.assertIn("offsite copy: usb (nightly) last succeeded 5 hours ago", known(status))
         self.expect(report(store, 31), 200)
         self.assertEqual(paths_without_stamps(store / "a/volume"), volume)
 
         store.restart("a")
-        await_status(status, "warning: the offsite copy usb (nightly) is overdue")
-        store.until("the metrics show the overdue copy", lambda: (
-            b'larder_offsite_overdue{copy="usb"} 1\n' in store.request("GET", "/admin/metrics").body))
+        self.assertIn("warning: the offsite copy usb (nightly) is overdue", known(status))
+        metrics = known(lambda: store.request("GET", "/admin/metrics").body.decode())
+        self.assertIn('larder_offsite_overdue{copy="usb"} 1\n', metrics)
         self.expect(store.request("GET", "/admin/ready"), 200)
 
         for query in ("name=a%22b&schedule=nightly", "name=a%00b&forget", "name=a&schedule=weekly",
@@ -128,9 +136,9 @@ class Failover(MastersTest):
 
         leader.stop()
         self.assertIs(store.writer(), follower)
-        await_overdue(follower, {"usb": True})
+        self.assertEqual(overdue(follower), {"usb": True})
         poll("the new leader accepts a report", 30 * SLOW, lambda: report(follower, 0).status == 200)
-        await_overdue(follower, {"usb": False})
+        self.assertEqual(overdue(follower), {"usb": False})
 
 
 class TwoShards(ShardsTest):
@@ -138,7 +146,7 @@ class TwoShards(ShardsTest):
         store = self.new_store(shards=2, volumes=1)
         first, second = store.shards
         self.expect(report(first, 31), 200)
-        await_overdue(second, {"usb": True}, "status?own")
+        self.assertEqual(overdue(second, "status?own"), {"usb": True})
 
         second.stop()
         self.expect(change(first, "name=other&forget"), 503)
@@ -146,7 +154,7 @@ class TwoShards(ShardsTest):
         second.start()
         store.wait_connected()
         self.assertEqual(overdue(second, "offsite"), {"usb": False})
-        await_overdue(second, {"usb": False})
+        self.assertEqual(overdue(second), {"usb": False})
 
         self.expect(change(second, "name=usb&forget"), 200)
         self.assertEqual(overdue(first), {})

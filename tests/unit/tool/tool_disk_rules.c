@@ -52,8 +52,16 @@ START_TEST(any_missing_replica_is_a_refill)
     for (unsigned bits = 0; bits < 8; bits++) {
         struct listed_volume items[] = {{.unswept = false}, {.unswept = bits & 1}};
         const struct volume_list volumes = {.items = items, .count = 2};
-        const struct store_status status = {.census = {.below = bits & 2, .own_below = bits & 4}};
-        ck_assert_int_eq(disk_rules_is_refilling(&status, &volumes), bits != 0);
+        struct store_status status = {.census = {.below = bits & 2, .own_below = bits & 4}};
+        ck_assert_int_eq(disk_rules_refill(&status, &volumes),
+                         bits ? REFILL_NEEDED : REFILL_UNKNOWN);
+
+        status.census.whole = true;
+        ck_assert_int_eq(disk_rules_refill(&status, &volumes), bits ? REFILL_NEEDED : REFILL_NONE);
+
+        status.partial = true;
+        ck_assert_int_eq(disk_rules_refill(&status, &volumes),
+                         bits ? REFILL_NEEDED : REFILL_UNKNOWN);
     }
 }
 END_TEST

@@ -70,7 +70,7 @@ static void add_if_any(struct buf *out, const char *markup, struct buf *text)
 
 /* Starts the page with its heading. That says "Your data is safe" only if all keys have been
  * counted and have more than one replica, and no single disk is known to hold all the replicas of
- * a key, and no offsite copy is overdue. */
+ * a key, and no offsite copy can be overdue. */
 static void add_heading(struct page *page, const struct store_status *status)
 {
     struct buf *out = &page->out;
@@ -112,7 +112,9 @@ static void add_heading(struct page *page, const struct store_status *status)
              "disks. Give each directory or volume a disk of its own.</p>",
              replicas, or_coded);
     } else {
-        if (!offsite_section_begin_warning(page, &status->offsite))
+        if (status->offsite_unknown)
+            page_begin_health(page, "busy", "The store works");
+        else if (!offsite_section_begin_warning(page, &status->offsite))
             page_begin_health(page, "good", "Your data is safe");
         html(out, "<p>Every object has $n available replicas$t. Reads and writes work.</p>",
              replicas, or_coded);
@@ -161,6 +163,9 @@ static void add_health(struct page *page, const struct store_status *status,
     else
         add_problems(out, status);
 
+    if (status->offsite_unknown)
+        html(out, "<p id=offsite-unknown><b>Offsite copies:</b> unknown, because a master could "
+                  "not read its index in time.</p>");
     offsite_section_add(out, &status->offsite);
     report_describe_low_space(&text, status, volumes);
     add_if_any(out, "<p id=low-space class='problem care'><b>$s.</b></p>", &text);

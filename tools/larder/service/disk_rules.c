@@ -39,12 +39,15 @@ bool disk_rules_seems_unmounted(const char *path, bool has_mounted_neighbor)
            (has_mounted_neighbor && !files_is_inside(path, SERVICE_STATE_DIR));
 }
 
-bool disk_rules_is_refilling(const struct store_status *status, const struct volume_list *volumes)
+enum refill disk_rules_refill(const struct store_status *status, const struct volume_list *volumes)
 {
     for (size_t i = 0; i < volumes->count; i++)
         if (volumes->items[i].unswept)
-            return true;
-    return status->census.below || status->census.own_below;
+            return REFILL_NEEDED;
+    if (status->census.below || status->census.own_below)
+        return REFILL_NEEDED;
+
+    return status->census.whole && !status->partial ? REFILL_NONE : REFILL_UNKNOWN;
 }
 
 /* The layout survives if fewer disks are lost than there are replicas, and no more than the erasure

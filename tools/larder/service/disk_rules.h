@@ -19,9 +19,12 @@ bool disk_rules_is_writable(const char *path, const char *writable) MUST_CHECK;
  * `has_mounted_neighbor` says that another directory of the machine is on another file system. */
 bool disk_rules_seems_unmounted(const char *path, bool has_mounted_neighbor) MUST_CHECK;
 
-/* Returns whether the store has yet to restore replicas that it has lost. */
-bool disk_rules_is_refilling(const struct store_status *status,
-                             const struct volume_list *volumes) MUST_CHECK;
+enum refill { REFILL_NONE, REFILL_NEEDED, REFILL_UNKNOWN };
+
+/* Says whether the store has yet to restore replicas that it has lost. Only a complete count of its
+ * replicas can rule that out. */
+enum refill disk_rules_refill(const struct store_status *status,
+                              const struct volume_list *volumes) MUST_CHECK;
 /* Returns whether the store's layout survives the loss of this many more disks. This stands in for
  * a count of the objects if the only index is lost too. */
 bool disk_rules_survives(const struct membership *members, size_t lost) MUST_CHECK;

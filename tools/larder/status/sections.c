@@ -72,8 +72,13 @@ static void print_statement(const struct status_statement *statement, const char
         section_line(columns, "  %s", statement->notes.list[i]);
 }
 
-static void print_offsite(const struct offsite_copies *copies, unsigned columns)
+static void print_offsite(const struct store_status *status, unsigned columns)
 {
+    const struct offsite_copies *copies = &status->offsite;
+    if (status->offsite_unknown)
+        section_line(columns, "offsite copies: unknown, because a master could not read its index "
+                              "in time. Try again.");
+
     for (size_t i = 0; i < copies->count; i++) {
         const struct offsite_copy *copy = &copies->list[i];
         SCOPED_BUF text = BUF_INIT, advice = BUF_INIT;
@@ -109,7 +114,7 @@ void section_health(const struct store_status *status, unsigned columns, bool ve
 
     print_statement(&status->survives.statement, "survives", columns, verbose);
     print_statement(&status->availability.statement, "availability", columns, verbose);
-    print_offsite(&status->offsite, columns);
+    print_offsite(status, columns);
 
     const char *warning = status->erasure.warning;
     if (*warning)
@@ -147,7 +152,7 @@ void section_story(const struct store_status *status, const struct story *story,
 
     if (story->needs_availability)
         print_statement(&status->availability.statement, "availability", columns, false);
-    print_offsite(&status->offsite, columns);
+    print_offsite(status, columns);
     say("\n");
 }
 

@@ -68,11 +68,23 @@ static bool fetch_when_ready(struct job *job, const char *masters)
     }
 }
 
+/* Repeats a fetch. If a change has outdated the store's count since then, it waits a moment for the
+ * next count. */
+static bool fetch_again(struct job *job, const char *masters)
+{
+    uint64_t until_ms = job->store.status.census.whole ? loop_now_ms() + READY_MS : 0;
+    for (;; interrupt_sleep(POLL_MS)) {
+        bool responded = fetch(job, masters);
+        if (!responded || job->store.status.census.whole || loop_now_ms() >= until_ms)
+            return responded;
+    }
+}
+
 /* Fetches a status that includes any master or member of etcd that has just stopped. */
 static bool fetch_current(struct job *job)
 {
     departure_await_etcd(job->client);
-    if (!fetch(job, NULL))
+    if (!fetch_again(job, NULL))
         return false;
     departure_check_masters(&job->store);
     return true;
@@ -121,7 +133,7 @@ bool job_examine_store(struct job *job, const char *masters)
     if (!responded)
         return false;
     if (departure_await_checks(job->client))
-        return masters ? fetch(job, masters) : fetch_current(job);
+        return masters ? fetch_again(job, masters) : fetch_current(job);
 
     /* No count of losses may rely on a disk that is untested. */
     departure_free(&job->store);
@@ -225,11 +237,16 @@ bool job_check_lost_disks(struct job *job)
 
 bool job_check_not_refilling(const struct job *job, const char *path)
 {
+    enum refill refill = disk_rules_refill(&job->store.status, &job->store.volumes);
     if (!job->store.volumes.count || job->store.status.restored)
         output_error("%s must stay for now, because the store cannot tell which objects depend on "
                      "it. See 'larder status'",
                      path);
-    else if (disk_rules_is_refilling(&job->store.status, &job->store.volumes))
+    else if (refill == REFILL_UNKNOWN)
+        output_error("%s must stay for now, because the store is still counting its replicas. Wait "
+                     "until 'larder repair --wait' succeeds",
+                     path);
+    else if (refill == REFILL_NEEDED)
         output_error("%s must stay for now, because another disk is down or is being refilled. "
                      "Wait until 'larder repair --wait' succeeds",
                      path);
