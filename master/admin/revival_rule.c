@@ -3,10 +3,12 @@
 
 /*
  * Returns true if the store's record describes the offered object. A record without an MD5 is
- * compared only by its generation.
+ * compared only by its generation. If the MD5 is pending, generation 0 may be a later upload.
  */
 static bool is_same(const struct record *present, const struct record *offered)
 {
+    if (record_awaits_md5(present) && !present->generation)
+        return false;
     return present->generation == offered->generation &&
            (!present->md5[0] || !strcmp(present->md5, offered->md5));
 }

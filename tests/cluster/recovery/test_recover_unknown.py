@@ -118,15 +118,47 @@ class Objects(UnknownTest):
         flip_in_file(old + file_path("/flipped"), 7)
         os.removexattr(old + file_path("/bare"), "user.larder.info")
 
-        names = "a,b", "s3://c/a, b%é10 ", "%66lipped", "bare", "/rewritten"
+        names = "a,b", "s3://c/a, b%é10 ", "%66lipped", "bare", "/rewritten", "/never"
         said = self.recovers(1, *("--unknown=" + name for name in names), old)
         self.assertIn("Recovered 2 objects.", said)
-        for line in "/flipped: the file is corrupt", "/bare: no attribute", "/rewritten: no unknown object":
+        for line in ("/flipped: the file is corrupt", "/bare: no attribute", "/never: no unknown object",
+                     "/rewritten: the store has another file"):
             self.assertIn(line, said)
         for key in keys[1:4]:
             self.expect(c.get(key), 404)
             del self.values[key]
         self.survives_a_rebuild(*keys[1:4])
+
+    def test_an_object_that_a_client_has_created_again(self):
+        c = self.one_replica()
+        self.upload("/state", "/written-twice", "/same")
+        old = self.lose(*self.values)
+        for key in "/state", "/written-twice", "/written-twice":
+            self.soon(lambda key=key: c.put(key, b"{}"), 201, 204)
+        self.expect(c.put("/same", self.values["/same"]), 201)
+        c.settle()
+
+        for said in self.recovers(1, old), self.verify_old(1, old):
+            named = re.findall(r"(?m)^unknown +(\S+) .*a later object", said)
+            self.assertEqual(named, ["/state", "/written-twice"])
+        self.assertIn("first rename", self.recovers(1, "--all-unknown", old))
+        self.assertEqual(c.get("/state").body, b"{}")
+
+        for key in named:
+            self.run_tool(c, 0, "mv", key, key + ".later")
+        c.settle()
+        self.erase(self.recovers(0, "--all-unknown", old))
+        self.is_intact()
+
+    def test_an_old_file_without_an_md5_is_read(self):
+        c = self.one_replica()
+        self.upload("/same", "/other")
+        old = self.lose(*self.values) + "/" + c.volumes[0].name
+        for key in self.values:
+            os.removexattr(old + file_path(key), "user.larder.info")
+            self.soon(lambda key=key: c.put(key, self.values["/same"]), 201)
+
+        self.assertEqual(re.findall(r"(?m)^unknown +(\S+)", self.recovers(1, old)), ["/other"])
 
     def test_public_acls_are_named(self):
         secret = Secret().options

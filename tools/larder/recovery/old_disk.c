@@ -26,6 +26,7 @@
 #include "tools/larder/recovery/old_quarantine.h"
 #include "tools/larder/recovery/old_settings.h"
 #include "tools/larder/recovery/old_sidecar.h"
+#include "tools/larder/recovery/rescue/rescued_file.h"
 #include "tools/larder/recovery/rescue/unbroken.h"
 #include "tools/larder/recovery/scan.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -107,6 +108,52 @@ static bool is_known(const struct scan_group *store, const struct scan_file *old
             return true;
     }
     return false;
+}
+
+/* Reads a replica that has no MD5 attribute, and returns true if its content has this MD5. */
+static bool has_content(const struct key *home, const struct scan_file *old, const char *md5)
+{
+    int dir = open(old->location, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (dir < 0)
+        return false;
+
+    struct rescued_file file = RESCUED_FILE_INIT;
+    bool matches = false;
+    if (name_path(&file.path, home, old->generation, old->naming, old->label) == ST_OK)
+        matches = rescued_file_read(&file, dir) == 0 && !strcmp(file.md5, md5);
+
+    rescued_file_close(&file);
+    (void)close(dir);
+    return matches;
+}
+
+/*
+ * Returns true if the store's object has other content than a file for which is_known() is true.
+ * That need not be a deliberate overwrite. If the index had lost the old object, a client may have
+ * found the key missing, and created it again.
+ */
+static bool is_displaced(const struct scan_group *store, const struct scan_file *old)
+{
+    const struct record *record = &store->record;
+    if (!key_is_client_object(&store->key) || naming_is_marker(old->naming))
+        return false;
+    if (record->md5[0] && *scan_object_md5(old))
+        return strcmp(record->md5, scan_object_md5(old)) != 0;
+
+    /* Look for a file from the same write. Only generation 0 is used more than once. An object that
+     * never gets an MD5 was not uploaded to larder, and its replicas may differ in their times. */
+    bool is_only_write = old->generation || (!record->md5[0] && !record->md5_pending);
+    for (size_t i = 0; i < store->files.count; i++) {
+        const struct scan_file *file = &store->files.items[i];
+        if (file->generation != old->generation || file->generation != record->generation)
+            continue;
+
+        bool has_same_size =
+            file->size == old->size || scan_object_size(file) == scan_object_size(old);
+        if (has_same_size && (is_only_write || file->modified == old->modified))
+            return false;
+    }
+    return !record->md5[0] || !has_content(&store->key, old, record->md5);
 }
 
 /* Returns true if `ours`, the header lines in the store, lack a header that the old file has in
@@ -218,6 +265,8 @@ static enum status compare_object(struct comparison *comparison, const struct ke
     else if (!is_absent && key_is_sidecar(home))
         is_needed = old_sidecar_is_needed(comparison->fetcher, comparison->inventory,
                                           &comparison->group, file);
+    else if (!is_absent && is_displaced(&comparison->group, file))
+        is_needed = true;
     else if (!is_absent)
         st = compare_headers(comparison, file, &is_needed);
     if (st || !is_needed)
@@ -475,6 +524,8 @@ static const char *describe(const struct scan_group *store, const struct scan_fi
     if (is_known(store, file) && key_is_sidecar(&store->key))
         return "the store has a weaker lock for this version, or lacks its tags or ACL, so set "
                "them again";
+    if (is_known(store, file) && is_displaced(store, file))
+        return "the store has a later object with this key, and may have lost this one before that";
     if (is_known(store, file))
         return "the store has this object, but lacks some of its headers";
     if (key_is_settings(&store->key))

@@ -1,7 +1,8 @@
 /*
  * Finds the objects that only a replaced disk has. An index that was rebuilt or restored without
  * that disk does not know of them, so no comparison with the index can notice that they are gone.
- * Objects that were deleted since the disk left look the same, unless the caller can tell.
+ * Objects that were deleted or overwritten since the disk left look the same, unless the caller can
+ * tell.
  */
 #ifndef LARDER_TOOLS_OLD_DISK_H
 #define LARDER_TOOLS_OLD_DISK_H
@@ -25,7 +26,7 @@ struct scan_reader;
 /* What `larder recover` adds to the comparison. */
 struct old_disk_hooks {
     /* Receives each file that the index has certainly known, and returns true to leave it out.
-     * `is_absent` is false if the store lacks only the file's headers. */
+     * `is_absent` is false if the store has a later object, or lacks only the file's headers. */
     bool (*is_obsolete)(void *arg, const struct key *home, const struct scan_file *file,
                         bool is_absent);
     void (*stray)(void *arg, const char *path); /* Receives each file that is no object. */
@@ -59,9 +60,9 @@ enum status old_disk_find_version(struct scan_reader *reader, const struct key *
 bool old_disk_is_locked(const char *dir, const char *relative);
 
 /* Reports one replica, and each different fragment, of every version that the store neither has nor
- * has overwritten. `store` has the files of the volumes with their headers, and each version's
- * record under its home key. Prints an error and fails if the comparison is incomplete. It changes
- * nothing. */
+ * has certainly overwritten. `store` has the files of the volumes with their headers, and each
+ * version's record under its home key. Prints an error and fails if the comparison is incomplete.
+ * It changes nothing. */
 enum status old_disks_compare(const struct old_disks *disks, struct client *client,
                               const struct inventory *inventory,
                               const struct scan *store) MUST_CHECK;

@@ -316,9 +316,12 @@ static void add_unknown_advice(struct buf *out, uint64_t unknown, const struct r
         buf_adds(out, "\nThe lines above say why objects were skipped. See larder-recovery(7),\n"
                       "'Bring back unknown objects'.");
     else if (has_objects)
-        buf_adds(out, "\nThe objects were either lost or deleted. To bring them back, run this "
-                      "command again\n"
-                      "with --all-unknown, or with --unknown KEY for each one that you need.");
+        buf_adds(
+            out,
+            "\nThe objects were lost, deleted or overwritten. To bring them back, run this "
+            "command again\n"
+            "with --all-unknown, or with --unknown KEY for each one that you need.\n"
+            "If the store has a later object with the same key, first rename it with 'larder mv'.");
 }
 
 /* Appends why the old disks must be kept, or nothing if they may be erased. */

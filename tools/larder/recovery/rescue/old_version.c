@@ -126,10 +126,17 @@ static bool has_free_paths(const struct survey *survey, const struct live_disk *
  */
 static const char *place(const struct survey *survey, const struct live_disks *live, uint64_t size)
 {
+    const char *why = "no disk of this machine can accept it. Run this command as root, on a "
+                      "machine with a volume that is up and has free space";
     for (size_t n = 0; n < live->count; n++) {
         const struct live_disk *disk = &live->local[n];
-        if (live_disk_space(disk) <= size || !has_free_paths(survey, disk))
+        if (live_disk_space(disk) <= size)
             continue;
+        if (!has_free_paths(survey, disk)) {
+            why = "the store has another file with its name. If that is a later object with this "
+                  "key, first rename that object";
+            continue;
+        }
 
         for (size_t i = 0; i < survey->count; i++)
             if (record_add_file(survey->rec,
@@ -138,8 +145,7 @@ static const char *place(const struct survey *survey, const struct live_disks *l
         return NULL;
     }
 
-    return "no disk of this machine can accept it. Run this command as root, on a machine with a "
-           "volume that is up and has free space";
+    return why;
 }
 
 /* Returns whether two files belong to the same object. Generation 0 is used again after a deletion,
