@@ -179,8 +179,8 @@ static void accept_short_response(struct stream *stream)
 }
 
 /* Checks that the response has the requested range of the right fragment, and that the source
- * verifies the bytes. The ETag must be the fragment's MD5. A source that does not know the MD5
- * sends the file unverified, with a different kind of ETag. */
+ * verifies the bytes. The ETag must be the fragment's MD5, unless the file has the plan's block
+ * digest. A source that knows neither sends the file unverified, with a different kind of ETag. */
 static bool check_response(const struct stream *stream)
 {
     char etag[MD5_HEX + 3], range[80];
@@ -197,8 +197,10 @@ static bool check_response(const struct stream *stream)
     if (status != 206)
         return fail(stream, status == 200 ? "its server ignored the range" : status_reason(status));
 
-    if (!header_is(stream, "ETag", etag) ||
-        (needs_blocks && !header_is(stream, HEADER_VERIFIED, "blocks")))
+    const char *digest = stream->context->plan.digest;
+    bool is_identified =
+        header_is(stream, "ETag", etag) || (*digest && header_is(stream, HEADER_DIGEST, digest));
+    if (!is_identified || (needs_blocks && !header_is(stream, HEADER_VERIFIED, "blocks")))
         return fail(stream, "its server cannot verify it");
     if (!header_is(stream, "Content-Range", range))
         return fail(stream, "it has the wrong size");
@@ -361,6 +363,8 @@ static bool request(struct stream *stream)
 
     enum status st = add_path(stream, &path);
     url_put_text(&path, "md5", fragment_md5(stream));
+    if (context->plan.digest[0])
+        url_put_text(&path, "digest", context->plan.digest);
     if (stream->salvages)
         url_put_uint(&path, SALVAGE_PARAMETER, fragment_size(stream));
     if (context->plan.vote)

@@ -71,6 +71,7 @@ static void read_response(struct fanout_response *response, const struct http_ca
 
     response->keeps_labels = http_call_header(call, STORED_ENCRYPTED);
     response->is_quarantined = http_call_header(call, HEADER_QUARANTINED);
+    response->joined = joined_content_of(call);
 
     const char *seal = http_call_header(call, HEADER_MANIFEST);
     response->is_sealed = seal && manifest_parse(seal, strlen(seal), &response->manifest);

@@ -13,6 +13,7 @@
 #include "common/base/hashes/md5.h"
 #include "common/base/status.h"
 #include "common/format/objects/name.h"
+#include "master/copies/joined_content.h"
 
 struct key;
 struct worker;
@@ -34,6 +35,7 @@ struct fanout_response {
     char md5[MD5_HEX + 1]; /* The file's MD5 in hex, or "" if none was reported. */
     bool is_quarantined; /* The status is 404, but the intact blocks of the file can be salvaged. */
     bool keeps_labels;   /* The file has an encryption label, or a pull's target can store it. */
+    struct joined_content joined;
     /* Only the response for a sealed fragment has the last three members. */
     bool is_sealed;
     bool is_unverified; /* The file has lost its attributes, and the manifest is the index's. */

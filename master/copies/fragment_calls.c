@@ -258,6 +258,9 @@ static void add_plan(struct buf *url, const struct fragment_call_spec *spec, enu
 {
     struct gather_plan plan = {
         .manifest = *spec->manifest, .goal = goal, .fragment = spec->number, .vote = spec->vote};
+    if (spec->digest)
+        (void)snprintf(plan.digest, sizeof plan.digest, "%s", spec->digest);
+
     for (size_t i = 0; i < spec->source_count; i++) {
         SCOPED_BUF address = BUF_INIT;
         volumes_add_address(spec->worker->master->volumes, spec->sources[i].location, &address);
@@ -420,7 +423,10 @@ enum status fragment_call_start(const struct fragment_call_spec *spec, struct fr
                                   .arg = spec->arg};
     (void)snprintf(new->request, sizeof new->request, "%s", spec->request);
     (void)snprintf(new->location, sizeof new->location, "%s", spec->location);
-    if (!makes_unsealed_fragment(spec))
+
+    /* If the block digest stands in for the MD5, only the volume server checks the new file. */
+    bool lacks_md5 = spec->digest && !strcmp(spec->digest, spec->manifest->md5);
+    if (!makes_unsealed_fragment(spec) && !lacks_md5)
         memcpy(new->expected, md5_of(spec, spec->number), sizeof new->expected);
 
     if (new->watch)

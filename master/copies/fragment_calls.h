@@ -74,6 +74,7 @@ struct fragment_call_spec {
     bool unlinked; /* RESTORE and DECODE give the new file the mark of an unlinked key. */
     /* For CUT and ENCODE, the MD5s of fragments that are not sources may be "". */
     const struct manifest *manifest;
+    const char *digest; /* For a DECODE of replicas, the plan's block digest. It may be NULL. */
     /* The file's location. For PROVE, the location whose server reads the fragments. */
     const char *location;
     unsigned number; /* The fragment to store or seal, or 0 for PROVE and DECODE. */

@@ -38,6 +38,7 @@
 #include "master/copies/copy.h"
 #include "master/copies/evidence.h"
 #include "master/copies/fragment_calls.h"
+#include "master/copies/joined_content.h"
 #include "master/copies/place_fragments.h"
 #include "master/copies/place_result.h"
 #include "master/index/index.h"
@@ -88,6 +89,7 @@ struct place_copies {
     struct meta meta; /* The object's metadata, if `has_meta` is set. */
     struct buf meta_text;
     bool has_meta;
+    struct joined_content joined;
     struct index_change change;
     place_copies_done *done;
     void *arg;
@@ -279,6 +281,8 @@ static bool apply_responses(struct place_copies *job, const struct fanout_respon
             loc->seen = loc->seen && !loc->corrupt;
         }
 
+        if (job->has_meta)
+            joined_content_learn(&job->joined, &response->joined, &job->meta);
         found = found || loc->seen;
         response++;
     }
@@ -295,11 +299,10 @@ static bool has_replica(const struct candidate *loc)
 }
 
 /* Chooses as targets the wanted locations that lack a replica and are writable, and returns their
- * number. A corrupt replica is overwritten only if `may_overwrite` is set, and the record has an
- * MD5 with which the new file can be verified first. */
-static size_t choose_targets(struct place_copies *job, bool may_overwrite)
+ * number. A corrupt replica is overwritten only if `overwrites` is set, which requires that
+ * the new file can be verified first. */
+static size_t choose_targets(struct place_copies *job, bool overwrites)
 {
-    bool overwrites = may_overwrite && job->rec->md5[0];
     for (size_t i = 0; i < job->count; i++) {
         struct candidate *loc = &job->locations[i];
         loc->target = loc->wanted && !has_replica(loc) && (!loc->corrupt || overwrites) &&
@@ -447,7 +450,8 @@ static size_t list_salvage(const struct place_copies *job, struct fragment_sourc
             sources[count++] = (struct fragment_source){loc->location, 1};
     }
 
-    if (!job->has_meta || !gather_describe_replicas(job->rec->md5, job->meta.stored_size, manifest))
+    const char *hash = joined_content_hash(&job->joined, job->rec->md5);
+    if (!job->has_meta || !gather_describe_replicas(hash, job->meta.stored_size, manifest))
         return 0;
 
     /* A single replica can be salvaged only if it is large enough to have block checksums. */
@@ -497,7 +501,7 @@ static void place_copies_checked(void *arg, const struct fanout_response *respon
 
     size_t targets = 0;
     if (has_source)
-        targets = choose_targets(job, found);
+        targets = choose_targets(job, found && job->rec->md5[0]);
     /* If the corrupt replicas occupy all locations, a salvage must replace one of them. */
     if (has_source && !targets && !found && can_salvage(job))
         targets = choose_targets(job, true);
@@ -592,6 +596,11 @@ static void salvaged(void *arg, const struct fragment_result *result)
     job->missed_source |= fragment_missed_source(result);
     job->vote = fragment_next_vote(result, job->vote);
 
+    /* The new replica has the MD5. A rebuild without an intact replica has stopped waiting for it.
+     */
+    if (!st && !job->rec->md5[0] && !job->rec->md5_pending)
+        job->rec->md5_pending = loop_wall_ms();
+
     /* If the salvage has failed but `st` is ST_OK afterwards, another attempt has started. */
     if (st)
         st = job->vote ? salvage(job) : copy_instead(job, st);
@@ -620,6 +629,7 @@ static enum status salvage(struct place_copies *job)
                                             .meta = &job->meta,
                                             .unlinked = job->rec->state == KEY_UNLINKED,
                                             .manifest = &manifest,
+                                            .digest = job->joined.digest,
                                             .location = job->targets[0],
                                             .sources = sources,
                                             .source_count = count,
@@ -783,7 +793,7 @@ bool place_copies_is_hopeless(struct worker *worker, const struct record *rec)
             left |= file_bit(i) & ~record_bad_bits(rec);
 
     return (rec->location_count && !form_is_readable(rec->labels, rec->location_count, left)) ||
-           (rec->bad.corrupt && !rec->md5[0]);
+           (rec->bad.corrupt && !rec->md5[0] && !rec->md5_pending);
 }
 
 bool place_copies_would_help(struct worker *worker, const struct key *key, const struct record *rec)

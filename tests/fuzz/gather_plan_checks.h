@@ -19,7 +19,8 @@ static bool check_plan(const char *query, size_t len)
     check(gather_plan_parse(url.data + 1, url.len - 1, &again), "a written plan is accepted");
     buf_free(&url);
     check(manifest_equal(&plan.manifest, &again.manifest) && plan.goal == again.goal &&
-              plan.fragment == again.fragment && plan.count == again.count,
+              plan.fragment == again.fragment && plan.count == again.count &&
+              !strcmp(plan.digest, again.digest),
           "it is the same plan");
     unsigned fragments = code_fragments(plan.manifest.code);
     check(plan.count <= GATHER_SOURCES_MAX && plan.fragment <= fragments, "it is within limits");

@@ -654,7 +654,9 @@ static enum status check_leftover(struct writing *w, const struct stat *info,
     if (st)
         return st;
 
-    if (strcmp(old.attributes.md5, end->md5) != 0 || (old.attributes.unlinked && !end->unlinked))
+    const char *hash = old.attributes.digest[0] ? end->digest : end->md5;
+    if (strcmp(store_content_hash(&old.attributes), hash) != 0 ||
+        (old.attributes.unlinked && !end->unlinked))
         return ST_CONFLICT;
 
     *keep = label_is_fragment(path_label(w->op->file));

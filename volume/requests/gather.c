@@ -392,6 +392,8 @@ static enum status create_gatherer(struct gather *gather, const struct gather_pl
 
     if (plan->goal == GATHER_FRAGMENT)
         label = (struct label){plan->manifest.code, (uint8_t)plan->fragment};
+    else if (gather_plan_lacks_md5(plan))
+        memcpy(gather->object.attributes.digest, plan->digest, sizeof plan->digest);
     else
         memcpy(gather->object.attributes.md5, plan->manifest.md5, sizeof plan->manifest.md5);
     gather->object.size = label_file_size(label, plan->manifest.size);

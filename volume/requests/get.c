@@ -45,6 +45,7 @@
 #include "common/base/buf.h"
 #include "common/encryption/frames.h"
 #include "common/format/objects/key.h"
+#include "common/format/objects/stored_headers.h"
 #include "common/http/server/http_server.h"
 #include "common/http/server/http_unsent.h"
 #include "common/protocol/encrypted_reads.h"
@@ -409,12 +410,24 @@ static bool get_cached_blocks(struct get *get)
 
 /* --- On the pool --- */
 
+/* Reads the attributes of the file in the quarantine, for identify_join(). */
+static void describe_quarantined(struct get *get)
+{
+    if (quarantine_open(&get->flow.op, &get->object))
+        get->object.headers[0] = '\0';
+    else
+        (void)close(get->object.fd);
+}
+
 static void get_open(void *arg)
 {
     struct get *get = arg;
     get->flow.result = store_open(&get->flow.op, &get->object);
     if (get->flow.result) {
         get->suspect = get->flow.result == ST_IO || get->object.corrupt;
+        if (get->flow.result == ST_NOT_FOUND && !get->suspect &&
+            http_request_header(get->flow.req, HEADER_INTERNAL))
+            describe_quarantined(get);
         get->object.fd = -1;
         get->can_salvage = get->flow.result == ST_NOT_FOUND &&
                            http_request_method(get->flow.req) == HTTP_HEAD &&
@@ -944,6 +957,28 @@ static void get_redirect_to_directory(struct get *get)
 
 /* --- Failure and cleanup --- */
 
+/* Tells another server what a corrupt multipart object should contain. The index may not know that
+ * yet; see master/copies/joined_content.h. */
+static void identify_join(const struct get *get)
+{
+    struct http_request *req = get->flow.req;
+    const struct store_attributes *attributes = &get->object.attributes;
+    size_t len;
+    const char *found = stored_headers_find(get->object.headers, STORED_MULTIPART, &len);
+    if (!found || !http_request_header(req, HEADER_INTERNAL))
+        return;
+
+    SCOPED_BUF upload = BUF_INIT;
+    buf_add(&upload, found, len);
+    if (store_is_header_value(buf_text(&upload)))
+        http_reply_header(req, STORED_MULTIPART, buf_text(&upload));
+
+    if (attributes->md5[0])
+        http_reply_headerf(req, "ETag", "\"%s\"", attributes->md5);
+    else if (attributes->digest[0])
+        http_reply_header(req, HEADER_DIGEST, attributes->digest);
+}
+
 /* Aborts the response if it has started. Otherwise sends a redirect or an error. */
 static void get_fail(struct get *get)
 {
@@ -966,8 +1001,10 @@ static void get_fail(struct get *get)
         bool is_redirected = false;
         if (is_lost)
             is_redirected = redirect_to_replica(&get->flow);
-        if (!is_redirected)
+        if (!is_redirected) {
+            identify_join(get);
             flow_refuse(get->flow.req, st);
+        }
     }
     get_free(get);
 }

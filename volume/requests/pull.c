@@ -602,6 +602,14 @@ static void set_deadline(struct pull *pull)
     pull->deadline_ms = loop_now_ms() + DEADLINE_MS + pull->timeout_ms + bytes / BYTES_PER_MS;
 }
 
+/* Returns true if `expected` is a block digest, which stands in for the MD5 (gather_plan.h). */
+static bool expects_digest(const struct pull *pull)
+{
+    const char *query = pull->plan;
+    struct gather_plan plan;
+    return query && gather_plan_parse(query, strlen(query), &plan) && gather_plan_lacks_md5(&plan);
+}
+
 /* Checks the source's response headers and creates the temporary file. */
 static enum status begin_object(struct pull *pull, const struct http_call *source)
 {
@@ -623,7 +631,12 @@ static enum status begin_object(struct pull *pull, const struct http_call *sourc
             pull->end.time_ms = last_modified_ms(source);
     }
 
-    pull->end.expected = pull->has_range || !pull->expected[0] ? NULL : pull->expected;
+    const char *expected = pull->has_range || !pull->expected[0] ? NULL : pull->expected;
+    if (expects_digest(pull))
+        pull->end.expected_digest = expected;
+    else
+        pull->end.expected = expected;
+
     set_deadline(pull);
     if (!buf_ok(&pull->headers))
         return ST_NO_MEMORY;

@@ -4,7 +4,8 @@
  * resort (common/gather/gatherer.h).
  *
  * SIZE and MD5 describe the intact file. A block is sent only if it matches a checksum that was
- * saved for that size and MD5, so the response never has wrong bytes.
+ * saved for that size and MD5, so the response never has wrong bytes. A file whose MD5 is pending
+ * is identified by `&digest=DIGEST` instead.
  *
  * The request needs a Range. The response is a 206 that begins where that range does, and ends
  * before the first corrupt block, or after at most CHUNK bytes. The server sends a short but
@@ -37,6 +38,7 @@ enum { CHUNK = 256 * 1024 };
 struct salvage {
     struct flow flow;
     char md5[MD5_HEX + 1];
+    char digest[BLOCK_DIGEST_HEX + 1]; /* "" if the request has none. */
     uint64_t size;
     bool verifies; /* False if a server has asked for the bytes as they are. */
     struct store_object object;
@@ -84,13 +86,24 @@ static enum status read_intact_blocks(struct salvage *salvage, int checksums)
     return ST_OK;
 }
 
-/* Plans the response, and reads its blocks. A file with a different MD5 counts as missing, because
+static int open_checksums(const struct salvage *salvage, const char *hash)
+{
+    int checksums = checksum_file_open(&salvage->flow.op, hash, salvage->size);
+    if (checksums >= 0)
+        return checksums;
+    return quarantine_open_checksums(&salvage->flow.op, hash, salvage->size);
+}
+
+/* Plans the response, and reads its blocks. A file with a different hash counts as missing, because
  * it belongs to another object, whose headers must not be sent. */
 static enum status read_open_file(struct salvage *salvage)
 {
     struct store_object *object = &salvage->object;
     char *md5 = object->attributes.md5;
+    const char *digest = object->attributes.digest;
     if (md5[0] && strcmp(md5, salvage->md5) != 0)
+        return ST_NOT_FOUND;
+    if (digest[0] && salvage->digest[0] && strcmp(digest, salvage->digest) != 0)
         return ST_NOT_FOUND;
 
     memcpy(md5, salvage->md5, sizeof salvage->md5);
@@ -101,9 +114,9 @@ static enum status read_open_file(struct salvage *salvage)
 
     if (!salvage->verifies)
         return read_intact_blocks(salvage, -1);
-    int checksums = checksum_file_open(&salvage->flow.op, md5, salvage->size);
-    if (checksums < 0)
-        checksums = quarantine_open_checksums(&salvage->flow.op, md5, salvage->size);
+    int checksums = open_checksums(salvage, md5);
+    if (checksums < 0 && salvage->digest[0])
+        checksums = open_checksums(salvage, salvage->digest);
     if (checksums < 0)
         return ST_NOT_FOUND;
     enum status st = read_intact_blocks(salvage, checksums);
@@ -167,6 +180,8 @@ static enum status prepare(struct salvage *salvage)
         !decimal_parse(size, &salvage->size) || salvage->size > INT64_MAX)
         return ST_BAD_REQUEST;
 
+    if (flow_query(req, "digest", salvage->digest, sizeof salvage->digest) != BLOCK_DIGEST_HEX)
+        salvage->digest[0] = '\0';
     salvage->verifies =
         !http_request_has(req, UNVERIFIED_PARAMETER) || !http_request_header(req, HEADER_INTERNAL);
 

@@ -15,12 +15,18 @@
 #include "common/format/network/url.h"
 #include "common/format/objects/key.h"
 
-bool gather_describe_replicas(const char md5[MD5_HEX + 1], uint64_t size, struct manifest *manifest)
+bool gather_describe_replicas(const char hash[MD5_HEX + 1], uint64_t size,
+                              struct manifest *manifest)
 {
     *manifest = (struct manifest){.code = REPLICAS_AS_CODE, .size = size};
-    memcpy(manifest->md5, md5, sizeof manifest->md5);
-    memcpy(manifest->fragments[0], md5, sizeof manifest->md5);
-    return md5[0] && size;
+    memcpy(manifest->md5, hash, sizeof manifest->md5);
+    memcpy(manifest->fragments[0], hash, sizeof manifest->md5);
+    return hash[0] && size;
+}
+
+bool gather_plan_lacks_md5(const struct gather_plan *plan)
+{
+    return plan->digest[0] && !strcmp(plan->digest, plan->manifest.md5);
 }
 
 void gather_plan_add(struct gather_plan *plan, unsigned number, const char *address, size_t len)
@@ -47,6 +53,8 @@ void gather_plan_put(struct buf *url, const struct gather_plan *plan)
     url_put_uint(url, GATHER_PARAMETER, manifest->code.data);
     buf_addf(url, "-%u-%" PRIu64, manifest->code.parity, manifest->size);
     url_put_text(url, "md5", manifest->md5);
+    if (plan->digest[0])
+        url_put_text(url, "digest", plan->digest);
 
     for (size_t i = 0; i < plan->count; i++) {
         const struct gather_source *source = &plan->sources[i];
@@ -153,6 +161,12 @@ static bool parse_vote(const struct parameter *vote, struct gather_plan *plan)
     return ok && number >= 1 && number <= GATHER_VOTES_MAX;
 }
 
+static bool parse_digest(const struct parameter *digest, struct gather_plan *plan)
+{
+    return code_equal(plan->manifest.code, REPLICAS_AS_CODE) && digest->value_len == MD5_HEX &&
+           hex_copy(plan->digest, digest->value, MD5_HEX);
+}
+
 bool gather_plan_parse(const char *query, size_t len, struct gather_plan *plan)
 {
     struct parameter parameter;
@@ -167,6 +181,8 @@ bool gather_plan_parse(const char *query, size_t len, struct gather_plan *plan)
             ok = parse_goal(&parameter, plan);
         else if (text_equals(parameter.name, parameter.name_len, "vote"))
             ok = parse_vote(&parameter, plan);
+        else if (text_equals(parameter.name, parameter.name_len, "digest"))
+            ok = parse_digest(&parameter, plan);
     }
 
     /* A vote can guess only one file, which is a fragment or a replica. */

@@ -15,7 +15,9 @@
  *   the reason why reading failed.
  *
  * The code 1-0 (REPLICAS_AS_CODE) says that the sources are replicas, all with the number 1. Such a
- * plan assembles the object from the intact blocks of corrupt replicas.
+ * plan assembles the object from the intact blocks of corrupt replicas. It may have
+ * `&digest=DIGEST`, the block digest that identifies a replica whose MD5 is pending. If no MD5 is
+ * known at all, the digest also stands in for every MD5 in the plan.
  *
  * With `vote`, a complete replica or fragment is guessed from sources that cannot be verified
  * (common/gather/vote.h). N numbers the attempts from 1. If the result has the wrong MD5, the next
@@ -58,6 +60,7 @@ struct gather_source {
 
 struct gather_plan {
     struct manifest manifest; /* The MD5 of a fragment that has no source is not used. */
+    char digest[MD5_HEX + 1]; /* The object's block digest, or "". */
     enum gather_goal goal;
     unsigned fragment; /* The number of the fragment, for GATHER_FRAGMENT. */
     unsigned vote;     /* The number of the attempt, or 0 if the sources are verified. */
@@ -67,10 +70,14 @@ struct gather_plan {
     size_t count;
 };
 
-/* Fills in the manifest of a plan whose sources are replicas. Returns false if they cannot be
- * gathered, because the MD5 is "" or because the object is empty. */
-bool gather_describe_replicas(const char md5[MD5_HEX + 1], uint64_t size,
+/* Fills in the manifest of a plan whose sources are replicas. `hash` is the MD5, or else the
+ * block digest. Returns false if they cannot be gathered, because `hash` is "" or because the
+ * object is empty. */
+bool gather_describe_replicas(const char hash[MD5_HEX + 1], uint64_t size,
                               struct manifest *manifest) MUST_CHECK;
+
+/* Returns true if the block digest stands in for the object's MD5. */
+bool gather_plan_lacks_md5(const struct gather_plan *plan) MUST_CHECK;
 
 /* Appends a source. It is left out if its address is too long, or if it repeats a fragment and the
  * remaining space may be needed for other fragments. */

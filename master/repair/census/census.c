@@ -218,8 +218,9 @@ static void count_live(struct census *census, enum key_kind kind, const struct i
     count_coding(census, count, entry, view, sized ? &meta : NULL);
 
     /* A bad replica is not being repaired if its key is not queued for the janitor. The janitor
-     * also cannot replace a corrupt replica of an object that has no MD5. */
-    count->reported += (record_bad_bits(work) && !queued) || (work->bad.corrupt && !view->md5[0]);
+     * also cannot replace a corrupt replica of an object that will never have an MD5. */
+    bool is_unverifiable = !view->md5[0] && !work->md5_pending;
+    count->reported += (record_bad_bits(work) && !queued) || (work->bad.corrupt && is_unverifiable);
     count->sized += sized;
     count->bytes += sized ? meta.stored_size : 0;
     folder_totals_add(census->new_totals, entry->key, entry->key_len, view, sized ? &meta : NULL);

@@ -73,10 +73,11 @@ DIFFERENCES = [
 @needs_replicas("chooses which objects are coded")
 class Journey(ShardsTest):
     KINDS = kinds.KINDS
+    STORE = paths.Store
 
     def travel(self, *path_names, release=None):
         """Fills a new store, takes the paths one after the other, and returns the store."""
-        store = paths.Store(self, kinds.samples_of(self.KINDS), release)
+        store = self.STORE(self, kinds.samples_of(self.KINDS), release)
         before = store.observe()
         self.assert_none(kinds.broken_promises(store.samples, before), "the upload")
 
@@ -151,6 +152,14 @@ class Quick(Journey):
         self.assertEqual(texts(refusal, "Code"), ["ServiceUnavailable"])
 
 
+class PendingMd5(Journey):
+    KINDS = kinds.JOINED_KINDS
+    STORE = paths.PendingStore
+
+    def test_all_replicas_are_corrupt(self):
+        self.assert_healthy(self.travel("corrupt_all_replicas", "repair_reported", "rebuild"))
+
+
 class Full(Journey):
     def test_replicas(self):
         self.assert_healthy(self.travel("restore_early_backup", "repair", "restore", "move_and_rebuild"))
@@ -164,6 +173,9 @@ class Full(Journey):
 
     def test_an_upgrade(self):
         self.assert_healthy(self.travel("upgrade", "rebuild", release=build_release("4fd1e56f")))
+
+    def test_an_upgrade_from_1_6_0(self):
+        self.assert_healthy(self.travel("upgrade", "rebuild", release=build_release("dd3da6e7")))
 
     def test_lost_attributes(self):
         self.travel("rebuild_with_one_bare_disk", "rebuild_without_attributes")

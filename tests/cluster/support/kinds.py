@@ -93,6 +93,9 @@ KINDS = [
     Kind("coded", MIB + 1, HEADERS | TAGS, is_coded=True),
 ]
 SMALL_KINDS = [kind for kind in KINDS if sum(kind.sizes) < PART]
+# These get their MD5s after the upload.
+JOINED_KINDS = [*(kind for kind in KINDS if len(kind.sizes) > 1 and kind.is_finished),
+                Kind("locked parts", [PART, PART], GOVERNED | {HOLD: "ON"}, VERSIONED)]
 
 
 class Sample:

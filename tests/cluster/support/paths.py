@@ -17,7 +17,7 @@ from client_keys import keyed
 from console import Console
 from console_user import text_of
 from corruption import flip_in_file
-from harness import BIN, SLOW, free_port, from_release, patience, start_together
+from harness import BIN, SLOW, free_port, from_release, patience, poll, start_together
 from histories import versioning
 from kinds import BUCKETS, UNVERSIONED, succeeded
 from s3 import endpoint_of, text, with_endpoint
@@ -114,7 +114,42 @@ class Store:
         self.suffix = suffix
 
 
+class PendingStore(Store):
+    """A store in which an open upload keeps the MD5s pending, until repair_reported() ends it."""
+
+    def __init__(self, test, samples, release=None):
+        self.test, self.samples, self.output = test, samples, ""
+        self.start_empty(release)
+        self.restart_master()  # With a code, the MD5s would not wait.
+        kinds.create_buckets(self.s3)
+
+        self.open_upload = self.s3.begin("PUT", UNVERSIONED + "/open", bytes(kinds.MIB))
+        test.addCleanup(self.open_upload.close)
+        self.open_upload.send(bytes(kinds.MIB - 1))
+        poll("the upload has begun", 20 * SLOW,
+             lambda: any(record["key"].endswith("/open") for record in self.cluster.work_left()))
+
+        for sample in samples:
+            sample.store(self.s3)
+
+
 # --- Between volumes and shards ---
+
+def corrupt_all_replicas(store):
+    """Each replica of a PendingStore goes bad in another block."""
+    for number, volume in enumerate(store.cluster.volumes):
+        for path in store.files(volume):
+            key, _ = coding.parse_path(os.path.relpath(path, volume.dir))
+            if not key.startswith(b"/admin/") and os.path.getsize(path) > kinds.PART:
+                store.test.assertNotIn("user.larder.md5", os.listxattr(path))
+                flip_in_file(path, 2 * number * kinds.MIB)
+
+
+def repair_reported(store):
+    store.open_upload.close()
+    store.larder("verify", "--deep", "--repair", "--settle=1ms")
+    store.cluster.settle()
+
 
 def repair(store):
     """Each volume in turn loses half of its files, and has the others corrupted."""

@@ -222,6 +222,19 @@ static bool may_be_elsewhere(const struct resolver *resolver)
  */
 enum { CLOCK_SKEW_MS = 10 * 1000 };
 
+/* A volume server records the size of a joined object at once, and its MD5 later. */
+static bool awaits_md5(const struct scan_file *file)
+{
+    return file->has_expected && file->expected >= LATE_MD5_SIZE_MIN && !file->md5[0] &&
+           !label_is_fragment(file->label);
+}
+
+/* Returns true if the file has kept its attributes, and so presumably its time. */
+static bool has_attributes(const struct scan_file *file)
+{
+    return file->md5[0] || awaits_md5(file);
+}
+
 /* Returns whether the file may have been created after the time `made_ms`. A key that has been
  * completely removed from the index starts again at generation 0. The new object and the one in the
  * earlier index may then both have generation 0, and only the file's times tell them apart. The
@@ -230,7 +243,7 @@ enum { CLOCK_SKEW_MS = 10 * 1000 };
 static bool is_newer(const struct scan_file *file, uint64_t made_ms)
 {
     return (!file->is_unsealed && file->created + CLOCK_SKEW_MS > made_ms) ||
-           (file->md5[0] && file->modified > made_ms);
+           (has_attributes(file) && file->modified > made_ms);
 }
 
 /* Returns whether generation 0 of the key was written after the earlier index was saved. A
@@ -406,13 +419,12 @@ static struct version choose_version(const struct resolver *resolver, const stru
 }
 
 /* Returns the time since which a replica of the version has been waiting for its MD5, or 0 if none
- * is. A volume server records the size of a joined object at once, and its MD5 later. */
+ * is. */
 static uint64_t md5_pending_since(const struct version *version)
 {
     for (size_t i = 0; i < version->count; i++) {
         const struct scan_file *file = &version->files[i];
-        if (file->has_expected && file->expected >= LATE_MD5_SIZE_MIN && !file->md5[0] &&
-            !label_is_fragment(file->label))
+        if (awaits_md5(file))
             return file->created ? file->created : 1; /* A time of 0 would mean "not pending". */
     }
     return 0;
@@ -474,7 +486,7 @@ static const struct scan_file *apply_version(const struct resolver *resolver,
         const struct scan_file *file = &version->files[i];
         bool differs = content_contradicts(file, chosen);
         is_unlinked = is_unlinked || (file->unlinked && !(has_fragments && differs));
-        resolution->may_hide_newer &= file->md5[0] && !file->unlinked;
+        resolution->may_hide_newer &= has_attributes(file) && !file->unlinked;
         resolution->conflict = resolution->conflict || differs;
     }
 
@@ -485,7 +497,7 @@ static const struct scan_file *apply_version(const struct resolver *resolver,
     /* A key that was deleted and written again can have the same generation and MD5 as before, but
      * different stored headers. So the headers must be read again, unless some replica is older
      * than the earlier index. */
-    resolution->reread = chosen->md5[0] && info_is_visible(resolver->known);
+    resolution->reread = has_attributes(chosen) && info_is_visible(resolver->known);
     for (size_t i = 0; i < version->count; i++)
         resolution->reread &= is_newer(&version->files[i], resolver->options.index_ms);
 
@@ -652,7 +664,7 @@ static bool is_replaced(const struct scan_list *files, const struct scan_file *q
         if (file->is_needed || !(content_is_intact(file) || label_is_fragment(file->label)))
             continue;
         if (file->generation >= quarantined->generation ||
-            (by_time && file->md5[0] && file->modified > quarantined->generation &&
+            (by_time && has_attributes(file) && file->modified > quarantined->generation &&
              file->modified > quarantined->modified))
             return true;
     }
@@ -827,7 +839,7 @@ static bool may_be_newest(const struct resolver *resolver, const struct scan_fil
     /* A lower generation may be the latest if its file was written later. The higher generation is
      * then a deleted object, on an older copy of a disk. */
     if (chosen && file->generation <= chosen->generation)
-        return file->generation < chosen->generation && file->md5[0] &&
+        return file->generation < chosen->generation && has_attributes(file) &&
                file->modified > chosen->modified && file->modified > chosen->generation;
 
     /* Otherwise may_be_later() has ruled the file out, perhaps only because of its time. */

@@ -1,0 +1,42 @@
+/*
+ * Identifies the content of a multipart object from the responses of its replicas. If all replicas
+ * go bad while the MD5 is pending, the index has no hash with which their intact blocks could be
+ * assembled. But each file has the join's block digest, or else the MD5, and its server reports
+ * that even in the 404 for a corrupt file.
+ *
+ * An earlier object may have had the same file name, so a response counts only if it names the
+ * object's upload.
+ */
+#ifndef LARDER_MASTER_JOINED_CONTENT_H
+#define LARDER_MASTER_JOINED_CONTENT_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+#include "common/base/hashes/md5.h"
+
+struct http_call;
+struct meta;
+
+/* Unknown members are zero. */
+struct joined_content {
+    uint64_t upload; /* A hash of the STORED_MULTIPART header. */
+    char md5[MD5_HEX + 1], digest[MD5_HEX + 1];
+};
+
+struct joined_content joined_content_of(const struct http_call *response) MUST_CHECK;
+
+/* Returns true if the file comes from the same upload as the object. */
+bool joined_content_matches(const struct joined_content *file,
+                            const struct meta *object) MUST_CHECK;
+
+/* Adds the file's hashes to `known` if the file matches the object. */
+void joined_content_learn(struct joined_content *known, const struct joined_content *file,
+                          const struct meta *object);
+
+/* Returns the index's MD5, or else a replica's MD5, or else the block digest, or else "". */
+const char *joined_content_hash(const struct joined_content *known,
+                                const char *recorded_md5) MUST_CHECK;
+
+#endif

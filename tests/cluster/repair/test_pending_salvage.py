@@ -1,0 +1,99 @@
+"""An object that goes bad before its MD5 is known can be read, salvaged and repaired like any other."""
+import glob
+import pathlib
+import shutil
+
+from corruption import flip_in_file, start, url_of
+from harness import SLOW, fetch, md5, poll
+from late_md5 import MD5, PARTS, WHOLE, LateTest
+from s3 import MIB, files_of, with_endpoint
+
+BLOCK = 32 * 1024
+
+
+class PendingSalvage(LateTest):
+    def begin(self, replicas):
+        """Stores the object, and returns its files."""
+        options = with_endpoint("--grace=0s", volumes=replicas, replicas=replicas, start=False)
+        self.c = start(self.new_cluster(**options))
+        self.enter(self.c.master)
+        self.unfinished = self.postpone_md5s(self.c)
+        self.key = self.pending(self.c)
+        return files_of(self.c, self.key)
+
+    def quarantine(self, path, offset):
+        flip_in_file(path, offset)
+        fetch("GET", url_of(self.c, path), None, {"Larder-Internal": "1", "Range": f"bytes={offset}-"})
+        poll("the file is in the quarantine", 30 * SLOW, lambda: not pathlib.Path(path).exists())
+
+    def stop_master(self):
+        """Kills the master, because the end of the open upload would let it compute the MD5."""
+        self.c.client.close()
+        self.c.master.kill()
+
+    def assert_repaired(self):
+        self.unfinished.close()
+        self.assert_finished(self.c, self.key)
+        self.tool(self.c, "verify", "--deep")
+
+    def test_only_the_bad_block_of_the_only_replica_is_lost(self):
+        [path] = self.begin(replicas=1)
+        flip_in_file(path, 6 * MIB)
+
+        saved = pathlib.Path(self.c.path("saved"))
+        done = self.c.larder("get", "--salvage", self.key, str(saved))
+        self.assertEqual(done.stdout.decode(), f"unreadable: bytes {6 * MIB}-{6 * MIB + BLOCK - 1}\n")
+        expected = WHOLE[:6 * MIB] + bytes(BLOCK) + WHOLE[6 * MIB + BLOCK:]
+        self.assertEqual(md5(saved.read_bytes()), md5(expected))
+
+    def test_a_read_continues_on_another_replica(self):
+        for number, path in enumerate(self.begin(replicas=2)):
+            for offset in 3, 6:
+                flip_in_file(path, (offset + number) * MIB)
+
+        self.assertEqual(md5(self.ok(self.s3.get(self.key)).body), MD5)
+        self.assert_repaired()
+
+    def test_a_vote_repairs_a_block_that_is_bad_everywhere(self):
+        paths = self.begin(replicas=2)
+        self.stop_master()
+        self.quarantine(paths[0], MIB)
+        self.quarantine(paths[1], MIB + BLOCK - 1)
+
+        self.c.start_master()
+        self.assert_repaired()
+
+    def test_only_one_replica_has_the_md5(self):
+        paths = self.begin(replicas=2)
+        self.stop_master()
+        self.ok(fetch("POST", url_of(self.c, paths[0]), b"", {"Larder-MD5": "compute"}))
+        for number, path in enumerate(paths):
+            for offset in range(1, 8):  # These are too many for a vote.
+                flip_in_file(path, offset * MIB + number * MIB // 2)
+            self.quarantine(path, number * BLOCK)
+
+        self.c.start_master()
+        self.assert_repaired()
+
+    def test_the_index_is_lost_too(self):
+        paths, c = self.begin(replicas=2), self.c
+        self.stop_master()
+        self.quarantine(paths[0], MIB)
+        self.quarantine(paths[1], 6 * MIB)
+
+        shutil.rmtree(c.path("index"))
+        c.larder("rebuild", "--db", c.path("index"), "--replicas=2", "--subvolumes=2",
+                 "--volumes", ",".join(c.names()))
+        c.start_master()
+        self.assert_repaired()
+
+    def test_an_earlier_object_in_the_quarantine_does_not_return(self):
+        [path] = self.begin(replicas=1)
+        self.quarantine(path, 6 * MIB)
+        self.expect(self.s3.delete(self.key), 204)
+        poll("the key is forgotten", 30 * SLOW, lambda: not self.work(self.c, self.key))
+
+        self.pending(self.c, parts=[bytes(len(part)) for part in PARTS])
+        pathlib.Path(path).unlink()
+        self.assertTrue(glob.glob(self.c.volumes[0].dir + "/*/.larder/quarantine/*%*"))
+        self.expect(self.s3.get(self.key, {"Range": "bytes=0-9"}), 500, 503)
