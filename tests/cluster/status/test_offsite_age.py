@@ -1,12 +1,14 @@
 """The store remembers the age of each offsite copy, and only a token's access key may report it."""
 import json
+import random
 import re
 
 from access import basic
-from harness import SLOW, fetch, poll
+from harness import SLOW, ClusterTest, Raw, fetch, poll
 from masters import MastersTest
 from sessions import policy, statement
 from shards import ShardsTest
+from slow_index import FOREVER_MS, SlowIndex
 from supervised import Endpoint, ServerTest, objects, snapshot
 from timing import real_timeouts
 
@@ -125,6 +127,30 @@ class OneMachine(ServerTest):
         for _ in range(3):
             status = store.until("the report is the only change", status_after_report)
             self.assertTrue(status["buckets"].get("current"), status)
+
+
+class SlowDisk(ClusterTest):
+    def test_unread_copies_are_unknown(self):
+        """The index does not fit into its cache, so a listing occupies the master's only disk thread."""
+        store = self.new_cluster(volumes=1, replicas=1, master_options=["--cache=1M", "--pool-threads=1"])
+        for number in range(600):
+            self.expect(store.put("/" + random.Random(number).randbytes(490).hex(), b"x"), 201)
+        self.expect(report(store.master, 31), 200)
+        store.master.stop()
+        disk = SlowIndex(store.path("slow"))
+        disk.govern(store.master)
+        store.start_master()
+
+        disk.delay(FOREVER_MS)
+        self.addCleanup(disk.delay, 0)
+        listing = Raw(store.master.port, 60).send(b"GET /?list HTTP/1.1\r\nHost: localhost\r\n\r\n")
+        self.addCleanup(listing.close)
+        poll("the metrics are incomplete", 30 * SLOW, lambda: "usb" not in page_of(store.master, "metrics"))
+        self.assertRegex(page_of(store.master, "metrics"), UNKNOWN)
+        self.assertRegex(store.larder("status").stdout.decode(), UNKNOWN)
+
+        disk.delay(0)
+        self.assertEqual(overdue(store.master), {"usb": True})
 
 
 class Failover(MastersTest):
