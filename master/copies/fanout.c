@@ -71,7 +71,9 @@ static void read_response(struct fanout_response *response, const struct http_ca
 
     response->keeps_labels = http_call_header(call, STORED_ENCRYPTED);
     response->is_quarantined = http_call_header(call, HEADER_QUARANTINED);
-    response->joined = joined_content_of(call);
+    response->joined =
+        joined_content_parse(http_call_header(call, STORED_MULTIPART),
+                             http_call_header(call, "ETag"), http_call_header(call, HEADER_DIGEST));
 
     const char *seal = http_call_header(call, HEADER_MANIFEST);
     response->is_sealed = seal && manifest_parse(seal, strlen(seal), &response->manifest);

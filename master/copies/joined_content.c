@@ -7,22 +7,16 @@
 #include "common/base/text.h"
 #include "common/format/objects/meta.h"
 #include "common/format/objects/stored_headers.h"
-#include "common/http/client/http_client.h"
-#include "common/protocol/headers.h"
 
-struct joined_content joined_content_of(const struct http_call *response)
+struct joined_content joined_content_parse(const char *upload, const char *etag, const char *digest)
 {
     struct joined_content file = {0};
-    const char *upload = http_call_header(response, STORED_MULTIPART);
     if (!upload)
         return file;
     file.upload = hash_bytes(0, upload, strlen(upload));
 
-    const char *etag = http_call_header(response, "ETag");
     if (etag && strlen(etag) == MD5_HEX + 2 && !hex_copy(file.md5, etag + 1, MD5_HEX))
         file.md5[0] = '\0';
-
-    const char *digest = http_call_header(response, HEADER_DIGEST);
     if (digest && strlen(digest) == MD5_HEX && !hex_copy(file.digest, digest, MD5_HEX))
         file.digest[0] = '\0';
     return file;

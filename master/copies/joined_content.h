@@ -16,7 +16,6 @@
 #include "common/base/attr.h"
 #include "common/base/hashes/md5.h"
 
-struct http_call;
 struct meta;
 
 /* Unknown members are zero. */
@@ -25,7 +24,9 @@ struct joined_content {
     char md5[MD5_HEX + 1], digest[MD5_HEX + 1];
 };
 
-struct joined_content joined_content_of(const struct http_call *response) MUST_CHECK;
+/* Parses a response's STORED_MULTIPART, ETag and HEADER_DIGEST, each of which may be NULL. */
+struct joined_content joined_content_parse(const char *upload, const char *etag,
+                                           const char *digest) MUST_CHECK;
 
 /* Returns true if the file comes from the same upload as the object. */
 bool joined_content_matches(const struct joined_content *file,
