@@ -98,7 +98,7 @@ def definitions():
 @functools.cache
 def used_by(name):
     file, code = definitions()[name]
-    words = set(re.findall(r"(?<![.>\w])\w+", TOKEN.sub(" ", code)))
+    words = set(re.findall(r"(?<![.>\w])(?<!struct )\w+", TOKEN.sub(" ", code)))
     return {(file if (file, word) in definitions() else "", word) for word in words} & definitions().keys()
 
 
