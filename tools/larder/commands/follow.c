@@ -665,21 +665,21 @@ static void add_encoded_name(void *names, const char *name)
         buf_addf(names, "%s\n", name);
 }
 
-/* Does the work of one comparison. If the survey fails, nothing is copied either, because the index
- * may serve outdated objects. */
-static enum comparison make_equal(struct follower *follower, struct extras *extras,
-                                  struct source_survey *survey)
+/* Lists and surveys the source. If that fails, nothing may be copied, because the index may serve
+ * outdated objects. */
+static bool examine_source(struct follower *follower, struct extras *extras,
+                           struct source_survey *survey)
 {
     if (!rclone_settle(&follower->remotes) || !update_history(follower))
-        return COMPARISON_FAILED;
+        return false;
 
     if (!extras_list_source(extras, follower->remotes.source))
-        return COMPARISON_FAILED;
+        return false;
     if (!source_survey(follower->master, &follower->prefix, extras, survey))
-        return COMPARISON_FAILED;
+        return false;
     if (survey->has_encoded_encrypted &&
         !rclone_list(follower->remotes.source, add_encoded_name, survey->encrypted))
-        return COMPARISON_FAILED;
+        return false;
 
     follower->has_encrypted = survey->encrypted->len > 0;
     follower->has_impossible_key = survey->impossible_keys > 0;
@@ -688,14 +688,20 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
     follower->is_accepted = false;
     if (!history_is_reported(&follower->history))
         history_doubt(&follower->history);
+    return true;
+}
 
+/* Makes the changes of one comparison. */
+static enum comparison make_equal(struct follower *follower, struct extras *extras,
+                                  const struct source_survey *survey)
+{
     /* Find the objects that only the target has, and decide how many of them may be deleted. */
     bool is_empty = !extras->source_count;
     if (is_empty)
         log_event(LOG_WARN, "follow",
                   "event=empty why=\"SOURCE has no objects, or does not exist\"");
     extras->allowed = count_allowed(follower, is_empty);
-    if (!extras_list_target(extras, follower->remotes.target))
+    if (!extras_list_target(extras, &follower->remotes))
         return COMPARISON_FAILED;
     spend_options(follower);
 
@@ -747,6 +753,25 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
     return has_deleted && has_copied ? COMPARED : COMPARISON_FAILED;
 }
 
+static enum comparison run_comparison(struct follower *follower, struct extras *extras,
+                                      struct source_survey *survey)
+{
+    const struct follow_job *job = follower->job;
+    if (!examine_source(follower, extras, survey))
+        return COMPARISON_FAILED;
+
+    bool is_in_doubt = current_verdict(follower) != HISTORY_UNBROKEN;
+    if (job && !job->begin_comparison(job->arg, &follower->remotes, is_in_doubt))
+        return COMPARISON_FAILED;
+
+    enum comparison result = make_equal(follower, extras, survey);
+    if (!job || result == COMPARISON_REFUSED)
+        return result;
+    if (!job->end_comparison(job->arg, &follower->remotes, result == COMPARED))
+        return COMPARISON_FAILED;
+    return result;
+}
+
 /* Compares everything, and schedules the next comparison. New changes wait for a comparison, so a
  * key that always fails or always needs one must not cause them back to back. */
 static enum comparison compare(struct follower *follower)
@@ -759,7 +784,7 @@ static enum comparison compare(struct follower *follower)
         .saw_deletion = saw_deletion, .arg = &backlog, .is_whole_store = follower->prefix.len == 1};
     backlog.extras = &extras;
     struct source_survey survey = {.encrypted = &follower->remotes.encrypted};
-    enum comparison result = make_equal(follower, &extras, &survey);
+    enum comparison result = run_comparison(follower, &extras, &survey);
     buf_free(survey.encrypted);
     extras_free(&extras);
     free_backlog(&backlog);
@@ -974,6 +999,8 @@ static int watch_and_keep_up(struct follower *follower)
     }
 
     int result = follower->once ? copy_once(follower) : keep_up(follower);
+    if (follower->job && follower->once && result == EXIT_FAILED && !interrupt_seen())
+        follower->job->give_up(follower->job->arg);
 
     if (!interrupt_seen())
         (void)raise(SIGTERM); /* This ends the watch. */
@@ -1031,6 +1058,7 @@ static int follow(void *arg, char *const *args, int count UNUSED)
     follower->remotes = (struct rclone_remotes){
         .source = buf_text(&source), .target = target, .may_change = may_change, .arg = follower};
     follower->remotes.counts = follower->job ? follower->job->counts : NULL;
+    follower->remotes.list = follower->job ? follower->job->list : NULL;
     follower->stream = (struct watch_stream){.on_change = on_change,
                                              .on_heartbeat = on_heartbeat,
                                              .arg = follower,

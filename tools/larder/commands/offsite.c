@@ -28,9 +28,10 @@ static const struct action actions[] = {
     {"token", offsite_issue_token, 0, 0, "master|store|restore|without-tags"},
     {"setup", offsite_setup, 1, 1, "master|store|local|nightly|keep|name|take-over"},
     {"status", offsite_status, 0, 0, "master|store|local"},
+    {"check", offsite_check, 0, 1, "from|at"},
     {"restore", offsite_restore, 0, 1,
      "master|store|local|from|at|overwrite|dry-run|yes|copy-of|settings-only|without-settings|"
-     "without-tags"},
+     "without-tags|salvage"},
     {"run", offsite_run_copy, 0, 0, "once|stamp|allow-deletions"},
     {"resume", resume, 0, 0, ""},
     {"remove|rm", offsite_remove, 0, 1, "master|store"},
@@ -39,9 +40,11 @@ static const struct action actions[] = {
 static const char summary[] =
     "Backs up the store's current objects and bucket settings with rclone, and restores them.\n"
     "TARGET is a directory, or a remote from 'rclone config', such as vault: or remote:BUCKET.\n"
-    "A machine can run one copy, and a store can have several.\n\n"
+    "A machine can run one copy, and a store can have several. A copy on a disk also keeps\n"
+    "each night's state, as plain files in TARGET/@larder/nights.\n\n"
     "  setup TARGET    Make the first copy into an empty TARGET, and keep it up to date.\n"
-    "  status          Show the copy's age, and check that it can run.\n"
+    "  status          Show the copy's age and its nights, and check that it can run.\n"
+    "  check [TARGET]  Read the copy, and name each file that is missing or corrupt.\n"
     "  restore [PATH]  Bring back what the store lacks of a bucket, a folder, an object, or\n"
     "                  everything. Missing buckets get their settings, so do not create them.\n"
     "  token           Print a secret token with which another machine can read the store.\n"
@@ -53,12 +56,14 @@ static const char summary[] =
     "keys. Save the access keys with 'larder key export FILE'. After a total loss, start an empty\n"
     "store, and run 'larder offsite restore --from TARGET' and then 'larder key import FILE'.\n"
     "See larder-offsite(7).\n"
-    "Exit status: 0 success, 1 failure or an overdue copy, 2 usage error.\n\n"
+    "Exit status: 0 success, 1 failure or an overdue or corrupt copy, 2 usage error.\n\n"
     "Examples:\n"
     "  # Copy this machine's store to a USB disk every night.\n"
     "  larder offsite setup /mnt/usb/copy --nightly\n"
     "  # At a second site, copy each change of the store on store1.\n"
     "  ssh store1 larder offsite token | larder offsite setup vault:\n"
+    "  # Bring back one file as it was three days ago.\n"
+    "  larder offsite restore photos/2030/cat.jpg --at 3d --overwrite\n"
     "  # Bring back a folder as it was a day ago.\n"
     "  larder offsite restore photos/2030/ --at 1d --overwrite";
 
@@ -134,12 +139,15 @@ int offsite_run(int argc, char **argv)
         {"restore", 0, OPTION_FLAG, &o.restore, 0, 0, NULL, NULL,
          "with 'token', print the token that 'restore' needs, which can write for 24 hours"},
         {"from", 0, OPTION_TEXT, &o.from, 0, 0, NULL, "TARGET",
-         "restore from this copy (default: this machine's copy)"},
+         "restore or check this copy (default: this machine's copy)"},
         {"at", 0, OPTION_TEXT, &o.at, 0, 0, NULL, "TIME",
-         "restore the state at a time such as 2030-01-31T12:00:00Z, or 2d for two days ago; TARGET "
-         "must keep old versions (default: the latest state)"},
+         "restore or check the state at a time such as 2030-01-31T12:00:00Z, or 2d for two days "
+         "ago; "
+         "on a disk, that is the last night before TIME (default: the latest state)"},
         {"overwrite", 0, OPTION_FLAG, &o.overwrite, 0, 0, NULL, NULL,
          "also restore the objects that the store has, even if they are newer there"},
+        {"salvage", 0, OPTION_FLAG, &o.salvage, 0, 0, NULL, NULL,
+         "also restore the files that are corrupt in the copy"},
         {"dry-run", 'n', OPTION_FLAG, &o.dry_run, 0, 0, NULL, NULL,
          "only say what the restore would do"},
         {"yes", 'y', OPTION_FLAG, &o.yes, 0, 0, NULL, NULL,

@@ -94,9 +94,9 @@ static void on_target_object(void *arg, const char *name)
         buf_addf(&extras->unseen, "%s\n", name);
 }
 
-bool extras_list_target(struct extras *extras, const char *target)
+bool extras_list_target(struct extras *extras, const struct rclone_remotes *remotes)
 {
-    if (!rclone_list(target, on_target_object, extras))
+    if (!rclone_list_target(remotes, on_target_object, extras))
         return false;
     return check_memory(&extras->seen) && check_memory(&extras->unseen);
 }

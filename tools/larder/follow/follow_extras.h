@@ -12,6 +12,8 @@
 #include "common/base/attr.h"
 #include "common/base/buf.h"
 
+struct rclone_remotes;
+
 /* The caller sets the first four members, and zeroes the rest. */
 struct extras {
     bool (*saw_deletion)(void *arg, const char *name);
@@ -36,14 +38,12 @@ int hash_order(const void *a, const void *b);
 
 /* Call these in this order. They print an error and return false on failure. */
 bool extras_list_source(struct extras *extras, const char *source) MUST_CHECK;
-bool extras_list_target(struct extras *extras, const char *target) MUST_CHECK;
+bool extras_list_target(struct extras *extras, const struct rclone_remotes *remotes) MUST_CHECK;
 
 /* Returns whether extras_list_source() has found this name. */
 bool extras_source_has(const struct extras *extras, const char *name) MUST_CHECK;
 /* Returns whether both listings have this name. extras_log_differing() makes that unreliable. */
 bool extras_both_have(const struct extras *extras, const char *name) MUST_CHECK;
-
-struct rclone_remotes;
 
 /* These log the first 100 keys of the unseen extras, or of the objects that differ between the two
  * sides. `prefix` is that of the source's keys. */

@@ -7,6 +7,7 @@
 #include <time.h>
 
 struct buf;
+struct rclone_remotes;
 
 struct follow_round {
     time_t complete_at;      /* Unless this is 0, the target has every change up to that time. */
@@ -22,6 +23,7 @@ struct follow_job {
     bool once;
     unsigned allow_deletions;
     struct rclone_counts *counts;
+    const struct rclone_target_list *list;
     const char *target_id; /* See history_open(). */
     const char *seal; /* The seal of the last round, if the target is unchanged since, or "". */
 
@@ -34,9 +36,14 @@ struct follow_job {
      * NULL. If `is_trusted` is false, the source may have lost something, so nothing is replaced.
      */
     void (*before_copy)(void *arg, const struct buf *names, bool is_trusted);
+    /* These enclose the changes of a comparison, which fails if either does. */
+    bool (*begin_comparison)(void *arg, const struct rclone_remotes *remotes, bool is_in_doubt);
+    bool (*end_comparison)(void *arg, const struct rclone_remotes *remotes, bool has_succeeded);
     /* Follows each round in which the source's history is unbroken. After a failure, the copy
      * counts as incomplete. */
     bool (*end_round)(void *arg, const struct follow_round *round);
+    /* Follows a single copy that has failed, unless a signal has ended it. */
+    void (*give_up)(void *arg);
     void *arg;
 };
 

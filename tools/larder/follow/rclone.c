@@ -189,6 +189,23 @@ enum rclone_name rclone_classify(const char *name)
     return kind;
 }
 
+void rclone_spell(struct buf *out, const char *name)
+{
+    for (const char *at = name; *at; at++) {
+        bool is_symbol = (strncmp(at, "\u2401", 3) >= 0 && strncmp(at, "\u241F", 3) <= 0) ||
+                         !strncmp(at, "\u2421", 3);
+        if (is_symbol)
+            buf_adds(out, "\u201B");
+
+        if (*at == 0x7f)
+            buf_adds(out, "\u2421");
+        else if ((unsigned char)*at < ' ')
+            buf_addf(out, "\xE2\x90%c", 0x80 + *at); /* This is U+2400 plus the character. */
+        else
+            buf_addc(out, *at);
+    }
+}
+
 /* --- Listings --- */
 
 struct listing {
@@ -206,17 +223,28 @@ static void on_listed_line(void *arg, const char *line)
         listing->each(listing->arg, line);
 }
 
-bool rclone_list(const char *remote, rclone_listed *each, void *arg)
+static bool list_names(const char *remote, bool skips_reserved, rclone_listed *each, void *arg)
 {
     SCOPED_BUF line = BUF_INIT;
     struct listing listing = {.each = each, .arg = arg};
     struct rclone_run run = {.output = &line,
                              .noise = "directory not found",
+                             .skips_reserved = skips_reserved,
                              .on_line = on_listed_line,
                              .arg = &listing};
     bool listed =
         rclone_run(&run, RCLONE_WORDS("lsf", "--recursive", "--files-only", "--", remote));
     return buf_ok(&line) && (listed || (run.found_no_directory && !listing.has_lines));
+}
+
+bool rclone_list(const char *remote, rclone_listed *each, void *arg)
+{
+    return list_names(remote, false, each, arg);
+}
+
+bool rclone_list_target(const struct rclone_remotes *remotes, rclone_listed *each, void *arg)
+{
+    return list_names(remotes->target, remotes->list && remotes->list->is_on_disk, each, arg);
 }
 
 struct timed_listing {
@@ -263,14 +291,17 @@ static void on_timed_line(void *arg, const char *line)
     listing->each(listing->arg, name, stored);
 }
 
-bool rclone_list_times(const char *remote, rclone_timed *each, void *arg)
+bool rclone_list_times(const char *remote, bool skips_reserved, rclone_timed *each, void *arg)
 {
     SCOPED_BUF line = BUF_INIT;
     /* In rclone's syntax, a colon before any slash ends the name of a remote. */
     bool is_local = remote[strcspn(remote, ":/")] != ':';
     struct timed_listing listing = {
         .directory = is_local ? remote : NULL, .each = each, .arg = arg};
-    struct rclone_run run = {.output = &line, .on_line = on_timed_line, .arg = &listing};
+    struct rclone_run run = {.output = &line,
+                             .on_line = on_timed_line,
+                             .arg = &listing,
+                             .skips_reserved = skips_reserved};
 
     bool listed =
         rclone_run(&run, RCLONE_WORDS("lsjson", "--recursive", "--files-only", "--no-mimetype",
@@ -310,13 +341,9 @@ static void on_logged_line(void *arg, const char *line)
         output_error("rclone cannot compare SOURCE and TARGET: %s", line);
 }
 
-/*
- * Calls `each` for every object that a copy would transfer. rclone compares MD5s if `by_md5` is
- * set, and otherwise times. Its log arrives through a pipe, so its complaint about seeking is
- * noise.
- */
-static bool list_differences(const struct rclone_remotes *remotes, bool by_md5, rclone_listed *each,
-                             void *arg)
+/* rclone's log arrives through a pipe, so its complaint about seeking is noise. */
+bool rclone_compare(const struct rclone_remotes *remotes, bool by_md5, rclone_listed *each,
+                    void *arg)
 {
     SCOPED_BUF line = BUF_INIT;
     struct listing listing = {.each = each, .arg = arg};
@@ -555,10 +582,21 @@ static bool run_by_level(struct rclone_remotes *remotes, const struct buf *names
     return good && has_memory;
 }
 
+static bool announce(const struct rclone_remotes *remotes, const struct buf *names)
+{
+    if (!remotes->list || !names->len)
+        return true;
+    if (!remotes->may_change(remotes->arg, false))
+        return false;
+    return remotes->list->announce(remotes->list->arg, names);
+}
+
 bool rclone_copy(struct rclone_remotes *remotes, const struct buf *names,
                  enum rclone_existing existing)
 {
     if (!rclone_settle(remotes))
+        return false;
+    if (existing == RCLONE_OVERWRITE && !announce(remotes, names))
         return false;
 
     if (remotes->staging.len && existing == RCLONE_OVERWRITE)
@@ -577,6 +615,8 @@ bool rclone_delete(struct rclone_remotes *remotes, const struct buf *names)
     if (!rclone_settle(remotes))
         return false;
 
+    /* Ignore a failure to announce the deletions, so that they can free a full target. */
+    (void)announce(remotes, names);
     return run_by_level(remotes, names,
                         RCLONE_WORDS("sync", "--ignore-existing", "--metadata",
                                      "--no-unicode-normalization", "--", remotes->source,
@@ -691,8 +731,9 @@ bool rclone_reads_ciphertext(const struct rclone_remotes *remotes)
 
 bool rclone_list_differences(const struct rclone_remotes *remotes, rclone_listed *each, void *arg)
 {
-    return list_differences(remotes, false, each, arg) &&
-           list_differences(remotes, true, each, arg) &&
+    if (remotes->list)
+        remotes->list->name_differences(remotes->list->arg, false, each, arg);
+    return rclone_compare(remotes, false, each, arg) && rclone_compare(remotes, true, each, arg) &&
            search_labels(remotes, &remotes->encrypted, (struct label_search){false, each, arg});
 }
 
@@ -702,17 +743,21 @@ static void add_name(void *arg, const char *name)
         buf_addf(arg, "%s\n", name);
 }
 
+static bool copy_missing(const struct rclone_remotes *remotes)
+{
+    return rclone_run(&(struct rclone_run){.changes = remotes},
+                      RCLONE_WORDS("copy", "--metadata", "--no-unicode-normalization",
+                                   "--ignore-existing", "--", remotes->source, remotes->target));
+}
+
 static bool copy_all_with_staging(struct rclone_remotes *remotes)
 {
-    bool good =
-        rclone_run(&(struct rclone_run){.changes = remotes},
-                   RCLONE_WORDS("copy", "--metadata", "--no-unicode-normalization",
-                                "--ignore-existing", "--", remotes->source, remotes->target));
+    bool good = copy_missing(remotes);
 
     /* Replace the files that differ, first by their times and then by their MD5s. */
     for (int by_md5 = 0; by_md5 <= 1; by_md5++) {
         SCOPED_BUF names = BUF_INIT;
-        good &= list_differences(remotes, by_md5, add_name, &names);
+        good &= rclone_compare(remotes, by_md5, add_name, &names);
         if (buf_ok(&names))
             good &= rclone_copy(remotes, &names, RCLONE_OVERWRITE);
         else
@@ -739,10 +784,28 @@ static bool copy_by_time_and_md5(struct rclone_remotes *remotes, enum rclone_exi
     return by_time && by_md5;
 }
 
+/* Copies what the target lacks, and what its list says is due. With RCLONE_KEEP, the files may be
+ * all that is left, so both the list and rclone must find them equal. */
+static bool copy_by_list(struct rclone_remotes *remotes, enum rclone_existing existing)
+{
+    SCOPED_BUF names = BUF_INIT;
+    remotes->list->name_differences(remotes->list->arg, existing == RCLONE_OVERWRITE, add_name,
+                                    &names);
+    if (!buf_ok(&names))
+        return false;
+    if (existing == RCLONE_KEEP)
+        return copy_by_time_and_md5(remotes, existing) && !names.len;
+
+    bool has_added = copy_missing(remotes);
+    bool has_replaced = rclone_copy(remotes, &names, existing);
+    return has_added && has_replaced;
+}
+
 bool rclone_copy_all(struct rclone_remotes *remotes, enum rclone_existing existing)
 {
     SCOPED_BUF stale = BUF_INIT;
-    bool good = copy_by_time_and_md5(remotes, existing);
+    bool good =
+        remotes->list ? copy_by_list(remotes, existing) : copy_by_time_and_md5(remotes, existing);
 
     /*
      * Compare the labels too, because an object that is encrypted again with a new key keeps its

@@ -144,7 +144,7 @@ static bool wait_for_exit(struct child *child, const struct rclone_run *run, int
         }
 
         if (!read_output(run, pipe_end))
-            (void)poll(NULL, 0, POLL_MS);
+            (void)poll(&(struct pollfd){.fd = pipe_end, .events = POLLIN}, 1, POLL_MS);
     }
 
     while (read_output(run, pipe_end))
@@ -179,6 +179,7 @@ static void count_change(void *arg, const char *line)
     const char *object = string_member(json, "object");
 
     if (!text_is_one_of("info|notice|warning", string_member(json, "level"))) {
+        counts->lacks_space |= strstr(message, "no space left on device") != NULL;
         bool is_repeated = note_misfit(counts, object, message);
         if (!is_repeated && !text_after_prefix(message, RCLONE_ODD_KEY))
             output_error("rclone: %s%s%s", object, *object ? ": " : "", message);
@@ -236,6 +237,8 @@ static bool execute(struct rclone_run *run, const char *const *words)
     if (run->changes && run->changes->is_local)
         child_add(&child, "--metadata-set=mode=");
 
+    if (run->skips_reserved)
+        child_add(&child, "--exclude=/" RCLONE_RESERVED "/**");
     if (run->is_immutable)
         child_add(&child, "--immutable");
     if (run->checkers)

@@ -22,8 +22,9 @@ struct rclone_run {
     /* In a listing, this function consumes the lines of `output` as they arrive. */
     void (*on_line)(void *arg, const char *line);
     void *arg;
-    const char *noise;       /* Errors that contain this text are not copied. */
-    bool is_immutable;       /* An object that differs is an error, and is not overwritten. */
+    const char *noise;   /* Errors that contain this text are not copied. */
+    bool is_immutable;   /* An object that differs is an error, and is not overwritten. */
+    bool skips_reserved; /* A listing omits RCLONE_RESERVED. That would slow an S3 remote down. */
     bool found_no_directory; /* Set by rclone_run(). */
 };
 

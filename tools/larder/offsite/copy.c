@@ -2,13 +2,13 @@
  * Reads the configuration, chooses a machine of the store, and runs follow's copy.
  *
  * The *seal* is a file in TARGET that proves that TARGET is unchanged since the last round; see
- * history_apply_seal(). follow_job.h says when the copy calls may_begin(), may_continue(),
- * before_copy() and end_round().
+ * history_apply_seal(). follow_job.h says when the copy calls this file's functions.
  */
 #include "tools/larder/offsite/copy.h"
 
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 
 #include "common/access/restore_key.h"
 #include "common/base/json.h"
@@ -16,11 +16,14 @@
 #include "tools/larder/api/offsite_reports.h"
 #include "tools/larder/follow/follow_job.h"
 #include "tools/larder/offsite/config.h"
+#include "tools/larder/offsite/list/keeper.h"
+#include "tools/larder/offsite/nights.h"
 #include "tools/larder/offsite/outcome.h"
 #include "tools/larder/offsite/saved_settings.h"
 #include "tools/larder/offsite/store.h"
 #include "tools/larder/offsite/target.h"
 #include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
 enum {
@@ -36,6 +39,9 @@ struct copy {
     bool is_sealed;  /* TARGET may have a seal, which must go before any object changes. */
     struct buf seal; /* The seal that TARGET had when the attempt began. */
     struct rclone_counts counts;
+    struct list_keeper keeper;
+    bool keeps_nights;
+    struct night newest;   /* The newest night that is not in the future, or zero. */
     struct json *settings; /* The settings that TARGET has, or NULL if they are unknown. */
     uint64_t save_at_ms;   /* When the settings of all buckets are next saved. */
     uint64_t report_at_ms; /* No success is reported to the store before this time. */
@@ -48,6 +54,92 @@ static dev_t find_device(const struct copy *copy)
     const char *base = buf_text(&copy->target.base);
     return offsite_path_is_local(base) && !stat(base, &info) ? info.st_dev : 0;
 }
+
+/* --- Nights --- */
+
+static bool has_night_on_day(const struct copy *copy, uint64_t time_ms)
+{
+    return copy->newest.time_ms && copy->newest.time_ms / NIGHT_DAY_MS >= time_ms / NIGHT_DAY_MS;
+}
+
+static bool add_night(struct copy *copy, struct night night)
+{
+    if (!nights_add(&copy->target, &night))
+        return false;
+
+    copy->newest = night;
+    return nights_prune(&copy->target, copy->config.keep_seconds);
+}
+
+static bool add_this_night(struct copy *copy, bool is_complete)
+{
+    if (!copy->keeps_nights)
+        return true;
+
+    if (loop_wall_ms() - copy->newest.time_ms < 1000)
+        interrupt_sleep(1000); /* A night's name has only seconds. */
+    return add_night(copy, night_of(loop_wall_ms(), is_complete));
+}
+
+/* Removes the expired nights, which a full disk may be waiting for. If TARGET has files from a day
+ * without a night, it links them before their first change. */
+static bool prepare_nights(struct copy *copy)
+{
+    if (!copy->config.keep_seconds)
+        return true;
+    copy->keeps_nights = nights_are_possible(&copy->target);
+    if (!copy->keeps_nights) {
+        output_error("TARGET keeps no nights, because it has no hard links. Use a disk with ext4");
+        return true;
+    }
+
+    struct nights nights = {0};
+    bool is_listed = nights_list(&copy->target, &nights);
+    const struct night *newest = night_before(&nights, loop_wall_ms());
+    if (newest)
+        copy->newest = *newest;
+    nights_free(&nights);
+    if (!is_listed || !nights_prune(&copy->target, copy->config.keep_seconds))
+        return false;
+    if (!copy->target.entries.len || has_night_on_day(copy, loop_wall_ms()))
+        return true;
+
+    struct copy_list *list = &copy->keeper.list;
+    if (!list_load(list, &copy->target))
+        return false;
+    if (has_night_on_day(copy, list->time_ms))
+        return true;
+    if (!keeper_list_as_found(&copy->keeper))
+        return false;
+    return add_night(copy, night_of(list->time_ms, list->is_complete));
+}
+
+/* Links what a failed single copy has achieved, or one impossible name would prevent all nights. */
+static void add_incomplete_night(void *arg)
+{
+    struct copy *copy = arg;
+    bool is_new =
+        copy->counts.copied || copy->counts.deleted || !has_night_on_day(copy, loop_wall_ms());
+    if (copy->keeper.is_saved && is_new && find_device(copy) == copy->device)
+        (void)add_this_night(copy, false);
+}
+
+static void explain_full_disk(const struct copy *copy)
+{
+    SCOPED_BUF path = BUF_INIT;
+    struct statvfs disk;
+    if (!copy->keeps_nights || statvfs(copy->target.base.data, &disk))
+        return;
+
+    bool is_full = disk.f_bavail < disk.f_blocks / 100 || disk.f_favail < disk.f_files / 100;
+    if (is_full || copy->counts.lacks_space)
+        output_error("TARGET's disk is full. larder removes no night to make space, because "
+                     "ransomware may have filled it. If the store's objects are intact, use a "
+                     "larger disk, or delete nights from %s",
+                     nights_path(&copy->target, "", &path));
+}
+
+/* --- The copy's steps --- */
 
 static bool write_seal(const struct copy *copy, const char *seal)
 {
@@ -128,6 +220,36 @@ static bool may_continue(void *arg)
     return false;
 }
 
+static bool begin_comparison(void *arg, const struct rclone_remotes *remotes, bool is_in_doubt)
+{
+    struct copy *copy = arg;
+    return keeper_begin(&copy->keeper, remotes, is_in_doubt);
+}
+
+/* Saves the list. A continuous copy then links the day's first state, and its first complete one.
+ */
+static bool end_comparison(void *arg, const struct rclone_remotes *remotes, bool has_succeeded)
+{
+    struct copy *copy = arg;
+    bool good = keeper_end(&copy->keeper, remotes, has_succeeded);
+    if (copy->once)
+        return good;
+
+    bool is_complete = copy->keeper.list.is_complete;
+    bool is_due =
+        !has_night_on_day(copy, loop_wall_ms()) || (is_complete && !copy->newest.is_complete);
+    if (copy->keeper.is_saved && is_due)
+        good &= add_this_night(copy, is_complete);
+    if (good && has_succeeded)
+        return true;
+
+    if (copy->keeps_nights)
+        (void)!nights_prune(&copy->target, copy->config.keep_seconds);
+    explain_full_disk(copy);
+    copy->counts.lacks_space = false;
+    return false;
+}
+
 /* Prints that the copy is complete, and reports that to the store. A store that cannot take the
  * report does not make the copy incomplete. */
 static void report(struct copy *copy, const struct follow_round *round)
@@ -152,7 +274,7 @@ static void report(struct copy *copy, const struct follow_round *round)
 
 /*
  * Saves the settings of all buckets if that is due, and always before a report and after a single
- * copy. It then seals TARGET after a single copy, and reports a complete copy.
+ * copy. It then seals TARGET after a single copy, and reports a complete copy once that is durable.
  */
 static bool end_round(void *arg, const struct follow_round *round)
 {
@@ -177,8 +299,13 @@ static bool end_round(void *arg, const struct follow_round *round)
         (void)!write_seal(copy, round->seal);
     }
 
-    if (reports)
-        report(copy, round);
+    if (!reports)
+        return true;
+    if (copy->once && !add_this_night(copy, true))
+        return false;
+    if (!offsite_target_sync(&copy->target))
+        return false;
+    report(copy, round);
     return true;
 }
 
@@ -220,7 +347,9 @@ static bool prepare(struct copy *copy)
     if (!offsite_target_read(path, OFFSITE_SEAL, &copy->seal))
         return false;
     copy->is_sealed = copy->seal.len > 0;
-    return true;
+
+    copy->keeper = (struct list_keeper){.target = &copy->target, .client = copy->store.client};
+    return prepare_nights(copy);
 }
 
 /* Prints the objects whose names TARGET cannot hold. `misfits` has one name per line. */
@@ -241,6 +370,7 @@ int offsite_copy(const struct offsite_options *options, bool once)
     struct copy copy = {.once = once};
     int result = EXIT_FAILED;
     if (prepare(&copy)) {
+        const struct rclone_target_list list = keeper_interface(&copy.keeper);
         copy.counts.progress = once ? progress_new("copying", "objects", 0) : NULL;
         result = follow_job_run(&(struct follow_job){.command = "'larder offsite run'",
                                                      .masters = copy.store.token.masters.data,
@@ -251,18 +381,25 @@ int offsite_copy(const struct offsite_options *options, bool once)
                                                      .once = once,
                                                      .allow_deletions = options->allow_deletions,
                                                      .counts = &copy.counts,
+                                                     .list = &list,
                                                      .seal = buf_text(&copy.seal),
                                                      .may_begin = may_begin,
                                                      .may_continue = may_continue,
                                                      .before_copy = before_copy,
+                                                     .begin_comparison = begin_comparison,
+                                                     .end_comparison = end_comparison,
+                                                     .give_up = add_incomplete_night,
                                                      .end_round = end_and_record_round,
                                                      .arg = &copy});
     }
 
     progress_free(copy.counts.progress);
-    if (result != EXIT_OK)
+    if (result != EXIT_OK) {
         name_misfits(&copy.counts.misfits);
+        explain_full_disk(&copy);
+    }
 
+    list_free(&copy.keeper.list);
     buf_free(&copy.counts.misfits);
     buf_free(&copy.seal);
     json_free(copy.settings);

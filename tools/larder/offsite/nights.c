@@ -37,23 +37,6 @@ const char *nights_path(const struct offsite_target *target, const char *name, s
     return buf_ok(path) ? path->data : "";
 }
 
-bool offsite_target_sync(const struct offsite_target *target)
-{
-    const char *base = buf_text(&target->base);
-    if (!offsite_path_is_local(base))
-        return true;
-
-    int directory = open(base, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (directory < 0)
-        return fail("cannot open", base);
-
-    bool is_synced = syncfs(directory) == 0;
-    if (!is_synced)
-        fail("cannot write the copy to the disk of", base);
-    (void)close(directory);
-    return is_synced;
-}
-
 /* Creates the directory of the nights. Behind a crypt remote, its parent is missing too. A failure
  * shows when the directory is used. */
 static void create_directory(const struct offsite_target *target)
@@ -66,7 +49,7 @@ static void create_directory(const struct offsite_target *target)
 bool nights_are_possible(const struct offsite_target *target)
 {
     SCOPED_BUF first = BUF_INIT, second = BUF_INIT;
-    if (!offsite_path_is_local(buf_text(&target->base)))
+    if (!offsite_target_is_on_disk(target) || target->has_other_layer)
         return false;
 
     create_directory(target);
@@ -111,7 +94,7 @@ static bool read_names(DIR *directory, struct nights *nights)
 bool nights_list(const struct offsite_target *target, struct nights *nights)
 {
     SCOPED_BUF path = BUF_INIT;
-    if (!offsite_path_is_local(buf_text(&target->base)))
+    if (!offsite_target_is_on_disk(target))
         return true;
 
     DIR *directory = opendir(nights_path(target, "", &path));

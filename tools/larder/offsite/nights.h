@@ -25,7 +25,4 @@ bool nights_add(const struct offsite_target *target, const struct night *night) 
 /* Removes the nights that night_is_kept() gives up, and what an interrupted call has left. */
 bool nights_prune(const struct offsite_target *target, uint64_t keep_seconds) MUST_CHECK;
 
-/* Makes all that was written to a TARGET on a disk durable. */
-bool offsite_target_sync(const struct offsite_target *target) MUST_CHECK;
-
 #endif

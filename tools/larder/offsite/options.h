@@ -19,9 +19,9 @@ struct offsite_options {
     bool once;
     unsigned allow_deletions;
 
-    /* These are for `restore`. */
+    /* These are for `restore`, and the first two also for `check`. */
     char *from, *at, *copy_of;
-    bool overwrite, dry_run, yes, settings_only, without_settings;
+    bool overwrite, salvage, dry_run, yes, settings_only, without_settings;
     bool without_tags; /* This is also for `token`. */
 };
 
@@ -29,6 +29,7 @@ int offsite_issue_token(const struct offsite_options *options);
 int offsite_setup(const struct offsite_options *options);
 int offsite_run_copy(const struct offsite_options *options);
 int offsite_status(const struct offsite_options *options);
+int offsite_check(const struct offsite_options *options);
 int offsite_restore(const struct offsite_options *options);
 int offsite_remove(const struct offsite_options *options);
 

@@ -1,28 +1,26 @@
 /*
  * Runs `larder offsite restore`. It first examines the store and TARGET, and prints a plan. It then
- * pauses the copy, and restores one bucket after the other. It never changes TARGET. A
- * later run knows an unfinished bucket by the policy that closes it.
+ * pauses the copy, checks the files against the list, and restores one bucket after the other. It
+ * never changes TARGET. A later run knows an unfinished bucket by the policy that closes it.
  *
  * `target.store` is "" if TARGET has no marker (target.h), as with a copy that was set up by hand.
  */
-#include <ctype.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "common/access/restore_key.h"
 #include "common/base/json.h"
-#include "common/base/loop.h"
 #include "common/base/table.h"
 #include "common/base/text.h"
-#include "common/format/iso_time.h"
-#include "common/format/past_time.h"
 #include "tools/larder/api/buckets/buckets.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/object_list.h"
 #include "tools/larder/api/s3_url.h"
 #include "tools/larder/offsite/config.h"
+#include "tools/larder/offsite/list/audit.h"
 #include "tools/larder/offsite/options.h"
+#include "tools/larder/offsite/past.h"
 #include "tools/larder/offsite/restore_objects.h"
 #include "tools/larder/offsite/restore_rules.h"
 #include "tools/larder/offsite/restore_settings.h"
@@ -51,6 +49,7 @@ struct restore {
     struct offsite_config config;
     struct offsite_store store;
     struct offsite_target target;
+    struct copy_audit audit;
     struct remote s3;
     struct json *saved; /* The settings of all buckets in TARGET, or NULL. */
 
@@ -86,46 +85,33 @@ static bool read_arguments(struct restore *restore)
         return false;
     }
     restore->path = without_root(options->argument ? options->argument : "");
-
-    if (!options->at)
-        return true;
-
-    const char *why = past_time_parse(options->at, loop_wall_ms(), &restore->at_ms);
-    if (why)
-        output_error("--at: '%s' %s", options->at, why);
-    return !why;
+    return offsite_parse_at(options->at, &restore->at_ms);
 }
 
 /* --- 2. TARGET --- */
 
-/* Makes every later rclone see TARGET as it was. Only its S3 backend can do that. */
-static bool go_back_in_time(struct restore *restore)
+static bool has_list(const struct restore *restore)
 {
-    SCOPED_BUF variable = BUF_INIT, path = BUF_INIT;
-    char time[ISO_TIME_TEXT];
-    const char *base = buf_text(&restore->target.base);
-    size_t len = strcspn(base, ":,");
-    if (!len || offsite_target_versions(&restore->target) != OFFSITE_VERSIONS_KEPT) {
-        output_error("cannot use --at, because TARGET keeps no old versions that rclone can read. "
-                     "That needs a configured S3 remote, and a bucket with versioning. To restore "
-                     "the latest copy, leave out --at");
+    return restore->audit.list.text == LIST_VALID;
+}
+
+static bool open_list(struct restore *restore)
+{
+    if (restore->options->settings_only)
+        return true;
+
+    restore->audit = (struct copy_audit){.target = &restore->target, .path = restore->path};
+    if (!restore->copy_of.len && !copy_audit_open(&restore->audit))
+        return false;
+    if (restore->audit.list.text == LIST_INVALID && !restore->options->salvage) {
+        output_error("cannot check the copy, because " OFFSITE_LIST " in TARGET is corrupt. Choose "
+                     "an earlier state with --at, or restore unchecked files with --salvage");
         return false;
     }
 
-    buf_adds(&variable, "RCLONE_CONFIG_");
-    for (size_t i = 0; i < len; i++)
-        buf_addc(&variable, (char)toupper((unsigned char)base[i]));
-    buf_adds(&variable, "_VERSION_AT");
-    buf_adds(&path, buf_text(&restore->target.path));
-    if (!buf_ok(&variable) || !buf_ok(&path))
-        return fail_for_memory();
-    if (setenv(variable.data, iso_time_text(restore->at_ms, time), 1))
-        return fail_for_memory();
-
-    say("Reading the copy as it was at %s, without the versions that have expired since.\n", time);
-    offsite_target_free(&restore->target);
-    restore->target = (struct offsite_target){0};
-    return offsite_target_open(&restore->target, path.data);
+    if (!has_list(restore))
+        say("The copy has no list, so the restore cannot check it for missing or corrupt files.\n");
+    return true;
 }
 
 static bool open_target(struct restore *restore)
@@ -156,7 +142,9 @@ static bool open_target(struct restore *restore)
         output_error("TARGET holds a whole store, so leave out --copy-of");
         return false;
     }
-    if (options->at && !go_back_in_time(restore))
+    if (options->at && !offsite_go_back(&restore->target, restore->at_ms))
+        return false;
+    if (!open_list(restore))
         return false;
     if (options->without_settings)
         return true;
@@ -185,7 +173,7 @@ static bool is_own_directory(const struct restore *restore)
         return false;
     if (!*restore->target.store)
         return !restore->options->from;
-    return !restore_ends_with_write(path, OFFSITE_MARKER);
+    return !offsite_ends_with_write(path, OFFSITE_MARKER);
 }
 
 /* Adds the bucket of a folder, unless PATH lies elsewhere, or the bucket is in the plan already. */
@@ -211,6 +199,7 @@ static bool select_folder(struct restore *restore, const char *folder)
     restore->buckets = grown;
 
     bucket.objects.is_own_directory = is_own_directory(restore);
+    bucket.objects.list = has_list(restore) ? &restore->audit.list : NULL;
     bucket.saved = json_find(restore->saved, "bucket", bucket.name);
     offsite_target_join(restore->target.path.data, restore->copy_of.len ? "" : folder,
                         &bucket.objects.from);
@@ -431,6 +420,8 @@ static bool plan(struct restore *restore)
             return false;
         has_any |= has_content(&restore->buckets[i]);
     }
+    if (!copy_audit_find_absent(&restore->audit))
+        return false;
     if (!has_any) {
         output_error("the copy has nothing at /%s. Check that name, and that TARGET is right and "
                      "mounted. %s",
@@ -468,9 +459,10 @@ static bool get_consent(const struct restore *restore)
  * Restores one bucket, and returns whether that is finished. A new bucket is created closed, and is
  * opened only after its objects and settings have arrived.
  */
-static bool restore_bucket(struct restore *restore, const struct bucket *bucket)
+static bool restore_bucket(struct restore *restore, struct bucket *bucket)
 {
     bool overwrites = restore->options->overwrite;
+    bucket->objects.refuses_corrupt = restore->audit.corrupt && !restore->options->salvage;
     if (!bucket->is_new)
         return restore_objects_copy(&bucket->objects, overwrites, &restore->counts);
 
@@ -514,10 +506,21 @@ static void summarize(const struct restore *restore)
         {restore->omitted_settings, "Left out # setting~, which the errors above show."},
     };
 
-    progress_print("Restored and verified # object~ against the copy.", &counts->restored);
+    const struct copy_audit *audit = &restore->audit;
+    bool is_checked =
+        has_list(restore) && !audit->unchecked && !(audit->corrupt && restore->options->salvage);
+    progress_print(is_checked ? "Restored and verified # object~ against the copy's list."
+                              : "Restored # object~, and compared each with its file in the copy.",
+                   &counts->restored);
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++)
         if (lines[i].number)
             progress_print(lines[i].text, &lines[i].number);
+
+    copy_audit_summarize(audit);
+    if (audit->corrupt && !restore->options->salvage)
+        say("No such file was restored. Try another disk, or an earlier state with --at. To "
+            "restore "
+            "a file as it is, give its name and --salvage.\n");
 }
 
 /* Pauses the copy. The file of a pause has the PATH of the unfinished restore, or is empty if there
@@ -537,7 +540,7 @@ static bool pause_copy(const char *path, bool *may_resume)
 
 /* Pauses the copy, and restores the buckets. After a failure, the copy stays paused, because it
  * would delete what has not come back yet. A restore that has finished also returns false if it has
- * met an unreadable object or an incomplete file, or has left out a setting. */
+ * met an unreadable object or a fault in the copy, or has left out a setting. */
 static bool carry_out(struct restore *restore)
 {
     bool pauses = !restore->options->settings_only && restore->config.origin != OFFSITE_NONE;
@@ -548,6 +551,12 @@ static bool carry_out(struct restore *restore)
         return fail_for_memory();
     if (pauses && !pause_copy(restore->path, &may_resume))
         return false;
+    if (!copy_audit_read(&restore->audit)) {
+        output_error("nothing was restored, because the copy could not be checked. Run the same "
+                     "command again%s",
+                     pauses ? ". Until then, the copy stays paused" : "");
+        return false;
+    }
 
     for (size_t i = 0; i < restore->count && !interrupt_seen(); i++)
         if (has_content(&restore->buckets[i]))
@@ -559,9 +568,14 @@ static bool carry_out(struct restore *restore)
                      pauses ? ". Until then, the copy stays paused" : "");
         return false;
     }
-    if (may_resume && !offsite_resume())
+
+    bool holds_last_files = restore->counts.refused && !restore->options->at;
+    if (may_resume && !holds_last_files && !offsite_resume())
         return false;
-    if (pauses && !may_resume)
+    if (pauses && holds_last_files)
+        say("The copy stays paused, because it would delete the files that were not restored. When "
+            "you no longer need them, run 'larder offsite resume'.\n");
+    else if (pauses && !may_resume)
         say("The copy stays paused, because another restore may be unfinished. When all objects "
             "are back, run 'larder offsite resume'.\n");
 
@@ -572,7 +586,9 @@ static bool carry_out(struct restore *restore)
         say("The token can write to the store until it expires. To revoke it now, run 'larder key "
             "remove %s' there.\n",
             restore->store.token.access_key);
-    return !restore->counts.unreadable && !restore->counts.cut_short && !restore->omitted_settings;
+
+    bool has_faults = restore->counts.cut_short || restore->audit.absent || restore->audit.corrupt;
+    return !restore->counts.unreadable && !has_faults && !restore->omitted_settings;
 }
 
 static bool run(struct restore *restore)
@@ -615,6 +631,7 @@ int offsite_restore(const struct offsite_options *options)
         restore_objects_free(&restore.buckets[i].objects);
     free(restore.buckets);
     json_free(restore.saved);
+    list_free(&restore.audit.list);
     buf_free(&restore.copy_of);
     remote_close(&restore.s3);
     offsite_target_free(&restore.target);

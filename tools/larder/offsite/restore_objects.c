@@ -3,7 +3,6 @@
 
 #include <assert.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 
 #include "common/base/json.h"
 #include "common/base/table.h"
@@ -11,15 +10,29 @@
 #include "common/protocol/restoring.h"
 #include "tools/larder/follow/follow_extras.h"
 #include "tools/larder/follow/rclone_run.h"
+#include "tools/larder/offsite/list/files.h"
 #include "tools/larder/offsite/store.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
-enum { WORDS_MAX = 24, LOGGED_ERRORS_MAX = 10, FAT_TICK_NS = 10 * 1000 * 1000 };
+enum { WORDS_MAX = 24, LOGGED_ERRORS_MAX = 10 };
 
 static const char *folder_of(const struct restore_objects *objects)
 {
     return objects->to.data + strlen(OFFSITE_REMOTE);
+}
+
+/* Returns the list's entry of an object, or NULL. */
+static struct list_entry *find_entry(const struct restore_objects *objects, const char *name)
+{
+    SCOPED_BUF path = BUF_INIT;
+    buf_addf(&path, "%s/%s", folder_of(objects), name);
+    return objects->list ? list_find(objects->list, buf_text(&path)) : NULL;
+}
+
+static bool is_refused(const struct restore_objects *objects, const struct list_entry *entry)
+{
+    return entry && entry->verdict >= FILE_TRUNCATED && objects->refuses_corrupt;
 }
 
 /* Runs rclone on the selected objects. Filters select them, because rclone would take a path for
@@ -43,8 +56,12 @@ static bool run_selected(const struct restore_objects *objects, struct rclone_ru
     if (!buf_ok(&object) || !buf_ok(&folder))
         return false;
 
-    all[count++] = *objects->only ? folder.data : "--exclude=/" RCLONE_STAGING "/**";
-    if (!is_folder)
+    /* A list of names replaces the filters. See replace() for why rclone must list the folders. */
+    if (run->names)
+        all[count++] = "--no-traverse=false";
+    else
+        all[count++] = *objects->only ? folder.data : "--exclude=/" RCLONE_STAGING "/**";
+    if (!is_folder && !run->names)
         all[count++] = object.data;
     for (; *words; words++) {
         assert(count + 1 < WORDS_MAX);
@@ -78,14 +95,22 @@ static void note_saved(void *arg, const char *line)
 {
     struct restore_objects *objects = arg;
     const char *separator = strchr(line, ';');
+    const char *name = separator ? separator + 1 : "";
     uint64_t size;
+    if (!decimal_next(&line, &size))
+        size = 0;
+
+    if (objects->list) {
+        SCOPED_BUF path = BUF_INIT;
+        buf_addf(&path, "%s/%s", folder_of(objects), name);
+        list_note_file(objects->list, buf_text(&path), size);
+    }
 
     objects->count++;
-    if (separator && was_present(objects, separator + 1))
+    if (was_present(objects, name))
         return;
     objects->absent++;
-    if (decimal_next(&line, &size))
-        objects->absent_bytes += size;
+    objects->absent_bytes += size;
 }
 
 static bool list(struct restore_objects *objects, const struct buf *path, const char *format,
@@ -146,14 +171,42 @@ static void on_logged(void *arg, const char *line)
                      message);
 }
 
+/* Appends the absent objects that may be restored, as lines. Returns whether any other is refused.
+ */
+static bool name_acceptable(const struct restore_objects *objects, struct buf *names)
+{
+    bool has_refused = false;
+    for (size_t i = 0; objects->refuses_corrupt && i < objects->list->count; i++) {
+        const struct list_entry *entry = &objects->list->entries[i];
+        const char *rest = text_after_prefix(list_name(objects->list, entry), folder_of(objects));
+        if (!entry->is_present || !rest || *rest != '/')
+            continue;
+
+        if (is_refused(objects, entry))
+            has_refused = true;
+        else if (!was_present(objects, rest + 1))
+            buf_addf(names, "%s\n", rest + 1);
+    }
+    return has_refused;
+}
+
 /* Copies the objects that the store lacks. The header protects an object that a client writes after
  * rclone has listed its folder. rclone's exit status is ignored, because the comparison finds
  * whatever has not arrived. */
 static void copy_absent(const struct restore_objects *objects)
 {
     static const char header[] = "--header=" HEADER_KEEP_EXISTING ":true";
+    SCOPED_BUF names = BUF_INIT;
+    bool has_refused = name_acceptable(objects, &names);
+    if (has_refused && (!names.len || !buf_ok(&names)))
+        return;
+
     struct pass pass = {objects, .progress = progress_new("restoring", "objects", objects->absent)};
     struct rclone_run run = {.on_line = on_logged, .arg = &pass, .noise = "seek log file"};
+    if (has_refused) {
+        run.names = names.data;
+        run.names_len = names.len;
+    }
 
     /* Periodic statistics would keep rclone_run() from noticing a stall. */
     (void)run_selected(objects, &run,
@@ -164,25 +217,15 @@ static void copy_absent(const struct restore_objects *objects)
     progress_free(pass.progress);
 }
 
-bool restore_ends_with_write(const char *directory, const char *name)
-{
-    SCOPED_BUF path = BUF_INIT;
-    struct stat file;
-    buf_addf(&path, "%s/%s", directory, name);
-    if (stat(buf_text(&path), &file))
-        return false;
-
-    /* FAT has coarse times, and no separate time of change. */
-    bool is_precise = file.st_mtim.tv_nsec % FAT_TICK_NS != 0;
-    return is_precise && file.st_mtim.tv_sec == file.st_ctim.tv_sec &&
-           file.st_mtim.tv_nsec == file.st_ctim.tv_nsec;
-}
-
 /* Before release 1.63, rclone writes a new file in place, and sets its time last. So a file is
- * incomplete if its last change was a write. */
+ * incomplete if its last change was a write. That guess is needed only if the file is not listed.
+ */
 static bool is_cut_short(const struct restore_objects *objects, const char *name)
 {
-    return objects->is_own_directory && restore_ends_with_write(objects->from.data, name);
+    const struct list_entry *entry = find_entry(objects, name);
+    if (entry && entry->state != LIST_UNLISTED && entry->state != LIST_LACKING)
+        return false;
+    return objects->is_own_directory && offsite_ends_with_write(objects->from.data, name);
 }
 
 /* Reads a line "MARK NAME". The mark is '=' for an identical object, '*' for a different one, '+'
@@ -199,7 +242,9 @@ static void on_compared(void *arg, const char *line)
     if (pass->progress)
         progress_add(pass->progress, 1);
 
-    if (*line != '+' && is_cut_short(pass->objects, name)) {
+    if (is_refused(pass->objects, find_entry(pass->objects, name))) {
+        pass->counts.refused += !is_old;
+    } else if (*line != '+' && is_cut_short(pass->objects, name)) {
         pass->counts.cut_short++;
         if (!pass->has_replaced)
             say("incomplete in the copy: /%s/%s\n", folder, name);
@@ -292,6 +337,7 @@ bool restore_objects_copy(const struct restore_objects *objects, bool overwrites
     total->kept += pass.counts.kept;
     total->unreadable += pass.counts.unreadable;
     total->cut_short += pass.counts.cut_short;
+    total->refused += pass.counts.refused;
     total->failed += pass.counts.failed;
     return good && !pass.counts.failed;
 }

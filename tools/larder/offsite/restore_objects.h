@@ -4,12 +4,15 @@
 
 #include "common/base/buf.h"
 
-/* The caller sets the first four members, and zeroes the rest. */
+/* The caller sets the members before `count`, and zeroes the rest. */
 struct restore_objects {
     struct buf from, to; /* rclone's paths of the same folder in TARGET and in the store. */
     /* The object or folder below these, or "" for everything. A final '/' excludes an object. */
     const char *only;
     bool is_own_directory; /* `from` is a local directory that only larder's copy has written. */
+    /* TARGET's list, or NULL. The survey notes the files in it. */
+    struct copy_list *list;
+    bool refuses_corrupt; /* The list has corrupt files, and they must not be restored. */
 
     uint64_t count;                /* The selected objects in TARGET. */
     uint64_t absent, absent_bytes; /* Those that the store lacks. */
@@ -22,6 +25,7 @@ struct restore_counts {
     uint64_t kept, unreadable;    /* The store had these objects, and they were not replaced. */
     uint64_t failed;    /* These objects should have arrived, but are missing or differ. */
     uint64_t cut_short; /* The copy was interrupted while it wrote these files. */
+    uint64_t refused;   /* The store lacks these objects, and their files are corrupt. */
 };
 
 /* Fills in the other members. Prints an error and returns false on failure. */
@@ -32,8 +36,5 @@ bool restore_objects_survey(struct restore_objects *objects, bool bucket_exists)
 bool restore_objects_copy(const struct restore_objects *objects, bool overwrites,
                           struct restore_counts *total) MUST_CHECK;
 void restore_objects_free(struct restore_objects *objects);
-
-/* Returns whether the last change of a local file was a write, and not the setting of its time. */
-bool restore_ends_with_write(const char *directory, const char *name) MUST_CHECK;
 
 #endif

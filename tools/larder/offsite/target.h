@@ -19,6 +19,8 @@ struct offsite_target {
     struct buf path; /* A directory's path is absolute. */
     /* The path below any crypt or alias remotes, such as "offsite:copy" or "/mnt/usb/copy". */
     struct buf base;
+    struct buf crypt;     /* The path in the lowest crypt remote, or empty. */
+    bool has_other_layer; /* A remote such as chunker lies above the base. */
     /* The names at the top, as lines, without larder's own. A folder's name ends with '/'. */
     struct buf entries;
     char store[IDENTITY_SIZE + 1]; /* The ID in the marker, or "" if there is no marker. */
@@ -32,6 +34,7 @@ bool offsite_target_open(struct offsite_target *target, const char *typed) MUST_
 void offsite_target_free(struct offsite_target *target);
 
 bool offsite_path_is_local(const char *path) MUST_CHECK;
+bool offsite_target_is_on_disk(const struct offsite_target *target) MUST_CHECK;
 /* Appends a spelling of TARGET that has no final slash, and is absolute for a directory. */
 bool offsite_target_normalize(const char *typed, struct buf *path) MUST_CHECK;
 
@@ -44,6 +47,13 @@ const char *offsite_target_join(const char *path, const char *name, struct buf *
 bool offsite_target_read(const char *path, const char *name, struct buf *text) MUST_CHECK;
 /* Replaces a small file in the TARGET `path`. */
 bool offsite_target_write(const char *path, const char *name, const struct buf *text) MUST_CHECK;
+/* Does the same with the content of an open file, which rclone must be able to inherit. */
+bool offsite_target_upload(const char *path, const char *name, int file) MUST_CHECK;
+/* Makes all that was written to a TARGET on a disk durable. */
+bool offsite_target_sync(const struct offsite_target *target) MUST_CHECK;
+
+/* Returns whether the last change of a local file was a write, and not the setting of its time. */
+bool offsite_ends_with_write(const char *directory, const char *name) MUST_CHECK;
 
 /* Writes the marker, unless it is right already. A TARGET on this machine gets an ID. */
 bool offsite_target_mark(struct offsite_target *target, const char *store,
