@@ -1,9 +1,13 @@
-/* What `larder offsite restore` has rclone say to the S3 endpoint. */
+/* What `larder offsite` has rclone say to the S3 endpoint. */
 #ifndef LARDER_COMMON_PROTOCOL_RESTORING_H
 #define LARDER_COMMON_PROTOCOL_RESTORING_H
 
 /* An upload with this header works as with "If-None-Match: *". rclone can add a header only to all
  * its requests, and that condition would break its reads. */
 #define HEADER_KEEP_EXISTING "Larder-Keep-Existing"
+
+/* The object goes to a file, or comes from one; see master/s3/objects/file_metadata.h. In an
+ * upload, the value is the "UID:GID" of the copy's own files. A download ignores the value. */
+#define HEADER_FILE_OWNER "Larder-File-Owner"
 
 #endif
