@@ -30,6 +30,7 @@ import rows_import
 import rows_index
 import rows_machines
 import rows_masters
+import rows_nights
 import rows_quota
 import rows_reads
 import rows_repair
@@ -121,7 +122,8 @@ def main(wanted):
             rows.last_rows(bench)
             # These take long to set up, so each gets the whole time limit.
             for module in (rows_small_puts, rows_downloads, rows_status, rows_index, rows_background,
-                           rows_repair, rows_erasure, rows_find, rows_churn, rows_client_keys, rows_restore):
+                           rows_repair, rows_erasure, rows_find, rows_churn, rows_client_keys, rows_restore,
+                           rows_nights):
                 bench.start_clock()
                 module.all_rows(bench)
             rows_machines.link_rows(bench)
