@@ -120,7 +120,7 @@ class Restore(ServerTest):
         self.assertEqual(self.s3.get("/docs/newer").body, b"newer")
         self.assertEqual(self.s3.get("/docs/absent").body, b"saved")
 
-        self.assertIn("verified 2 objects", self.restore("docs", "--overwrite", "--yes"))
+        self.assertIn("Restored 2 objects", self.restore("docs", "--overwrite", "--yes"))
         self.assertEqual(list(self.contents("docs").values()), [b"saved"] * 4)
         self.assertEqual(self.s3.get("/docs/same").headers["x-amz-tagging-count"], "1")
 
@@ -138,7 +138,7 @@ class Restore(ServerTest):
 
         # After `cp -r`, no file has the time that rclone gave it.
         marker.write_text(marker.read_text())
-        self.assertRegex(self.restore("--overwrite", "--yes"), "(?s)'cp -a'.*verified 1 object")
+        self.assertRegex(self.restore("--overwrite", "--yes"), "(?s)'cp -a'.*Restored 1 object")
 
     def test_an_overwrite_in_a_bucket_with_versioning(self):
         write_copy(self.target, "docs/absent", "docs/newer")
@@ -249,7 +249,7 @@ class Restore(ServerTest):
             succeeded(self.s3.put("/sealed/" + name, b"secret", keyed()))
         self.host.larder("offsite", "setup", self.target, "--nightly")
         succeeded(self.s3.delete("/sealed/x"))
-        self.assertIn("keeps no old versions", self.restore("--at", "1d", exit_status=1))
+        self.assertIn("no night that old", self.restore("--at", "1d", exit_status=1))
 
         self.before_rclone("copy", "exit 0")
         self.assertIn("not restored: /sealed/x", self.restore(exit_status=1))

@@ -68,7 +68,7 @@ static struct json *describe(const char *role, const char *remote, struct buf *f
     }
 
     if (!interrupt_seen())
-        output_error("rclone cannot open %s; check it with 'rclone lsd', as the same user", role);
+        output_error("rclone cannot open %s; " RCLONE_CHECK_ADVICE, role);
     json_free(json);
     return NULL;
 }

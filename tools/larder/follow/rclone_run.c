@@ -17,6 +17,7 @@
 #include "common/base/text.h"
 #include "common/protocol/ciphertext.h"
 #include "common/protocol/headers.h"
+#include "common/protocol/restoring.h"
 #include "tools/larder/server/processes/child.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
@@ -179,7 +180,8 @@ static void count_change(void *arg, const char *line)
     const char *object = string_member(json, "object");
 
     if (!text_is_one_of("info|notice|warning", string_member(json, "level"))) {
-        counts->lacks_space |= strstr(message, "no space left on device") != NULL;
+        counts->lacks_space |=
+            strstr(message, "no space left") || strstr(message, "remaining disk space");
         bool is_repeated = note_misfit(counts, object, message);
         if (!is_repeated && !text_after_prefix(message, RCLONE_ODD_KEY))
             output_error("rclone: %s%s%s", object, *object ? ": " : "", message);
@@ -236,6 +238,10 @@ static bool execute(struct rclone_run *run, const char *const *words)
     /* rclone applies the user metadata "mode", with which any client could plant a setuid file. */
     if (run->changes && run->changes->is_local)
         child_add(&child, "--metadata-set=mode=");
+    if (run->changes && run->changes->list && run->changes->list->is_on_disk)
+        child_add(&child, "--header=" HEADER_FILE_OWNER ":any");
+    if (run->file_owner && *run->file_owner)
+        child_add(&child, "--header=" HEADER_FILE_OWNER ":%s", run->file_owner);
 
     if (run->skips_reserved)
         child_add(&child, "--exclude=/" RCLONE_RESERVED "/**");

@@ -11,6 +11,10 @@
 /* rclone logs this for a key that is no path. The survey of the source names such keys. */
 #define RCLONE_ODD_KEY "Entry doesn't belong in directory"
 
+#define RCLONE_CHECK_ADVICE                                                                        \
+    "check it with 'rclone lsd', as the same user. For a larder store with its own CA, add "       \
+    "--ca-cert with that store's ca.pem"
+
 #define RCLONE_WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
 
 struct rclone_run {
@@ -22,8 +26,9 @@ struct rclone_run {
     /* In a listing, this function consumes the lines of `output` as they arrive. */
     void (*on_line)(void *arg, const char *line);
     void *arg;
-    const char *noise;   /* Errors that contain this text are not copied. */
-    bool is_immutable;   /* An object that differs is an error, and is not overwritten. */
+    const char *noise;      /* Errors that contain this text are not copied. */
+    const char *file_owner; /* The value of HEADER_FILE_OWNER in a restore, unless it is empty. */
+    bool is_immutable;      /* An object that differs is an error, and is not overwritten. */
     bool skips_reserved; /* A listing omits RCLONE_RESERVED. That would slow an S3 remote down. */
     bool found_no_directory; /* Set by rclone_run(). */
 };

@@ -8,6 +8,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #include "common/access/restore_key.h"
 #include "common/base/json.h"
@@ -176,6 +177,17 @@ static bool is_own_directory(const struct restore *restore)
     return !offsite_ends_with_write(path, OFFSITE_MARKER);
 }
 
+/* Sets `file_owner` to the owner of the job's own folder, or of a crypt remote's directory. */
+static void find_file_owner(const struct offsite_target *target, struct restore_objects *objects)
+{
+    SCOPED_BUF path = BUF_INIT;
+    struct stat folder;
+    offsite_target_join(target->base.data, target->crypt.len ? "" : OFFSITE_RESERVED, &path);
+    if (offsite_target_is_on_disk(target) && !stat(buf_text(&path), &folder))
+        (void)snprintf(objects->file_owner, sizeof objects->file_owner, "%u:%u", folder.st_uid,
+                       folder.st_gid);
+}
+
 /* Adds the bucket of a folder, unless PATH lies elsewhere, or the bucket is in the plan already. */
 static bool select_folder(struct restore *restore, const char *folder)
 {
@@ -200,6 +212,7 @@ static bool select_folder(struct restore *restore, const char *folder)
 
     bucket.objects.is_own_directory = is_own_directory(restore);
     bucket.objects.list = has_list(restore) ? &restore->audit.list : NULL;
+    find_file_owner(&restore->target, &bucket.objects);
     bucket.saved = json_find(restore->saved, "bucket", bucket.name);
     offsite_target_join(restore->target.path.data, restore->copy_of.len ? "" : folder,
                         &bucket.objects.from);

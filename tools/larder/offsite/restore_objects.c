@@ -202,7 +202,10 @@ static void copy_absent(const struct restore_objects *objects)
         return;
 
     struct pass pass = {objects, .progress = progress_new("restoring", "objects", objects->absent)};
-    struct rclone_run run = {.on_line = on_logged, .arg = &pass, .noise = "seek log file"};
+    struct rclone_run run = {.on_line = on_logged,
+                             .arg = &pass,
+                             .noise = "seek log file",
+                             .file_owner = objects->file_owner};
     if (has_refused) {
         run.names = names.data;
         run.names_len = names.len;
@@ -295,7 +298,8 @@ static bool compare(struct pass *pass)
 static bool replace(struct pass *pass, const struct buf *names)
 {
     const struct restore_objects *objects = pass->objects;
-    struct rclone_run run = {.names = names->data, .names_len = names->len};
+    struct rclone_run run = {
+        .names = names->data, .names_len = names->len, .file_owner = objects->file_owner};
     if (!buf_ok(names))
         return false;
     bool good = rclone_run(&run, RCLONE_WORDS("copy", "--metadata", "--no-unicode-normalization",

@@ -10,6 +10,7 @@ struct restore_objects {
     /* The object or folder below these, or "" for everything. A final '/' excludes an object. */
     const char *only;
     bool is_own_directory; /* `from` is a local directory that only larder's copy has written. */
+    char file_owner[24]; /* The value of HEADER_FILE_OWNER, or "" unless the job wrote to a disk. */
     /* TARGET's list, or NULL. The survey notes the files in it. */
     struct copy_list *list;
     bool refuses_corrupt; /* The list has corrupt files, and they must not be restored. */

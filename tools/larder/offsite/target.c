@@ -348,7 +348,7 @@ bool offsite_target_open(struct offsite_target *target, const char *typed)
         .output = &line, .noise = NO_DIRECTORY, .on_line = add_entry, .arg = &target->entries};
     if (!rclone_run(&run, RCLONE_WORDS("lsf", "--", path)) && !run.found_no_directory) {
         if (!interrupt_seen())
-            output_error("rclone cannot list TARGET; check it with 'rclone lsd', as the same user");
+            output_error("rclone cannot list TARGET; " RCLONE_CHECK_ADVICE);
         return false;
     }
 

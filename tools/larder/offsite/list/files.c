@@ -1,7 +1,9 @@
 /* Runs rclone on the list, on the change files, and on the files of the objects. */
 #include "tools/larder/offsite/list/files.h"
 
+#include <errno.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -24,17 +26,29 @@ bool list_check_memory(const struct copy_list *list)
 static bool fail(const char *action, const char *name)
 {
     if (!interrupt_seen())
-        output_error("rclone could not %s %s in TARGET", action, name);
+        output_error("could not %s %s in TARGET", action, name);
     return false;
 }
 
 /* --- Loading --- */
+
+/* Returns whether a directory lacks the pattern's file or folder, which saves starting rclone. */
+static bool is_known_absent(const struct offsite_target *target, const char *pattern)
+{
+    SCOPED_BUF path = BUF_INIT;
+    buf_addf(&path, "%s/%.*s", target->path.data, (int)strcspn(pattern, "*"), pattern);
+    return buf_ok(&path) && offsite_path_is_local(path.data) && access(path.data, F_OK) &&
+           errno == ENOENT;
+}
 
 /* Reads the files that match a pattern below OFFSITE_RESERVED. A filter selects them, because
  * rclone 1.60 finds an earlier version only in a listing. */
 static bool read_files(const struct offsite_target *target, const char *pattern,
                        struct rclone_run run)
 {
+    if (is_known_absent(target, pattern))
+        return true;
+
     SCOPED_BUF folder = BUF_INIT;
     offsite_target_join(target->path.data, OFFSITE_RESERVED, &folder);
     run.noise = "directory not found";
@@ -132,8 +146,12 @@ static bool rename_list(const struct offsite_target *target)
 
     offsite_target_join(target->path.data, NEXT_LIST, &from);
     offsite_target_join(target->path.data, OFFSITE_LIST, &to);
-    if (!rclone_run(&(struct rclone_run){0},
-                    RCLONE_WORDS("moveto", "--ignore-times", "--", from.data, to.data)))
+    bool is_renamed =
+        offsite_path_is_local(target->path.data)
+            ? rename(buf_text(&from), buf_text(&to)) == 0
+            : rclone_run(&(struct rclone_run){0},
+                         RCLONE_WORDS("moveto", "--ignore-times", "--", from.data, to.data));
+    if (!is_renamed)
         return fail("replace", OFFSITE_LIST);
     return offsite_target_sync(target);
 }

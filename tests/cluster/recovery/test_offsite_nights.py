@@ -1,0 +1,316 @@
+"""A copy keeps nights and a list, so it survives ransomware, bit rot and a pulled disk."""
+import datetime
+import os
+import shlex
+import shutil
+import subprocess
+import unittest
+
+from block_devices import can_mount, works
+from harness import BIN, SLOW, poll
+from kinds import succeeded
+from offsite_drill import ODD_NAMES, Host, configure, needs_rclone, new_directory
+from s3 import texts
+from supervised import ServerTest
+
+
+class CopyTest(ServerTest):
+    def setUp(self):
+        super().setUp()
+        self.host = Host(self).start_store()
+        self.s3, self.target = self.host.s3, new_directory(self)
+        configure(self.s3, "docs", {})
+
+    def offsite(self, *args, **how):
+        return self.host.larder("offsite", *args, **how)
+
+    def put(self, objects, headers=None):
+        for name, body in objects.items():
+            succeeded(self.s3.put("/docs/" + name, body, headers or {}))
+        return objects
+
+    def delete(self, *names):
+        for name in names:
+            succeeded(self.s3.delete("/docs/" + name))
+
+    def set_up(self, *names, **how):
+        stored = self.put({name: b"content of " + name.encode() for name in names})
+        self.offsite("setup", self.target, "--nightly", **how)
+        return stored
+
+    def night(self, **how):
+        return self.offsite("run", "--once", **how)
+
+    def nights(self):
+        return sorted((self.target / "@larder/nights").glob("2*"))
+
+    def pass_days(self, days):
+        for night in self.nights():
+            date = datetime.date.fromisoformat(night.name[:10]) - datetime.timedelta(days)
+            night.rename(night.with_name(f"{date}{night.name[10:]}"))
+
+    def contents(self):
+        names = texts(succeeded(self.s3.get("/docs")), "Contents/Key")
+        return {name: self.s3.get("/docs/" + name).body for name in names}
+
+    def flip_bit(self, name):
+        path = self.target / name
+        before, content = path.stat(), bytearray(path.read_bytes())
+        content[len(content) // 2] ^= 1
+        path.write_bytes(content)
+        os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
+
+    def before_rclone(self, verb, script):
+        """Makes the next rclone with this verb run a line of bash first, in the host's environment."""
+        wrapper, armed = self.host.home / "rclone", self.host.home / "armed"
+        armed.write_text(script)
+        env = shlex.join(f"{name}={value}" for name, value in self.host.env.items())
+        wrapper.write_text(f'#!/bin/bash\nif [[ " $* " == *" {verb} "* && -e {armed} ]]; then\n'
+                           f'mv {armed} {armed}.sh; env -i {env} bash {armed}.sh >&2 || exit\nfi\n'
+                           f'exec {shutil.which("rclone")} "$@"\n')
+        wrapper.chmod(0o755)
+        self.host.env["PATH"] = f"{self.host.home}:{os.environ['PATH']}"
+
+
+@needs_rclone
+class Nights(CopyTest):
+    def test_one_command_undoes_ransomware_after_three_nights(self):
+        stored = self.set_up("a", "b/c", "b/d")
+        self.s3 = self.host.s3_as(self.host.add_key("app", "--bucket", "docs"))
+        self.put({name: body.upper() for name, body in stored.items()})
+        self.delete("b/d")
+        for _ in range(3):
+            self.night()
+        self.assertEqual((self.target / "docs/a").read_bytes(), b"CONTENT OF A")
+
+        self.pass_days(3)
+        for night in self.nights()[1:]:
+            date = datetime.date.fromisoformat(night.name[:10]) + datetime.timedelta(1)
+            night.rename(night.with_name(f"{date}{night.name[10:]}"))
+
+        self.assertIn("verified 3 objects", self.offsite("restore", "--at", "3d", "--overwrite", "--yes"))
+        self.assertEqual(self.contents(), stored)
+
+    def test_a_change_of_metadata_leaves_the_earlier_night_alone(self):
+        self.put({"a": b"same"}, {"x-amz-meta-mtime": "1000", "x-amz-meta-draft": "1"})
+        self.set_up("b")
+        self.put({"a": b"same"}, {"x-amz-meta-mtime": "2000", "x-amz-meta-draft": "2"})
+        self.assertIn("1 object copied", self.night())
+
+        files = [night / "docs/a" for night in self.nights()]
+        self.assertEqual([(file.stat().st_mtime, os.getxattr(file, "user.draft")) for file in files],
+                         [(1000, b"1"), (2000, b"2")])
+        self.assertEqual((self.target / "docs/b").stat().st_nlink, 3)
+
+    def test_a_copy_without_a_list_is_linked_before_its_first_change(self):
+        stored = self.put({"a": b"first", "b": b"other"})
+        self.offsite("setup", self.target, "--nightly", "--keep", "0")
+        (self.target / "@larder/list").unlink()
+        self.assertIn("no list yet", self.offsite("check", exit_status=1))
+        self.assertIn("keeps no old versions", self.offsite("restore", "--at", "1d", exit_status=1))
+
+        self.put({"a": b"later"})
+        self.assertIn("1 object copied", self.offsite("setup", self.target, "--nightly", "--keep", "30d"))
+        output = self.offsite("restore", "--at", self.nights()[0].name, "--overwrite", "--yes")
+        self.assertIn("2 files unchecked", output)
+        self.assertEqual(self.contents(), stored)
+
+    def test_a_directory_preserves_the_metadata_of_s3fs(self):
+        s3fs = {"uid": "1234", "gid": "0", "mode": "33188", "atime": "1700000000", "larder-uid": "own"}
+        self.put({"a": b"x"}, {"x-amz-meta-" + name: value for name, value in s3fs.items()})
+        self.set_up("plain")
+        self.assertEqual((self.target / "docs/a").stat().st_uid, os.getuid())
+        self.delete("a", "plain")
+
+        self.offsite("restore")
+        for name, wanted in ("a", s3fs), ("plain", dict.fromkeys(s3fs)):
+            headers = self.s3.head("/docs/" + name).headers
+            self.assertEqual({name: headers.get("x-amz-meta-" + name) for name in s3fs}, wanted)
+
+    def test_seven_expired_days_stay(self):
+        self.set_up("a")
+        first, = self.nights()
+        for day in range(1, 10):
+            shutil.copytree(first, first.with_name(f"2001-01-0{day}T03:00:00Z"))
+        shutil.rmtree(first)
+
+        self.night()
+        self.assertEqual([night.name[9] for night in self.nights() if night.name < "2002"], list("456789"))
+
+    def test_nights_behind_crypt(self):
+        self.host.run("rclone", "config", "create", "usb-vault", "crypt", f"remote={self.target}",
+                      "password=phrase", "--obscure")
+        stored = self.put({"a": b"first", "b": b"other"}, {"x-amz-meta-mtime": "1000"})
+        self.offsite("setup", "usb-vault:", "--nightly")
+        self.put({"a": b"later"}, {"x-amz-meta-mtime": "1000"})
+        self.delete("b")
+        self.assertIn("1 object copied, 1 deleted", self.night())
+
+        output = self.offsite("restore", "--at", self.nights()[0].name, "--overwrite", "--yes")
+        self.assertIn("verified 2 objects", output)
+        self.assertEqual(self.contents(), stored)
+
+
+@needs_rclone
+class List(CopyTest):
+    def test_faults_are_named_and_replace_nothing(self):
+        stored = self.set_up("flipped", "short", "missing", "intact")
+        self.flip_bit("docs/flipped")
+        os.truncate(self.target / "docs/short", 3)
+        (self.target / "docs/missing").unlink()
+        self.delete("short", "intact")
+
+        for command in ["check"], ["restore", "--overwrite", "--yes"]:
+            output = self.offsite(*command, exit_status=1)
+            self.assertCountEqual([line for line in output.splitlines() if "in the copy: " in line],
+                                  ["changed in the copy: /docs/flipped", "truncated in the copy: /docs/short",
+                                   "missing in the copy: /docs/missing"])
+        del stored["short"]
+        self.assertEqual(self.contents(), stored)
+        self.assertIn("paused", self.night(exit_status=1))
+
+        self.assertNotIn("verified", self.offsite("restore", "docs/short", "--salvage", exit_status=1))
+        self.assertEqual(self.contents()["short"], b"con")
+
+    def test_odd_names_are_checked_without_a_store(self):
+        names = [*ODD_NAMES, "\u240a", "\u2400\u2421\x7f\t", "\uff0f", "\uff0e", "a\u201b\u201bb", "#a;b\\"]
+        self.set_up(*names)
+        self.put(dict.fromkeys(names, b"later"))
+        self.night()
+
+        self.host.server.stop()
+        self.assertIn(f"Found {len(names)} intact", Host(self).larder("offsite", "check", self.target))
+
+    def test_a_restore_names_what_was_never_copied(self):
+        self.set_up("report")
+        self.put({"report/1": b"1", "a//b": b"2", "new": b"3"})
+        self.night(exit_status=1)
+        self.assertTrue(self.nights()[-1].name.endswith("-incomplete"))
+        self.delete("report", "report/1", "new")
+
+        output = self.offsite("restore", exit_status=1)
+        for part in "list is from 2", "never copied: /docs/report/1", "never copied: /docs/a//b", "verified 2":
+            self.assertIn(part, output)
+
+    def test_each_night_checks_and_repairs_other_files(self):
+        self.set_up("a", "b")
+        for name in "ab":
+            self.flip_bit("docs/" + name)
+
+        for name in "ab":
+            self.assertRegex(self.night(), f"(?s)1 object copied.*corrupt in the copy: /docs/{name}")
+        self.assertIn("Found 2 intact", self.offsite("check"))
+
+    def test_a_corrupt_list_is_refused_and_replaced(self):
+        self.set_up("a")
+        self.flip_bit("@larder/list")
+        for command in "check", "restore":
+            self.assertIn("list in TARGET is corrupt", self.offsite(command, exit_status=1))
+
+        self.assertIn("0 objects copied", self.night())
+        self.assertIn("Found 1 intact", self.offsite("check"))
+
+    def test_a_write_during_the_copy_is_unchecked_until_the_next_night(self):
+        self.set_up("a", "b")
+        self.put({"a": b"second", "gone": b"soon"})
+        self.before_rclone("copy", f"echo third | {BIN}/larder put docs/a - && {BIN}/larder rm docs/gone")
+        self.night()
+        self.assertIn("1 file unchecked", self.offsite("check"))
+
+        self.night()
+        self.assertIn("Found 2 intact", self.offsite("check"))
+
+    def test_a_night_during_the_check_causes_no_finding(self):
+        self.set_up("a", "b", "c")
+        self.put({"a": b"CONTENT OF A"})
+        self.delete("b")
+        self.before_rclone("md5sum", f"{BIN}/larder offsite run --once")
+        self.assertIn("2 files unchecked", self.offsite("check"))
+
+    def test_a_failed_overwrite_keeps_its_entry_and_stays_due(self):
+        self.set_up("a")
+        self.put({"a": b"CONTENT OF A"})
+        wrapper = self.host.home / "rclone"
+        wrapper.write_text(f'#!/bin/bash\n[[ " $* " != *" copy "* ]] && exec {shutil.which("rclone")} "$@"\n')
+        wrapper.chmod(0o755)
+        self.host.env["PATH"] = f"{self.host.home}:{os.environ['PATH']}"
+        self.night(exit_status=1)
+        self.assertRegex(self.offsite("check"), "(?s)may be outdated.*Found 1 intact")
+
+        wrapper.unlink()
+        self.assertIn("1 object copied", self.night())
+
+    def test_a_continuous_copy_hides_no_fault_and_invents_none(self):
+        self.put(dict.fromkeys("abcd", b"first"))
+        self.offsite("setup", self.target)
+        self.pass_days(1)
+        stamp = self.host.home / "stamp"
+        job = subprocess.Popen([f"{BIN}/larder", "offsite", "run", "--stamp", stamp], env=self.host.env,
+                               stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        self.addCleanup(job.wait)
+        self.addCleanup(job.terminate)
+        poll("the job has compared", 180 * SLOW, stamp.exists)
+
+        self.delete("b")
+        self.put({"a": b"later"})
+        file = self.target / "docs/a"
+        poll("the changes are copied", 180 * SLOW, lambda: works("grep", "later", file))
+        self.assertIn("1 file unchecked", self.offsite("check"))
+        self.assertEqual([(night / "docs/a").read_bytes() for night in self.nights()], [b"first"] * 2)
+
+        self.flip_bit("docs/c")
+        (self.target / "docs/d").unlink()
+        self.assertRegex(self.offsite("check", exit_status=1), "missing.*/docs/d\nchanged.*/docs/c\n")
+
+    def test_a_copy_in_a_bucket_is_checked(self):
+        site = Host(self).start_store()
+        configure(site.s3, "copy", {})
+        self.host.trust(site)
+        self.host.define_remote("far", site.s3)
+        self.put(dict.fromkeys("abc", b"first"))
+        self.offsite("setup", "far:copy", "--nightly")
+        self.put({"a": b"later"})
+        self.night()
+
+        succeeded(site.s3.put("/copy/docs/b", b"wrong"))
+        self.assertIn("changed in the copy: /docs/b\nFound 2 intact", self.offsite("check", exit_status=1))
+
+
+@needs_rclone
+@unittest.skipUnless(can_mount(), "needs root and loop devices")
+class Disk(CopyTest):
+    def setUp(self):
+        super().setUp()
+        self.image = self.host.home / "image"
+        subprocess.run(["mkfs.ext4", "-q", "-m0", self.image, "16M"], check=True, capture_output=True)
+        self.target = self.mount(self.image)
+
+    def mount(self, image):
+        point = new_directory(self)
+        subprocess.check_call(["mount", "-o", "loop,commit=600", image, point])
+        self.addCleanup(works, "umount", point)
+        return point / "copy"
+
+    def test_a_full_disk_keeps_its_nights(self):
+        stored = self.set_up("a", "b", "c")
+        self.put({name: os.urandom(6 << 20) for name in stored})
+        self.assertIn("removes no night", self.night(exit_status=1))
+        works("dd", "if=/dev/zero", f"of={self.target.parent}/rest", "bs=1k", "count=16k")
+        self.assertIn("removes no night", self.night(exit_status=1))
+
+        self.offsite("restore", "--at", self.nights()[0].name, "--overwrite", "--yes")
+        self.assertEqual(self.contents(), stored)
+
+    def test_a_pulled_disk_has_every_finished_night(self):
+        """A copy of the image lacks what is only in the file system's cache."""
+        self.set_up("a", "b")
+        self.put({"a": b"later", "c": b"new"})
+        self.before_rclone("delete", f"cp {self.image} {self.image}.during")
+        self.night()
+        shutil.copy(self.image, f"{self.image}.after")
+
+        for moment, counts in ("during", [2]), ("after", [2, 3]):
+            self.target = self.mount(f"{self.image}.{moment}")
+            self.offsite("check", self.target)
+            for night, count in zip(self.nights(), counts, strict=True):
+                self.assertIn(f"Found {count} intact", self.offsite("check", night))
