@@ -160,7 +160,7 @@ static const struct route routes[] = {
     {GET, PERMIT_ADMIN, ROUTE_ACCOUNTS, accounts_show, ON_ADMIN("revision? export? sealed? "),
      .reads_index = true},
     {POST, PERMIT_ADMIN, ROUTE_ACCOUNTS, accounts_edit,
-     ON_ADMIN("merge group? rotate? discard? import? force? sealed? ")},
+     ON_ADMIN("merge access? group? rotate? discard? import? force? sealed? ")},
     /* api/permit.c has rules of its own for this path. */
     {GET, PERMIT_ADMIN, ROUTE_OFFSITE, offsite_route_start, .reads_index = true},
     {POST, PERMIT_ADMIN, ROUTE_OFFSITE, offsite_route_start,

@@ -2,7 +2,8 @@
  * Handles ROUTE_ACCOUNTS; see larder-api(7) and larder-protocol(7), 'Master requests'. A GET lists
  * the accounts or, with ?revision, describes the stored ones, or exports them (?export). A POST
  * changes one account or group (?group), merges a file (?merge), imports an export (?import),
- * rotates all accounts (?rotate) or discards all accounts (?discard).
+ * rotates all accounts (?rotate) or discards all accounts (?discard). For ?access, see
+ * access_route.h.
  *
  * Secret keys cross the network in these requests. They therefore need TLS or loopback, unless the
  * client has the cluster secret and encrypts the bodies with it (?sealed).
@@ -21,10 +22,12 @@
 #include "common/base/text.h"
 #include "common/http/server/http_request.h"
 #include "common/http/server/http_text.h"
+#include "common/protocol/access_report.h"
 #include "master/accounts/accounts.h"
 #include "master/accounts/edits.h"
 #include "master/accounts/exports.h"
 #include "master/accounts/rotation.h"
+#include "master/admin/access_route.h"
 #include "master/admin/admin.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -397,6 +400,8 @@ static const char *parse(struct editing *editing, const struct buf *text)
              DECRYPTED)
         return "the body is not encrypted with this master's cluster secret";
 
+    if (http_request_has(req, ACCESS_QUERY))
+        return NULL;
     if (http_request_has(req, "rotate")) {
         editing->change.edit = rotate_all;
         return NULL;
@@ -469,6 +474,11 @@ static void begin(struct worker *worker, struct http_request *req, enum status s
     const char *why = discards ? NULL : parse(editing, text);
     if (why) {
         edited(editing, ST_BAD_REQUEST, why, NULL);
+        return;
+    }
+    if (http_request_has(req, ACCESS_QUERY)) {
+        access_route_start(worker, req, &editing->body, respond);
+        editing_free(editing);
         return;
     }
     if (editing->request.action == ACCOUNT_CHECK) {

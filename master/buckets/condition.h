@@ -14,6 +14,12 @@ struct http_head;
 struct json;
 struct signer;
 
+/* Takes the place of a request's address, time, headers and tags in a report on an access key. */
+struct circumstances {
+    bool are_favorable; /* They satisfy the conditions of each Allow, or else those of each Deny. */
+    uint64_t digest; /* The sum of condition_digest() for the conditions that they have decided. */
+};
+
 /* What a policy can ask about a request. */
 struct policy_request {
     const char *account; /* The sender's name, or NULL if the request is not signed. */
@@ -49,6 +55,7 @@ struct policy_request {
     size_t inherited_len;
     /* The tags in the body of a PutObjectTagging, in the same form, or NULL. */
     const char *new_tags;
+    struct circumstances *circumstances; /* NULL for a real request. */
 };
 
 /* A condition is undecided if it asks about something that is not known. The order of the values
@@ -81,6 +88,11 @@ enum truth condition_test(const struct condition *condition, const struct policy
 bool condition_applies(const struct condition *condition, enum action action);
 /* Returns whether the result for `action` depends on the tags of the existing object. */
 bool condition_reads_object(const struct condition *condition, enum action action);
+/* Returns whether the result can differ between the requests of one access key for `action`. */
+bool condition_varies(const struct condition *condition, enum action action);
+/* Returns a hash of the condition's content, which is valid only in this process. */
+uint64_t condition_digest(const struct condition *condition);
+bool condition_reads_name(const struct condition *condition); /* This means the sender's name. */
 bool condition_reads_encryption(const struct condition *condition);
 bool condition_reads_principal_type(const struct condition *condition);
 /* Returns whether the condition is on jwt:groups, and one of its values matches the group. */

@@ -1,0 +1,439 @@
+/*
+ * Builds the accounts as they are before and after an edit, and compares what they can do.
+ *
+ * The work must not grow with the product of access keys and buckets. Access keys that have the
+ * same rules therefore form a *cohort*, of which only one is examined, and only in the buckets that
+ * its rules name. One invented bucket stands for all others. A bucket's policy can tell the members
+ * of a cohort apart, so it counts only for the edit of a single access key. That hides no gain,
+ * because a bucket's policy can only restrict the users of groups and policies.
+ */
+#include "master/accounts/gains.h"
+
+#include <search.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/access/account_groups.h"
+#include "common/access/account_request.h"
+#include "common/base/text.h"
+#include "master/buckets/policy.h"
+#include "master/buckets/settings.h"
+
+/* The name of an invented user that has only the edited group or policy. */
+#define FUTURE_USER "{future-user}"
+/* This takes the place of ${aws:username} in a pattern. */
+#define SOME_NAME "\3"
+
+struct item {
+    const char *text;
+    struct item *next;
+    const char *member;      /* One of a cohort's access keys, or NULL. */
+    struct buf words;        /* For a cohort; see add_telling_words(). */
+    struct bucket_uses uses; /* A gain. A cohort has only `users`. */
+};
+
+/* A set of texts, in the order of their first appearance. */
+struct text_set {
+    void *tree;
+    struct item *first, *last;
+    size_t count;
+    bool failed;
+};
+
+static void free_item(void *arg)
+{
+    struct item *item = arg;
+    buf_free(&item->words);
+    free(item);
+}
+
+static int by_text(const void *a, const void *b)
+{
+    return strcmp(((const struct item *)a)->text, ((const struct item *)b)->text);
+}
+
+/* Finds or adds the text. Returns NULL if memory runs out. */
+static struct item *set_add(struct text_set *set, const struct buf *text)
+{
+    struct item *const *found =
+        (struct item **)tfind(&(struct item){.text = buf_text(text)}, &set->tree, by_text);
+    set->failed |= !buf_ok(text);
+    if (found)
+        return *found;
+
+    struct item *item = calloc(1, sizeof *item + text->len + 1);
+    if (item)
+        item->text = memcpy(item + 1, buf_text(text), text->len);
+    if (!item || !tsearch(item, &set->tree, by_text)) {
+        free(item);
+        set->failed = true;
+        return NULL;
+    }
+
+    *(set->last ? &set->last->next : &set->first) = item;
+    set->last = item;
+    set->count++;
+    return item;
+}
+
+struct comparison {
+    struct reach reach;
+    const char *edited; /* The name of the table's entry. */
+    struct credentials *before, *after;
+    struct text_set cohorts, gains;
+    struct access_report *report;
+};
+
+/* Returns the account, which is valid as long as the set, or NULL. */
+static const struct account *find(struct credentials *set, const char *name)
+{
+    struct account *account;
+    if (credentials_find(set, strcmp(name, ANONYMOUS) == 0 ? NULL : name, &account))
+        account_release(account);
+    return account;
+}
+
+/* --- Cohorts --- */
+
+/* Appends a text that is the same for accounts with the same rules. `side` tells the two forms of
+ * an edited policy apart. */
+static void add_rules(struct buf *out, const struct comparison *comparison,
+                      const struct account *account, const char *side)
+{
+    const char *edited_policy = policy_entry_name(comparison->edited);
+    buf_addf(out, "%u", reach_state(&comparison->reach, account));
+
+    for (const struct account *at = account; at; at = account_parent(at)) {
+        buf_addf(out, "\n%u %d", account_permissions(at), account_is_restricted(at));
+        if (strcmp(account_name(at), comparison->edited) == 0)
+            buf_adds(out, side);
+
+        for (size_t i = 0; account_policy(at, i); i++) {
+            const char *name = account_policy_name(at, i);
+            buf_addf(out, " %d%s", policy_is_minio(account_policy(at, i)),
+                     name ? name : account_detail(at, DETAIL_DOCUMENT));
+            if (name && edited_policy && strcmp(name, edited_policy) == 0)
+                buf_adds(out, side);
+            if (policy_reads_name(account_policy(at, i)))
+                buf_addf(out, ":%s", account_principal(at));
+        }
+    }
+}
+
+/* Returns whether ${aws:username} occurs only at the start of a folder's or an object's name. */
+static bool has_plain_names(const char *pattern)
+{
+    for (const char *at = pattern; (at = strchr(at, *SOME_NAME)); at++)
+        if (at == pattern || at[-1] != '/' || !strchr("/*", at[1]))
+            return false;
+    return true;
+}
+
+/* If the rules use ${aws:username}, a user who is named like a literal word of a resource may fare
+ * differently from the others. This appends those words, or "" if any name may matter. */
+static void add_telling_words(struct buf *out, const struct account *const accounts[2])
+{
+    SCOPED_BUF patterns = BUF_INIT, word = BUF_INIT;
+    for (size_t side = 0; side < 2; side++)
+        for (const struct account *at = accounts[side]; at; at = account_parent(at))
+            for (size_t i = 0; account_policy(at, i); i++)
+                policy_add_patterns(account_policy(at, i), SOME_NAME, &patterns);
+    out->failed |= !buf_ok(&patterns);
+    if (!memchr(buf_text(&patterns), *SOME_NAME, patterns.len))
+        return;
+
+    struct text_set words = {0};
+    for (const char *pattern = NULL; (pattern = strings_next(&patterns, pattern));) {
+        if (strpbrk(pattern, "?$") || !has_plain_names(pattern))
+            buf_addc(out, 0);
+
+        for (const char *at = pattern; (at = strpbrk(at, "/*")); at++) {
+            buf_truncate(&word, 0);
+            buf_add(&word, at + 1, strcspn(at + 1, "/*" SOME_NAME));
+            if (word.len)
+                (void)set_add(&words, &word);
+        }
+    }
+
+    for (const struct item *item = words.first; item; item = item->next)
+        buf_add(out, item->text, strlen(item->text) + 1);
+    out->failed |= words.failed || !buf_ok(&word);
+    tdestroy(words.tree, free_item);
+}
+
+static bool stands_out(const struct item *cohort, const char *name)
+{
+    for (const char *word = NULL; (word = strings_next(&cohort->words, word));)
+        if (strstr(name, word) || strstr(word, name))
+            return true;
+    return !buf_ok(&cohort->words);
+}
+
+/* Adds the access key to its cohort if the edit affects it. */
+static void join_cohort(struct comparison *comparison, const char *name, uint64_t users)
+{
+    const struct account *const accounts[] = {find(comparison->before, name),
+                                              find(comparison->after, name)};
+    SCOPED_BUF before = BUF_INIT, after = BUF_INIT;
+    add_rules(&before, comparison, accounts[0], "#before");
+    add_rules(&after, comparison, accounts[1], "#after");
+    comparison->cohorts.failed |= !buf_ok(&before) || !buf_ok(&after);
+    if (buf_equal(&before, &after))
+        return;
+
+    buf_addf(&before, "\n\n%s", buf_text(&after));
+    size_t known = comparison->cohorts.count;
+    struct item *cohort = set_add(&comparison->cohorts, &before);
+    if (cohort && comparison->cohorts.count > known)
+        add_telling_words(&cohort->words, accounts);
+
+    if (cohort && stands_out(cohort, account_principal(accounts[1]))) {
+        buf_addf(&before, "\n\n%s", account_principal(accounts[1]));
+        cohort = set_add(&comparison->cohorts, &before);
+    }
+    if (cohort) {
+        cohort->member = name;
+        cohort->uses.users += users;
+    }
+}
+
+/* --- Comparing one cohort --- */
+
+static void add_bucket(struct text_set *buckets, const char *pattern, size_t len)
+{
+    SCOPED_BUF name = BUF_INIT;
+    reach_add_sample(&name, pattern, len);
+    if (strcmp(buf_text(&name), SAMPLE_TEXT) != 0)
+        (void)set_add(buckets, &name);
+}
+
+/* Adds the buckets that the account's rules name, with samples in place of wildcards. */
+static void add_named_buckets(struct text_set *buckets, const struct account *account)
+{
+    SCOPED_BUF patterns = BUF_INIT;
+    reach_add_patterns(&patterns, account);
+    for (const char *at = NULL; (at = strings_next(&patterns, at));)
+        add_bucket(buckets, at, strcspn(at, "/"));
+    buckets->failed |= !buf_ok(&patterns);
+}
+
+/* Adds the buckets that can give an access key more than its own rules do. */
+static void add_shared_buckets(struct text_set *buckets, const struct reach *reach)
+{
+    add_named_buckets(buckets, reach->anonymous);
+    for (size_t i = 0; i < reach->count; i++) {
+        const struct bucket_settings *settings = reach->settings[i];
+        if (settings->text[SETTING_POLICY] || settings->text[SETTING_ACL])
+            add_bucket(buckets, settings->bucket, strlen(settings->bucket));
+    }
+}
+
+/* Appends the bucket's name in the form of struct bucket_uses. */
+static void add_label(struct buf *out, const char *bucket)
+{
+    while (*bucket) {
+        const char *rest = text_after_prefix(bucket, SAMPLE_TEXT);
+        if (rest || *bucket == *SAMPLE_CHARACTER)
+            buf_addc(out, rest ? '*' : '?');
+        else
+            key_encode(out, bucket, 1);
+        bucket = rest ? rest : bucket + 1;
+    }
+}
+
+/* Adds a cohort's users to those with the same gain. Returns false if the gain is empty. */
+static bool record_gain(struct comparison *comparison, const char *bucket,
+                        const enum use_extent gains[USE_COUNT], uint64_t users)
+{
+    SCOPED_BUF text = BUF_INIT;
+    bool has_any = false;
+    for (enum bucket_use use = 0; use < USE_COUNT; use++) {
+        buf_add_number(&text, gains[use]);
+        has_any |= gains[use] != EXTENT_NO;
+    }
+    if (!has_any)
+        return false;
+
+    add_label(&text, bucket);
+    struct item *gain = set_add(&comparison->gains, &text);
+    if (gain && buf_ok(&text)) {
+        gain->uses.bucket = gain->text + USE_COUNT;
+        gain->uses.users += users;
+        memcpy(gain->uses.extents, gains, sizeof gain->uses.extents);
+    }
+    return true;
+}
+
+/* Leaves in `named` only what the gain in all buckets does not say. If the named bucket allows less
+ * than the others, the gain in all buckets is a partial one. */
+static void subtract_general_gain(struct reach_result *named, struct reach_result *general)
+{
+    for (enum bucket_use use = 0; use < USE_COUNT; use++) {
+        if (general->gains[use] > EXTENT_POSSIBLY && named->gains[use] <= general->extents[use])
+            named->gains[use] = EXTENT_NO;
+        if (general->gains[use] == EXTENT_YES && named->extents[use] != EXTENT_YES)
+            general->gains[use] = EXTENT_PARTLY;
+    }
+}
+
+static enum status compare_cohort(struct comparison *comparison, const struct item *cohort)
+{
+    const struct account *before = find(comparison->before, cohort->member);
+    const struct account *after = find(comparison->after, cohort->member);
+    uint64_t users = cohort->uses.users;
+
+    struct text_set buckets = {0};
+    add_named_buckets(&buckets, before);
+    bool was_limited = buckets.count > 0;
+    add_named_buckets(&buckets, after);
+    if (strcmp(cohort->member, comparison->edited) == 0)
+        add_shared_buckets(&buckets, &comparison->reach);
+
+    struct reach_result general, named;
+    bool has_gained = false;
+    enum status st = reach_measure(&comparison->reach, SAMPLE_TEXT, before, after, &general);
+    for (const struct item *bucket = buckets.first; !st && bucket; bucket = bucket->next) {
+        st = reach_measure(&comparison->reach, bucket->text, before, after, &named);
+        subtract_general_gain(&named, &general);
+        has_gained |= record_gain(comparison, bucket->text, named.gains, users);
+    }
+    tdestroy(buckets.tree, free_item);
+
+    bool gains_everywhere = record_gain(comparison, SAMPLE_TEXT, general.gains, users);
+    comparison->report->drops_limit |= gains_everywhere && was_limited;
+    if (has_gained || gains_everywhere)
+        comparison->report->users += users;
+    return buckets.failed ? ST_NO_MEMORY : st;
+}
+
+/* --- The report --- */
+
+static int by_gain(const void *first, const void *second)
+{
+    const struct bucket_uses *a = first, *b = second;
+    int order = bucket_uses_compare(a, b);
+    return order ? order : strcmp(a->bucket, b->bucket);
+}
+
+static enum status compare_all(struct comparison *comparison, const struct account_table *table)
+{
+    struct access_report *report = comparison->report;
+    for (const struct account_entry *entry = table->first; entry; entry = entry->next)
+        if (entry->line && !policy_entry_name(entry->name))
+            join_cohort(comparison, entry->name, 1);
+    if (!comparison->cohorts.count)
+        join_cohort(comparison, FUTURE_USER, 0);
+
+    for (const struct item *cohort = comparison->cohorts.first; cohort; cohort = cohort->next) {
+        enum status st = cohort->member ? compare_cohort(comparison, cohort) : ST_OK;
+        if (st)
+            return st;
+    }
+
+    report->buckets =
+        wire_allocate(&report->memory, comparison->gains.count + 1, sizeof *report->buckets);
+    if (!report->buckets || comparison->cohorts.failed || comparison->gains.failed)
+        return ST_NO_MEMORY;
+    for (struct item *gain = comparison->gains.first; gain; gain = gain->next) {
+        gain->uses.bucket = wire_copy(&report->memory, gain->uses.bucket);
+        report->buckets[report->count++] = gain->uses;
+    }
+    qsort(report->buckets, report->count, sizeof *report->buckets, by_gain);
+    return ST_OK;
+}
+
+static void *parse_policy(const char *document, const char *dialect)
+{
+    char why[POLICY_WHY];
+    return policy_parse_stored(document, dialect, NULL, why);
+}
+
+static void free_policy(void *policy)
+{
+    policy_free(policy);
+}
+
+/* Makes a set of the table's accounts and one further line. Returns NULL if memory runs out. */
+static struct credentials *make_set(const struct account_table *table, const struct buf *line)
+{
+    static const struct policy_reader reader = {parse_policy, free_policy};
+    SCOPED_BUF lines = BUF_INIT;
+    account_table_add_lines(table, false, &lines);
+    buf_adds(&lines, buf_text(line));
+
+    struct credentials *set = credentials_new(&reader);
+    if (set && buf_ok(line) && credentials_replace(set, &lines, NULL))
+        return set;
+    credentials_free(set);
+    return NULL;
+}
+
+/* Appends the line of FUTURE_USER if the entry is an existing group or policy. */
+static void add_future_user(struct buf *line, const struct account_table *table, const char *entry)
+{
+    const char *group = group_entry_name(entry), *name = group ? group : policy_entry_name(entry);
+    if (!name || account_text_check_name(name) || !account_table_line(table, entry) ||
+        account_table_line(table, FUTURE_USER))
+        return;
+
+    SCOPED_ACCOUNT_TEXT user = {0};
+    buf_adds(&user.secret, "secret");
+    account_text_set(&user, DETAIL_POLICIES, group ? "" : name);
+    account_text_set(&user, DETAIL_GROUPS, group);
+    account_text_compose(line, FUTURE_USER, &user, &user);
+}
+
+/* If `group` has a name, `request` has only the name of that group's entry. */
+static enum status try_edit(struct comparison *comparison, struct account_table *table,
+                            const struct account_request *request, const struct group_change *group)
+{
+    const struct account_table none = {0};
+    SCOPED_BUF future_user = BUF_INIT, why = BUF_INIT;
+    add_future_user(&future_user, table, comparison->edited);
+    comparison->before = make_set(table, &future_user);
+
+    enum status st = group->name ? account_groups_apply(group, table, &none, &why)
+                                 : account_request_apply(request, table, &none, &why);
+    if (st)
+        return st == ST_NO_MEMORY ? st : ST_OK;
+
+    comparison->after = make_set(table, &future_user);
+    if (!comparison->before || !comparison->after || table->failed)
+        return ST_NO_MEMORY;
+    return compare_all(comparison, table);
+}
+
+enum status gains_find(struct reach reach, struct account_table *table,
+                       const struct access_question *question, struct access_report *report)
+{
+    static const struct bucket_settings versioned = {.versioning = VERSIONING_ENABLED};
+    struct account_request request = {0};
+    struct group_change group = {0};
+    struct wire_memory memory = {0};
+    SCOPED_BUF body = BUF_INIT;
+
+    bool is_group = *question->group_edit;
+    buf_adds(&body, is_group ? question->group_edit : question->edit);
+    const char *fault = is_group ? group_change_parse(&group, &body, &memory)
+                                 : account_request_parse(&request, &body);
+    if (is_group && !fault)
+        buf_addf(&request.name, GROUP_ENTRY "%s", group.name);
+
+    struct comparison comparison = {
+        .reach = reach, .edited = buf_text(&request.name), .report = report};
+    comparison.reach.fallback = &versioned;
+    if (policy_entry_name(comparison.edited))
+        comparison.reach.count = 0;
+
+    enum status st = buf_ok(&body) && buf_ok(&request.name) ? ST_OK : ST_NO_MEMORY;
+    if (!st && !fault)
+        st = try_edit(&comparison, table, &request, &group);
+
+    tdestroy(comparison.cohorts.tree, free_item);
+    tdestroy(comparison.gains.tree, free_item);
+    credentials_free(comparison.before);
+    credentials_free(comparison.after);
+    account_request_free(&request);
+    wire_memory_free(&memory);
+    return st;
+}

@@ -1,0 +1,223 @@
+/* Reports what an access key can do, or what an edit would gain. The event loop only collects the
+ * accounts and the buckets' settings, and a thread of the pool examines them. */
+#include "master/admin/access_route.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/access/credentials.h"
+#include "common/access/credentials_edit.h"
+#include "common/base/json.h"
+#include "common/base/pool.h"
+#include "common/base/table.h"
+#include "common/http/server/http_request.h"
+#include "master/accounts/accounts.h"
+#include "master/accounts/edits.h"
+#include "master/accounts/gains.h"
+#include "master/buckets/settings.h"
+#include "master/context.h"
+#include "master/index/clock.h"
+
+enum { REPORT_MS = 20 * 1000 };
+
+struct inquiry {
+    struct pool_job job;
+    struct http_request *req;
+    report_sender *send;
+    struct access_question question;
+    struct wire_memory memory;
+    struct reach reach;
+    struct account *account, *anonymous;
+    struct account_table table; /* Only an edit needs it. */
+    enum status st;
+    struct buf out; /* The report, or the reason for a failure. */
+};
+
+/* --- On a thread of the pool --- */
+
+/* Fills in all of the report except the buckets. */
+static void describe_account(const struct inquiry *inquiry, struct access_report *report)
+{
+    const struct account *account = inquiry->account;
+    const struct account *user = account_parent(account) ? account_parent(account) : account;
+    char time[ISO_TIME_TEXT];
+    report->access_key = account_name(account);
+    report->state = reach_state(&inquiry->reach, account);
+    report->parent = account_detail(account, DETAIL_PARENT);
+    report->policies = account_detail(user, DETAIL_POLICIES);
+    report->groups = account_detail(user, DETAIL_GROUPS);
+    if (account_expires_ms(account))
+        report->expires =
+            wire_copy(&report->memory, account_text_time(account_expires_ms(account), time));
+
+    SCOPED_BUF permissions = BUF_INIT;
+    if (!account_has_policies(account))
+        credentials_add_permissions(&permissions, account_permissions(account));
+    report->permissions = wire_copy(&report->memory, buf_text(&permissions));
+    report->memory.failed |= !buf_ok(&permissions);
+}
+
+static enum status describe_buckets(const struct inquiry *inquiry, struct access_report *report)
+{
+    const struct access_question *question = &inquiry->question;
+    report->buckets =
+        wire_allocate(&report->memory, question->bucket_count + 1, sizeof *report->buckets);
+    if (!report->buckets)
+        return ST_NO_MEMORY;
+
+    for (; report->count < question->bucket_count; report->count++) {
+        struct bucket_uses *uses = &report->buckets[report->count];
+        char name[KEY_BUCKET_MAX + 1] = "";
+        uses->bucket = question->buckets[report->count];
+        long len = key_decode(name, KEY_BUCKET_MAX, uses->bucket, strlen(uses->bucket));
+        if (len <= 0 || strcspn(name, "/") != (size_t)len)
+            return ST_BAD_REQUEST;
+
+        struct reach_result result;
+        const char *bucket = strcmp(uses->bucket, ANY_BUCKET) == 0 ? SAMPLE_TEXT : name;
+        enum status st = reach_measure(&inquiry->reach, bucket, NULL, inquiry->account, &result);
+        if (st)
+            return st;
+        memcpy(uses->extents, result.extents, sizeof uses->extents);
+    }
+    return ST_OK;
+}
+
+static void examine(void *arg)
+{
+    struct inquiry *inquiry = arg;
+    struct access_report report = {0};
+    if (inquiry->account) {
+        describe_account(inquiry, &report);
+        inquiry->st = describe_buckets(inquiry, &report);
+    } else {
+        inquiry->st = gains_find(inquiry->reach, &inquiry->table, &inquiry->question, &report);
+    }
+
+    if (!inquiry->st && report.memory.failed)
+        inquiry->st = ST_NO_MEMORY;
+    if (!inquiry->st) {
+        struct wire wire = wire_writer(&inquiry->out);
+        wire_access_report(&wire, &report);
+        wire_end_line(&wire);
+    }
+    wire_memory_free(&report.memory);
+}
+
+/* --- On the event loop --- */
+
+static void finish(void *arg)
+{
+    struct inquiry *inquiry = arg;
+    if (!inquiry->st)
+        inquiry->send(inquiry->req, &inquiry->out);
+    else if (inquiry->st == ST_TIMEOUT)
+        http_reply_status(inquiry->req, ST_CONDITION,
+                          "the policies are too large to examine in time");
+    else if (inquiry->st == ST_LAGGING && !inquiry->out.len)
+        http_reply_status(inquiry->req, ST_LAGGING, SETTINGS_UNKNOWN);
+    else
+        http_reply_status(inquiry->req, inquiry->st, inquiry->out.data);
+
+    for (size_t i = 0; i < inquiry->reach.count; i++)
+        bucket_settings_release(inquiry->reach.settings[i]);
+    free((void *)inquiry->reach.settings);
+    account_release(inquiry->account);
+    account_release(inquiry->anonymous);
+    account_table_free(&inquiry->table);
+    wire_memory_free(&inquiry->memory);
+    buf_free(&inquiry->out);
+    free(inquiry);
+}
+
+static enum status refuse(struct inquiry *inquiry, enum status st, const char *why)
+{
+    buf_adds(&inquiry->out, why);
+    return st;
+}
+
+/* Finds the access key, or for an edit, copies all accounts. */
+static enum status collect_accounts(struct inquiry *inquiry, struct master *master)
+{
+    const char *name = inquiry->question.access_key;
+    accounts_refresh(master);
+    if (!master->credentials)
+        return refuse(inquiry, ST_CONDITION,
+                      "the store has no access keys, so everyone can do everything");
+    if (credentials_find(master->credentials, NULL, &inquiry->anonymous))
+        inquiry->reach.anonymous = inquiry->anonymous;
+
+    if (!*name) {
+        const char *why = accounts_read_all(master, &inquiry->table);
+        return why ? refuse(inquiry, ST_LAGGING, why) : ST_OK;
+    }
+
+    bool is_anonymous = strcasecmp(name, ANONYMOUS) == 0;
+    if (credentials_find(master->credentials, is_anonymous ? NULL : name, &inquiry->account))
+        return ST_OK;
+    const char *why = credentials_why_incomplete(master->credentials);
+    if (why)
+        return refuse(inquiry, ST_LAGGING, why);
+    if (is_anonymous) {
+        inquiry->account = account_nobody();
+        return ST_OK;
+    }
+
+    buf_addf(&inquiry->out, "the store has no access key '%.200s'; see 'larder key list'", name);
+    return ST_CONDITION;
+}
+
+static enum status hold_settings(struct reach *reach)
+{
+    size_t capacity = 0;
+    for (const struct bucket_settings *at = bucket_settings_next(reach->master, ""); at;
+         at = bucket_settings_next(reach->master, at->bucket)) {
+        void *grown = grow_list((void *)reach->settings, reach->count, &capacity, sizeof(void *));
+        if (!grown)
+            return ST_NO_MEMORY;
+        reach->settings = (const struct bucket_settings **)grown;
+        reach->settings[reach->count++] = bucket_settings_hold(at);
+    }
+    return bucket_settings_incomplete(reach->master) ? ST_LAGGING : ST_OK;
+}
+
+static enum status prepare(struct inquiry *inquiry, struct master *master, const struct buf *body)
+{
+    static const struct bucket_settings none;
+    struct access_question *question = &inquiry->question;
+    inquiry->memory.json = json_parse(buf_text(body), body->len, NULL);
+    struct wire wire = wire_reader(inquiry->memory.json, &inquiry->memory);
+    wire_access_question(&wire, question);
+    if (inquiry->memory.failed)
+        return ST_NO_MEMORY;
+    if (!!*question->access_key + !!*question->edit + !!*question->group_edit != 1)
+        return refuse(inquiry, ST_BAD_REQUEST, "name either an access key or an edit");
+
+    inquiry->reach = (struct reach){.master = master,
+                                    .fallback = &none,
+                                    .now_ms = clock_latest_ms(master),
+                                    .deadline_ms = loop_now_ms() + REPORT_MS};
+    enum status st = collect_accounts(inquiry, master);
+    return st ? st : hold_settings(&inquiry->reach);
+}
+
+void access_route_start(struct worker *worker, struct http_request *req, const struct buf *body,
+                        report_sender *send)
+{
+    struct inquiry *inquiry = calloc(1, sizeof *inquiry);
+    if (!inquiry) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+    inquiry->req = req;
+    inquiry->send = send;
+    inquiry->job =
+        (struct pool_job){.run = examine, .done = finish, .arg = inquiry, .loop = worker->loop};
+
+    enum status st = prepare(inquiry, worker->master, body);
+    if (!st && pool_submit(worker->master->pool, &inquiry->job))
+        return;
+    inquiry->st = st ? st : ST_BUSY;
+    finish(inquiry);
+}

@@ -1,0 +1,16 @@
+/* Handles POST ROUTE_ACCOUNTS?access; see common/protocol/access_report.h. */
+#ifndef LARDER_MASTER_ADMIN_ACCESS_ROUTE_H
+#define LARDER_MASTER_ADMIN_ACCESS_ROUTE_H
+
+struct buf;
+struct http_request;
+struct worker;
+
+typedef void report_sender(struct http_request *req, const struct buf *report);
+
+/* Takes over the request, whose decrypted body is `body`. Unless it fails, it calls `send` later.
+ */
+void access_route_start(struct worker *worker, struct http_request *req, const struct buf *body,
+                        report_sender *send);
+
+#endif
