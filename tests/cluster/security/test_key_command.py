@@ -41,6 +41,13 @@ class KeyCommandTest(unittest.TestCase):
         self.assertNotIn("hush", err)
         self.assertEqual((out, self.file.read_bytes()), ("", before))
 
+    def test_a_policy_that_replaces_a_bucket_gets_a_warning(self):
+        self.key("add", "app", "--bucket", "photos")
+
+        _, err = self.key("add", "app", "--update", "--policy", "readonly")
+
+        self.assertIn("no longer limited to /photos/", err)
+
     def test_add_list_and_remove(self):
         out, err = self.key("add", "app")
         name, secret, permissions = self.file.read_text().split()
@@ -52,7 +59,7 @@ class KeyCommandTest(unittest.TestCase):
         out, err = self.key("add", "cdn", "--json", "--permissions", "Download, write",
                             "--bucket", "a,s3://b/", "--prefix", "s3://c", "--prefix", "d/my files/")
         added = json.loads(out)
-        self.assertEqual(err, "")
+        self.assertRegex(err, r"\Alarder: warning: .* --prefix s3://a/d/my\\ files/, .*\n\Z")
         self.assertIn("cdn %s " % added["secret_key"], self.file.read_text())
         self.key("add", "Anonymous", "--bucket", "public")
         self.assertEqual(json.loads(self.key("list", "--json")[0]), [

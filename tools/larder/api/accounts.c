@@ -12,7 +12,9 @@
 #include "common/base/json.h"
 #include "common/format/network/url.h"
 #include "common/http/client/http_client.h"
+#include "common/protocol/groups.h"
 #include "common/protocol/routes.h"
+#include "tools/larder/api/access.h"
 #include "tools/larder/api/buckets/buckets.h"
 #include "tools/larder/api/client.h"
 
@@ -62,10 +64,19 @@ static struct json *parse_response(const struct client *client)
 
 struct json *accounts_call(struct client *client, struct accounts_call *call, struct buf *why)
 {
+    if (call->preview) {
+        bool is_group = call->query && strcmp(call->query, GROUP_QUERY) == 0;
+        preview_fetch(call->preview, client, buf_text(call->body), is_group);
+        if (call->preview->was_withheld)
+            return NULL;
+    }
+
     enum status st = send_call(client, call);
     int http = st ? 0 : client_status(client);
     struct json *json = http == 200 ? parse_response(client) : NULL;
     call->was_unavailable = st ? st != ST_CLOSED : http >= 500;
+    if (call->warning)
+        buf_adds(call->warning, string_member(json, "warning"));
 
     if (http == 200 && !json) {
         buf_addf(why, "%s sent an invalid response", client_responder(client));
@@ -182,19 +193,24 @@ bool accounts_apply(struct client *client, const struct account_change *change,
     return ok;
 }
 
+const char *accounts_policy_dialect(const struct json *list, const char *name)
+{
+    /* A policy that does not exist counts as built in here. */
+    const struct json *policy = accounts_find_policy(list, name);
+    return json_bool(json_member(policy, "builtin"), true)
+               ? NULL
+               : json_text(json_member(policy, "dialect"));
+}
+
 struct json *accounts_change_policy(struct client *client, enum account_action action,
-                                    const char *name, const char *document, const struct json *list,
+                                    const char *name, const char *document, const char *dialect,
                                     struct accounts_call *call, struct buf *why)
 {
     struct account_request request = {.action = action};
     SCOPED_BUF body = BUF_INIT;
     buf_addf(&request.name, POLICY_ENTRY "%s", name);
     account_text_set(&request.wanted, DETAIL_DOCUMENT, document);
-
-    /* Keep the dialect of a stored policy. A policy that does not exist counts as built in here. */
-    const struct json *old = accounts_find_policy(list, name);
-    if (!json_bool(json_member(old, "builtin"), true))
-        account_text_set(&request.wanted, DETAIL_DIALECT, json_text(json_member(old, "dialect")));
+    account_text_set(&request.wanted, DETAIL_DIALECT, dialect);
     account_request_format(&request, &body);
 
     call->body = &body;
@@ -221,4 +237,38 @@ void accounts_describe_policies(struct buf *out, const struct account_text *acco
         buf_addf(out, "policies: %s", policies && *policies ? policies : "none");
     if (account->details[DETAIL_GROUPS])
         buf_addf(out, "; groups: %s", account->details[DETAIL_GROUPS]);
+}
+
+void accounts_add_lines(struct buf *lines, const struct json *list)
+{
+    const struct json *accounts = json_member(list, "accounts");
+    for (size_t i = 0; i < json_count(accounts); i++) {
+        const struct json *entry = json_item(accounts, i);
+        SCOPED_ACCOUNT_TEXT account = {0};
+        lines->failed |= account_text_parse_json(&account, entry) != NULL;
+        buf_adds(&account.secret, "secret");
+        account_text_compose(lines, string_member(entry, "access_key"), &account, &account);
+        buf_addc(lines, '\n');
+    }
+}
+
+struct credentials *accounts_link(const struct buf *lines)
+{
+    struct credentials *linked = credentials_new(NULL);
+    if (linked && credentials_replace(linked, lines, NULL))
+        return linked;
+    credentials_free(linked);
+    return NULL;
+}
+
+void accounts_inherit(struct account_text *account, const char *name, struct credentials *linked)
+{
+    struct account *found;
+    if (!account->details[DETAIL_PARENT] || !credentials_find(linked, name, &found))
+        return;
+
+    account->expires_ms = account_expires_ms(found);
+    if (account_parent(found) && account_detail(account_parent(found), DETAIL_STATUS))
+        account_text_set(account, DETAIL_STATUS, STATUS_DISABLED);
+    account_release(found);
 }

@@ -9,7 +9,9 @@
 
 struct buf;
 struct client;
+struct credentials;
 struct json;
+struct preview;
 
 struct accounts_call {
     const char *query;      /* A parameter, or NULL. */
@@ -18,6 +20,10 @@ struct accounts_call {
     bool retries;           /* A failure that may be temporary is retried. */
     /* The result: no master has responded, or the store cannot handle the request at present. */
     bool was_unavailable;
+    /* Unless this is NULL, the master is first asked what the edit would gain (access.h). If the
+     * edit is then withheld, the call fails without a reason. */
+    struct preview *preview;
+    struct buf *warning; /* Unless this is NULL, it receives the master's warning about the edit. */
 };
 
 /* Returns the JSON response, which the caller frees. Both bodies are encrypted if the process has
@@ -46,20 +52,32 @@ struct account_change {
 };
 
 /* Adds, updates or removes an account, and reads what was stored into the zeroed `stored`. Of
- * `call`, the caller sets only `retries`. On failure, it appends the reason to `why`. */
+ * `call`, the caller sets only `retries`, `preview` and `warning`. On failure, it appends the
+ * reason to `why`. */
 bool accounts_apply(struct client *client, const struct account_change *change,
                     struct accounts_call *call, struct account_text *stored,
                     struct buf *why) MUST_CHECK;
 
-/* Adds, replaces or removes a policy. `document` may be NULL. A stored policy in the master's
- * `list` keeps its dialect, without which its Deny would cover less. Returns like accounts_call().
- */
+/* Returns the dialect of a stored policy in the master's list, or NULL. A change should keep it,
+ * because the policy's Deny would otherwise cover less. */
+const char *accounts_policy_dialect(const struct json *list, const char *name);
+/* Adds, replaces or removes a policy. `document` and `dialect` may be NULL. Returns like
+ * accounts_call(). */
 struct json *accounts_change_policy(struct client *client, enum account_action action,
-                                    const char *name, const char *document, const struct json *list,
+                                    const char *name, const char *document, const char *dialect,
                                     struct accounts_call *call, struct buf *why) MUST_CHECK;
 /* Returns the named policy in the master's list of accounts, or NULL. */
 const struct json *accounts_find_policy(const struct json *list, const char *name);
 /* Appends what an account with RIGHT_POLICY has instead of prefixes, such as "policies: a,b". */
 void accounts_describe_policies(struct buf *out, const struct account_text *account);
+
+/* Appends the master's list as the lines of a credentials file, with a dummy for each secret key.
+ */
+void accounts_add_lines(struct buf *lines, const struct json *list);
+/* Links such lines to their parents. Returns NULL on failure. Call credentials_free() on the set.
+ */
+struct credentials *accounts_link(const struct buf *lines) MUST_CHECK;
+/* Gives the named account the expiry time and the status that it inherits in that set. */
+void accounts_inherit(struct account_text *account, const char *name, struct credentials *linked);
 
 #endif

@@ -39,6 +39,7 @@
 #include "tools/larder/commands/key_group.h"
 #include "tools/larder/commands/key_policy.h"
 #include "tools/larder/commands/key_rotation.h"
+#include "tools/larder/commands/key_show.h"
 #include "tools/larder/files/edited_file.h"
 #include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/security/mirror.h"
@@ -64,13 +65,14 @@ struct survey {
 };
 
 struct key_command {
-    char *file, *store, *master, *ca, *secret, *import_secret, *expires, *parent, *status;
+    char *file, *store, *master, *ca, *secret, *import_secret, *expires, *parent, *status, *meaning;
     struct option_list permissions, prefixes, buckets, policies, groups;
     bool update, rotate, force, json;
 
     const char *verb;
     struct key_group group;
     const struct json *stored_groups; /* This is set only while the access keys are listed. */
+    struct credentials *linked;       /* The listed access keys; see accounts_link(). */
     char *const *policy_args;         /* The words after "policy". */
     const char *keys_file;            /* The FILE of "rotate-all", "export" or "import". */
     const char *name;                 /* The access key to add, change or remove, or NULL. */
@@ -83,6 +85,8 @@ struct key_command {
     struct account_text wanted;       /* The parts that the options give. The others are empty. */
     struct edited_file edited;
     struct survey before, after; /* The accounts before and after the change. */
+    struct preview preview;      /* What a change of the store has gained. */
+    struct buf warning;          /* The master's warning about that change. */
     size_t listed;               /* The number of accounts printed as JSON so far. */
     struct buf why;              /* The reason for a failure. */
 };
@@ -347,6 +351,15 @@ static void warn_of_own_line(const struct key_command *key)
     mirror_free(&own);
 }
 
+/* Returns false if an update only replaces the secret key, or if it disables the access key. */
+static bool may_gain(const struct key_command *key)
+{
+    if (key->status)
+        return strcmp(key->status, STATUS_ENABLED) == 0;
+    return key->wanted.permissions || key->wanted.prefixes.len || key->policies.count ||
+           key->groups.count || key->expires;
+}
+
 /*
  * Sends the change to the store. If the store is unavailable and there is a file, it calls
  * turn_to_file() and returns false, and the caller then edits the file.
@@ -359,7 +372,9 @@ static bool change_store(struct key_command *key, enum account_action action)
                                           .generated =
                                               key->wanted.secret.len && !key->import_secret,
                                           .force = key->force};
-    struct accounts_call call = {.retries = !key->path};
+    struct accounts_call call = {.retries = !key->path, .warning = &key->warning};
+    if (action == ACCOUNT_UPDATE && may_gain(key))
+        call.preview = &key->preview;
 
     bool ok = accounts_apply(key->client, &change, &call, &key->after.account, &key->why);
     if (call.was_unavailable && key->path)
@@ -376,17 +391,8 @@ static bool change_store(struct key_command *key, enum account_action action)
  * they can be listed like a file. `json` is NULL if the request has failed. */
 static bool load_list(struct key_command *key, const struct json *json)
 {
-    const struct json *list = json_member(json, "accounts");
     struct buf *lines = &key->edited.content;
-    for (size_t i = 0; i < json_count(list); i++) {
-        SCOPED_ACCOUNT_TEXT account = {0};
-        lines->failed |= account_text_parse_json(&account, json_item(list, i)) != NULL;
-        buf_adds(&account.secret, "secret");
-        account_text_compose(lines, string_member(json_item(list, i), "access_key"), &account,
-                             &account);
-        buf_addc(lines, '\n');
-    }
-
+    accounts_add_lines(lines, json);
     if (!buf_ok(lines)) {
         buf_adds(&key->why, "the master's list of access keys is invalid");
         return false;
@@ -465,10 +471,15 @@ static void list_account(void *arg, const struct account_line *line)
         json_begin(&out);
         json_put_text(&out, "access_key", name);
         account_text_add_json(&out, &account);
+
+        accounts_inherit(&account, name, key->linked);
+        if (account.expires_ms != account_expires_ms(line->account))
+            json_put_text(&out, "parent_expires", account_text_time(account.expires_ms, time));
         json_close_object(&out);
         say("%s", buf_text(&out));
     } else {
         credentials_add_permissions(&out, account.permissions);
+        accounts_inherit(&account, name, key->linked);
 
         /* An account that never expires has the time 0. */
         const char *expires = account_text_time(account.expires_ms, time);
@@ -493,6 +504,11 @@ static bool print_accounts(struct key_command *key)
     static const char heading[] = "ACCESS KEY";
     if (key->before.name_width < strlen(heading))
         key->before.name_width = strlen(heading);
+
+    credentials_free(key->linked);
+    key->linked = accounts_link(&key->edited.content);
+    if (!key->linked)
+        return out_of_memory(key);
 
     if (key->json)
         say("[");
@@ -568,6 +584,14 @@ static bool import_accounts(struct key_command *key)
     return ok;
 }
 
+/* --- larder key show --- */
+
+static bool show_account(struct key_command *key)
+{
+    exchange_local_mirror(key);
+    return key_show_run(key->client, key->name, key->json, &key->why);
+}
+
 /* --- larder key remove --- */
 
 static bool remove_from_file(struct key_command *key)
@@ -618,7 +642,7 @@ static bool end_sessions(struct key_command *key)
 
 static bool manage_policies(struct key_command *key)
 {
-    return key_policy_run(key->client, key->policy_args, key->json, &key->why);
+    return key_policy_run(key->client, key->policy_args, key->meaning, key->json, &key->why);
 }
 
 /* --- larder key group --- */
@@ -741,9 +765,60 @@ static void note_missing_buckets(const struct key_command *key)
         output_note(buf_text(&note));
 }
 
+/* Warns if a --prefix looks like a folder of the --bucket, because the two options add up. */
+static void warn_of_prefix_beside_bucket(const struct key_command *key)
+{
+    SCOPED_BUF buckets = BUF_INIT, why = BUF_INIT;
+    if (!account_options_prefixes(&key->buckets, true, &buckets, &why) || !buckets.len)
+        return;
+
+    const char *first = buckets.data + strlen(" /");
+    for (size_t i = 0; i < key->prefixes.count; i++) {
+        const char *prefix = text_trim(key->prefixes.items[i]);
+        bool is_url = strncasecmp(prefix, "s3://", strlen("s3://")) == 0;
+        const char *path = is_url ? prefix + strlen("s3://") : prefix + (*prefix == '/');
+
+        SCOPED_BUF bucket = BUF_INIT, url = BUF_INIT, advice = BUF_INIT;
+        buf_addf(&bucket, " /%.*s/", (int)strcspn(path, "/"), path);
+        bool is_inside = strstr(buckets.data, buf_text(&bucket));
+        if (is_url && !is_inside)
+            continue;
+
+        buf_addf(&url, "s3://%.*s%s", is_inside ? 0 : (int)strcspn(first, " "), first, path);
+        add_option(&advice, "--prefix", buf_text(&url));
+        output_error("warning: --prefix adds to --bucket, so this access key covers the whole "
+                     "bucket, and also s3://%s. To limit it to a folder, repeat the command with "
+                     "--update%s, and without --bucket",
+                     path, buf_text(&advice));
+        return;
+    }
+}
+
+/* Only a master can tell what an edit gains, so for a file, this just names a dropped limit. */
+static void warn_of_dropped_limit(const struct key_command *key)
+{
+    const struct account_text *before = &key->before.account;
+    const char *policies = key->wanted.details[DETAIL_POLICIES];
+    if (!policies || !*policies || (!before->prefixes.len && before->permissions != RIGHT_POLICY))
+        return;
+
+    SCOPED_BUF scope = BUF_INIT;
+    output_error("warning: '%s' is no longer limited to %s, but only by its new policies. A "
+                 "built-in policy covers all buckets",
+                 key->name, shown_scope(before, &scope));
+}
+
 /* Points out the consequences that the user may not expect. */
 static void print_notes(const struct key_command *key)
 {
+    if (key->client)
+        key_show_gains(&key->preview);
+    else
+        warn_of_dropped_limit(key);
+    warn_of_prefix_beside_bucket(key);
+    if (key->warning.len)
+        output_error("warning: %s", key->warning.data);
+
     /* The mirror of a secured store need not have all accounts. */
     bool is_whole = !key->client && !(local_config_secret() && is_mirror(key->path));
     if (is_whole && !key->edited.exists)
@@ -980,6 +1055,8 @@ typedef bool key_action(struct key_command *key);
 
 static bool check_options(struct key_command *key, key_action *action)
 {
+    if (key->meaning && action != manage_policies)
+        return refuse("--meaning applies only to 'policy set'");
     if (action == add_account)
         return parse_detail_options(key) && parse_add_options(key);
     if (action == manage_groups)
@@ -991,6 +1068,8 @@ static bool check_options(struct key_command *key, key_action *action)
 
     if (action == manage_policies && key->force)
         return refuse("'policy' has no --force");
+    if (action == show_account && (key->force || !*key->name))
+        return refuse("'show' needs the name of an access key, and has no --force");
     if (action == rotate_all && key->force)
         return refuse("'rotate-all' has no --force");
     if (action == export_accounts && (key->force || key->json))
@@ -1124,16 +1203,19 @@ static int choose_location(struct key_command *key, bool needs_store)
 
 static int refuse_verb(const char *word)
 {
-    static const char *const synonyms[][2] = {
-        {"create|new", "add NAME"}, {"ls", "list"}, {"rm|delete", "remove NAME"}};
+    static const char *const synonyms[][2] = {{"create|new", "add NAME"},
+                                              {"ls", "list"},
+                                              {"info|stat", "show NAME"},
+                                              {"rm|delete", "remove NAME"}};
     SCOPED_BUF hint = BUF_INIT;
     for (size_t i = 0; i < sizeof synonyms / sizeof *synonyms; i++)
         if (text_is_one_of(synonyms[i][0], word))
             buf_addf(&hint, ". Did you mean 'larder key %s'?", synonyms[i][1]);
 
-    output_error("key: the first argument must be add, list, remove, policy, group, rotate-all, "
-                 "export, import, end-sessions or discard; see 'larder key --help'%s",
-                 buf_text(&hint));
+    output_error(
+        "key: the first argument must be add, list, show, remove, policy, group, rotate-all, "
+        "export, import, end-sessions or discard; see 'larder key --help'%s",
+        buf_text(&hint));
     return EXIT_TROUBLE;
 }
 
@@ -1147,7 +1229,7 @@ static key_action *find_action(const char *verb)
         {"add", add_account},           {"list", list_accounts},     {"remove", remove_account},
         {"discard", discard_accounts},  {"policy", manage_policies}, {"group", manage_groups},
         {"end-sessions", end_sessions}, {"rotate-all", rotate_all},  {"export", export_accounts},
-        {"import", import_accounts},
+        {"import", import_accounts},    {"show", show_account},
     };
 
     for (size_t i = 0; i < sizeof actions / sizeof *actions; i++)
@@ -1165,7 +1247,8 @@ static int run(struct key_command *key, char *const *args, int count)
 
     bool takes_file =
         action == rotate_all || action == export_accounts || action == import_accounts;
-    int expected = action == add_account || action == remove_account || takes_file ? 2 : 1;
+    bool takes_name = action == add_account || action == remove_account || action == show_account;
+    int expected = takes_name || takes_file ? 2 : 1;
     if (action == add_account && count == 3) {
         output_error(
             "key: there are too many arguments; see 'larder key --help'. To choose the secret key, "
@@ -1175,7 +1258,7 @@ static int run(struct key_command *key, char *const *args, int count)
 
     if (action == manage_policies) {
         key->policy_args = args + 1;
-        const char *fault = key_policy_check(key->policy_args, count - 1, key->json);
+        const char *fault = key_policy_check(key->policy_args, count - 1, key->meaning, key->json);
         if (fault)
             return usage(fault);
     } else if (action == manage_groups) {
@@ -1192,7 +1275,8 @@ static int run(struct key_command *key, char *const *args, int count)
         return EXIT_TROUBLE;
 
     bool needs_store = action == discard_accounts || action == manage_policies ||
-                       action == manage_groups || action == end_sessions || takes_file;
+                       action == manage_groups || action == end_sessions ||
+                       action == show_account || takes_file;
     if (choose_location(key, needs_store) != EXIT_OK)
         return EXIT_TROUBLE;
 
@@ -1239,6 +1323,9 @@ int key_run(int argc, char **argv)
         {"import-secret", 0, OPTION_TEXT, &key.import_secret, 0, 0, NULL, "FILE",
          "read an existing secret key from FILE, or from standard input for '-' (default: generate "
          "one)"},
+        {"meaning", 0, OPTION_TEXT, &key.meaning, 0, 0, NULL, "WORD",
+         "for 'policy set': read the policy as 'aws' or as 'minio' does (default: as before, or "
+         "aws)"},
         {"update", 0, OPTION_FLAG, &key.update, 0, 0, NULL, NULL,
          "change an existing access key; what is not given stays"},
         {"rotate", 0, OPTION_FLAG, &key.rotate, 0, 0, NULL, NULL,
@@ -1247,12 +1334,13 @@ int key_run(int argc, char **argv)
          "allow removing or restricting the last access key with admin or keys; import despite "
          "missing bucket policies or tags"},
         {"json", 0, OPTION_FLAG, &key.json, 0, 0, NULL, NULL,
-         "print JSON (add, list and rotate-all)"},
+         "print JSON (add, list, show and rotate-all)"},
     };
 
     const struct option_program program = {
         "larder key",
         "add NAME [OPTION]...\n   or: larder key list [--json]\n   or: larder key remove NAME\n"
+        "   or: larder key show NAME [--json]\n"
         "   or: larder key policy set NAME FILE | show NAME | list | remove NAME\n"
         "   or: larder key group add NAME [USER]... [--policy LIST] [--status WORD]\n"
         "   or: larder key group remove NAME [USER]... | show NAME | list\n"
@@ -1261,6 +1349,7 @@ int key_run(int argc, char **argv)
         "   or: larder key end-sessions\n   or: larder key discard --force",
         "Manages the store's access keys. 'add' creates the access key NAME and prints its secret\n"
         "key once. To let anyone download from a bucket, run 'larder bucket NAME --public on'.\n"
+        "'show' says whether an access key works, and what it can do in each bucket.\n"
         "'discard' gives up stored access keys that can no longer be read.\n"
         "'group add' creates or changes a group, whose members get its policies. 'group remove'\n"
         "takes the USERs out of the group, or removes an empty group if you name no USER.\n"
@@ -1277,6 +1366,8 @@ int key_run(int argc, char **argv)
         "Examples:\n"
         "  # Create an access key that can read and write one bucket.\n"
         "  larder key add gallery --bucket docs\n"
+        "  # See what it can do.\n"
+        "  larder key show gallery\n"
         "  # Give it a new secret key.\n"
         "  larder key add gallery --rotate\n"
         "  # Create a read-only access key that expires in 90 days.\n"
@@ -1294,6 +1385,9 @@ int key_run(int argc, char **argv)
     account_text_free(&key.wanted);
     account_text_free(&key.before.account);
     account_text_free(&key.after.account);
+    credentials_free(key.linked);
+    preview_free(&key.preview);
+    buf_free(&key.warning);
     buf_free(&key.found_store);
     buf_free(&key.why);
     return result;

@@ -7,6 +7,7 @@
 #include "common/base/text.h"
 #include "tools/larder/api/account_options.h"
 #include "tools/larder/api/groups.h"
+#include "tools/larder/commands/key_show.h"
 #include "tools/larder/terminal/output.h"
 
 /* The order matches the list in verb_of(). The verbs up to SHOW change nothing. */
@@ -131,15 +132,19 @@ static bool change_group(struct client *client, const struct key_group *command,
         change.remove_members = users;
     }
 
-    SCOPED_JSON *result =
-        groups_change(client, &change, &(struct accounts_call){.retries = true}, why);
+    SCOPED_PREVIEW preview = {0};
+    struct accounts_call call = {.retries = true, .preview = &preview};
+    SCOPED_JSON *result = groups_change(client, &change, &call, why);
     if (!result)
         return false;
 
-    if (change.action != GROUP_REMOVE)
-        return print(command, result, exists ? "Changed the group" : "Added the group", why);
-    say("Removed the group '%s'.\n", change.name);
-    return true;
+    bool ok = true;
+    if (change.action == GROUP_REMOVE)
+        say("Removed the group '%s'.\n", change.name);
+    else
+        ok = print(command, result, exists ? "Changed the group" : "Added the group", why);
+    key_show_gains(&preview);
+    return ok;
 }
 
 bool key_group_run(struct client *client, const struct key_group *command, struct buf *why)

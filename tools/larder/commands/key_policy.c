@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/access/rename_warning.h"
 #include "common/access/web_session.h"
@@ -13,6 +14,7 @@
 #include "common/base/text.h"
 #include "tools/larder/api/account_options.h"
 #include "tools/larder/api/accounts.h"
+#include "tools/larder/commands/key_show.h"
 #include "tools/larder/terminal/output.h"
 
 /* The order matches the list in verb_of(). The verbs up to SHOW change nothing. */
@@ -24,7 +26,7 @@ static int verb_of(const char *word)
     return text_choice("list|show|remove|set", word, strlen(word));
 }
 
-const char *key_policy_check(char *const *args, int count, bool json)
+const char *key_policy_check(char *const *args, int count, const char *meaning, bool json)
 {
     static const int counts[] = {[LIST] = 1, [SHOW] = 2, [REMOVE] = 2, [SET] = 3};
     int verb = count ? verb_of(args[0]) : -1;
@@ -36,6 +38,10 @@ const char *key_policy_check(char *const *args, int count, bool json)
         return "'policy' must be followed by 'set NAME FILE', 'show NAME', 'list' or 'remove NAME'";
     if (json && verb > SHOW)
         return "'policy set' and 'policy remove' have no --json";
+    if (meaning && verb != SET)
+        return "--meaning applies only to 'policy set'";
+    if (meaning && text_choice("aws|larder|" DIALECT_MINIO, meaning, strlen(meaning)) < 0)
+        return "--meaning must be 'aws' or 'minio'";
     if (verb == SET && strcmp(args[1], NO_POLICIES) == 0)
         return "'--policy " NO_POLICIES "' means no policies, so choose another name";
     return verb <= SHOW ? NULL : account_text_check_name(args[1]);
@@ -110,16 +116,20 @@ static bool read_document(const char *path, struct buf *text, struct buf *why)
 /* Adds or replaces the policy with the document at `path`. If `path` is NULL, it removes the
  * policy. */
 static bool change(struct client *client, const struct json *list, const char *name,
-                   const char *path, struct buf *why)
+                   const char *path, const char *meaning, struct buf *why)
 {
     const struct json *old = accounts_find_policy(list, name);
-    struct accounts_call call = {.retries = true};
+    SCOPED_PREVIEW preview = {0};
+    struct accounts_call call = {.retries = true, .preview = &preview};
     SCOPED_BUF document = BUF_INIT;
     if (path && !read_document(path, &document, why))
         return false;
 
+    const char *dialect = accounts_policy_dialect(list, name);
+    if (meaning)
+        dialect = strcasecmp(meaning, DIALECT_MINIO) == 0 ? DIALECT_MINIO : NULL;
     SCOPED_JSON *result = accounts_change_policy(client, path ? ACCOUNT_UPDATE : ACCOUNT_REMOVE,
-                                                 name, document.data, list, &call, why);
+                                                 name, document.data, dialect, &call, why);
     if (!result)
         return false;
 
@@ -134,11 +144,13 @@ static bool change(struct client *client, const struct json *list, const char *n
     if (warning)
         say("WARNING: %s\n", warning);
     if (json_member(result, "dialect"))
-        say("It keeps MinIO's meaning; see larder-minio-policies(7).\n");
+        say("It %s MinIO's meaning; see larder-minio-policies(7).\n", meaning ? "has" : "keeps");
+    key_show_gains(&preview);
     return true;
 }
 
-bool key_policy_run(struct client *client, char *const *args, bool json, struct buf *why)
+bool key_policy_run(struct client *client, char *const *args, const char *meaning, bool json,
+                    struct buf *why)
 {
     SCOPED_JSON *list = accounts_call(client, &(struct accounts_call){.retries = true}, why);
     const struct json *policies = json_member(list, "policies");
@@ -160,5 +172,5 @@ bool key_policy_run(struct client *client, char *const *args, bool json, struct 
     const char *stored = web_session_policy_name(args[1], alias);
     if (verb == SHOW)
         return show(list, accounts_find_policy(list, stored) ? stored : args[1], json, why);
-    return change(client, list, args[1], verb == SET ? args[2] : NULL, why);
+    return change(client, list, args[1], verb == SET ? args[2] : NULL, meaning, why);
 }

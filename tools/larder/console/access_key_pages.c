@@ -8,9 +8,13 @@
 #include "common/base/loop.h"
 #include "tools/larder/api/account_options.h"
 #include "tools/larder/api/accounts.h"
+#include "tools/larder/console/access_pages.h"
 #include "tools/larder/console/group_pages.h"
 #include "tools/larder/console/html.h"
 #include "tools/larder/console/pages.h"
+
+const char *const access_field_names[ACCESS_FIELDS] = {"permissions", "buckets", "policies",
+                                                       "groups",      "expires", "status"};
 
 static const struct choice permissions[] = {
     {"read,write", "read,write: list, download, upload, delete"},
@@ -40,7 +44,7 @@ static void add_scope(struct buf *out, const struct json *prefixes, unsigned rig
         html(out, "all");
 }
 
-static void add_row(struct page *page, const struct json *entry)
+static void add_row(struct page *page, const struct json *entry, struct credentials *linked)
 {
     struct buf *out = &page->out;
     SCOPED_BUF words = BUF_INIT;
@@ -49,6 +53,7 @@ static void add_row(struct page *page, const struct json *entry)
     bool anonymous = strcmp(name, ANONYMOUS) == 0;
 
     out->failed |= account_text_parse_json(&account, entry) != NULL;
+    accounts_inherit(&account, name, linked);
     if (account.permissions == RIGHT_POLICY)
         accounts_describe_policies(&words, &account);
     else
@@ -78,7 +83,10 @@ static void add_row(struct page *page, const struct json *entry)
     else
         html(out, "<td class=text data-label=Expires>$d", account.expires_ms);
 
-    html(out, "<td class=links>");
+    html(out,
+         "<td class=links><a href='/access-keys?show=$u' aria-label='Show the access of "
+         "$t'>Access</a> ",
+         name, name);
     if (!json_bool(json_member(entry, "stored"), true)) {
         html(out, "in the master's file");
     } else {
@@ -119,7 +127,8 @@ static void add_policies_field(struct buf *out, const struct json *list, const c
         page_add_checkbox(out, "policies", NO_POLICIES, "Only what its groups allow",
                           policy_list_has(chosen, NO_POLICIES));
     html(out, "</div><small>$t</small></div>",
-         has_permissions ? "If you tick any, they replace the permissions and buckets."
+         has_permissions ? "If you tick any, they replace the permissions and buckets. A built-in "
+                           "policy covers all buckets."
                          : "Without a policy or a group, this access key can do nothing.");
 }
 
@@ -139,6 +148,44 @@ static void add_policies(struct buf *out, const struct json *policies)
     html(out, "<tr><td><a class=button href=/policy>New policy</a><td></table></div></section>\n");
 }
 
+/* Appends the choice of permissions. It also offers `chosen` if that is an unusual combination, or
+ * is "" for an access key with policies. */
+static void add_permissions_field(struct buf *out, const char *chosen)
+{
+    struct choice choices[1 + sizeof permissions / sizeof *permissions] = {
+        {chosen, *chosen ? chosen : "what its policies allow"}};
+    memcpy(choices + 1, permissions, sizeof permissions);
+    bool is_usual = false;
+    for (const struct choice *at = permissions; at->value; at++)
+        is_usual |= strcmp(at->value, chosen) == 0;
+
+    html(out, "<label><b>Permissions</b>");
+    page_add_select(out, "permissions", choices + is_usual, chosen);
+    html(out, "</label>");
+}
+
+/* Appends the fields that say what an access key may do, and until when. */
+static void add_access_fields(struct buf *out, const struct json *list,
+                              const char *const values[ACCESS_FIELDS], bool has_parent)
+{
+    if (!has_parent) {
+        add_permissions_field(out, values[FIELD_PERMISSIONS]);
+        html(out,
+             "<label><b>Buckets</b><input name=buckets value='$t' placeholder='$t' "
+             "autocapitalize=none spellcheck=false><small>Separate them with commas. A folder such "
+             "as photos/2024/ works too.</small></label>",
+             values[FIELD_BUCKETS], *values[FIELD_PERMISSIONS] ? "all" : "");
+        add_policies_field(out, list, values[FIELD_POLICIES], *values[FIELD_PERMISSIONS]);
+        page_add_groups_field(out, list, values[FIELD_GROUPS]);
+    }
+
+    html(out,
+         "<label><b>Expires</b><input name=expires value='$t' placeholder='$t' "
+         "autocapitalize=none><small>Enter a date such as 2030-01-31, or a duration such as "
+         "90d.</small></label>",
+         values[FIELD_EXPIRES], has_parent ? "with its parent" : "never");
+}
+
 static void add_form(struct page *page, const struct json *list, const struct access_key_form *form)
 {
     struct buf *out = &page->out;
@@ -150,25 +197,15 @@ static void add_form(struct page *page, const struct json *list, const struct ac
          "ID.</small></label><label><b>Secret key</b><input name=secret value='$t' "
          "placeholder=random minlength=8 autocapitalize=none autocomplete=off "
          "spellcheck=false><small>Leave it "
-         "empty, unless an application already has a secret key.</small></label>"
-         "<label><b>Permissions</b>",
+         "empty, unless an application already has a secret key.</small></label>",
          page->token, form->name, form->secret);
-    page_add_select(out, "permissions", permissions, form->permissions);
 
-    html(out,
-         "</label><label><b>Buckets</b><input name=buckets value='$t' placeholder=all "
-         "autocapitalize=none spellcheck=false><small>Separate them with commas. A folder such as "
-         "photos/2024/ works too.</small></label>",
-         form->buckets);
-    add_policies_field(out, list, buf_text(&form->policies), true);
-    page_add_groups_field(out, list, buf_text(&form->groups));
-
-    html(out,
-         "<label><b>Expires</b><input name=expires value='$t' placeholder=never "
-         "autocapitalize=none><small>Enter a date such as 2030-01-31, or a duration such as "
-         "90d.</small></label><p class=buttons><button class='primary busy'>Create access "
-         "key</button></p></form></section>\n",
-         form->expires);
+    const char *const values[ACCESS_FIELDS] = {form->permissions, form->buckets,
+                                               buf_text(&form->policies), buf_text(&form->groups),
+                                               form->expires};
+    add_access_fields(out, list, values, false);
+    html(out, "<p class=buttons><button class='primary busy'>Create access "
+              "key</button></p></form></section>\n");
 }
 
 void page_access_keys(struct page *page, const struct json *list,
@@ -182,8 +219,14 @@ void page_access_keys(struct page *page, const struct json *list,
               "<section id=accounts class='card stacked'><table><thead><tr><th>Name"
               "<th class=text>Permissions<th class=text>Buckets<th class=text>Expires"
               "<th aria-label=Actions><tbody>");
-    for (size_t i = 0; i < json_count(accounts); i++)
-        add_row(page, json_item(accounts, i));
+
+    SCOPED_BUF lines = BUF_INIT;
+    accounts_add_lines(&lines, list);
+    struct credentials *linked = accounts_link(&lines);
+    out->failed |= !linked;
+    for (size_t i = 0; linked && i < json_count(accounts); i++)
+        add_row(page, json_item(accounts, i), linked);
+    credentials_free(linked);
     html(out, "</table></section>\n");
 
     add_form(page, list, form);
@@ -197,13 +240,41 @@ void page_access_keys(struct page *page, const struct json *list,
     html(out, "</main>\n");
 }
 
+/* Appends the fields of an existing access key, and their hidden copies. */
+static void add_stored_fields(struct buf *out, const struct json *list,
+                              const struct account_text *account)
+{
+    SCOPED_BUF words = BUF_INIT, buckets = BUF_INIT;
+    char time[ISO_TIME_TEXT];
+    char *const *details = account->details;
+    if (account->permissions != RIGHT_POLICY)
+        credentials_add_permissions(&words, account->permissions);
+    for (const char *at = buf_text(&account->prefixes); (at = strchr(at, ' ')); at++) {
+        int len = (int)strcspn(at + strlen(" /"), " ");
+        buf_addf(&buckets, "%s%.*s%s", buckets.len ? ", " : "", len, at + strlen(" /"),
+                 len ? "" : "/");
+    }
+
+    const char *const values[ACCESS_FIELDS] = {
+        buf_text(&words),
+        buf_text(&buckets),
+        details[DETAIL_POLICIES] ? details[DETAIL_POLICIES] : "",
+        details[DETAIL_GROUPS] ? details[DETAIL_GROUPS] : "",
+        account->expires_ms ? account_text_time(account->expires_ms, time) : "",
+        details[DETAIL_STATUS] ? STATUS_DISABLED : STATUS_ENABLED};
+    add_access_fields(out, list, values, details[DETAIL_PARENT] != NULL);
+    for (enum access_field field = 0; field < ACCESS_FIELDS; field++)
+        html(out, "<input type=hidden name=was-$t value='$t'>", access_field_names[field],
+             values[field]);
+    out->failed |= !buf_ok(&words) || !buf_ok(&buckets);
+}
+
 void page_edit_access_key(struct page *page, const struct json *list, const struct json *account)
 {
     struct buf *out = &page->out;
     SCOPED_ACCOUNT_TEXT text = {0};
     const char *name = string_member(account, "access_key");
     out->failed |= account_text_parse_json(&text, account) != NULL;
-    const char *policies = text.details[DETAIL_POLICIES];
 
     page_begin(page, name);
     html(out,
@@ -214,8 +285,7 @@ void page_edit_access_key(struct page *page, const struct json *list, const stru
     page_add_status(out, text.details[DETAIL_STATUS] != NULL);
     html(out, "</label>");
 
-    if (!text.details[DETAIL_PARENT])
-        add_policies_field(out, list, policies ? policies : "", !policies);
+    add_stored_fields(out, list, &text);
     page_add_memberships(out, list, account);
     if (text.details[DETAIL_DOCUMENT])
         html(out, "<pre>$j</pre>", text.details[DETAIL_DOCUMENT]);

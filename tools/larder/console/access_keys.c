@@ -1,5 +1,6 @@
 /* This file handles the console's requests for access keys, which work like `larder key`. The
  * master applies the guards. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -11,6 +12,7 @@
 #include "tools/larder/api/account_options.h"
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/console/access_pages.h"
 #include "tools/larder/console/handlers.h"
 #include "tools/larder/console/visit.h"
 
@@ -66,6 +68,17 @@ static const struct json *chosen_account(struct visit *visit, const struct json 
     return account;
 }
 
+static void show_access(struct visit *visit, const char *name)
+{
+    struct access_report report = {0};
+    SCOPED_BUF why = BUF_INIT;
+    if (access_fetch(visit->session.client, name, false, &report, &why))
+        page_access(&visit->page, &report);
+    else
+        visit_refuse_with(visit, 502, "The request failed", &why);
+    wire_memory_free(&report.memory);
+}
+
 void route_access_keys(struct visit *visit)
 {
     char name[USER_KEY_SIZE];
@@ -74,7 +87,11 @@ void route_access_keys(struct visit *visit)
     if (!list)
         return;
 
-    if (visit_has(visit, "edit")) {
+    if (visit_has(visit, "show")) {
+        const struct json *account = chosen_account(visit, list, "show");
+        if (account)
+            show_access(visit, string_member(account, "access_key"));
+    } else if (visit_has(visit, "edit")) {
         const struct json *account = chosen_account(visit, list, "edit");
         if (account)
             page_edit_access_key(&visit->page, list, account);
@@ -86,19 +103,20 @@ void route_access_keys(struct visit *visit)
     }
 }
 
-/* Applies the change, and renders the new secret key or redirects to the list. An update with a
- * status comes from the form that edits an access key, and keeps the secret key. Otherwise, a
- * secret key is generated unless `wanted` has one. On failure, it only sets the HTTP status and
- * `why`, and the caller renders the page. */
+/* Applies the change, and renders the new secret key or redirects to the list. Only the form that
+ * edits an access key has a `preview`, and it keeps the secret key. Otherwise, a secret key is
+ * generated unless `wanted` has one. On failure, it only sets the HTTP status and `why`, and the
+ * caller renders the page. */
 static bool apply(struct visit *visit, enum account_action action, const char *name,
-                  struct account_text *wanted, struct buf *why)
+                  struct account_text *wanted, struct preview *preview, struct buf *why)
 {
-    bool sets_secret = action != ACCOUNT_REMOVE && !wanted->details[DETAIL_STATUS];
+    bool sets_secret = action != ACCOUNT_REMOVE && !preview;
     const struct account_change change = {.action = action,
                                           .name = name,
                                           .wanted = wanted,
                                           .generated = sets_secret && !wanted->secret.len};
-    struct accounts_call call = {0};
+    SCOPED_BUF warning = BUF_INIT;
+    struct accounts_call call = {.preview = preview, .warning = &warning};
     SCOPED_ACCOUNT_TEXT stored = {0};
     struct permissions may = {0};
     SCOPED_BUF missing = BUF_INIT;
@@ -113,11 +131,14 @@ static bool apply(struct visit *visit, enum account_action action, const char *n
         ok = accounts_generate_secret(wanted, why);
     if (ok)
         ok = accounts_apply(visit->session.client, &change, &call, &stored, why);
-    if (ok)
+    if (ok && sets_secret)
         (void)!accounts_add_missing_buckets(visit->session.client, wanted, &missing);
 
     if (ok && sets_secret)
         page_secret_key(&visit->page, name, wanted->secret.data, may.report.s3, buf_text(&missing));
+    else if (ok && warning.len)
+        page_error(&visit->page, "The settings were saved, with a warning",
+                   visit_sentence(&warning));
     else if (ok)
         visit_redirect(visit, action == ACCOUNT_REMOVE ? "/access-keys?done=remove"
                                                        : "/access-keys?done=settings");
@@ -162,11 +183,12 @@ typedef bool item_parser(const struct option_list *item, struct account_text *wa
 static bool parse_list(const char *text, item_parser *add, struct account_text *wanted,
                        struct buf *why)
 {
-    char copy[FIELD_SIZE], *rest = copy;
+    SCOPED_BUF copy = BUF_INIT;
     bool ok = true, any = false;
-    memcpy(copy, text, strlen(text) + 1);
+    buf_add(&copy, text, strlen(text) + 1);
+    wanted->failed |= !buf_ok(&copy);
 
-    while (ok && rest) {
+    for (char *rest = copy.data; ok && rest;) {
         char *item = text_trim(strsep(&rest, ","));
         const struct option_list list = {&item, 1};
 
@@ -273,7 +295,7 @@ static void add_access_key(struct visit *visit, const struct json *list,
     SCOPED_BUF why = BUF_INIT;
     if (!parse_form(form, list, &wanted, &why))
         visit->request->status = 400;
-    else if (apply(visit, ACCOUNT_ADD, form->name, &wanted, &why))
+    else if (apply(visit, ACCOUNT_ADD, form->name, &wanted, NULL, &why))
         return;
 
     visit->page.problem = visit_sentence(&why);
@@ -306,7 +328,7 @@ static void change_existing(struct visit *visit, enum account_action action)
     SCOPED_BUF why = BUF_INIT;
     if (!read_name(visit, "name", name))
         return;
-    if (!apply(visit, action, name, &wanted, &why))
+    if (!apply(visit, action, name, &wanted, NULL, &why))
         visit_refuse_with(visit, visit->request->status, "The request failed", &why);
 }
 
@@ -320,29 +342,133 @@ void route_remove_access_key(struct visit *visit)
     change_existing(visit, ACCOUNT_REMOVE);
 }
 
-/* If no policy is ticked, an access key with permissions keeps them, but one with policies loses
- * them all. */
+/* --- Editing an access key --- */
+
+struct edit_form {
+    struct buf values[ACCESS_FIELDS];
+    bool has_changed[ACCESS_FIELDS];
+};
+
+/* Returns whether every name in the first list is also in the second. */
+static bool is_subset(const char *names, const char *others)
+{
+    char entry[POLICY_ENTRY_SIZE];
+    while (policy_list_next(&names, entry))
+        if (!policy_list_has(others, entry + strlen(POLICY_ENTRY)))
+            return false;
+    return true;
+}
+
+static bool read_edit_form(struct visit *visit, const struct json *account, struct edit_form *form)
+{
+    for (enum access_field field = 0; field < ACCESS_FIELDS; field++) {
+        char name[32];
+        SCOPED_BUF sent = BUF_INIT, was = BUF_INIT;
+        (void)snprintf(name, sizeof name, "was-%s", access_field_names[field]);
+        if (!visit_long_field(visit, access_field_names[field], &sent) ||
+            !visit_long_field(visit, name, &was))
+            return false;
+
+        const char *value = sent.len ? text_trim(sent.data) : "";
+        buf_adds(&form->values[field], value);
+        if (field == FIELD_POLICIES || field == FIELD_GROUPS)
+            form->has_changed[field] =
+                !is_subset(value, buf_text(&was)) || !is_subset(buf_text(&was), value);
+        else
+            form->has_changed[field] = strcmp(value, buf_text(&was)) != 0;
+    }
+
+    /* A form without the former policies always replaces them. */
+    form->has_changed[FIELD_POLICIES] |=
+        !visit_has(visit, "was-policies") && json_member(account, "policies");
+    return true;
+}
+
+/* Sets the permissions and buckets that have changed. An empty list stands for all buckets. */
+static bool parse_edited_permissions(const struct edit_form *form, bool had_policies,
+                                     struct account_text *wanted, struct buf *why)
+{
+    const struct buf *values = form->values;
+    if (values[FIELD_POLICIES].len || values[FIELD_GROUPS].len) {
+        buf_adds(why, "policies and groups replace the permissions and buckets, so either untick "
+                      "them, or leave those two as they were");
+        return false;
+    }
+
+    if (form->has_changed[FIELD_PERMISSIONS] &&
+        !parse_list(buf_text(&values[FIELD_PERMISSIONS]), add_permission, wanted, why))
+        return false;
+    if (wanted->permissions == RIGHT_METRICS || !(form->has_changed[FIELD_BUCKETS] || had_policies))
+        return true;
+    return parse_list(values[FIELD_BUCKETS].len ? values[FIELD_BUCKETS].data : "/", add_folder,
+                      wanted, why);
+}
+
+static bool parse_edit_form(const struct edit_form *form, bool had_policies,
+                            struct account_text *wanted, struct buf *why)
+{
+    const struct buf *values = form->values;
+    const bool *has_changed = form->has_changed;
+    for (enum access_field field = 0; field < ACCESS_FIELDS; field++)
+        wanted->failed |= !buf_ok(&values[field]);
+
+    if (has_changed[FIELD_STATUS])
+        account_text_set(wanted, DETAIL_STATUS, buf_text(&values[FIELD_STATUS]));
+    if (has_changed[FIELD_GROUPS])
+        account_text_set(wanted, DETAIL_GROUPS, buf_text(&values[FIELD_GROUPS]));
+    const char *expires = values[FIELD_EXPIRES].len ? values[FIELD_EXPIRES].data : "never";
+    if (has_changed[FIELD_EXPIRES] &&
+        !account_options_expiry("Expires", expires, &wanted->expires_ms, why))
+        return false;
+
+    if (has_changed[FIELD_PERMISSIONS] || has_changed[FIELD_BUCKETS])
+        return parse_edited_permissions(form, had_policies, wanted, why);
+    if (has_changed[FIELD_POLICIES] && values[FIELD_POLICIES].len)
+        return parse_policies(&values[FIELD_POLICIES], wanted, why);
+    if (has_changed[FIELD_POLICIES] || (has_changed[FIELD_GROUPS] && !had_policies))
+        account_text_set(wanted, DETAIL_POLICIES, "");
+    return true;
+}
+
+/* Returns whether the change takes away the access key's list of buckets. The master's preview does
+ * not show that while the access key is disabled or has expired. */
+static bool drops_buckets(const struct json *account, const struct account_text *wanted)
+{
+    const struct json *prefixes = json_member(account, "prefixes");
+    if (json_member(account, "policies") || !json_count(prefixes) || json_has_text(prefixes, "/"))
+        return false;
+    return wanted->details[DETAIL_POLICIES] || strcmp(buf_text(&wanted->prefixes), " /") == 0;
+}
+
+static void edit_access_key(struct visit *visit, const struct json *account,
+                            const struct edit_form *form)
+{
+    SCOPED_ACCOUNT_TEXT wanted = {0};
+    SCOPED_BUF why = BUF_INIT;
+    if (!parse_edit_form(form, json_member(account, "policies") != NULL, &wanted, &why)) {
+        visit_refuse_with(visit, 400, "Nothing was changed", &why);
+        return;
+    }
+
+    SCOPED_PREVIEW preview = access_guard(visit, drops_buckets(account, &wanted));
+    if (apply(visit, ACCOUNT_UPDATE, string_member(account, "access_key"), &wanted, &preview, &why))
+        return;
+    if (preview.was_withheld)
+        access_confirm(visit, &preview);
+    else
+        visit_refuse_with(visit, visit->request->status, "The request failed", &why);
+}
+
 void route_edit_access_key(struct visit *visit)
 {
-    char status[FIELD_SIZE];
-    SCOPED_ACCOUNT_TEXT wanted = {0};
-    SCOPED_BUF policies = BUF_INIT, why = BUF_INIT;
-
-    if (!visit_field(visit, "status", status) || !visit_long_field(visit, "policies", &policies))
-        return;
+    struct edit_form form = {0};
     SCOPED_JSON *list = access_keys_fetch(visit);
-    if (!list)
-        return;
-    const struct json *account = chosen_account(visit, list, "name");
-    if (!account)
-        return;
+    const struct json *account = list ? chosen_account(visit, list, "name") : NULL;
+    if (account && read_edit_form(visit, account, &form))
+        edit_access_key(visit, account, &form);
 
-    account_text_set(&wanted, DETAIL_STATUS, status);
-    account_text_set(&wanted, DETAIL_POLICIES, json_member(account, "policies") ? "" : NULL);
-    if (policies.len && !parse_policies(&policies, &wanted, &why))
-        visit_refuse_with(visit, 400, "Nothing was changed", &why);
-    else if (!apply(visit, ACCOUNT_UPDATE, string_member(account, "access_key"), &wanted, &why))
-        visit_refuse_with(visit, visit->request->status, "The request failed", &why);
+    for (enum access_field field = 0; field < ACCESS_FIELDS; field++)
+        buf_free(&form.values[field]);
 }
 
 /* --- Policies --- */
@@ -378,14 +504,17 @@ void route_change_policy(struct visit *visit)
     else if (visit_has(visit, "replace"))
         action = ACCOUNT_UPDATE;
 
-    struct accounts_call call = {0};
+    SCOPED_PREVIEW preview = access_guard(visit, false);
+    struct accounts_call call = {.preview = action == ACCOUNT_UPDATE ? &preview : NULL};
     SCOPED_JSON *result = NULL;
     if (action == ACCOUNT_REMOVE || page_policy_is_complete(buf_text(&document), &why))
         result = accounts_change_policy(visit->session.client, action, name,
-                                        action == ACCOUNT_REMOVE ? NULL : buf_text(&document), list,
-                                        &call, &why);
+                                        action == ACCOUNT_REMOVE ? NULL : buf_text(&document),
+                                        accounts_policy_dialect(list, name), &call, &why);
 
-    if (!result) {
+    if (preview.was_withheld) {
+        access_confirm(visit, &preview);
+    } else if (!result) {
         visit->request->status = call.was_unavailable ? 502 : 409;
         visit->page.problem = visit_sentence(&why);
         page_policy(&visit->page, action == ACCOUNT_ADD ? NULL : accounts_find_policy(list, name),

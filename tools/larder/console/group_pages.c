@@ -84,7 +84,7 @@ void page_add_memberships(struct buf *out, const struct json *list, const struct
         return;
 
     out->failed |= !group_list_read(&all, list);
-    html(out, "<div id=memberships><b>Groups</b><div>");
+    html(out, "<div id=memberships><b>Member of</b><div>");
     for (size_t i = 0; i < json_count(names); i++) {
         const char *name = json_text(json_item(names, i));
         if (!name)
@@ -112,6 +112,15 @@ void page_add_groups_field(struct buf *out, const struct json *list, const char 
             const char *name = all.groups[i].name;
             page_add_checkbox(out, "groups", name, name, policy_list_has(chosen, name));
         }
+
+        /* Saving the form must not silently drop a group that the store lacks. */
+        char entry[GROUP_ENTRY_SIZE];
+        for (const char *rest = chosen; groups_next(&rest, entry);) {
+            const char *name = entry + strlen(GROUP_ENTRY);
+            if (!group_list_find(&all, name))
+                page_add_checkbox(out, "groups", name, name, true);
+        }
+
         if (!all.count)
             html(out, "<p>There are no groups yet. <a href=/group>Create a group</a></p>");
         html(out, "</div><small>If you tick any, their policies replace the permissions and "

@@ -14,7 +14,7 @@ bool group_names_have(const struct group_names *sorted, const char *name);
 void page_add_groups(struct buf *out, const struct json *list);
 /* Appends the row of an access key's form that links to its groups, if it has any. */
 void page_add_memberships(struct buf *out, const struct json *list, const struct json *account);
-/* Appends the field for the groups of a new access key. `chosen` is separated by commas. */
+/* Appends the field for the groups of an access key. `chosen` is separated by commas. */
 void page_add_groups_field(struct buf *out, const struct json *list, const char *chosen);
 /* Shows a form with the values of `group`. `was` is the group before the user's edits, or NULL for
  * a new group. */

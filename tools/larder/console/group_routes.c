@@ -5,6 +5,7 @@
 #include "common/base/json.h"
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/api/groups.h"
+#include "tools/larder/console/access_pages.h"
 #include "tools/larder/console/group_pages.h"
 #include "tools/larder/console/handlers.h"
 #include "tools/larder/console/visit.h"
@@ -111,7 +112,8 @@ static void apply(struct visit *visit, struct group_list *all, struct group *was
                   struct group *wanted)
 {
     struct group_change change = difference(was, wanted, &all->memory);
-    struct accounts_call call = {0};
+    SCOPED_PREVIEW preview = access_guard(visit, false);
+    struct accounts_call call = {.preview = &preview};
     SCOPED_BUF why = BUF_INIT;
     SCOPED_JSON *result = NULL;
     if (!check_memory(visit, &all->memory))
@@ -131,7 +133,9 @@ static void apply(struct visit *visit, struct group_list *all, struct group *was
 
     /* This status applies only to a failure, because a redirect replaces it. */
     visit->request->status = call.was_unavailable ? 502 : 409;
-    if (result) {
+    if (preview.was_withheld) {
+        access_confirm(visit, &preview);
+    } else if (result) {
         visit_redirect(visit, change.action == GROUP_REMOVE ? "/access-keys?done=no_group#groups"
                                                             : "/access-keys?done=group#groups");
     } else if (change.action == GROUP_REMOVE) {

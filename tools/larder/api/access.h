@@ -1,0 +1,41 @@
+/* Asks a master what an access key can do, or what an edit would gain, and words the reports. */
+#ifndef LARDER_TOOLS_API_ACCESS_H
+#define LARDER_TOOLS_API_ACCESS_H
+
+#include "common/protocol/access_report.h"
+
+struct client;
+
+#define PARTLY_MEANS                                                                               \
+    "\"Partly\" means for some objects or settings, or under a policy's conditions."
+
+/* Fills in a zeroed report with every bucket, and ANY_BUCKET last. On failure, it appends the
+ * reason to `why`. In any case, the caller frees `report->memory`. */
+bool access_fetch(struct client *client, const char *name, bool retries,
+                  struct access_report *report, struct buf *why) MUST_CHECK;
+/* Appends a text such as "works until 2030-01-31T00:00:00Z". */
+void access_add_state(struct buf *out, const struct access_report *report);
+/* Returns whether a table should have a row for this bucket. It omits those in which nothing is
+ * allowed, if that is also true for ANY_BUCKET. */
+bool access_is_shown(const struct access_report *report, const struct bucket_uses *uses) MUST_CHECK;
+const char *access_row_name(const struct bucket_uses *uses);
+
+/* What an edit would gain; see `preview` in struct accounts_call. */
+struct preview {
+    /* The caller chooses when the edit is withheld. An unknown effect counts as a dropped limit. */
+    enum { WITHHOLD_NEVER, WITHHOLD_IF_LIMIT_DROPS, WITHHOLD_ALWAYS } withhold;
+    bool was_withheld;
+    bool has_failed; /* The master could not tell. */
+    struct access_report report;
+};
+
+void preview_free(struct preview *preview);
+#define SCOPED_PREVIEW __attribute__((cleanup(preview_free))) struct preview
+
+/* Asks about the request with this body, and sets the results in `preview`. */
+void preview_fetch(struct preview *preview, struct client *client, const char *body, bool is_group);
+/* Appends a heading and a line for each gain, without a final newline, or nothing if there is none.
+ */
+void preview_add_gains(struct buf *out, const struct preview *preview);
+
+#endif
