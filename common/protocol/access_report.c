@@ -25,7 +25,7 @@ static void wire_text_if_set(struct wire *wire, const char *name, const char **t
 
 void wire_access_question(struct wire *wire, struct access_question *question)
 {
-    wire_text_if_set(wire, "access_key", &question->access_key);
+    wire_text_if_set(wire, "name", &question->access_key);
     wire_text_if_set(wire, "edit", &question->edit);
     wire_text_if_set(wire, "group_edit", &question->group_edit);
 
@@ -49,7 +49,7 @@ static void wire_uses(struct wire *wire, struct bucket_uses *uses)
 
 void wire_access_report(struct wire *wire, struct access_report *report)
 {
-    wire_text_if_set(wire, "access_key", &report->access_key);
+    wire_text_if_set(wire, "name", &report->access_key);
     report->state = wire_choice(wire, "state", report->state, state_names);
     wire_text_if_set(wire, "expires", &report->expires);
     wire_text_if_set(wire, "parent", &report->parent);

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "common/access/account_request.h"
+#include "common/access/account_slips.h"
 #include "common/access/account_stamp.h"
 #include "common/access/account_table.h"
 #include "common/access/secret.h"
@@ -355,6 +356,10 @@ static void describe_result(const struct editing *editing, const struct account_
         add_policy(out, table, name);
     else if (line)
         add_account(out, name, line);
+
+    const char *warning = line ? account_slips_root_warning(line) : NULL;
+    if (warning)
+        json_put_text(out, "warning", warning);
     if (line && request->generated)
         json_put_text(out, "secret_key", buf_text(&request->wanted.secret));
     json_close_object(out);

@@ -57,5 +57,5 @@ class ManyUsers(ClusterTest):
             report = self.post("the gain of " + what, "?access", {"edit": json.dumps(edit(resources))})
             self.assertEqual([gain["users"] for gain in report["buckets"]], [USERS] * count)
 
-        report = self.post("one access key", "?access", {"access_key": "u7", "buckets": buckets})
+        report = self.post("one access key", "?access", {"name": "u7", "buckets": buckets})
         self.assertEqual([row["read"] for row in report["buckets"]], ["partly"] + ["no"] * (BUCKETS - 1))

@@ -19,6 +19,7 @@
 #include "common/access/account_links.h"
 #include "common/access/account_marks.h"
 #include "common/access/account_request.h"
+#include "common/access/account_slips.h"
 #include "common/access/account_stamp.h"
 #include "common/access/credentials.h"
 #include "common/access/credentials_edit.h"
@@ -86,7 +87,7 @@ struct key_command {
     struct edited_file edited;
     struct survey before, after; /* The accounts before and after the change. */
     struct preview preview;      /* What a change of the store has gained. */
-    struct buf warning;          /* The master's warning about that change. */
+    struct buf warning;          /* A warning about the saved access key. */
     size_t listed;               /* The number of accounts printed as JSON so far. */
     struct buf why;              /* The reason for a failure. */
 };
@@ -211,7 +212,7 @@ static bool is_acceptable(struct key_command *key, bool removing)
 static bool can_revoke(struct key_command *key)
 {
     const struct account_text *account = &key->before.account;
-    if (strcmp(buf_text(&account->comment), ACCOUNT_ROOT_MARK) != 0)
+    if (!account_marks_resemble_root(buf_text(&account->comment)))
         return true;
 
     struct account_stamp stamp = {0};
@@ -461,6 +462,8 @@ static void list_account(void *arg, const struct account_line *line)
 
     if (line->is_mistyped)
         output_error("warning: %s, line %u: '%s' " MISTYPED_MARK, place(key), line->number, name);
+    if (line->is_misleading)
+        output_error("warning: %s, line %u: '%s' " MISLEADING_LINE, place(key), line->number, name);
     if (policy_entry_name(name))
         return;
 
@@ -887,6 +890,10 @@ static bool add_to_file(struct key_command *key, bool changes)
     account_text_compose(&line, key->name, &key->wanted, &key->before.account);
     if (!buf_ok(&line))
         return out_of_memory(key);
+
+    const char *warning = account_slips_root_warning(line.data);
+    if (warning)
+        buf_adds(&key->warning, warning);
     return save(key, buf_text(&line));
 }
 
@@ -1356,8 +1363,9 @@ int key_run(int argc, char **argv)
         "'end-sessions' signs out everyone who has used single sign-on, and needs only admin.\n"
         "'rotate-all' gives all access keys new secret keys, saves them in FILE, and ends all\n"
         "sessions. If it is interrupted, run it again; it keeps an earlier FILE as FILE.old-N.\n"
-        "'export' saves the access keys, groups and policies in a new FILE, and needs the cluster\n"
-        "secret. 'import' adds those that the store lacks; run it after 'larder offsite restore'.\n"
+        "'export' saves the access keys, groups and policies in a new FILE, or in a pipe if FILE\n"
+        "is '-'. It needs the cluster secret.\n"
+        "'import' adds those that the store lacks; run it after 'larder offsite restore'.\n"
         "Away from the store's machines, give --master, and set LARDER_ACCESS_KEY and\n"
         "LARDER_SECRET_KEY to an access key with the keys permission.\n"
         "For permissions, policies, limits and the credentials file, see larder-security(7).\n"

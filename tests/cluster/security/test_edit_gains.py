@@ -1,0 +1,295 @@
+"""An edit by `larder key`, the console, mc or the file gains only what is listed here. `larder key show` and
+the reported gains agree with real requests."""
+import html.parser
+import json
+import re
+import types
+import urllib.parse
+
+import mc_admin
+from access import Secret, basic
+from console_user import User, text_of
+from harness import fetch
+from sessions import policy, statement
+from supervised import Endpoint, ServerTest
+
+SECRET, BUCKETS, FOLDERS = "the-secret-of-all", ("photos", "payroll"), ("2030/", "other/")
+VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+READING, WRITING = "list read read_versions", "write delete destroy_versions"
+READONLY = "read read_versions"  # The built-in policy cannot list.
+
+
+def allow(actions, resource):
+    return policy(statement(["s3:" + action for action in actions.split()], "arn:aws:s3:::" + resource,
+                            Sid="it's <b>&amp; \u200b+%41"))
+
+
+POLICIES = {"view": allow("GetObject", "photos/*"),
+            "view-2030": allow("GetObject", "photos/2030/*"),
+            "view-all": allow("GetObject", "*"),
+            "keep": allow("GetObject PutObject DeleteObject", "photos/*"),
+            "keep-less": allow("PutObject DeleteObject", "photos/*"),
+            "hide": policy(statement("s3:*", "arn:aws:s3:::payroll/*", "Deny"))}
+
+# These commands set up a row. '@' is the name of that row's access key, group and policy.
+LIMITED = ["add @ --bucket photos"]
+READER = ["add @ --permissions read --prefix s3://photos/2030/"]
+MEMBER = ["group add @ --policy view", "add @ --group @"]
+DENIED = ["group add @ --policy hide", "add @ --policy view-all --group @"]
+VIEWER = ["policy set @ - <view-2030", "add @ --policy @"]
+KEEPER = ["policy set @ - <keep", "add @ --policy @"]
+
+
+class Form(html.parser.HTMLParser):
+    """The last form of a page, with the fields that a browser would send."""
+
+    def __init__(self, page):
+        super().__init__()
+        self.feed(page.body.decode())
+
+    def handle_starttag(self, tag, attrs):
+        attrs = dict(attrs)
+        if tag == "form":
+            self.action, self.fields = attrs["action"], {}
+        elif tag == "select":
+            self.select = attrs["name"]
+        elif tag == "option" and ("selected" in attrs or self.select not in self.fields):
+            self.fields[self.select] = [attrs["value"]]
+        elif tag == "input" and (attrs.get("type") != "checkbox" or "checked" in attrs):
+            self.fields.setdefault(attrs["name"], []).append(attrs["value"])
+
+    def send(self, user, **changes):
+        body = urllib.parse.urlencode(self.fields | changes, doseq=True).encode()
+        return fetch("POST", user.url + self.action, body, user.cookie)
+
+
+class GainsTest(ServerTest):
+    def setUp(self):
+        super().setUp()
+        self.name = "ann"
+        self.store = self.local_machine(tls=True)
+        self.store.start("disk", *Secret().options, "--root-user", "root",
+                         env=["LARDER_ROOT_PASSWORD=" + SECRET])
+        self.root = self.store.s3()
+
+        for bucket in BUCKETS:
+            self.store.larder("bucket", bucket, "--create", "--versioning", "on")
+        for name in "view", "view-all", "hide":
+            self.key(f"policy set {name} - <{name}")
+
+    def key(self, command, status=0):
+        command, _, document = command.replace("@", self.name).partition(" <")
+        if command.startswith("add") and "--update" not in command:
+            command += " --import-secret -"
+        data = POLICIES.get(document, SECRET).encode()
+        return self.store.larder("key", *command.split(), data=data, status=status)
+
+    def sign_in(self):
+        console = types.SimpleNamespace(url=f"https://{self.store.host}:{self.store.port + 11}")
+        return User(console, *self.root.account)
+
+    def try_requests(self):
+        """Returns the bucket, use and folder of each request that the access key may send."""
+        user, allowed = Endpoint(self.root.url, (self.name, SECRET)), set()
+        for bucket in BUCKETS:
+            configured = user.put("/" + bucket, VERSIONING, versioning="")
+            for folder in FOLDERS:
+                path = f"/{bucket}/{folder}object"
+                responses = {"list": user.get("/" + bucket, prefix=folder),
+                             "write": user.put(path, b"value"),
+                             "read": user.get(path),
+                             "delete": user.delete(path),
+                             "read_versions": user.get(path, versionId="null"),
+                             "destroy_versions": user.delete(path, versionId="null"),
+                             "configure": configured}
+                self.assertLessEqual({r.status for r in responses.values()}, {200, 204, 403, 404})
+                allowed |= {(bucket, use, folder) for use, r in responses.items() if r.status != 403}
+        return allowed
+
+    def observe(self):
+        """Works like try_requests(), and checks that `key show` agrees."""
+        shown = {row.pop("bucket"): row for row in json.loads(self.key("show @ --json"))["buckets"]}
+        allowed = self.try_requests()
+
+        for bucket in BUCKETS:
+            for use, extent in shown[bucket].items():
+                folders = sum((bucket, use, folder) in allowed for folder in FOLDERS)
+                self.assertEqual(extent, ("no", "partly", "yes")[folders], (bucket, use))
+        return allowed
+
+    def check_table(self, apply, *rows):
+        """Each row has the setup, the uses that may be gained in each bucket, and arguments for `apply`."""
+        for number, (setup, permitted, *edit) in enumerate(rows):
+            with self.subTest(setup=setup, edit=edit):
+                self.name = f"row{number}"
+                for command in setup:
+                    self.key(command)
+                self.before = self.observe()
+
+                apply(*edit)
+
+                gained = {(bucket, use) for bucket, use, _ in self.observe() - self.before}
+                self.assertEqual(gained, {(b, use) for b, uses in permitted.items() for use in uses.split()})
+
+
+class Edits(GainsTest):
+    def test_the_command_names_each_gain(self):
+        def run(command, *lines):
+            self.assertEqual(re.findall(r"(?m)^  in (.*)", self.key(command)), list(lines))
+
+        self.check_table(
+            run,
+            (LIMITED, {"payroll": READONLY}, "add @ --update --policy readonly",
+             "ALL buckets: read, read versions"),
+            (LIMITED, {}, "add @ --update --permissions read --expires 90d"),
+            (LIMITED, {"photos": "configure"}, "add @ --update --permissions admin", "photos: configure"),
+            (READER, {"photos": READING}, "add @ --update --prefix s3://photos/other/",
+             "photos: list (partly), read (partly), read versions (partly)"),
+            (["add @ --policy view --status disabled"], {"photos": "read"}, "add @ --update --status enabled",
+             "photos: read"),
+            (MEMBER, {"photos": "read_versions", "payroll": READONLY}, "group add @ --policy readonly",
+             "ALL buckets: read, read versions"),
+            (DENIED, {"payroll": "read"}, "group remove @ @", "payroll: read"),
+            (VIEWER, {"photos": "read"}, "policy set @ - <view", "photos: read"),
+            (KEEPER, {}, "policy set @ - <keep-less"),
+            (KEEPER, {"photos": "destroy_versions"}, "policy set @ - --meaning minio <keep-less",
+             "photos: destroy versions"))
+
+    def test_the_console_asks_before_it_drops_a_limit(self):
+        admin, key = self.sign_in(), "/access-keys?edit="
+
+        def save(page, changes, question=None):
+            response = Form(admin.get(page + self.name)).send(admin, **changes)
+            if question:
+                self.assertIn(question, text_of(self.expect(response, 200)))
+                self.assertEqual(self.try_requests(), self.before)
+                response = Form(response).send(admin)
+            self.expect(response, 303)
+
+        opened = {"photos": "read_versions", "payroll": READONLY}
+        self.check_table(
+            save,
+            (LIMITED, {"payroll": READONLY}, key, {"policies": "readonly"}, "ALL buckets: read"),
+            (LIMITED, {"payroll": f"{READING} {WRITING}"}, key, {"buckets": ""}, "ALL buckets: list"),
+            (LIMITED, {}, key, {"policies": "readonly", "status": "disabled"}, "list of buckets"),
+            (READER, {}, key, {"expires": "90d"}),
+            (READER, {"photos": WRITING}, key, {"permissions": "read,write"}),
+            (VIEWER, {"payroll": READING}, key,
+             {"policies": [], "permissions": "read", "buckets": "payroll"}),
+            (DENIED, {}, key, {}),
+            (DENIED, {"payroll": "read"}, key, {"groups": []}),
+            (MEMBER, opened, "/group?name=", {"policies": ["view", "readonly"]}, "for 1 user:"),
+            (["group add @ --policy view", *READER], {}, "/group?name=", {"policies": "readonly"},
+             "future users"),
+            (VIEWER, {"photos": "read", "payroll": "read"}, "/policy?name=",
+             {"document": POLICIES["view-all"].replace("\\u200b", "\u200b")}, "ALL buckets: read"))
+        self.assertEqual(self.key("policy show @"), self.key("policy show view-all"))
+
+    def test_mc(self):
+        def send(command, body, parameter, more=()):
+            query = {parameter: self.name, **dict(more)}
+            self.expect(mc_admin.call(self.root, "PUT", command, body, **query), 200)
+
+        self.check_table(
+            send,
+            (KEEPER, {}, "add-canned-policy", POLICIES["keep-less"].encode(), "name"),
+            (VIEWER, {"photos": "read"}, "add-canned-policy", POLICIES["view"].encode(), "name"),
+            (VIEWER, {}, "set-user-status", b"", "accessKey", {"status": "enabled"}),
+            (DENIED, {}, "add-user", {"secretKey": SECRET, "status": "enabled"}, "accessKey"),
+            (DENIED, {"photos": "read_versions"}, "set-user-or-group-policy", b"", "userOrGroup",
+             {"policyName": "readonly"}))
+
+    def test_the_file(self):
+        path = self.store.home / "security/credentials"
+
+        def replace(old, new):
+            text, count = re.subn(f"(?m)^({self.name} .*){old}", r"\1" + new, path.read_text())
+            self.assertEqual(count, 1)
+            path.with_name("edited").write_text(text)
+            path.with_name("edited").rename(path)
+
+        self.check_table(
+            replace,
+            (READER, {"photos": READING}, "2030/", ""),
+            (READER, {"photos": WRITING}, " read", " read,write"),
+            (VIEWER, {}, r" policies=\w+", ""),
+            (VIEWER, {}, r"#\+iam", "# +iam"),
+            (DENIED, {}, r"#\+groups", "#groups"))
+
+
+class Slips(GainsTest):
+    def test_a_gain_is_named_once_with_the_number_of_users(self):
+        for command in *MEMBER, "add bob --group @", "add job --parent @", "add cy --policy view,view-all":
+            self.key(command)
+
+        output = self.key("policy set view - <view-all")
+
+        self.assertIn("New access for 3 users:\n  in ALL buckets: read\n", output)
+        self.assertEqual(output.count("buckets"), 1)
+
+    def test_a_prefix_beside_a_bucket_gets_a_warning(self):
+        output = self.key("add @ --bucket photos --prefix payroll/")
+        self.assertIn("--update --prefix s3://photos/payroll/,", output)
+
+        output = self.key("add @ --update --bucket photos --prefix s3://photos/2030/")
+        self.assertIn("--update --prefix s3://photos/2030/,", output)
+
+        self.assertNotIn("warning", self.key("add @ --update --bucket photos --prefix s3://payroll/2030/"))
+
+    def test_an_update_does_not_let_the_access_key_of_a_restore_delete(self):
+        self.key("add @ --permissions write,ciphertext --prefix /,/admin/offsite-restore")
+
+        for option in "--bucket photos", "--permissions read,write":
+            self.assertIn("access key of a restore", self.key("add @ --update " + option, status=1))
+        self.key("add @ --update --expires 1d")
+
+        self.assertEqual({use for _, use, _ in self.observe()}, {"write", *READING.split()})
+
+    def test_a_service_account_is_shown_with_the_state_of_its_parent(self):
+        admin = self.sign_in()
+        self.key("add @ --prefix s3://photos/2030/ --expires 2999-06-15")
+        self.key("add job --parent @")
+
+        self.assertRegex(self.key("list"), "job .* 2999-06-15")
+        self.assertIn('"parent_expires":"2999-06-15', self.key("list --json"))
+        self.assertRegex(text_of(admin.get("/access-keys")), "by parent2999-06")
+        for report in self.key("show job"), text_of(admin.get("/access-keys?show=job")):
+            self.assertIn("works until 2999-06-15", report)
+            self.assertRegex(report, "photos( *partly){6} *no\n")
+            self.assertNotIn("payroll", report)
+
+        self.key("add @ --update --status disabled")
+        self.assertRegex(self.key("list"), "job .* disabled")
+        self.assertIn("does not work, because its parent is disabled", self.key("show job"))
+
+    def test_an_old_form_keeps_what_another_admin_has_changed(self):
+        admin = self.sign_in()
+        self.key("add @")
+        form = Form(admin.get("/access-keys?edit=ann"))
+        self.key("add @ --update --bucket photos --status disabled")
+
+        self.expect(form.send(admin, permissions="read"), 303)
+
+        self.assertRegex(self.key("list"), "ann +read +disabled +/photos/\n")
+
+    def test_a_report_needs_the_keys_permission_and_a_valid_question(self):
+        self.key("add @ --permissions admin")
+        route = "/admin/accounts?access"
+
+        self.expect(fetch("POST", self.store.url + route, b'{"name":"ann"}', basic("ann:" + SECRET)), 403)
+        for body in b"[", b'{"name":"ann","edit":"{}"}', b'{"access_key":"ann","buckets":["a/b"]}':
+            self.expect(self.store.request("POST", route, body), 400)
+        self.assertIn("no access key 'bob'", self.key("show bob", status=1))
+
+    def test_a_limit_on_the_root_access_key_gets_a_warning(self):
+        admin = self.sign_in()
+
+        page = Form(admin.get("/access-keys?edit=root")).send(admin, expires="90d")
+
+        self.assertIn("root access key", text_of(page))
+        self.assertRegex(self.key("add root --update --expires 80d"), "warning: .*root access key")
+
+    def test_a_public_bucket_is_shown(self):
+        self.store.larder("bucket", "photos", "--public", "on")
+
+        self.assertRegex(self.key("show anonymous"), "photos +no +yes +no +no")
