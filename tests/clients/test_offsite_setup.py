@@ -163,6 +163,7 @@ class Setup(Site, ServerTest):
         self.assertRegex(said, "(?s)logged as 'skipped'.*TARGET cannot hold.*not copied: /photos/y")
         self.assertRegex(said, "not copied: /photos/0")
         self.assertNotIn("doesn't belong", said)
+        self.assertRegex(self.shell("larder offsite status", 1), "(?s)TARGET cannot hold.*copied: /photos/y")
 
     def test_no_client_can_plant_a_setuid_file(self):
         for content in b"new", b"replaced":

@@ -13,15 +13,18 @@
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/output_observer.h"
 
-/* A message is dropped if the record already has this many bytes. Warnings, of which there may be
- * one per object, thus leave space for the errors. */
-enum { WARNINGS_BYTES = 1024, ERRORS_BYTES = 4096 };
+enum {
+    HEAD_BYTES = 1024, /* The first messages stay. After them, only errors are recorded. */
+    RECORD_BYTES = 6 * 1024,
+    FLOOD_SAVE_MS = 1000 /* Once messages are being dropped, the file changes at most this often. */
+};
 
 static const char *const state_names[] = {"none", "awaited", "complete", "failed"};
 
 static struct {
     pthread_mutex_t lock; /* The watch's thread prints errors too. */
     bool once;
+    uint64_t saved_ms;
     struct offsite_outcome saved;
     struct buf results, messages; /* Those since the last complete round. */
 } attempt = {.lock = PTHREAD_MUTEX_INITIALIZER};
@@ -102,7 +105,8 @@ static void set_state(enum outcome_state state)
 {
     struct offsite_outcome *saved = &attempt.saved;
     bool is_same_state = saved->state == state && !saved->is_pending;
-    if (is_same_state && (state == OUTCOME_COMPLETE || saved->messages.len == attempt.messages.len))
+    if (is_same_state &&
+        (state == OUTCOME_COMPLETE || buf_equal(&saved->messages, &attempt.messages)))
         return;
 
     offsite_outcome_free(saved);
@@ -112,9 +116,26 @@ static void set_state(enum outcome_state state)
     if (state == OUTCOME_FAILED || attempt.once)
         buf_adds(&saved->messages, buf_text(&attempt.messages));
     save(saved);
+    attempt.saved_ms = loop_now_ms();
 }
 
 /* --- Messages --- */
+
+/* Drops lines from the middle until the messages fit, and returns whether it has dropped any. The
+ * first lines usually have the cause, and the last lines say what to do. */
+static bool shorten(struct buf *messages)
+{
+    size_t len = messages->len;
+    while (messages->len > RECORD_BYTES) {
+        char *from = strchr(messages->data + HEAD_BYTES, '\n');
+        const char *to = from ? strchr(from + 1, '\n') : NULL;
+        if (!to)
+            break;
+        memmove(from, to, strlen(to) + 1);
+        buf_truncate(messages, messages->len - (size_t)(to - from));
+    }
+    return messages->len < len;
+}
 
 static void add_message(const char *text, size_t len, bool is_error)
 {
@@ -122,10 +143,13 @@ static void add_message(const char *text, size_t len, bool is_error)
     buf_addf(&line, "%.*s\n", (int)len, text);
 
     pthread_mutex_lock(&attempt.lock);
-    bool fits = attempt.messages.len < (is_error ? ERRORS_BYTES : WARNINGS_BYTES);
+    bool fits = is_error || attempt.messages.len < HEAD_BYTES;
     if (fits && !strstr(buf_text(&attempt.messages), buf_text(&line)))
         buf_adds(&attempt.messages, buf_text(&line));
-    if (is_error && !attempt.once)
+
+    bool is_flood = shorten(&attempt.messages);
+    bool is_due = !is_flood || loop_now_ms() - attempt.saved_ms >= FLOOD_SAVE_MS;
+    if (is_error && is_due && !attempt.once)
         set_state(OUTCOME_FAILED);
     pthread_mutex_unlock(&attempt.lock);
 }
@@ -146,7 +170,7 @@ static void on_output(enum output_kind kind, const char *text)
     }
 
     pthread_mutex_lock(&attempt.lock);
-    if (attempt.results.len < ERRORS_BYTES)
+    if (attempt.results.len < RECORD_BYTES)
         buf_adds(&attempt.results, text);
     pthread_mutex_unlock(&attempt.lock);
 }

@@ -19,7 +19,7 @@ struct offsite_outcome {
     enum outcome_state state;
     uint64_t time_ms;    /* When the copy reached that state. */
     struct buf results;  /* What it has printed to standard output. */
-    struct buf messages; /* Its first warnings and errors, as lines. */
+    struct buf messages; /* Its first warnings, and its first and last errors, as lines. */
     bool is_pending;     /* A later attempt has begun, and has no outcome yet. */
     uint64_t copied;     /* With OUTCOME_AWAITED, the objects that have been copied so far. */
 };

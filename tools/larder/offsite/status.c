@@ -65,7 +65,7 @@ static bool check_last_attempt(const struct offsite_outcome *outcome, bool is_ru
 static bool check_schedule(bool nightly, bool is_running)
 {
     bool has_units = offsite_has_units();
-    if (!nightly && !is_running) {
+    if (!nightly && !is_running && !(has_units && offsite_is_unit_at_work(false))) {
         output_error("the continuous copy is not at work. Either '%s' is stopped, or it is waiting "
                      "to retry after an error",
                      has_units ? "larder-offsite.service" : "larder offsite run");

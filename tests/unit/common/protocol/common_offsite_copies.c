@@ -53,6 +53,21 @@ START_TEST(registering_again_does_not_end_a_warning)
 }
 END_TEST
 
+START_TEST(a_failure_counts_unless_a_shard_knows_a_later_success)
+{
+    struct offsite_copies merged = {1, {{.name = "usb", .last_success = 5}}};
+    const struct offsite_copies failed = {1, {{.name = "usb", .last_success = 5, .failing = true}}};
+    const struct offsite_copies later = {1, {{.name = "usb", .last_success = 6}}};
+
+    offsite_copies_merge(&merged, &failed);
+    ck_assert(merged.list[0].failing);
+
+    offsite_copies_merge(&merged, &later);
+    offsite_copies_merge(&merged, &failed);
+    ck_assert(!merged.list[0].failing);
+}
+END_TEST
+
 START_TEST(the_reader_skips_invalid_names_and_surplus_copies)
 {
     struct offsite_copies copies;
@@ -73,6 +88,7 @@ int main(void)
 {
     const TTest *const tests[] = {each_schedule_has_its_limit,
                                   registering_again_does_not_end_a_warning,
+                                  a_failure_counts_unless_a_shard_knows_a_later_success,
                                   the_reader_skips_invalid_names_and_surplus_copies, NULL};
     Suite *suite = suite_create("offsite_copies");
     suite_case(suite, "offsite_copies", tests);
