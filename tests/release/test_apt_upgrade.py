@@ -1,14 +1,12 @@
-"""The package in a container that boots systemd: upgrades from 86706ca, and jobs that are interrupted."""
+"""The package in a container that boots systemd: upgrades of earlier releases, and interrupted jobs."""
 import os
-import platform
 import shlex
 
 import procedures
+from booted import DEBIAN, BootedTest, Container
 from containers import ContainerTest
 from harness import poll
 
-# The packages work only on the Debian release that built them, which is this machine's.
-DEBIAN = platform.freedesktop_os_release()
 NAME = f"larder-apt-upgrade-{os.getpid()}"
 CONTAINERFILE = """
 ARG BASE
@@ -27,16 +25,23 @@ S3 = ("curl -fsS --aws-sigv4 aws:amz:us-east-1:s3 -H x-amz-content-sha256:UNSIGN
 UPGRADE = "echo | timeout 300 apt install -y /new/larder_*.deb"
 
 
+def package_script(commit, folder):
+    """Returns a script that puts the package of an earlier release into a folder."""
+    return f"""
+        here=$PWD programs=$("$ROOT/tools/internal/build-commit.sh" {commit} quick)
+        cd "$programs/.."
+        SOURCE_DATE_EPOCH=0 BIN=bin tools/package/deb.sh "$here/{folder}" """
+
+
 class AptUpgradeTest(ContainerTest):
     def inside(self, script):
         return self.shell(f"podman exec -w /root {NAME} bash -eo pipefail -c {shlex.quote(script)}")
 
     def boot(self, flags=""):
         (self.dir / "Containerfile").write_text(CONTAINERFILE)
+        self.shell(package_script("86706ca", "old"))
         self.shell(f"""
-            here=$PWD programs=$("$ROOT/tools/internal/build-commit.sh" 86706ca quick)
-            (cd "$programs/.." && SOURCE_DATE_EPOCH=0 BIN=bin tools/package/deb.sh "$here/old")
-            make -C "$ROOT" -j"$(nproc)" deb DEBDIR="$here/new"
+            make -C "$ROOT" -j"$(nproc)" deb DEBDIR="$PWD/new"
             base=$(base_image {DEBIAN['VERSION_CODENAME']} {DEBIAN['VERSION_ID']}-slim)
             podman build "${{podman_flags[@]}}" --network host --layers --force-rm --build-arg "BASE=$base" \\
                 -t localhost/larder-apt-upgrade .""")
@@ -205,3 +210,45 @@ class AptUpgradeTest(ContainerTest):
             self.inside("sed -i '/srv.b$/d' /etc/larder/server.conf; cp /srv/a/security/token token")
             self.interrupt_and_finish(how, "larder join --token token /srv/a /srv/b")
         self.job("says 'all is well' larder verify --deep")
+
+
+class CopyJobUpgradeTest(BootedTest):
+    EARLIER = "dd3da6e7"
+
+    def start_earlier_store(self):
+        self.shell(package_script(self.EARLIER, "safe/old"))
+        store = Container(self, "--network none")
+        store.shell(f"""
+            apt install -y {self.safe}/old/larder_*.deb
+            echo for-this-test | install -m 640 -g larder /dev/stdin /etc/larder/password
+            printf '%s\\n' 'root-user = owner' 'root-password-file = /etc/larder/password' \\
+                'buckets = photos' 'tls = true' >>/etc/larder/server.conf
+            systemctl enable --now larder-server""")
+        return store
+
+    def check_upgrade(self, unit, *options):
+        store, target = self.start_earlier_store(), self.safe / "copy"
+        store.larder("put", "photos/early", "-", data="early")
+        store.larder("offsite", "setup", target, *options)
+
+        self.assertIn("1 upgraded", store.shell("echo | apt install -y ~/larder_*.deb"))
+        served = store.shell("curl -sI --cacert /var/lib/larder/store/security/ca.pem https://localhost:9000")
+        self.assertIn("/" + self.shell('"$ROOT/tools/package/version.sh"'), served)
+
+        store.larder("put", "photos/late", "-", data="late")
+        self.copy_again(store, unit)
+        poll("the new object is copied", 120, lambda: "late\n" in store.run("ls", target / "photos"), every=1)
+        return store
+
+    def test_a_continuous_copy_continues(self):
+        self.check_upgrade("larder-offsite.service")
+
+    def test_a_nightly_copy_continues_and_can_be_restored(self):
+        store = self.check_upgrade("larder-offsite-nightly.timer", "--nightly")
+        poll("the night has ended", 120, every=1, condition=lambda: "=dead" in store.run(
+            "systemctl", "show", "--property=SubState", "larder-offsite-nightly"))
+
+        store.larder("rm", "photos/early")
+        store.larder("offsite", "restore", "photos/", "--yes")
+
+        self.assertEqual(store.larder("get", "photos/early"), "early")

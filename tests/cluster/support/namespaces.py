@@ -41,6 +41,7 @@ class NetworkTest(ServerTest):
         poll("the namespaces exist", 10, lambda: program.read_text() == "cat\n")
         machine = self.machine(prefix=["nsenter", "--target", str(holder.pid), *self.NAMESPACES])
         machine.link, machine.mounts = f"port{self.hosts}", f"/proc/{holder.pid}/root"
+        machine.network_namespace = f"/proc/{holder.pid}/ns/net"
         machine.host = f"fd00::{self.hosts}" if ipv6 else f"10.9.0.{self.hosts}"
         ip([f"link add {machine.link} type veth peer name eth0 netns {holder.pid}",
             f"link set {machine.link} master switch up"])

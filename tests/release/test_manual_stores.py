@@ -1,0 +1,162 @@
+"""The stores of larder-one-machine(7) and larder-production(7) serve clients, and survive a total loss.
+
+Each machine is a container with systemd and XFS disks, in a network of the test's own. It runs the blocks
+of the page as they are written, beginning with the installation of the package.
+"""
+import pathlib
+import re
+import textwrap
+
+import http11
+import kinds
+from booted import BootedTest, Container
+from harness import ROOT, Raw, poll
+from namespaces import NetworkTest
+from offsite_drill import DrillSteps
+from supervised import Endpoint
+
+FIRST_DISK = "/mnt/disk1/larder"
+# The machines have no ssh, so this function leaves the copying to the test.
+SCP = 'scp() { echo "scp $PWD/${*: -2}"; }\n'
+
+
+def blocks(page, first_heading, last_heading):
+    """Returns the kind and the text of the commands and files from one heading up to another."""
+    text = pathlib.Path(ROOT, f"tools/manual/larder-{page}.7.md").read_text()
+    section = text[text.index("# " + first_heading):text.index("# " + last_heading)]
+    return [(kind, textwrap.dedent(block))
+            for kind, block in re.findall(r"(?ms)^ *```(sh|ini)\n(.*?)^ *```", section)]
+
+
+class NamedEndpoint(Endpoint):
+    """The S3 endpoint of a machine, whose name only the containers can resolve."""
+
+    def __init__(self, machine, account):
+        super().__init__(f"https://{machine.hostname}:9000", account)
+        self.machine = machine
+
+    def begin(self, *request, **query):
+        connection = Raw(self.port, 60, self.machine.address)
+        connection.sock = http11.TLS.wrap_socket(connection.sock, server_hostname=self.machine.hostname)
+        return connection.send(self.request_head(*request, **query))
+
+
+class NamedContainer(Container):
+    def __init__(self, test, hostname, disks):
+        self.hostname, self.address = hostname, test.network[hostname].host
+        flags = [f"--hostname {hostname} --network ns:{test.network[hostname].network_namespace}",
+                 *(f"--add-host {name}:{place.host}" for name, place in test.network.items()),
+                 *(f"-v {test.new_disk()}:/mnt/disk{number + 1}" for number in range(disks))]
+        super().__init__(test, " ".join(flags))
+
+    def s3_as(self, account):
+        return NamedEndpoint(self, account)
+
+    def sign_in(self, secret_key):
+        self.publish_ca(FIRST_DISK)
+        self.s3 = self.s3_as(("owner", secret_key))
+        return self
+
+
+class ManualStores(DrillSteps, BootedTest, NetworkTest):
+    def setUp(self):
+        BootedTest.setUp(self)  # This comes first, because the image's build needs the real network.
+        NetworkTest.setUp(self)
+        self.network = {name: self.host(name) for name in ("store1", "store2", "store3", "client")}
+        self.client = NamedContainer(self, "client", disks=0)
+
+    def new_disk(self):
+        mount = self.shell("""
+            disk=$(mktemp -d "$PWD/disk.XXXXXX")
+            truncate -s 2G "$disk.img"
+            mkfs.xfs -q "$disk.img"
+            mount -o loop,noatime "$disk.img" "$disk"
+            echo "$disk" """).strip()
+        self.addCleanup(self.shell, "umount " + mount)
+        return mount
+
+    def follow(self, *section):
+        """Runs each block on the machines that its first line names, and returns the last output."""
+        for kind, block in blocks(*section):
+            title = block.partition("\n")[0]
+            for machine in map(self.machines.get, re.findall(r"store\d", title)):
+                if kind == "ini":
+                    output = machine.run("tee", title.split()[1], data=block)
+                else:
+                    output = machine.shell(SCP + block)
+
+                for path, host, folder in re.findall(r"(?m)^scp (\S+) (\w+):(\S+)$", output):
+                    self.shell(f"podman cp {machine.name}:{path} {self.machines[host].name}:{folder}")
+        return output
+
+    def set_up_one_machine(self):
+        store = NamedContainer(self, "store1", disks=3)
+        self.machines = {"store1": store}
+
+        status = self.follow("one-machine", "Set up the store", "Keep an existing store")
+        self.assertIn("ready\nsurvives: any two disks", status)
+        return store.sign_in(store.run("cat", "/etc/larder/root-password").strip())
+
+    def set_up_three_machines(self):
+        self.machines = {name: NamedContainer(self, name, disks=2) for name in ("store1", "store2", "store3")}
+        store = self.machines["store1"]
+
+        self.follow("production", "Step 2", "Step 4")
+        poll("the cluster has formed", 180, every=1,
+             condition=lambda: re.match("(?s)ready\n.*if any one machine fails", store.shell("larder status || :")))
+
+        added = self.follow("production", "Connect clients", "Give the store one address")
+        return store.sign_in(re.search(r"Secret key: +(\S+)", added)[1])
+
+    def lose_everything(self):
+        for machine in self.machines.values():
+            machine.destroy()
+
+    def curl(self, store, *args):
+        """Sends a request from the client, with an ordinary access key."""
+        self.client.run("tee", "ca.pem", data=store.ca_text)
+        return self.client.run("curl", "-fsS", "-L", "--cacert", "ca.pem", "-u", ":".join(self.app), *args)
+
+    def store_objects(self, store):
+        """Stores objects, settings and users through S3, and one object through each machine with curl."""
+        self.stock(store, kinds.SMALL_KINDS)
+        for name in self.machines:
+            key = "/unversioned/through-" + name
+            self.curl(store, "-X", "PUT", "-d", key, f"https://{name}:3000{key}")
+            self.plain.append(key)
+
+    def assert_curl_reads(self, store):
+        for name in self.machines:
+            key = "/unversioned/through-" + name
+            self.assertEqual(self.curl(store, f"https://{name}:3000{key}"), key)
+
+    def test_one_machine_with_a_usb_disk(self):
+        store, target = self.set_up_one_machine(), self.safe / "copy"
+        self.store_objects(store)
+        self.assert_curl_reads(store)
+        store.larder("offsite", "setup", target, "--nightly")
+
+        self.lose_everything()
+        new = self.set_up_one_machine()
+
+        self.recover(new, lambda: new.larder("offsite", "restore", "--from", target, "--yes"))
+        self.assert_curl_reads(new)
+        new.larder("verify", "--deep")
+
+    def test_three_machines_with_a_second_site(self):
+        store, site, target = self.set_up_three_machines(), self.client.install(), self.safe / "copy"
+        self.store_objects(store)
+        self.assert_curl_reads(store)
+        site.larder("offsite", "setup", target, data=store.token())
+        self.check_next_copy(store, site, f"{target}/", "larder-offsite.service")
+
+        self.lose_everything()
+        new = self.set_up_three_machines()
+
+        token = new.token("--restore")
+        self.recover(new, lambda: site.larder("offsite", "restore", "--from", target, "--yes", data=token))
+        self.assert_curl_reads(new)
+        new.larder("verify", "--deep")
+
+        site.larder("offsite", "setup", target, "--take-over", data=new.token())
+        self.assertEqual(site.run("cat", target / "unversioned/new"), "new")
