@@ -27,7 +27,7 @@ class McTest(ServerTest):
         super().setUp()
         # With this variable, the tests run another build of the program, such as Debian's.
         self.real = os.environ.get("TEST_MC") or program(self, "mc")
-        self.store = self.local_machine()
+        self.store = self.local_machine(tls=False)  # Like MinIO, the image serves plain HTTP by default.
         self.home = self.store.root / "home"
         self.home.mkdir()
         (self.home / "minio-client").symlink_to(self.real)

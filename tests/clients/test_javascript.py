@@ -24,7 +24,8 @@ class Sdks(ServerTest):
     def test_same_results_as_on_minio(self):
         if not (SDKS / "installed").exists():
             self.skipTest("needs the JavaScript SDKs, which tools/deps.sh installs if it finds npm")
-        minio, machine = Minio(self), self.local_machine()
+        # Both stores serve plain HTTP, as MinIO does by default.
+        minio, machine = Minio(self), self.local_machine(tls=False)
         machine.start("--no-tls", "data",
                       env=["MINIO_ROOT_USER=" + ROOT_USER, "MINIO_ROOT_PASSWORD=" + ROOT_PASSWORD])
         seen = self.observe(machine.settings["s3"])

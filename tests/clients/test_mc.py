@@ -131,7 +131,8 @@ class InitScript(ServerTest):
     maxDiff = None
 
     def test_same_results_as_on_minio(self):
-        minio, machine = Store(self, Minio(self).url), self.local_machine()
+        # Both stores serve plain HTTP, as MinIO does by default.
+        minio, machine = Store(self, Minio(self).url), self.local_machine(tls=False)
         machine.start("--no-tls", "data",
                       env=["MINIO_ROOT_USER=" + ROOT_USER, "MINIO_ROOT_PASSWORD=" + ROOT_PASSWORD])
         larder = Store(self, machine.settings["s3"])

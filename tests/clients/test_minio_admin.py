@@ -74,7 +74,8 @@ class AdminClients(ServerTest):
         return admin, seen
 
     def test_same_results_as_on_minio(self):
-        minio, machine = Minio(self), self.local_machine()
+        # Both stores serve plain HTTP, as MinIO does by default.
+        minio, machine = Minio(self), self.local_machine(tls=False)
         machine.start("--no-tls", "data",
                       env=["MINIO_ROOT_USER=" + ROOT_USER, "MINIO_ROOT_PASSWORD=" + ROOT_PASSWORD])
         url = machine.settings["s3"]

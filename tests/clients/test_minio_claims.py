@@ -4,9 +4,11 @@ Both stores get the same variables and the same tokens. RIGHTS_SEEDS chooses oth
 """
 import collections
 import json
+import os
 import pathlib
 import random
 import re
+from unittest import mock
 from urllib.parse import urlencode
 
 from access import file_with
@@ -90,6 +92,7 @@ class Claims(ImportsUsers, ServerTest):
         variables.update(MINIO_ROOT_USER=ROOT_KEY[0], MINIO_ROOT_PASSWORD=ROOT_KEY[1])
         self.master.start("data", "--oidc-ca", self.issuer.ca, env=list(map("=".join, variables.items())))
         self.source = self.minio.s3
+        self.enterContext(mock.patch.dict(os.environ, LARDER_TLS_CA=self.master.settings["tls-ca"]))
 
     def verdicts(self, url, token):
         """Without a token, the requests come from an ordinary user."""

@@ -18,6 +18,7 @@ REMOTES = [REMOTE % ("store", "STORE_URL", "reader", "READER_SECRET"),
            REMOTE % ("offsite", "OFFSITE_URL", "writer", "WRITER_SECRET"),
            "rclone config create vault crypt remote=offsite:copy password=PASSPHRASE --obscure"]
 SETTINGS = "LARDER_MASTER=MASTER_URLS\nLARDER_CREDENTIALS=/etc/larder/reader\n"
+SETTINGS += "LARDER_TLS_CA=/etc/larder/cas.pem\n"
 COPY = "rclone copy --metadata --no-unicode-normalization"
 CHECK = "rclone check --download --no-unicode-normalization"
 CHOOSE_TIME = "export RCLONE_CONFIG_OFFSITE_VERSION_AT=TIME"
@@ -70,7 +71,8 @@ class OffsiteTest(ServerTest):
         script = self.localize("\n".join(lines))
         self.assertNotIn("systemctl", script)
         env = {"HOME": str(self.home), "PATH": BIN + ":/usr/bin:/bin", "LARDER_CONFIG_DIR": "",
-               "LARDER_STORE": str(machine.home) if machine else ""}
+               "LARDER_STORE": str(machine.home) if machine else "",
+               "SSL_CERT_FILE": str(self.home / "cas.pem")}
         done = subprocess.run(["bash", "-ec", script], env=env, stdin=subprocess.DEVNULL, text=True,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                               timeout=180 * SLOW * patience())
@@ -97,6 +99,8 @@ class OffsiteTest(ServerTest):
         source, offsite, new = self.store(), self.store(), self.store()
         self.home, self.values = offsite.root, {"PASSPHRASE": "for-this-test"}
         self.values["MASTER_URLS"] = source.settings["master"]
+        (self.home / "cas.pem").write_text("".join((store.home / "security/ca.pem").read_text()
+                                                   for store in (source, offsite, new)))
         self.install_units()
         s3 = source.s3()
         for bucket in "/photos", "/files":

@@ -15,7 +15,7 @@ class ReleasedMcTest(ServerTest):
     def setUp(self):
         super().setUp()
         self.script = pathlib.Path(build_release("7081097b")).parent / "tools/package/mc.sh"
-        self.store = self.local_machine()
+        self.store = self.local_machine(tls=False)  # Like MinIO, the image serves plain HTTP.
         self.store.start("a", env=["MINIO_ROOT_USER=app", "MINIO_ROOT_PASSWORD=hidden-password",
                                    "LARDER_BUCKETS=open:download"])
         self.url = self.store.settings["s3"]

@@ -181,7 +181,8 @@ class OneMachine(MirrorTest):
         def remotely(user, *args):
             name, secret = user.split(":")
             return subprocess.run([BIN + "/larder", "key", *args, "--master", store.url], capture_output=True,
-                                  env={**os.environ, "LARDER_ACCESS_KEY": name, "LARDER_SECRET_KEY": secret},
+                                  env={**os.environ, "LARDER_ACCESS_KEY": name, "LARDER_SECRET_KEY": secret,
+                                       "LARDER_TLS_CA": store.settings["tls-ca"]},
                                   timeout=120).returncode
 
         self.assertEqual(remotely(monitor, "remove", "gone"), 1)

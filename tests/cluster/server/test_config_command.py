@@ -155,7 +155,7 @@ class ConfigTest(ServerTest):
 
 class SafetyTest(ServerTest):
     def test_unset_never_opens_or_stops_the_store(self):
-        store = self.local_machine()
+        store = self.local_machine(tls=False)  # The certificate turns TLS on, and `unset` turns it off.
         files = {"secret": "s" * 40, "keys": "app the-secret-of-app admin", "password": "p" * 20}
         for name, text in files.items():
             (store / name).write_text(text + "\n")

@@ -155,7 +155,7 @@ class TranslationTest(unittest.TestCase):
 class StoreTest(ServerTest):
     def entered_machine(self):
         """Returns a machine that starts through the entry point, and still gets the harness's options."""
-        store = self.local_machine()
+        store = self.local_machine(tls=False)  # Like MinIO, the image serves plain HTTP.
         own = [LARDER, "server", "--port", store.port, *store.defaults("master"), *store.defaults("volume")]
         store.env = [install_larder(store.root, f'shift; exec {shlex.join(map(str, own))} "$@"'), *KEY]
         store.program, store.defaults = ENTRY_POINT, lambda part: []

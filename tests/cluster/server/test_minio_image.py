@@ -53,7 +53,7 @@ class BucketFolderTest(ServerTest):
         self.assert_readable(store, stored)
 
         # Some health checks ask the console's port.
-        self.expect(fetch("GET", f"http://{store.host}:{store.port + 11}/minio/health/live"), 200)
+        self.expect(fetch("GET", f"https://{store.host}:{store.port + 11}/minio/health/live"), 200)
 
     def test_anything_else_is_refused_and_left_untouched(self):
         store = self.local_machine()

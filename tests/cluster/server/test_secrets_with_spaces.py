@@ -43,7 +43,7 @@ class SecretsWithSpaces(ServerTest):
     def test_the_root_key(self):
         store = self.store
         store.start("a", env=variables(ROOT))
-        console = types.SimpleNamespace(url=f"http://{store.host}:{store.port + 11}")
+        console = types.SimpleNamespace(url=f"https://{store.host}:{store.port + 11}")
         for secret, works in (ROOT[1], True), (ROOT_WORD, False), ("open", False):
             status = 200 if works else 403
             self.expect(Endpoint(store.settings["s3"], ("root", secret)).request("GET", "/photos"), status)
@@ -65,6 +65,7 @@ class SecretsWithSpaces(ServerTest):
         self.assertNotIn("sesame", store.logs())
 
     def command(self, *args, program=LARDER, **env):
+        env["LARDER_TLS_CA"] = self.store.settings["tls-ca"]
         return subprocess.run([program, *args, "-m", self.store.url], env={**os.environ, **env},
                               capture_output=True, text=True, timeout=60, check=False)
 
@@ -104,7 +105,7 @@ class SecretsWithSpaces(ServerTest):
     def test_sts_forms_and_the_console(self):
         store = self.store
         store.start("a", env=variables(ROOT))
-        console = types.SimpleNamespace(url=f"http://{store.host}:{store.port + 11}")
+        console = types.SimpleNamespace(url=f"https://{store.host}:{store.port + 11}")
         self.expect(User(console, *ROOT).post("/add-access-key", name="app", secret=APP[1],
                                               permissions="read,write"), 200)
         self.assertEqual(self.status(APP, "/admin/accounts"), 403)
@@ -113,6 +114,7 @@ class SecretsWithSpaces(ServerTest):
             signature = b64(hmac.digest(secret.encode(), rules.encode(), "sha1"))
             fields = "key=a", "AWSAccessKeyId=app", "policy=" + rules, "signature=" + signature
             self.expect(curl(*(word for field in fields for word in ("--form-string", field)),
+                             "--cacert", store.settings["tls-ca"],
                              "-F", "file=@-", store.settings["s3"] + "/photos", data=b"x"),
                         204 if works else 403)
             s3 = Endpoint(store.settings["s3"], ("app", secret))

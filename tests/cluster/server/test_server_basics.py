@@ -12,7 +12,7 @@ from timing import no_stalls, races
 class BasicsTest(ServerTest):
     @races  # Every service must work as soon as the banner appears.
     def test_services_and_persistence(self):
-        store = self.local_machine()
+        store = self.local_machine(tls=False)  # This is the README's store.
         banner = store.start("new/data")
         self.assertIn("has created a new store, with 1 disk and 1 replica", banner)
         self.assertIn(f"curl -L -X PUT -d hello {store.url}/greeting", banner)
@@ -60,7 +60,7 @@ class BasicsTest(ServerTest):
         store.await_output("starting it again in 0.1 s", 4)
         store.until("the store accepts writes", lambda: store.request("PUT", "/new", b"x").status == 201)
         store.until("the console responds",
-                    lambda: fetch("GET", f"http://{store.host}:{store.port + 11}/").status == 200)
+                    lambda: fetch("GET", f"https://{store.host}:{store.port + 11}/").status == 200)
         self.assert_readable(store, stored)
         self.assertFalse({store.parts()[name] for name in before} & set(before.values()))
 

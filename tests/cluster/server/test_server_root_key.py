@@ -43,7 +43,7 @@ class RootKeyTest(Checks, ServerTest):
 
     @races  # The variables must apply as soon as the banner appears.
     def test_every_start_applies_the_variables(self):
-        store = self.local_machine()
+        store = self.local_machine(tls=False)  # The probe begins before the store has a CA.
         many = [f"b{number:02}" for number in range(40)]
         store.launch("a", env=[line + "\r" for line in variables(OWNER, " one, two\tone;" + " ".join(many))])
         self.await_probe(store)

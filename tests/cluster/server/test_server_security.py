@@ -23,7 +23,7 @@ def served_certificate(host, port, ca):
 
 class LoopbackTest(ServerTest):
     def test_adding_a_key_to_an_open_store(self):
-        store = self.local_machine()
+        store = self.local_machine(tls=False)  # This is the README's store.
         store.start("a", "b")
         stored = self.fill(store, objects(2))
         added = store.larder("key", "add", "owner", "--permissions", "admin")
@@ -43,7 +43,8 @@ class LoopbackTest(ServerTest):
         self.expect(fetch("GET", store.url + "/photos/0", None, basic("late:" + secret)), 200)
 
     def test_own_files(self):
-        store, authority = self.local_machine(), Authority()
+        # The certificate alone must turn TLS on.
+        store, authority = self.local_machine(tls=False), Authority()
         cert, key = authority.issue("IP:" + store.host)
         (store / "accounts").write_text("owner owner-secret admin\n")
         (store / "secret").write_text("a cluster secret that is long enough\n")

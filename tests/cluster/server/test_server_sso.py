@@ -98,7 +98,7 @@ class OneMachine(WithIssuer, ServerTest):
         store, options = self.store(ROOT), self.issuer.options("--oidc-policies", "readonly,readwrite")
         banner = store.start("a", *options)
         self.assertIn(f"Issuer      {self.issuer.url}\n", banner)
-        self.assertIn(f"http://{store.host}:{store.port + 11}/sign-in/callback", banner)
+        self.assertIn(f"https://{store.host}:{store.port + 11}/sign-in/callback", banner)
         key = self.sign_in(store, groups=["readwrite"])
         self.assert_works(store, key)
         self.assert_secret_is_hidden(store)
@@ -126,7 +126,8 @@ class OneMachine(WithIssuer, ServerTest):
             secret = re.search(r"Secret key: +(\S+)", added)[1]
             done = subprocess.run(
                 [LARDER, "key", "end-sessions", "--master", store.url], capture_output=True,
-                env={**os.environ, "LARDER_ACCESS_KEY": permission, "LARDER_SECRET_KEY": secret},
+                env={**os.environ, "LARDER_ACCESS_KEY": permission, "LARDER_SECRET_KEY": secret,
+                     "LARDER_TLS_CA": store.settings["tls-ca"]},
                 timeout=60 * patience())
             self.assertEqual(done.returncode, code, done)
         self.assert_ended(store, key)

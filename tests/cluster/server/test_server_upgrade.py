@@ -273,6 +273,10 @@ class EncryptingMachines(ThreeMachines):
         self.assertEqual(self.patiently(lambda: s3.get("/photos/secret", keyed()), 200).body, b"text")
 
 
+class OffsiteReleaseMachines(EncryptingMachines):
+    EARLIER = "dd3da6e7"
+
+
 class ListedMachines(EarlierStore, FailoverTest):
     EARLIER = "48906a19"
 

@@ -96,7 +96,6 @@ class Host:
 
     def start_store(self):
         self.server = self.test.local_machine()
-        self.server.options.append("--tls")
         self.server.more = {"master": ["--sync=none"], "volume": ["--sync=none"]}
         (self.home / "password").write_text("for-this-test")
         self.server.start("disk", "--client-keys", "--root-user", "owner",
@@ -154,10 +153,8 @@ class Host:
                  "--obscure")
 
 
-class Drill:
-    """The test case supplies new_host(), copy_again(), and a directory `safe` that all hosts share."""
-
-    KINDS = kinds.KINDS
+class DrillSteps:
+    """The test case supplies copy_again(), and a directory `safe` that all hosts share."""
 
     def stock(self, store, stored_kinds):
         s3 = store.s3
@@ -247,6 +244,12 @@ class Drill:
                 for name, value in kind.headers.items():
                     if re.match("content-|cache-|x-amz-meta-", name):
                         self.assertEqual(response.headers.get(name), value, f"{sample.label}: {name}")
+
+
+class Drill(DrillSteps):
+    """The test case also supplies new_host()."""
+
+    KINDS = kinds.KINDS
 
     def test_a_directory(self):
         target = self.safe / "copy"

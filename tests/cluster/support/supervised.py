@@ -317,8 +317,11 @@ class ServerTest(ClusterTest):
         self.addCleanup(self._close, machine)
         return machine
 
-    def local_machine(self, tls=False):
-        """Returns a machine whose loopback address no other test has, so that a row of ports is free."""
+    def local_machine(self, tls=True):
+        """Returns a machine whose loopback address no other test has, so that a row of ports is free.
+
+        Its store uses TLS, like those of the manual. A test that turns TLS off says why.
+        """
         port = free_port()
         host = "127.1.%d.%d" % divmod(port, 256)
         machine = self.machine(["--listen", host, "--port", port, "--s3", port + 10, "--console", port + 11])

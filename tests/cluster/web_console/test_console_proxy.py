@@ -17,7 +17,7 @@ http { access_log off; server { listen 127.0.0.1:%d;
 
 class ProxyTest(ServerTest):
     def test_only_given_names_are_accepted(self):
-        store = self.local_machine()
+        store = self.local_machine(tls=False)  # The proxy is what provides TLS.
         store.start("a", "--name", "Store.Example,other.example")
         user = User(types.SimpleNamespace(url=f"http://{store.host}:{store.port + 11}"))
 
@@ -41,7 +41,7 @@ class ProxyTest(ServerTest):
         store, port = self.local_machine(), free_port()
         url = f"http://127.0.0.1:{port}"
         store.start("a", "--s3-url", url.upper() + "/")
-        (store.root / "nginx.conf").write_text(NGINX % (port, f"http://{store.host}:{store.port + 10}"))
+        (store.root / "nginx.conf").write_text(NGINX % (port, f"https://{store.host}:{store.port + 10}"))
         argv = [shutil.which("nginx") or "/usr/sbin/nginx", "-p", str(store.root), "-c", "nginx.conf",
                 "-e", "stderr"]
         self.addCleanup(Server("nginx", argv, port, "/", store.root / "nginx.log").start().kill)
@@ -53,10 +53,10 @@ class ProxyTest(ServerTest):
         remote = subprocess.run([BIN + "/larder", "-m", f"{store.host}:{store.port}", "key", "add", "remote",
                                  "--permissions", "read"], capture_output=True, text=True,
                                 env={"LARDER_ACCESS_KEY": name, "LARDER_SECRET_KEY": secret,
-                                     "LARDER_CONFIG_DIR": ""})
+                                     "LARDER_TLS_CA": store.settings["tls-ca"], "LARDER_CONFIG_DIR": ""})
         self.assertIn(endpoint, remote.stdout, remote)
 
-        user = User(types.SimpleNamespace(url=f"http://{store.host}:{store.port + 11}"), name, secret)
+        user = User(types.SimpleNamespace(url=f"https://{store.host}:{store.port + 11}"), name, secret)
         self.assertIn(f"value='{url}'".encode(),
                       user.post("/add-access-key", name="web", permissions="read").body)
         page = user.post("/share", key="/photos/a b", seconds=3600).body.decode().replace("&#38;", "&")

@@ -1,0 +1,51 @@
+"""Chromium uses the console of `larder server` over TLS, under the store's name."""
+import base64
+import hashlib
+import os
+import subprocess
+import types
+
+from browser import Browser, BrowserCase
+from supervised import ServerTest
+
+OWNER = "owner", "for-this-test"
+
+
+def key_pin(certificate):
+    """Returns the hash by which Chromium can be told to accept only this certificate's public key."""
+    pem = subprocess.check_output(["openssl", "x509", "-noout", "-pubkey", "-in", certificate], text=True)
+    key = base64.b64decode("".join(pem.splitlines()[1:-1]))
+    return base64.b64encode(hashlib.sha256(key).digest()).decode()
+
+
+class ConsoleWithTls(BrowserCase, ServerTest):
+    @classmethod
+    def setUpClass(cls):
+        """Starts no browser yet, because its flags depend on the store."""
+
+    def setUp(self):
+        self.store = store = self.local_machine()
+        store.start("a", "--name", "store.example", "--buckets", "photos",
+                    env=[f"LARDER_ROOT_USER={OWNER[0]}", f"LARDER_ROOT_PASSWORD={OWNER[1]}"])
+        self.console = types.SimpleNamespace(url=f"https://store.example:{store.port + 11}")
+
+        self.browser = self.enterContext(Browser(
+            str(store.root), f"--host-resolver-rules=MAP store.example {store.host}, MAP * ~NOTFOUND",
+            "--ignore-certificate-errors-spki-list=" + key_pin(store.home / "security/server.pem")))
+
+    def test_an_upload_and_its_download(self):
+        browser, content = self.browser, os.urandom(3 << 20)
+        (self.store / "cat.bin").write_bytes(content)
+
+        self.sign_in(*OWNER, "Sign out")
+        cookies = browser.do("goog/cdp/execute", cmd="Network.getCookies", params={})["cookies"]
+        self.assertEqual({cookie["secure"] for cookie in cookies if cookie["httpOnly"]}, {True})
+
+        browser.do("url", url=self.console.url + "/keys?prefix=/photos/")
+        self.type("[type=file]", str(self.store / "cat.bin"))
+        browser.until("the store has the object", lambda: self.store.s3().get("/photos/cat.bin").body == content)
+
+        browser.do("url", url=self.console.url + "/object?key=/photos/cat.bin")
+        self.click("[href^='/download']")
+        saved = browser.downloads / "cat.bin"
+        browser.until("the download is complete", lambda: saved.exists() and saved.read_bytes() == content)
