@@ -184,6 +184,9 @@ struct loop *loop_new(void)
 
     if (loop->wake_fd >= 0 && has_descriptors(loop->wake_fd))
         loop->base = new_base();
+    else if (errno == EMFILE || errno == ENFILE)
+        log_event(LOG_ERROR, "loop",
+                  "event=not_created why=\"too many open files; see 'ulimit -n'\"");
     if (loop->base)
         loop->wake = event_new(loop->base, loop->wake_fd, EV_READ | EV_PERSIST, on_wake, loop);
     if (loop->wake && event_add(loop->wake, NULL) == 0)

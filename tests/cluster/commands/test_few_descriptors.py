@@ -1,0 +1,15 @@
+"""A command that runs out of file descriptors says so."""
+from supervised import ServerTest, objects
+
+
+class FewDescriptors(ServerTest):
+    def test_the_cause_is_named(self):
+        store = self.local_machine()
+        store.start("a")
+        self.fill(store, objects(1))
+
+        for limit, *command in (8, "ls"), (14, "get", "photos/0"), (14, "verify"):
+            with self.subTest(command):
+                store.prefix = ["prlimit", f"--nofile={limit}"]
+                said = store.larder(*command, status=2)
+                self.assertIn("too many open files", said)
