@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +14,13 @@
 #include "common/http/http_tls.h"
 #include "tools/larder/terminal/output.h"
 
+static char noted_store[PATH_MAX];
+
+void rclone_trust_note_store(const char *dir)
+{
+    (void)snprintf(noted_store, sizeof noted_store, "%s", dir);
+}
+
 /* Returns false if `path` is NULL, or if the file cannot be read. */
 static bool add_file(struct buf *bundle, const char *path)
 {
@@ -22,6 +30,17 @@ static bool add_file(struct buf *bundle, const char *path)
 
     buf_addf(bundle, "\n%s", buf_text(&text));
     return true;
+}
+
+/* Adds the CA that `larder server` has created for the store in a directory, if there is one. */
+static void add_store(struct buf *bundle, const char *dir)
+{
+    if (!dir || !*dir)
+        return;
+
+    SCOPED_BUF path = BUF_INIT;
+    buf_addf(&path, "%s/security/ca.pem", dir);
+    (void)add_file(bundle, buf_text(&path));
 }
 
 /* Adds the file that a variable names. Newer versions of rclone also accept a list with commas. */
@@ -59,6 +78,8 @@ bool rclone_trust_extend(const char *other_file)
     SCOPED_BUF bundle = BUF_INIT;
     http_tls_export_cas(&bundle);
     (void)add_file(&bundle, other_file);
+    add_store(&bundle, noted_store);
+    add_store(&bundle, getenv("LARDER_STORE"));
     add_variable(&bundle, name);
     add_variable(&bundle, "AWS_CA_BUNDLE");
     (void)unsetenv("AWS_CA_BUNDLE"); /* With it, rclone 1.60 cannot open any S3 remote. */
