@@ -43,3 +43,24 @@ class OffsiteDrillTest(Drill, BootedTest):
         store.run("systemctl", "start", "larder-server")
         store.run("systemctl", "start", nightly + ".timer")
         poll("the timer catches up", 120, lambda: "photos/late" in store.run("find", self.safe), every=1)
+
+    def test_the_first_copy_survives_a_hangup(self):
+        store, target = self.new_host().start_store(), self.safe / "copy"
+        store.larder("put", "photos/first", "-", data="first")
+        store.run("install", "/dev/stdin", "/usr/local/bin/rclone", data="""#!/bin/sh
+            case " $* " in *" copy "*) touch /run/copying; until [ -e /run/go ]; do sleep 0.1; done; esac
+            exec /usr/bin/rclone "$@" """)
+
+        store.shell(f"""
+            larder offsite setup {target} --local &
+            until [ -e /run/copying ]; do kill -0 $!; sleep 0.1; done
+            kill -HUP $!; wait $! || touch /run/go""")
+        store.larder("put", "photos/late", "-", data="late")
+        poll("the copy continues", 120, lambda: "copy/photos/late" in store.run("find", target), every=1)
+
+        # Setup shows the unit's result, without its log.
+        said = store.larder("offsite", "setup", target, "--nightly")
+        self.assertIn("The copy is complete", said)
+        self.assertNotIn("event=", said)
+        store.larder("put", "photos/" + "y" * 300, "-", data="long")
+        self.assertIn("not copied: /photos/y", store.larder("offsite", "setup", target, exit_status=1))
