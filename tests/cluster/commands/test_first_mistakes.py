@@ -98,7 +98,7 @@ class SeparateMaster(ClusterTest):
 
 class OpenStore(ServerTest):
     def setUp(self):
-        self.store = self.local_machine()
+        self.store = self.local_machine(tls=False)  # This is the README's store.
         self.store.start("data")
         (self.store / "note.txt").write_text("x" * 1536)
 
