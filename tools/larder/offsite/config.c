@@ -12,6 +12,7 @@
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/text.h"
+#include "tools/larder/follow/rclone_trust.h"
 #include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
 
@@ -188,6 +189,7 @@ bool offsite_config_load(struct offsite_config *config)
     buf_adds(&config->name, string_member(json, "name"));
     buf_adds(&config->target, string_member(json, "target"));
     buf_adds(&config->store_dir, string_member(json, "store_dir"));
+    rclone_trust_note_store(buf_text(&config->store_dir));
     load_environment(config, json_member(json, "environment"));
 
     if (config->target.len && !offsite_token_parse(&config->token, token, strlen(token)))
