@@ -3,13 +3,14 @@
 
 #include <string.h>
 
-const struct use_name use_names[USE_COUNT] = {{"list", "list"},
-                                              {"read", "read"},
-                                              {"write", "write"},
-                                              {"delete", "delete"},
-                                              {"read_versions", "read versions"},
-                                              {"destroy_versions", "destroy versions"},
-                                              {"configure", "configure"}};
+const struct use_name use_names[USE_COUNT] = {
+    {"list", "list", "List"},
+    {"read", "read", "Read"},
+    {"write", "write", "Write"},
+    {"delete", "delete", "Delete"},
+    {"read_versions", "read versions", "Read versions"},
+    {"destroy_versions", "destroy versions", "Destroy versions"},
+    {"configure", "configure", "Configure"}};
 
 const char *const extent_names[] = {"no", "possibly", "partly", "yes", NULL};
 

@@ -32,7 +32,7 @@ enum bucket_use {
 };
 
 extern const struct use_name {
-    const char *member, *words; /* For JSON, and for people. */
+    const char *member, *words, *title; /* For JSON, for sentences, and for tables. */
 } use_names[USE_COUNT];
 
 /* The *extent* to which a use is allowed. */
@@ -69,7 +69,8 @@ struct access_report {
     /* These describe an edit. */
     uint64_t users;   /* The number of access keys that gain something. */
     bool drops_limit; /* Rules that named certain buckets give way to a use of ANY_BUCKET. */
-    /* What the access key can do, or what the users gain. Equal gains follow each other. */
+    /* What the access key can do, with ANY_BUCKET last, or what the users gain. Equal gains follow
+     * each other. */
     struct bucket_uses *buckets;
     size_t count;
     struct wire_memory memory;

@@ -15,7 +15,6 @@
 
 #include "common/access/account_groups.h"
 #include "common/access/account_request.h"
-#include "common/base/text.h"
 #include "master/buckets/policy.h"
 #include "master/buckets/settings.h"
 
@@ -228,19 +227,6 @@ static void add_shared_buckets(struct text_set *buckets, const struct reach *rea
     }
 }
 
-/* Appends the bucket's name in the form of struct bucket_uses. */
-static void add_label(struct buf *out, const char *bucket)
-{
-    while (*bucket) {
-        const char *rest = text_after_prefix(bucket, SAMPLE_TEXT);
-        if (rest || *bucket == *SAMPLE_CHARACTER)
-            buf_addc(out, rest ? '*' : '?');
-        else
-            key_encode(out, bucket, 1);
-        bucket = rest ? rest : bucket + 1;
-    }
-}
-
 /* Adds a cohort's users to those with the same gain. Returns false if the gain is empty. */
 static bool record_gain(struct comparison *comparison, const char *bucket,
                         const enum use_extent gains[USE_COUNT], uint64_t users)
@@ -254,7 +240,7 @@ static bool record_gain(struct comparison *comparison, const char *bucket,
     if (!has_any)
         return false;
 
-    add_label(&text, bucket);
+    reach_add_label(&text, bucket);
     struct item *gain = set_add(&comparison->gains, &text);
     if (gain && buf_ok(&text)) {
         gain->uses.bucket = gain->text + USE_COUNT;

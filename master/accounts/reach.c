@@ -89,6 +89,18 @@ void reach_add_sample(struct buf *out, const char *pattern, size_t len)
             buf_addc(out, at[element_length(at) > 1 ? 2 : 0]);
 }
 
+void reach_add_label(struct buf *out, const char *bucket)
+{
+    while (*bucket) {
+        const char *rest = text_after_prefix(bucket, SAMPLE_TEXT);
+        if (rest || *bucket == *SAMPLE_CHARACTER)
+            buf_addc(out, rest ? '*' : '?');
+        else
+            key_encode(out, bucket, 1);
+        bucket = rest ? rest : bucket + 1;
+    }
+}
+
 static void add_key(struct buf *samples, const char *start, const char *pattern, size_t len)
 {
     buf_adds(samples, start);

@@ -43,6 +43,8 @@ enum access_state reach_state(const struct reach *reach, const struct account *a
 void reach_add_patterns(struct buf *patterns, const struct account *account);
 /* Appends a text that matches the first `len` bytes of the pattern. */
 void reach_add_sample(struct buf *out, const char *pattern, size_t len);
+/* Appends a bucket's name, which may be such a text, in the form of struct bucket_uses. */
+void reach_add_label(struct buf *out, const char *bucket);
 
 /* Finds what `account` can do in the bucket, and how much of that `before` cannot do. `before` may
  * be NULL, which can do nothing. */

@@ -15,6 +15,7 @@
 #include "master/accounts/accounts.h"
 #include "master/accounts/edits.h"
 #include "master/accounts/gains.h"
+#include "master/buckets/condition.h"
 #include "master/buckets/settings.h"
 #include "master/context.h"
 #include "master/index/clock.h"
@@ -58,30 +59,61 @@ static void describe_account(const struct inquiry *inquiry, struct access_report
     report->memory.failed |= !buf_ok(&permissions);
 }
 
+static enum status add_row(const struct inquiry *inquiry, struct access_report *report,
+                           const char *bucket)
+{
+    struct bucket_uses *uses = &report->buckets[report->count++];
+    SCOPED_BUF label = BUF_INIT;
+    reach_add_label(&label, bucket);
+    uses->bucket = wire_copy(&report->memory, buf_text(&label));
+
+    struct reach_result result;
+    enum status st = reach_measure(&inquiry->reach, bucket, NULL, inquiry->account, &result);
+    memcpy(uses->extents, result.extents, sizeof uses->extents);
+    return buf_ok(&label) ? st : ST_NO_MEMORY;
+}
+
+/* Adds a row for the buckets that a pattern names, because they may be created later. */
+static enum status add_row_if_missing(const struct inquiry *inquiry, struct access_report *report,
+                                      const char *pattern)
+{
+    SCOPED_BUF bucket = BUF_INIT, label = BUF_INIT;
+    reach_add_sample(&bucket, pattern, strcspn(pattern, "/"));
+    reach_add_label(&label, buf_text(&bucket));
+    if (!buf_ok(&bucket) || !buf_ok(&label))
+        return ST_NO_MEMORY;
+
+    bool is_missing = label.len && strcmp(label.data, ANY_BUCKET) != 0;
+    for (size_t i = 0; is_missing && i < report->count; i++)
+        is_missing = strcmp(report->buckets[i].bucket, label.data) != 0;
+    return is_missing ? add_row(inquiry, report, bucket.data) : ST_OK;
+}
+
 static enum status describe_buckets(const struct inquiry *inquiry, struct access_report *report)
 {
     const struct access_question *question = &inquiry->question;
-    report->buckets =
-        wire_allocate(&report->memory, question->bucket_count + 1, sizeof *report->buckets);
-    if (!report->buckets)
+    SCOPED_BUF patterns = BUF_INIT;
+    reach_add_patterns(&patterns, inquiry->account);
+
+    size_t rows = question->bucket_count + 1;
+    for (const char *at = NULL; (at = strings_next(&patterns, at));)
+        rows++;
+    report->buckets = wire_allocate(&report->memory, rows, sizeof *report->buckets);
+    if (!report->buckets || !buf_ok(&patterns))
         return ST_NO_MEMORY;
 
-    for (; report->count < question->bucket_count; report->count++) {
-        struct bucket_uses *uses = &report->buckets[report->count];
+    enum status st = ST_OK;
+    for (size_t i = 0; !st && i < question->bucket_count; i++) {
         char name[KEY_BUCKET_MAX + 1] = "";
-        uses->bucket = question->buckets[report->count];
-        long len = key_decode(name, KEY_BUCKET_MAX, uses->bucket, strlen(uses->bucket));
+        long len =
+            key_decode(name, KEY_BUCKET_MAX, question->buckets[i], strlen(question->buckets[i]));
         if (len <= 0 || strcspn(name, "/") != (size_t)len)
             return ST_BAD_REQUEST;
-
-        struct reach_result result;
-        const char *bucket = strcmp(uses->bucket, ANY_BUCKET) == 0 ? SAMPLE_TEXT : name;
-        enum status st = reach_measure(&inquiry->reach, bucket, NULL, inquiry->account, &result);
-        if (st)
-            return st;
-        memcpy(uses->extents, result.extents, sizeof uses->extents);
+        st = add_row(inquiry, report, name);
     }
-    return ST_OK;
+    for (const char *at = NULL; !st && (at = strings_next(&patterns, at));)
+        st = add_row_if_missing(inquiry, report, at);
+    return st ? st : add_row(inquiry, report, SAMPLE_TEXT);
 }
 
 static void examine(void *arg)

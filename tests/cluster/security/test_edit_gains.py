@@ -9,7 +9,7 @@ import urllib.parse
 import mc_admin
 from access import Secret, basic
 from console_user import User, text_of
-from harness import fetch
+from harness import build_release, fetch
 from sessions import policy, statement
 from supervised import Endpoint, ServerTest
 
@@ -289,7 +289,25 @@ class Slips(GainsTest):
         self.assertIn("root access key", text_of(page))
         self.assertRegex(self.key("add root --update --expires 80d"), "warning: .*root access key")
 
+    def test_buckets_that_do_not_exist_yet_are_shown(self):
+        self.key("add @ --prefix s3://later/,logs")
+
+        self.assertRegex(self.key("show @"), r"\nlater +yes .*\nlogs\* +yes .*\n\(other buckets\) +no ")
+
     def test_a_public_bucket_is_shown(self):
         self.store.larder("bucket", "photos", "--public", "on")
 
         self.assertRegex(self.key("show anonymous"), "photos +no +yes +no +no")
+
+
+class EarlierMaster(ServerTest):
+    def test_an_edit_works_without_a_report(self):
+        store = self.local_machine(tls=True)
+        store.program = build_release("dd3da6e7") + "/larder"
+        store.start("disk", *Secret().options)
+        store.larder("key", "add", "ann", "--bucket", "photos")
+
+        output = store.larder("key", "add", "ann", "--update", "--policy", "readonly")
+
+        self.assertRegex(output, "(?s)in the store.*could not tell")
+        self.assertIn("upgrade all masters", store.larder("key", "show", "ann", status=1))

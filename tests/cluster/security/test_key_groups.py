@@ -68,6 +68,12 @@ class GroupTest:
                          [statuses] * len(users))
 
     def check_changes(self, masters):
+        first = self.master
+        for master in masters:
+            self.master = master
+            self.assertRegex(self.key("show job"), "docs +yes +partly +partly")
+        self.master = first
+
         users = [user for master in masters for user in self.users(master)]
         for command, *statuses in (("group show staff", 200, 403),
                                    ("group remove staff ann", 403, 403),

@@ -58,4 +58,4 @@ class ManyUsers(ClusterTest):
             self.assertEqual([gain["users"] for gain in report["buckets"]], [USERS] * count)
 
         report = self.post("one access key", "?access", {"name": "u7", "buckets": buckets})
-        self.assertEqual([row["read"] for row in report["buckets"]], ["partly"] + ["no"] * (BUCKETS - 1))
+        self.assertEqual([row["read"] for row in report["buckets"]], ["partly"] + ["no"] * BUCKETS)

@@ -51,8 +51,6 @@ static bool list_buckets(struct client *client, struct access_question *question
         memory->failed |= !buf_ok(&name);
         question->buckets[question->bucket_count++] = wire_copy(memory, buf_text(&name));
     }
-    if (question->buckets)
-        question->buckets[question->bucket_count++] = ANY_BUCKET;
 
     buckets_free(&list);
     return ok;

@@ -19,7 +19,7 @@ static void add_table(struct buf *out, const struct access_report *report)
 {
     html(out, "<section id=access class='card stacked'><table><thead><tr><th>Bucket");
     for (enum bucket_use use = 0; use < USE_COUNT; use++)
-        html(out, "<th class=text>$s", use_names[use].words);
+        html(out, "<th class=text>$t", use_names[use].title);
     html(out, "<tbody>");
 
     for (size_t i = 0; i < report->count; i++) {
@@ -29,7 +29,7 @@ static void add_table(struct buf *out, const struct access_report *report)
 
         html(out, "\n<tr><td><b>$t</b>", access_row_name(uses));
         for (enum bucket_use use = 0; use < USE_COUNT; use++) {
-            html(out, "<td class=text data-label='$s'>", use_names[use].words);
+            html(out, "<td class=text data-label='$t'>", use_names[use].title);
             html(out, uses->extents[use] == EXTENT_NO ? "$t" : "<b>$t</b>",
                  extent_names[uses->extents[use]]);
         }

@@ -1,0 +1,31 @@
+"""In Chromium, the console asks before it drops a bucket limit, and shows what an access key can do."""
+from access import Secret, file_with
+from browser import BrowserCase
+from console import Console
+from console_user import User
+from s3 import endpoint_of, with_endpoint
+
+SECRET, ROOT = Secret().options, ("root", "root-secret")
+
+
+class AccessTest(BrowserCase):
+    OPTIONS = with_endpoint("--credentials", file_with("root root-secret keys\n"), *SECRET,
+                            volume_options=SECRET, volumes=1, subvolumes=1)
+
+    def test_ticking_a_built_in_policy(self):
+        self.console = self.enterContext(Console(self.cluster, "--login"))
+        endpoint_of(self.cluster.master, account=ROOT).put("/payroll")
+        User(self.console, *ROOT).post("/add-access-key", name="app", permissions="read", buckets="photos")
+        self.sign_in(*ROOT, "Sign out")
+
+        self.click("nav [href='/access-keys']")
+        self.click("[aria-label='Edit app']")
+        self.click("[name=policies][value=readonly]")
+        self.click("#edit button")
+        self.browser.shows("in ALL buckets: read")
+        self.click("#confirm button")
+        self.browser.shows("The settings were saved")
+
+        self.click("[aria-label='Show the access of app']")
+        self.browser.shows("works, and never expires")
+        self.assertRegex(self.browser.value("access.innerText"), r"payroll\s+no\s+yes\s+no")
