@@ -4,6 +4,7 @@ import os
 import shlex
 import shutil
 import subprocess
+import time
 import unittest
 
 from block_devices import can_mount, works
@@ -44,8 +45,9 @@ class CopyTest(ServerTest):
     def nights(self):
         return sorted((self.target / "@larder/nights").glob("2*"))
 
-    def pass_days(self, days):
-        for night in self.nights():
+    def pass_days(self, days, count=None):
+        """Makes the oldest `count` nights, or all of them, that much older."""
+        for night in self.nights()[:count]:
             date = datetime.date.fromisoformat(night.name[:10]) - datetime.timedelta(days)
             night.rename(night.with_name(f"{date}{night.name[10:]}"))
 
@@ -83,11 +85,8 @@ class Nights(CopyTest):
             self.night()
         self.assertEqual((self.target / "docs/a").read_bytes(), b"CONTENT OF A")
 
-        self.pass_days(3)
-        for night in self.nights()[1:]:
-            date = datetime.date.fromisoformat(night.name[:10]) + datetime.timedelta(1)
-            night.rename(night.with_name(f"{date}{night.name[10:]}"))
-
+        for count in 1, 2, 3:
+            self.pass_days(1, count)
         self.assertIn("verified 3 objects", self.offsite("restore", "--at", "3d", "--overwrite", "--yes"))
         self.assertEqual(self.contents(), stored)
 
@@ -109,7 +108,11 @@ class Nights(CopyTest):
         self.assertIn("no list yet", self.offsite("check", exit_status=1))
         self.assertIn("keeps no old versions", self.offsite("restore", "--at", "1d", exit_status=1))
 
+        # Without a history, the job overwrites only a file that is older than its object. The link
+        # comes in a later second than the object, and must not make the file seem newer.
+        shutil.rmtree(self.host.home / ".local/state")
         self.put({"a": b"later"})
+        time.sleep(1)
         self.assertIn("1 object copied", self.offsite("setup", self.target, "--nightly", "--keep", "30d"))
         output = self.offsite("restore", "--at", self.nights()[0].name, "--overwrite", "--yes")
         self.assertIn("2 files unchecked", output)
@@ -183,9 +186,10 @@ class List(CopyTest):
 
     def test_a_restore_names_what_was_never_copied(self):
         self.set_up("report")
-        self.put({"report/1": b"1", "a//b": b"2", "new": b"3"})
+        self.put({"report/1": b"1", "a//b": b"2", "../@larder/up": b"4", "new": b"3"})
         self.night(exit_status=1)
         self.assertTrue(self.nights()[-1].name.endswith("-incomplete"))
+        self.assertFalse((self.target / "@larder/up").exists())
         self.delete("report", "report/1", "new")
 
         output = self.offsite("restore", exit_status=1)
@@ -255,7 +259,7 @@ class List(CopyTest):
         self.put({"a": b"later"})
         file = self.target / "docs/a"
         poll("the changes are copied", 180 * SLOW, lambda: works("grep", "later", file))
-        self.assertIn("1 file unchecked", self.offsite("check"))
+        self.assertRegex(self.offsite("check"), "(?s)1 newer file.*1 file unchecked")
         self.assertEqual([(night / "docs/a").read_bytes() for night in self.nights()], [b"first"] * 2)
 
         self.flip_bit("docs/c")
@@ -274,6 +278,8 @@ class List(CopyTest):
 
         succeeded(site.s3.put("/copy/docs/b", b"wrong"))
         self.assertIn("changed in the copy: /docs/b\nFound 2 intact", self.offsite("check", exit_status=1))
+        self.assertIn("1 object copied", self.night())
+        self.assertIn("Found 3 intact", self.offsite("check"))
 
 
 @needs_rclone

@@ -104,6 +104,7 @@ static struct list_entry entry_of(const char *words)
                                    has(words, has(words, "overwritten") ? "read-new" : "read-old"),
                                .in_source = !has(words, "deleted"),
                                .is_stable = !has(words, "deleted") && !has(words, "busy"),
+                               .was_known = has(words, "known"),
                                .seems_equal = has(words, "copied")};
     entry.source.time_ms += has(words, "touched");
     return entry;
@@ -159,6 +160,8 @@ START_TEST(the_next_list_says_what_the_target_holds)
         {"= overwritten changing copied", LIST_HELD, 2, false},
         {"= overwritten changing copied read-other", LIST_UNCHECKED, 1, true},
         {"= overwritten changing busy longer", LIST_UNCHECKED, 0, true},
+        {"= known overwritten changing read-other failed", LIST_CORRUPT, 1, true},
+        {"= known overwritten changing read-other busy", LIST_UNCHECKED, 1, true},
         {"= touched changing read-old failed", LIST_HELD, 1, true},
         {"= touched changing read-old copied", LIST_HELD, 1, false},
         {"= deleted failed", LIST_HELD, 1, false},

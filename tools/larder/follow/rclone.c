@@ -120,6 +120,8 @@ bool rclone_find_prefix(struct rclone_remotes *remotes, struct buf *prefix)
     remotes->drops_metadata =
         !json_bool(json_member(json_member(target, "Features"), "UserMetadata"), false);
     remotes->is_local = json_bool(json_member(json_member(target, "Features"), "IsLocal"), false);
+    remotes->has_buckets =
+        json_bool(json_member(json_member(target, "Features"), "BucketBased"), false);
     if (target && needs_staging(target)) {
         bool is_root = !strcmp(remotes->target + strcspn(remotes->target, ":/"), ":");
         buf_addf(&remotes->staging, "%s%s" RCLONE_STAGING, remotes->target, is_root ? "" : "/");
@@ -796,9 +798,16 @@ static bool copy_by_list(struct rclone_remotes *remotes, enum rclone_existing ex
     if (existing == RCLONE_KEEP)
         return copy_by_time_and_md5(remotes, existing) && !names.len;
 
-    bool has_added = copy_missing(remotes);
-    bool has_replaced = rclone_copy(remotes, &names, existing);
-    return has_added && has_replaced;
+    bool good = copy_missing(remotes);
+    good &= rclone_copy(remotes, &names, existing);
+    if (!good || !remotes->has_buckets)
+        return good;
+
+    /* Also replace what others have changed in a bucket, which takes only a listing to find. */
+    buf_clear(&names);
+    if (!rclone_compare(remotes, true, add_name, &names) || !buf_ok(&names))
+        return false;
+    return rclone_copy(remotes, &names, existing);
 }
 
 bool rclone_copy_all(struct rclone_remotes *remotes, enum rclone_existing existing)

@@ -55,6 +55,7 @@ struct rclone_remotes {
     struct buf staging;
     bool is_settled;     /* That folder is known not to exist. */
     bool drops_metadata; /* rclone knows that the target keeps no user metadata. */
+    bool has_buckets;    /* The target is an object store, which knows any MD5s without reading. */
     bool is_local;       /* The target is a directory of this machine. */
     /* During a comparison, these lines include the names of all encrypted objects in the source. */
     struct buf encrypted;

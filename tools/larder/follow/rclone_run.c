@@ -233,6 +233,9 @@ static bool execute(struct rclone_run *run, const char *const *words)
     }
     if (run->changes && run->changes->staging.len && !run->names)
         child_add(&child, "--exclude=/" RCLONE_STAGING "{,/**}");
+    /* Newer rclones would copy the object "a//b" to the file of the object "a/b". */
+    if (run->changes && !run->names)
+        child_add(&child, "--exclude=**//**");
     if (run->changes && run->changes->drops_metadata)
         child_add(&child, "--header-download=" HEADER_DROPS_METADATA ":true");
     /* rclone applies the user metadata "mode", with which any client could plant a setuid file. */

@@ -76,7 +76,19 @@ static bool judge(struct copy_audit *audit, bool are_present)
 
 bool copy_audit_find_absent(struct copy_audit *audit)
 {
-    return list_check_memory(&audit->list) && judge(audit, false);
+    if (!list_check_memory(&audit->list))
+        return false;
+
+    uint64_t newer = 0;
+    for (size_t i = 0; i < audit->list.count; i++) {
+        const struct list_entry *entry = &audit->list.entries[i];
+        newer += entry->is_present && (entry->is_changing || entry->state == LIST_UNLISTED);
+    }
+    if (newer && offsite_target_is_on_disk(audit->target))
+        progress_print("The list may not cover # newer file~. If the disk was pulled or lost power "
+                       "during a copy, such a file can be incomplete, so choose a night with --at.",
+                       &newer);
+    return judge(audit, false);
 }
 
 bool copy_audit_read(struct copy_audit *audit)

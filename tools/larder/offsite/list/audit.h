@@ -19,7 +19,7 @@ struct copy_audit {
 /* Loads the list, and prints its time if it is valid. The caller then notes TARGET's files in it.
  */
 bool copy_audit_open(struct copy_audit *audit) MUST_CHECK;
-/* Names the listed objects that TARGET lacks. */
+/* Names the listed objects that TARGET lacks, and warns of files that are newer than the list. */
 bool copy_audit_find_absent(struct copy_audit *audit) MUST_CHECK;
 /* Reads the files, sets their verdicts, and names those that are corrupt. */
 bool copy_audit_read(struct copy_audit *audit) MUST_CHECK;

@@ -118,6 +118,11 @@ static void settle_absent(struct list_entry *entry, bool has_succeeded)
 static void settle_unknown(struct list_entry *entry)
 {
     /* If the object has not changed, a replaced file would have been identified. */
+    bool has_neither_md5 =
+        entry->was_read && content_has_md5(&entry->listed) && content_has_md5(&entry->source);
+    if (entry->was_known && entry->is_stable && has_neither_md5)
+        entry->state = LIST_CORRUPT;
+
     bool is_faulty = entry->state == LIST_CORRUPT || entry->state == LIST_CUT_SHORT;
     if (is_faulty && (!entry->is_changing || entry->is_stable))
         return;

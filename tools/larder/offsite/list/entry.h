@@ -50,6 +50,7 @@ struct list_entry {
     /* Only a comparison uses these. */
     bool in_source : 1;     /* The store had the object when the comparison began. */
     bool is_stable : 1;     /* It had the same object at the end. */
+    bool was_known : 1;     /* The list told the file's content when the comparison began. */
     bool is_impossible : 1; /* rclone cannot copy an object with this name. */
     bool seems_equal : 1;   /* rclone has copied the object, or finds no difference. */
 };

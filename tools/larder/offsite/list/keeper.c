@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 
 #include "common/base/loop.h"
+#include "common/base/table.h"
 #include "common/base/text.h"
 #include "tools/larder/api/object_list.h"
 #include "tools/larder/follow/follow_source.h"
@@ -190,6 +191,17 @@ static bool find_corrupt(struct list_keeper *keeper)
 
 /* --- The comparison --- */
 
+/* Returns a hash of all that the list says of a remote, except for its time. */
+static uint64_t fingerprint_of(const struct copy_list *list)
+{
+    uint64_t hash = list->is_complete;
+    for (size_t i = 0; i < list->count; i++) {
+        const struct list_entry *entry = &list->entries[i];
+        hash = hash_bytes(hash + entry->state, (const char *)&entry->listed, sizeof entry->listed);
+    }
+    return hash;
+}
+
 static bool begin(struct list_keeper *keeper, const struct rclone_remotes *remotes,
                   bool is_in_doubt)
 {
@@ -198,6 +210,7 @@ static bool begin(struct list_keeper *keeper, const struct rclone_remotes *remot
         return false;
     if (list->text == LIST_INVALID)
         output_error(OFFSITE_LIST " in TARGET is corrupt, so the copy makes a new list");
+    keeper->fingerprint = fingerprint_of(list);
 
     if (!list_store(keeper, true) || !list_target(keeper))
         return false;
@@ -208,6 +221,7 @@ static bool begin(struct list_keeper *keeper, const struct rclone_remotes *remot
     for (size_t i = 0; i < list->count; i++) {
         struct list_entry *entry = &list->entries[i];
         entry_identify(entry);
+        entry->was_known = entry->is_present && !entry_is_unknown(entry);
 
         /* Adopt an MD5 that was pending. Also adopt the times of a store that may have been
          * restored, or every object would be copied again. */
@@ -274,6 +288,13 @@ bool keeper_end(struct list_keeper *keeper, const struct rclone_remotes *remotes
         return false;
 
     size_t overlooked = settle(keeper, has_succeeded);
+
+    /* Spare a remote the same list after each retry, because it may keep every version. */
+    bool is_unchanged =
+        !keeper->list.has_changes && keeper->fingerprint == fingerprint_of(&keeper->list);
+    if (!has_succeeded && is_unchanged && !offsite_target_is_on_disk(target))
+        return true;
+
     bool is_atomic = !offsite_target_is_on_disk(target) && !remotes->staging.len;
     keeper->is_saved = list_save(&keeper->list, keeper->scrubbed, target, is_atomic);
     if (!keeper->is_saved)
