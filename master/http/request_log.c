@@ -18,8 +18,8 @@ void request_log_count(const struct http_trace *trace, const struct http_head *h
             request_log_is_denial(trace) ? "(not authenticated)" : "(no access key)";
 
     request->figures[TRAFFIC_REQUESTS] = 1;
-    request->figures[TRAFFIC_ERRORS] =
-        trace->status >= 400 && (trace->status != 404 || !request_log_is_read(head));
+    request->figures[TRAFFIC_ERRORS] = trace->status >= 400 && !trace->is_expected &&
+                                       (trace->status != 404 || !request_log_is_read(head));
     request->figures[TRAFFIC_SENT] = trace->sent;
     traffic_count(request, (uint64_t)time(NULL) * 1000);
 }
@@ -53,7 +53,7 @@ void request_log_add_refusal(const struct master *master, const struct http_trac
 
     if (!entry.access_key)
         describe_claim(master->credentials, trace, &entry, claim);
-    if (!trace->is_passed_on)
+    if (!trace->is_passed_on && !trace->is_expected)
         traffic_note_refusal(&entry, loop_wall_ms());
     access_log_add(&entry);
 }

@@ -39,7 +39,8 @@ static inline bool request_log_is_denial(const struct http_trace *trace)
 /* Returns whether the request was denied, is invalid, or is not supported. */
 static inline bool request_log_is_refusal(const struct http_trace *trace)
 {
-    return request_log_is_denial(trace) || trace->status == 400 || trace->status == 501;
+    return request_log_is_denial(trace) || (trace->status == 400 && !trace->is_expected) ||
+           trace->status == 501;
 }
 
 /* Notes that the response comes from the master at `address`, which counts the request. */

@@ -11,6 +11,7 @@
 #include "master/access_log/traffic.h"
 #include "master/context.h"
 #include "master/http/request_log.h"
+#include "master/s3/acls.h"
 #include "master/s3/dispatch.h"
 #include "master/s3/objects/post_object.h"
 #include "master/s3/objects/properties.h"
@@ -120,9 +121,32 @@ static void set_error(struct http_trace *trace, enum s3_error error, const char 
                    message ? message : s3_errors[error].text);
 }
 
+/* Returns whether the error only tells the console or a command that it has nothing to show. They
+ * ask the native port for every setting and lock, whatever the bucket and the access key. */
+static bool is_expected(const struct s3 *s3, enum s3_error error)
+{
+    if (s3->on_s3_port || !s3_reads(s3))
+        return false;
+    if (error == S3_InvalidBucketName)
+        return true;
+    if (!s3->operation)
+        return false;
+
+    void (*start)(struct s3 *) = s3->operation->start;
+    bool reads_lock = start == s3_get_retention || start == s3_get_legal_hold;
+    if (error == S3_InvalidRequest)
+        return reads_lock;
+
+    bool reads_setting =
+        start == s3_get_setting || start == s3_get_bucket_acl || s3_has_parameter(s3, "tagging");
+    return error == S3_AccessDenied && name_sender(s3) && (reads_lock || reads_setting);
+}
+
 void s3_log_as_failed(struct s3 *s3, enum s3_error error, const char *message)
 {
-    set_error(http_request_trace(s3->req), error, message);
+    struct http_trace *trace = http_request_trace(s3->req);
+    set_error(trace, error, message);
+    trace->is_expected = is_expected(s3, error);
 }
 
 static void add_entry(const struct s3 *s3, const struct http_trace *trace,

@@ -30,6 +30,7 @@ struct http_trace {
     const char *error;        /* The response's S3 error code, or NULL. */
     bool is_passed_on;        /* Another master has made the response, or will make it. */
     bool has_bad_credentials; /* The request is refused, although the status is not 401 or 403. */
+    bool is_expected;         /* The sender expects this error, so `larder top` leaves it out. */
     bool by_secret; /* The cluster secret has authorized the request for nobody in particular. */
     bool may_write; /* `user` has the permission to write somewhere. */
     char user[HTTP_USER_SIZE];        /* The authenticated sender, or "". */

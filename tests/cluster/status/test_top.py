@@ -126,6 +126,29 @@ class OneMaster(S3Test):
                       "  Statement KeepOriginals of the bucket's policy denies s3:DeleteObject", shown)
         self.assertIn("No statement of the policies guarding,viewing allows s3:DeleteObject", shown)
 
+    def test_viewing_an_object_is_no_refusal(self):
+        viewer = self.new_key("viewer", "--policy", "readonly")
+        console = self.enterContext(Console(self.c, "--login"))
+        for key in self.b + "/k", "/No_Bucket/k":
+            self.expect(fetch("PUT", self.c.master.url + key, b"v", basic(ROOT)), 201)
+            self.tool("stat", key)
+            for account in ROOT, READER, viewer:
+                self.expect(User(console, *account).get("/object?key=" + key), 200)
+        self.expect(User(console, *READER).get(f"/bucket?prefix={self.b}/"), 200)
+
+        report = complete_top(self.c, *SECRET)
+        self.assertEqual(report["refusals"], [])
+        self.assertEqual({row["errors"] for row in report["buckets"]}, {0})
+        self.assertNotIn("event=refused", self.c.master.log_text())
+
+    def test_a_denied_lookup_stays_in_the_access_log(self):
+        url = f"{self.c.master.url}/admin/buckets{self.b}/k?retention"
+        self.line_of(fetch("GET", url, None, basic(ANN)), status=403, access_key=ANN[0])
+
+        for response in fetch("GET", url), self.client(ANN).get(self.b + "/k", retention=""):
+            self.line_of(response, status=403)
+        self.assertEqual(len(complete_top(self.c, *SECRET)["refusals"]), 2)
+
     def test_invalid_and_unsupported_requests(self):
         key = self.b + "/k"
         for response, status, reason in (
