@@ -16,6 +16,7 @@
 #include "master/s3/minio.h"
 #include "master/s3/objects/versions.h"
 #include "master/s3/operations.h"
+#include "master/s3/refusal.h"
 #include "master/s3/removal.h"
 #include "master/s3/s3.h"
 
@@ -101,7 +102,7 @@ static void add_error(struct s3 *s3, const char *key, const char *version, enum 
     if (*version)
         s3_xml(s3, "VersionId", version);
     s3_xml(s3, "Code", s3_errors[error].code);
-    s3_xml(s3, "Message", why ? why : s3_errors[error].text);
+    s3_xml_message(s3, error, why ? why : s3_errors[error].text);
     buf_adds(&s3->xml, "</Error>");
 }
 

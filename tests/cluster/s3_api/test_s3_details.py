@@ -44,6 +44,23 @@ class DetailTest(LockTest):
                              s3.put("/missing/k", b"v", {"User-Agent": "MinIO (linux; amd64) minio-go/v7"})):
                 self.assertEqual(text(response, "Message"), "The specified bucket does not exist")
 
+    def test_the_usual_message_precedes_the_detail(self):
+        def get_as(account):
+            return endpoint_of(self.cluster.master, account=account).get(self.k)
+
+        earlier = endpoint_of(self.cluster.master, account=ROOT, skew=-60)
+        self.ok(self.s3.put(self.k, b"v"))
+        for response, usual in (
+                (self.s3.put(self.k, b"v", {"If-None-Match": "*"}), "At least one of the pre-conditions you"),
+                (self.s3.get(self.k, {"If-Match": '"0"'}), "At least one of the pre-conditions you"),
+                (self.s3.get(self.k, {"Range": "bytes=5-"}), "The requested range is not satisfiable"),
+                (self.s3.delete(self.b), "The bucket you tried to delete is not empty"),
+                (earlier.get(self.k, expires=1), "Request has expired"),
+                (get_as(None), "Access Denied"),
+                (get_as(("stranger", "secret")), "The AWS Access Key Id you provided does not exist"),
+                (get_as((ROOT[0], "wrong")), "The request signature we calculated does not match")):
+            self.assertRegex(text(response, "Message"), rf"^{usual}.* \(.+\)$")
+
     def test_the_checksum_of_a_part(self):
         for kind in ("COMPOSITE", "FULL_OBJECT"):
             for parts in ([PART, b"end"], [b"only"]):

@@ -120,7 +120,8 @@ class OneMaster(S3Test):
         session = Session.of(self.s3, Policy=policy(statement("s3:PutObject", arn + "*")))
         self.line_of(session.get(self.b + "/d"), action="s3:GetObject", policy="(inline policy)")
         response = self.client(ANN).get(self.b + "/missing")
-        self.line_of(response, action="s3:GetObject", reason=text(response, "Message"))
+        reason = self.line_of(response, action="s3:GetObject")["reason"]
+        self.assertEqual(text(response, "Message"), f"Access Denied ({reason})")
         shown = self.tool("top")
         self.assertIn("/a (3 times)\n  AccessDenied: the bucket's policy denies this request\n"
                       "  Statement KeepOriginals of the bucket's policy denies s3:DeleteObject", shown)
