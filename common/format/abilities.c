@@ -27,6 +27,7 @@ static const struct row {
     {ABILITY_POLICIES_1_5 | ABILITY_GROUPS, ABILITY_POLICIES_1_4, "if-match", "if_match", "1.4.0"},
     {ABILITY_CLIENT_KEYS, 0, "client-keys", NULL, "1.4.0"},
     {ABILITY_KEY_RESERVE, 0, NULL, "key_reserve", "1.5.0"},
+    {ABILITY_CALLER_ARNS, 0, "caller-arns", "caller_arns", "1.6.0"},
 };
 enum { ROWS = sizeof rows / sizeof *rows };
 

@@ -27,9 +27,10 @@ enum ability {
      * is governed by a policy that it cannot parse. */
     ABILITY_POLICIES_1_4 = 1 << 5,
     ABILITY_POLICIES_1_5 = 1 << 6,
-    ABILITY_GROUPS = 1 << 7,      /* It does not lock out the members of groups. */
-    ABILITY_CLIENT_KEYS = 1 << 8, /* It understands objects that a client's key has encrypted. */
-    ABILITY_KEY_RESERVE = 1 << 9, /* It accepts access keys beyond ACCOUNTS_TABLE_MAX. */
+    ABILITY_GROUPS = 1 << 7,       /* It does not lock out the members of groups. */
+    ABILITY_CLIENT_KEYS = 1 << 8,  /* It understands objects that a client's key has encrypted. */
+    ABILITY_KEY_RESERVE = 1 << 9,  /* It accepts access keys beyond ACCOUNTS_TABLE_MAX. */
+    ABILITY_CALLER_ARNS = 1 << 10, /* It can parse a principal that has an account number. */
 };
 
 #define ABILITIES_ALL (~0U)

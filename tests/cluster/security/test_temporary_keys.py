@@ -93,6 +93,23 @@ class OneMaster(SessionTest):
         self.sts_refused(ask(S3(s3.port, (ROOT[0], "wrong"))), 403, "SignatureDoesNotMatch")
         self.expect(anonymous.post("/", body, {**FORM, **basic(":".join(ROOT))}), 403)
 
+    def test_the_callers_identity_is_a_principal(self):
+        master = self.secured().master
+        root, reader = endpoint_of(master, account=ROOT), endpoint_of(master, account=READER)
+        self.ok(root.put("/named"))
+
+        def allow(client):
+            arn = text(ask(client, Action="GetCallerIdentity"), "GetCallerIdentityResult/Arn")
+            rule = statement("s3:PutObject", "arn:aws:s3:::named/*", Principal={"AWS": arn})
+            return root.put("/named", policy(rule).encode(), policy="")
+
+        self.assertIn("temporary access key", text(self.expect(allow(Session.of(reader)), 400), "Message"))
+        self.expect(reader.put("/named/a", b"v"), 403)
+
+        self.expect(allow(reader), 204)
+        self.ok(reader.put("/named/a", b"v"))
+        self.expect(endpoint_of(master, account=ANN).put("/named/a", b"v"), 403)
+
     def test_the_callers_identity(self):
         master, action = self.secured().master, "GetCallerIdentity"
         reader = endpoint_of(master, account=READER)

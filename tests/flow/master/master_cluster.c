@@ -789,10 +789,11 @@ START_TEST(an_ability_needs_every_master)
     remove_key(fake_key_find("/positions/b:1"));
     remove_key(fake_key_find("/positions/c:1"));
     elapse(3000);
-    expected |= ABILITY_POLICIES_1_5 | ABILITY_GROUPS | ABILITY_CLIENT_KEYS;
+    expected |= ABILITY_POLICIES_1_5 | ABILITY_GROUPS | ABILITY_CLIENT_KEYS | ABILITY_CALLER_ARNS;
     ck_assert(cluster_abilities(node) == expected && fake_key_find("/positions/a:1"));
-    ck_assert_str_eq(strchr(value_of("/positions/a:1"), ' '),
-                     " versions leases skips deposits fragments conditions if-match client-keys");
+    ck_assert_str_eq(
+        strchr(value_of("/positions/a:1"), ' '),
+        " versions leases skips deposits fragments conditions if-match client-keys caller-arns");
     ck_assert(node->rank == 1 && cluster_known_master(node, 1, old) &&
               !cluster_known_master(node, 2, old));
 }

@@ -31,6 +31,9 @@
 #define MEMBERS_1_3  ",\"versions\":true,\"fragments\":true"
 #define MEMBERS_1_5  MEMBERS_1_3 ",\"client_keys\":true,\"conditions\":true,\"if_match\":true"
 #define ALLOWED_1_5  "fragments policies-1.4 policies-1.5 groups encryption "
+#define POSITION_1_7 POSITION_1_5 " caller-arns"
+#define MEMBERS_1_7  MEMBERS_1_5 ",\"key_reserve\":true,\"caller_arns\":true"
+#define ALLOWED_1_7  ALLOWED_1_5 "caller-arns "
 
 enum {
     IN_LOG_1_0 = ABILITY_VERSIONS | ABILITY_READ_LEASES,
@@ -52,8 +55,9 @@ static const struct release {
     {"7081097b (1.4.0)", POSITION_1_3 " conditions", REPORT(MEMBERS_1_3 ",\"conditions\":true"),
      IN_LOG_1_3, "fragments policies-1.4 ", false},
     {"4fd1e56f (1.5.0)", POSITION_1_5, REPORT(MEMBERS_1_5), IN_LOG_1_3, ALLOWED_1_5, false},
-    {"this release", POSITION_1_5, REPORT(MEMBERS_1_5 ",\"key_reserve\":true"), IN_LOG_1_3,
+    {"dd3da6e7 (1.6.0)", POSITION_1_5, REPORT(MEMBERS_1_5 ",\"key_reserve\":true"), IN_LOG_1_3,
      ALLOWED_1_5, true},
+    {"this release", POSITION_1_7, REPORT(MEMBERS_1_7), IN_LOG_1_3, ALLOWED_1_7, true},
     {"a later release", POSITION_1_5 " new",
      REPORT(MEMBERS_1_5 ",\"key_reserve\":true,\"new\":true"), IN_LOG_1_3, ALLOWED_1_5, true},
     {"similar names", "7 versions2 no-fragments", REPORT(",\"versions\":false,\"fragments\":1"), 0,
@@ -92,6 +96,8 @@ static const char *open_gates(struct master *master)
         buf_adds(&names, "groups ");
     if (old_servers_allow_client_keys(master, why))
         buf_adds(&names, "encryption ");
+    if (old_servers_allow_policy(master, ABILITY_CALLER_ARNS, why))
+        buf_adds(&names, "caller-arns ");
     return buf_text(&names);
 }
 
@@ -152,7 +158,7 @@ END_TEST
 START_TEST(a_sole_master_uses_everything)
 {
     static struct master master = {.config = &config};
-    ck_assert_str_eq(open_gates(&master), ALLOWED_1_5);
+    ck_assert_str_eq(open_gates(&master), ALLOWED_1_7);
 }
 END_TEST
 
@@ -161,9 +167,9 @@ START_TEST(this_release_sends_the_same_bytes_as_earlier_ones)
     SCOPED_BUF position = BUF_INIT;
     buf_adds(&position, "7");
     abilities_write_words(&position);
-    ck_assert_str_eq(buf_text(&position), POSITION_1_5);
+    ck_assert_str_eq(buf_text(&position), POSITION_1_7);
 
-    expect_report(ABILITIES_ALL, REPORT(MEMBERS_1_5 ",\"key_reserve\":true"));
+    expect_report(ABILITIES_ALL, REPORT(MEMBERS_1_7));
     expect_report(abilities_read_words(POSITION_1_5), REPORT(MEMBERS_1_5));
     expect_report(abilities_read_words(POSITION_1_3), REPORT(MEMBERS_1_3));
     expect_report(ABILITIES_OF_SENDER, REPORT(",\"versions\":true,\"key_reserve\":true"));

@@ -280,6 +280,16 @@ START_TEST(a_policy_needs_the_abilities_of_all_its_keys)
 }
 END_TEST
 
+START_TEST(the_arn_of_a_caller_needs_an_ability)
+{
+    struct policy *policy =
+        parse_as(OF_BUCKET, "{'Effect':'Deny','Action':'*','Resource':'arn:aws:s3:::b/*',"
+                            "'Principal':{'AWS':'arn:aws:iam::000000000000:user/ann'}}");
+    ck_assert(policy && policy_needs(policy) == ABILITY_CALLER_ARNS);
+    policy_free(policy);
+}
+END_TEST
+
 #define ON_PRIVATE "'Action':'*','Resource':'arn:aws:s3:::b/private'"
 #define DENY_ANONYMOUS                                                                             \
     "{'Effect':'Deny','Principal':'*'," ON_PRIVATE                                                 \
@@ -626,6 +636,7 @@ int main(void)
                                   a_version_counts_only_where_it_is_used,
                                   a_policy_can_demand_conditional_writes,
                                   a_policy_needs_the_abilities_of_all_its_keys,
+                                  the_arn_of_a_caller_needs_an_ability,
                                   a_signature_does_not_get_around_a_deny_for_anonymous_clients,
                                   an_unknown_address_denies_and_never_allows,
                                   what_would_be_ignored_is_refused,
