@@ -8,7 +8,7 @@
 struct s3;
 struct version_result;
 
-/* Notes that DeleteObject has found nothing to delete. Call it before responding. */
+/* Notes that the request has found nothing to delete. Call it before responding. */
 void s3_log_as_absent(struct s3 *s3);
 /* Notes the error with which the request is about to fail. */
 void s3_log_as_failed(struct s3 *s3, enum s3_error error, const char *message);

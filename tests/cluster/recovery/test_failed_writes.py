@@ -138,8 +138,8 @@ class FailedWrites(RebuildTest):
             self.soon(request, 503)
         with racing():  # The retries must not wait for the janitor.
             self.start_volumes(c, c.volumes[:1])
-        for request in requests:
-            poll("a volume records the deletion", 30 * SLOW, lambda r=request: r().status == 404)
+        for request, status in zip(requests, (404, 204), strict=True):
+            poll("a volume records the deletion", 30 * SLOW, lambda r=request, s=status: r().status == s)
         self.rebuild(c)
         self.patiently(lambda: self.s3.head(plain), 404)
         self.assertEqual(texts(self.read_back(self.b, uploads=""), "Upload/Key"), [])

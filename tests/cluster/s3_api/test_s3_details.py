@@ -61,6 +61,14 @@ class DetailTest(LockTest):
                 (get_as((ROOT[0], "wrong")), "The request signature we calculated does not match")):
             self.assertRegex(text(response, "Message"), rf"^{usual}.* \(.+\)$")
 
+    def test_aborting_a_completed_upload_keeps_its_object(self):
+        upload = self.upload(self.k)
+        self.ok(self.s3.put(self.k, b"v", uploadId=upload, partNumber=1))
+        self.ok(self.s3.complete(self.k, upload, [b"v"]))
+
+        self.expect(self.s3.delete(self.k, uploadId=upload), 204)
+        self.has(self.k, b"v")
+
     def test_the_checksum_of_a_part(self):
         for kind in ("COMPOSITE", "FULL_OBJECT"):
             for parts in ([PART, b"end"], [b"only"]):

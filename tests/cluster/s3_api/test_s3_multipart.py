@@ -61,7 +61,8 @@ class UploadTest(S3Test):
         late = self.held(key, b"late", uploadId=upload, partNumber=3)
         self.expect(s3.delete(key, uploadId=upload), 204)
         self.wait_no_uploads(self.cluster)
-        for answer in (s3.delete(key, uploadId=upload), s3.get(key, uploadId=upload),
+        self.expect(s3.delete(key, uploadId=upload), 204)
+        for answer in (s3.get(key, uploadId=upload),
                        s3.put(key, b"", uploadId=upload, partNumber=1),
                        s3.complete(key, upload, [b"a"]), late.send(b"e").answer()):
             self.refused(answer, 404, "NoSuchUpload")
