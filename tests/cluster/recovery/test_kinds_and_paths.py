@@ -32,7 +32,7 @@ HEADERS = "content-(type|language|encoding|disposition)|cache-control|expires|-m
 Absent = collections.namedtuple("Absent", "status is_named")
 LEFT_BEHIND, REFUSED = Absent(404, is_named=False), Absent(404, is_named=True)
 
-IN_PLACE = "mv_and_back undo_overwrite"
+IN_PLACE = "mv_and_back rename_and_back undo_overwrite"
 ELSEWHERE = "copy_object upload_part_copy cp larder_import off_site_and_back zip_and_upload"
 COPIES = f"{IN_PLACE} {ELSEWHERE}"
 
@@ -188,6 +188,9 @@ class Full(Journey):
 
     def test_cp_and_mv(self):
         self.travel("cp", "mv_and_back")
+
+    def test_rename_in_the_console(self):
+        self.travel("rename_and_back")
 
     def test_upload_part_copy(self):
         self.travel("upload_part_copy")

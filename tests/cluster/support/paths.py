@@ -15,12 +15,12 @@ import kinds
 from access import file_with
 from client_keys import keyed
 from console import Console
-from console_user import text_of
+from console_user import User, text_of
 from corruption import flip_in_file
 from harness import BIN, SLOW, free_port, from_release, patience, poll, start_together
 from histories import versioning
 from kinds import BUCKETS, UNVERSIONED, succeeded
-from s3 import endpoint_of, text, with_endpoint
+from s3 import endpoint_of, text, texts, with_endpoint
 
 EMPTY_BUCKET = "/empty"
 CODE = "--erasure=2+1"
@@ -389,6 +389,29 @@ def mv_and_back(store):
     for bucket in BUCKETS:
         store.larder("mv", "-r", bucket + "/", bucket + "-mv/", exit_status=1)
         store.larder("mv", "-r", bucket + "-mv/", bucket + "/")
+
+
+def rename_and_back(store):
+    """The console refuses the encrypted objects, and skips them in a folder."""
+    with Console(store.cluster) as console:
+        user = User(console)
+        for sample in store.current_samples():
+            parent, _, name = sample.key.removesuffix("/").rpartition("/")
+            field, slash = ("prefix", "/") if sample.key.endswith("/") else ("key", "")
+
+            response = user.post("/rename", name="away", **{field: sample.key})
+            if sample.client_key:
+                store.test.assertIn("encrypted with a client's key", text_of(response))
+                continue
+
+            store.test.expect(response, 303)
+            store.test.expect(user.post("/rename", name=name, **{field: f"{parent}/away{slash}"}), 303)
+
+    # Remove the history of the temporary names.
+    for bucket in BUCKETS:
+        listing = succeeded(store.s3.get(bucket, versions="", prefix="away"))
+        for name, version in zip(texts(listing, "*/Key"), texts(listing, "*/VersionId"), strict=True):
+            succeeded(store.s3.delete(f"{bucket}/{name}", versionId=version))
 
 
 def zip_and_upload(store):
