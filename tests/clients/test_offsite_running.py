@@ -1,0 +1,327 @@
+"""A copy keeps running through routine administration and an upgrade, and a failure shows at once."""
+import base64
+import contextlib
+import json
+import os
+import re
+import select
+import socket
+import socketserver
+import subprocess
+
+from following import Follower
+from harness import build_release, free_port
+from lossy_relay import Loopback
+from offsite_drill import Host, needs_rclone, new_directory
+from supervised import LARDER, Endpoint, ServerTest, objects
+
+EARLIER = "dd3da6e7"
+ROOT_KEY = ["LARDER_ROOT_USER=owner", "LARDER_ROOT_PASSWORD=for-this-test"]
+NIGHT = r"(?m)^  (\d{4}-\S+Z)$"
+
+
+def tunnel(test, host, port, alter=bytes):
+    """Returns the URL of a TCP tunnel, which passes all data through `alter`."""
+    class Handler(socketserver.BaseRequestHandler):
+        def handle(self):
+            with contextlib.suppress(OSError), socket.create_connection((host, port)) as upstream:
+                peers = {self.request: upstream, upstream: self.request}
+                while True:
+                    ready = select.select(list(peers), [], [])[0][0]
+                    data = ready.recv(1 << 16)
+                    if not data:
+                        return
+                    peers[ready].sendall(alter(data))
+
+    return "http://" + Loopback(test, Handler).address
+
+
+@needs_rclone
+class CopyTest(ServerTest):
+    """`host` is the store's machine. As in the service, only setup and restore are told the store."""
+
+    def start_store(self, *options, tls=True, program=LARDER):
+        self.store = self.local_machine(tls=tls)
+        self.store.program = program
+        self.store.start("a", *options, env=ROOT_KEY if tls else [])
+        self.stored = self.fill(self.store, objects(3))
+        self.host, self.target = Host(self), new_directory(self) / "copy"
+
+    def set_up_copy(self, *options, **how):
+        return self.host.larder("offsite", "setup", self.target, "--store", self.store.home, *options, **how)
+
+    def restore(self, *options):
+        return self.host.larder("offsite", "restore", "--yes", "--store", self.store.home, *options)
+
+    def night(self, **how):
+        return self.host.larder("offsite", "run", "--once", **how)
+
+    def status(self, **how):
+        return self.host.larder("offsite", "status", **how)
+
+    def start_service(self):
+        stamp = self.host.home / "stamp"
+        service = Follower(self, [LARDER, "offsite", "run", "--stamp", stamp], self.host.env, stamp)
+        service.wait_for_stamp(1)
+        return service
+
+    def copied(self):
+        return {f"/photos/{path.name}": path.read_bytes() for path in self.target.glob("photos/*")}
+
+    def change_store(self):
+        """Deletes one object, and adds another."""
+        oldest, new = next(iter(self.stored)), "/photos/" + os.urandom(4).hex()
+        self.store.larder("rm", oldest)
+        self.store.larder("put", new, "-", data=b"new")
+        del self.stored[oldest]
+        self.stored[new] = b"new"
+
+    def assert_night_follows(self):
+        self.change_store()
+        self.night()
+        self.assertEqual(self.copied(), self.stored)
+
+    def saved_key(self):
+        text = json.loads((self.host.home / "offsite.json").read_text())["token"]
+        token = json.loads(base64.b64decode(text.partition(":")[2]))
+        return token["access_key"], token["secret_key"]
+
+    def access_of(self, account):
+        s3, key = Endpoint(self.store.settings["s3"], account), next(iter(self.stored))
+        return [s3.request(method, key).status for method in ("GET", "PUT", "DELETE")]
+
+    def rotate_all(self):
+        return self.host.larder("key", "rotate-all", self.host.home / "keys", "--store", self.store.home)
+
+
+class Credentials(CopyTest):
+    def test_a_rotation_locks_out_only_the_copy_at_another_site(self):
+        self.start_store()
+        self.set_up_copy("--nightly", "--name", "usb")
+        leaked, site = self.saved_key(), Host(self)
+        site.larder("offsite", "setup", site.home / "copy", "--nightly", "--name", "far",
+                    data=self.store.larder("offsite", "token"))
+
+        self.assertRegex(self.rotate_all(), r"copies are locked out.*: far\.")
+        self.assert_night_follows()
+        self.assertEqual(self.saved_key()[0], leaked[0])
+        self.assertEqual(self.access_of(self.saved_key()), [200, 403, 403])
+        self.assertEqual(self.access_of(leaked), [403, 403, 403])
+
+        # The other site's own store must not take the place of the store that it copies.
+        site.start_store()
+        self.assertIn("get a new token", site.larder("offsite", "run", "--once", exit_status=1))
+        self.assertNotIn("offsite-", site.larder("key", "list"))
+
+    def test_an_access_key_that_is_disabled_or_can_write_is_not_renewed(self):
+        self.start_store()
+        self.set_up_copy("--nightly")
+        saved = self.saved_key()
+
+        for change in ["--status", "disabled"], ["--status", "enabled", "--permissions", "read,write"]:
+            self.store.larder("key", "add", saved[0], "--update", *change)
+            self.rotate_all()
+            self.night(exit_status=1)
+            self.assertEqual(self.saved_key(), saved)
+
+    def test_a_continuous_copy_follows_its_store_to_tls_and_access_keys(self):
+        self.start_store(tls=False)  # The store gets TLS below.
+        self.set_up_copy()
+        service = self.start_service()
+
+        self.store.stop()
+        (self.host.home / "password").write_text("for-this-test")
+        self.store.start("a", "--tls", "--root-user", "owner",
+                         "--root-password-file", self.host.home / "password")
+        self.change_store()
+        service.wait("the copy continues", lambda: service.log().count("The copy is complete") == 2)
+        service.wait("the copy has the change", lambda: sorted(os.listdir(self.target / "photos"))
+                     == sorted(map(os.path.basename, self.stored)))
+        service.stop()
+
+        self.assertEqual(self.access_of(self.saved_key()), [200, 403, 403])
+        self.assertTrue(json.loads((self.target / "@larder/copy.json").read_text())["needs_keys"])
+
+
+class Addresses(CopyTest):
+    def test_neither_a_copy_nor_a_restore_needs_the_proxy(self):
+        self.start_store("--s3-url", f"https://localhost:{free_port()}")
+        self.set_up_copy("--nightly")
+
+        self.store.larder("rm", "photos/0")
+        self.restore()
+        self.assert_readable(self.store, self.stored)
+
+    def test_the_proxy_is_used_if_the_direct_address_leads_to_another_store(self):
+        """The stores have no TLS, so that a tunnel can replace the address."""
+        self.start_store(tls=False)
+        self.store.restart("a", "--s3-url", tunnel(self, self.store.host, self.store.port + 10))
+        other = Host(self).start_open_store().server
+        self.fill(other, {key: b"of the other store" for key in self.stored})
+        wrong_url, replaced = tunnel(self, other.host, other.port + 10), []
+
+        def mislead(found):
+            replaced.append(found)
+            return f'"s3_direct":"{wrong_url}"'.encode().ljust(len(found[0]))
+
+        master = tunnel(self, self.store.host, self.store.port,
+                        lambda data: re.sub(rb'"s3_direct":"[^"]*"', mislead, data))
+        self.host.larder("offsite", "setup", self.target, "--nightly", "--master", master)
+        self.assertTrue(replaced)
+        self.assertEqual(self.copied(), self.stored)
+
+
+class Status(CopyTest):
+    def test_a_failed_night_shows_until_the_next_success(self):
+        self.start_store()
+        self.assertNotIn("event=", self.set_up_copy("--nightly", "--name", "usb"))
+
+        self.target.rename(self.target.with_name("away"))
+        self.night(exit_status=1)
+        self.target.with_name("away").rename(self.target)
+        self.assertRegex(self.status(exit_status=1), "(?s)Result: +FAILED.*not mounted")
+        self.assertRegex(self.store.larder("status"), "warning: the offsite copy usb .*last attempt failed")
+        self.assertIn(b'larder_offsite_failing{copy="usb"} 1',
+                      self.store.request("GET", "/admin/metrics").body)
+
+        self.night()
+        self.assertRegex(self.status(), "Result: +complete")
+        self.assertNotIn("attempt failed", self.store.larder("status"))
+
+    def test_a_continuous_copy_shows_what_it_withholds(self):
+        self.start_store()
+        self.set_up_copy()
+        for history in (self.host.home / ".local/state/larder").glob("follow-*"):
+            history.unlink()
+        self.store.larder("rm", "photos/2")
+
+        service = Follower(self, [LARDER, "offsite", "run"], self.host.env, self.host.home / "stamp")
+        service.wait("the store warns", lambda: "attempt failed" in self.store.larder("status"))
+        self.assertRegex(self.status(exit_status=1), "deletions_withheld.*--allow-deletions 1")
+
+        self.fill(self.store, {"/photos/2": self.stored["/photos/2"]})
+        service.wait("the warning ends", lambda: "attempt failed" not in self.store.larder("status"))
+        service.stop()
+
+    def test_only_keep_changes_the_period(self):
+        self.start_store()
+        self.assertIn("less than a day", self.set_up_copy("--keep", "30", exit_status=2))
+        self.assertIn("each night for 90 days", self.set_up_copy("--nightly", "--keep", "90d"))
+        self.assertIn("each night for 90 days", self.set_up_copy("--nightly"))
+
+    def test_a_mistake_in_the_configuration_is_located(self):
+        self.host = Host(self)
+        (self.host.home / "offsite.json").write_text('{"name": "usb",\n"nightly": true,}')
+        self.assertRegex(self.status(exit_status=1), "not valid JSON.*line 2")
+
+    def test_a_name_that_is_not_utf8_is_reported_and_the_rest_is_copied(self):
+        self.start_store()
+        files = new_directory(self)
+        (files / os.fsdecode(b"M\xfcller")).write_text("Latin-1")
+        self.assertIn("/archive/M%FCller is not UTF-8", self.store.larder("sync", files, "archive/"))
+        self.assertIn("M%FCller", self.store.larder("ls", "s3://archive/"))
+
+        self.assertRegex(self.set_up_copy("--nightly", exit_status=1), "/archive/M%FCller.*larder mv")
+        self.assertEqual(self.copied(), self.stored)
+
+
+class Export(CopyTest):
+    def test_the_access_keys_go_to_a_pipe_but_not_to_a_redirection(self):
+        self.start_store()
+        self.store.larder("key", "add", "app")
+        self.host.env["LARDER_STORE"] = str(self.store.home)
+
+        for line in "key export - | cat", "key export >(cat)":
+            export = self.host.run("bash", "-c", f"{LARDER} {line}")
+            self.assertIn("1 already present", self.host.larder("key", "import", "-", data=export))
+        self.assertIn("not a pipe",
+                      self.host.run("bash", "-c", f"{LARDER} key export - >~/keys", exit_status=1))
+
+
+class TwoDisks(CopyTest):
+    def new_disk(self):
+        disk = new_directory(self)
+        if subprocess.run(["mount", "-t", "tmpfs", "usb", disk], capture_output=True).returncode:
+            self.skipTest("needs root and mounts")
+        self.addCleanup(subprocess.run, ["umount", "--lazy", disk], check=True)
+        return disk
+
+    def unplug(self):
+        if self.target.parent.is_mount():
+            subprocess.run(["umount", "--lazy", self.target.parent], check=True)
+
+    def plug(self, disk):
+        self.unplug()
+        subprocess.run(["mount", "--bind", disk, self.target.parent], check=True)
+
+    def reboot(self):
+        """Restarts the store, and makes the saved boot IDs those of an earlier boot."""
+        with open("/proc/sys/kernel/random/boot_id") as file:
+            boot, earlier = file.read().strip(), os.urandom(8).hex()
+        histories = (self.host.home / ".local/state/larder").glob("follow-*")
+        for file in *histories, *(disk / "copy/@larder/seal" for disk in self.disks):
+            file.write_text(file.read_text().replace(boot, earlier))
+
+        self.store.stop()
+        self.store.start("a", env=ROOT_KEY)
+
+    def set_up_disks(self, *options):
+        self.disks = self.new_disk(), self.new_disk()
+        self.start_store()
+        self.addCleanup(self.unplug)
+        for disk in self.disks:
+            self.plug(disk)
+            self.set_up_copy(*options)
+
+    def test_they_take_turns_across_reboots(self):
+        self.set_up_disks("--nightly")
+        for disk in *self.disks, self.disks[0]:
+            self.reboot()
+            self.plug(disk)
+            self.assert_night_follows()
+
+        self.unplug()
+        self.assertIn("not mounted", self.set_up_copy("--nightly", exit_status=1))
+
+    def test_a_continuous_copy_notices_the_exchange(self):
+        self.set_up_disks()
+        self.change_store()
+        service = self.start_service()
+
+        self.plug(self.disks[0])
+        self.change_store()
+        service.wait("the other disk is complete", lambda: service.log().count("The copy is complete") == 2)
+        service.stop()
+        self.assertEqual(self.copied(), self.stored)
+
+
+class Upgrade(CopyTest):
+    def test_a_copy_of_the_earlier_release_continues_and_restores(self):
+        earlier = build_release(EARLIER) + "/larder"
+        self.start_store(program=earlier)
+        (self.host.home / "server.conf").write_text(f"dir = {self.store.home}\n")
+        self.host.run(earlier, "offsite", "setup", self.target, "--nightly")
+        self.store.stop()
+        self.store.program = LARDER
+        self.store.start("a", env=ROOT_KEY)
+
+        with self.subTest("it restores before its first night"):
+            self.store.larder("rm", "photos/0")
+            self.restore()
+            self.assert_readable(self.store, self.stored)
+
+        with self.subTest("it keeps its history, and survives a rotation"):
+            self.rotate_all()
+            self.assert_night_follows()
+
+        with self.subTest("it keeps nights only when asked"):
+            self.set_up_copy("--nightly")
+            self.assertEqual(list(self.target.glob("@larder/nights/*")), [])
+            advice = re.search("run: larder (.*)", self.status())[1]
+            self.host.larder(*advice.replace("TARGET", str(self.target)).split())
+
+            before, night = dict(self.stored), re.findall(NIGHT, self.status())[-1]
+            self.assert_night_follows()
+            self.restore("--at", night)
+            for key, content in before.items():
+                self.assertEqual(self.store.larder("get", key).encode(), content)
