@@ -118,6 +118,7 @@ systemctl()
     local unit
     case "$1 ${2:-}" in
     'show --value') show_property "$4" "$5" && return ;;
+    '--quiet show') echo LoadState=not-found && return ;; # The units of the copy are not simulated.
     'enable --quiet') touch "/etc/$3.enabled" && return ;;
     esac
     for unit in "${@:2}"; do
@@ -135,4 +136,24 @@ systemctl()
         *) return 1 ;;
         esac
     done
+}
+
+# Sets up a nightly copy on a machine of the store. A test calls run_night after each later procedure.
+set_up_copy()
+{
+    echo first | larder put nights/0 >&2
+    larder offsite setup /var/backups/copy --nightly --local >&2
+}
+
+# Checks that a night copies a new object. Unless the argument is --no-deletion, it must also delete one.
+run_night()
+{
+    local last
+    last=$(find /var/backups/copy/nights -type f -printf '%f\n' | sort -n | tail -n 1)
+    echo next | larder put "nights/$((last + 1))" >&2
+    [ "${1:-}" = --no-deletion ] || larder rm "nights/$last" >&2
+
+    larder offsite run --once >&2
+    larder offsite status >&2
+    diff <(larder ls nights/) <(find /var/backups/copy/nights -type f -printf '/nights/%f\n' | sort)
 }

@@ -10,6 +10,7 @@ from transcript import fenced
 CONF = "/etc/larder/server.conf"
 MOVE_INDEX, TAKE_OVER, TWO_LOST = "Move the index away", "Take over", "Continue after losing two machines"
 GROW = "Grow from one machine to three"
+ANNOUNCE_FAR_COPY = "curl -fsS -X PUT 'http://127.0.0.1:3000/admin/offsite?name=far&schedule=nightly'"
 
 
 def await_status(host, phrase="any one machine fails"):
@@ -35,7 +36,8 @@ class DisksPageTest(MachinesTest):
 
     def test_disks_and_machines_come_and_go(self):
         said = self.apart(
-            self.store(f"sed -i 's|,/mnt/disk2.*||' {CONF}") + by_hand.scrub("store1")
+            self.store(f"sed -i 's|,/mnt/disk2.*||' {CONF}") + on("store3", "set_up_copy")
+            + by_hand.scrub("store1")
             + by_hand.add_disk("store2", "/mnt/disk2") + await_status("store2", "store2:3002")
             + by_hand.remove_disk("store2", "/mnt/disk2") + await_status("store1")
             + by_hand.replace_only_disk(self, "store3") + await_status("store1")
@@ -45,7 +47,8 @@ class DisksPageTest(MachinesTest):
             + on("store1", "larder rebalance --dry-run")
             + self.unplug("store5") + await_down("store1", "store5")
             + runbook("store1", "Give up a dead machine", MACHINE="store5")
-            + await_status("store1") + on("store1", COMPARE_FILES + "; larder verify --deep"))
+            + await_status("store1") + on("store3", "run_night")
+            + on("store1", COMPARE_FILES + "; larder verify --deep"))
         self.assertRegex(said, r"\nChecked \d+ keys; 0 selected for moving\.\n")
         self.assertTrue(said.endswith("all is well\n"), said)
 
@@ -55,7 +58,9 @@ class DisksPageTest(MachinesTest):
 
         said = self.apart(
             self.boot(HOSTS) + on("store1", "apt install larder_; " + START)
-            + on("store1", STORE_FILES) + follow("store1", GROW) + follow("store2", "Add a machine")
+            + on("store1", STORE_FILES) + on("store1", "set_up_copy; " + ANNOUNCE_FAR_COPY)
+            + follow("store1", GROW, **{">/dev/null": "2>&1 >/dev/null"}) + on("store1", "run_night")
+            + follow("store2", "Add a machine")
             + follow("store3", "Add a machine") + on("store1", "larder rebalance; larder status")
             + self.mount_disk("store2", "/mnt/disk3") + follow("store2", "Add a disk", MOUNT="/mnt/disk3")
             + follow("store2", "Replace a disk", [2], MOUNT="/mnt/disk1")
@@ -65,9 +70,11 @@ class DisksPageTest(MachinesTest):
             + follow("store1", "Replace a machine", [1],
                      **{"larder ok-to-stop MACHINE": "until larder ok-to-stop store3; do sleep 1; done"})
             + self.unplug("store3") + self.boot(["store3"])
-            + follow("store3", "Add a machine", join="join --yes") + on("store3", COMPARE_FILES))
+            + follow("store3", "Add a machine", join="join --yes") + on("store3", COMPARE_FILES)
+            + on("store1", "run_night"))
         rest = said
-        for text in ("Done: /mnt/disk2/larder is up, as the volume store3:3002.",
+        for text in ("copies are locked out, unless they run on a machine of the store: far.",
+                     "Done: /mnt/disk2/larder is up, as the volume store3:3002.",
                      "\navailability: the store stays available if any one machine fails\n",
                      "Done: /mnt/disk3/larder is up, as the volume store2:3003.",
                      "Done: /mnt/disk1/larder is up, as the volume store2:3001.",
@@ -84,7 +91,8 @@ class DisksPageTest(MachinesTest):
         old = "/mnt/disk2/larder"
         (_, replicas), *_ = fenced(section("tools/manual/larder-failover.7.md", TWO_LOST))
         said = self.apart(
-            self.store() + runbook("store3", MOVE_INDEX) + on("store3", START) + await_status("store3")
+            self.store() + on("store1", "set_up_copy")
+            + runbook("store3", MOVE_INDEX) + on("store3", START) + await_status("store3")
             + on("store3", "larder verify --masters")
             + "".join(on(host, STOP) for host in HOSTS)
             + "".join(on(host, "rm -r /mnt/disk1/larder/index") for host in HOSTS)
@@ -98,6 +106,7 @@ class DisksPageTest(MachinesTest):
             + on("store1", f"{STOP}; echo '{replicas.strip()}' >>{CONF}") + runbook("store1", TAKE_OVER)
             + runbook("store1", TWO_LOST, [2], MACHINES="store2,store3")
             + "".join(runbook("store1", TWO_LOST, [3], MACHINE=host) for host in HOSTS[1:])
-            + runbook("store1", TWO_LOST, [6]) + on("store1", "larder status; " + COMPARE_FILES))
+            + runbook("store1", TWO_LOST, [6]) + on("store1", "larder status; " + COMPARE_FILES)
+            + on("store1", "run_night --no-deletion"))  # A takeover makes the copy withhold deletions.
         self.assertRegex(said, r"(?s)\nall 3 masters have the same index\n.*; all is well\n")
         self.assertRegex(said.rpartition("The index is reconciled")[2], r"(?s)\nready\n.*with 2 replicas")

@@ -99,11 +99,12 @@ class OneMachineTest(MachinesTest):
             + self.follow("Set up the store") + on("store1", ADD_APP) + on("client", USE_APP.format(ca=ca))
             + on("client", "scp store1:/etc/larder/root-password .\n"
                  + sign_in("https://store1:3080", "$(cat root-password)", "--cacert ca.pem"))
+            + on("store1", "set_up_copy")
             + on("store1", CREATE_CA + ISSUE_CERTIFICATE.format(name="first"))
             + on("client", "scp store1:/root/company-ca.pem .") + own_certificate
             + on("client", "curl --cacert company-ca.pem https://store1:9000/admin/ready")
             + on("store1", ISSUE_CERTIFICATE.format(name="renewed")) + install_files
-            + on("client", AWAIT_RENEWAL) + on("store1", "larder get photos/a"))
+            + on("client", AWAIT_RENEWAL) + on("store1", "run_night; larder get photos/a"))
         assert_shown(said, section(ONE_MACHINE, "Set up the store"))
         self.assertIn("with 3 replicas of each object", said)
         self.assertCountEqual(re.findall(r"/mnt/disk(\d)/larder/volume +store1:300\1 +up", said), "123")

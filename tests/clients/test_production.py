@@ -16,6 +16,10 @@ ADD_READER = f"larder key add reader --permissions read | {SECRET_KEY} >$TOP/pas
 READ_THROUGH_PROXY = ('curl -fsS --retry 30 --retry-delay 1 --retry-all-errors --cacert /etc/haproxy/ca.pem '
                       '-u "reader:$(cat $TOP/password)" https://s3.example/photos/hello.txt | '
                       "sed 's/$/ through the proxy/'")
+SHARE_HELLO = ("LARDER_ACCESS_KEY=reader LARDER_SECRET_KEY=$(cat $TOP/password) "
+               "larder share photos/hello.txt >$TOP/link")
+READ_SHARED_LINK = ('curl -fsS --retry 30 --retry-delay 1 --retry-all-errors --cacert /etc/haproxy/ca.pem '
+                    '"$(cat $TOP/link)" >/dev/null')
 READ_METRICS = ('curl -fsS --cacert /etc/prometheus/larder-ca.pem https://store1:3000/admin/metrics '
                 '-u "prometheus:$(cat /etc/prometheus/larder-password)" >/dev/null')
 USE_THE_KEY = """
@@ -93,9 +97,10 @@ class ProductionTest(MachinesTest):
 
     def test_change_the_cluster_secret(self):
         said = self.apart(
-            self.boot(HOSTS) + self.follow([2, 3], HOSTS) + on("store1", ADD_READER)
+            self.boot(HOSTS) + self.follow([2, 3], HOSTS) + on("store1", ADD_READER + "; set_up_copy")
             + "".join(on(host, "systemctl stop larder-server") for host in HOSTS)
-            + self.follow([3], HOSTS) + await_failover("store2") + on("store2", "larder key list"))
+            + self.follow([3], HOSTS) + await_failover("store2") + on("store2", "larder key list")
+            + on("store1", "run_night"))
         self.assertRegex(said, r"\nreader +read")
 
     def test_from_the_package_to_a_new_disk_and_the_access_log(self):
@@ -121,31 +126,33 @@ class ProductionTest(MachinesTest):
             "boot 4 lb\n" + self.boot(HOSTS) + self.follow([2, 3, 4], HOSTS)
             + on("store1", STORE_HELLO) + on("store2", "larder get photos/hello.txt; larder verify --deep")
             + runbook("store2", "Back up the index", page=OFFSITE) + self.monitor("store3")
-            + self.blocks(one_address, [*HOSTS, "lb"])
+            + on("store2", "set_up_copy") + self.blocks(one_address, [*HOSTS, "lb"])
             + await_failover("store1") + self.blocks(section(PRODUCTION, "Connect clients"), HOSTS)
             + on("store1", "larder key add app --bucket photos")
             + self.blocks(section(PRODUCTION, "A reverse proxy"), HOSTS) + on("store1", ASK_NGINX)
             + await_failover("store1") + on("store3", READ_METRICS + "; larder stat photos/hello.txt")
             + on("store1", STORE_FILES)  # These are newer than the backup.
-            + on("store3", ADD_READER)
+            + on("store3", ADD_READER) + on("store1", SHARE_HELLO)
             # A store with failover fetches a lost index from another machine instead.
             + switch_failover("store1", "--no-failover")
             + await_status("store1", "Failover is turned off")
             + restore_index("store1", "store2") + on("store1", COMPARE_FILES)
             + runbook("store1", "Move the index away")
             + runbook("store1", "Rebuild the index from the objects") + on("store1", "larder verify")
+            + on("store2", "run_night --no-deletion")  # A rebuild makes the copy withhold deletions.
             + switch_failover("store1", "--failover") + await_failover("store1")
             + by_hand.replace_disk(self, "store2", "/mnt/disk2")
             + by_hand.replace_disk(self, "store1", "/mnt/disk1")
             + await_failover("store1") + self.unplug("store3") + self.install("store3")
             + by_hand.join("store3", "store1")
             + await_failover("store3") + self.unplug("store1") + self.install("store1")
-            + on("lb", READ_THROUGH_PROXY)
+            + on("lb", READ_THROUGH_PROXY) + on("lb", READ_SHARED_LINK)
             + by_hand.join("store1", "store3")
             + await_failover("store1") + on("store1", "larder key list")
             + access_runbooks("/mnt/disk1/larder/security")
             + runbook("store3", "Remove a machine")
-            + await_status("store1", "Failover needs a third machine") + on("store1", COMPARE_FILES))
+            + await_status("store1", "Failover needs a third machine") + on("store1", COMPARE_FILES)
+            + "ip link delete port$(cat $TOP/lb.pid)\n" + on("store2", "run_night"))
         assert_shown(said, section(PRODUCTION, "Step 4"))
         first_status = said.partition("\nhello\n")[0]
         self.assertIn("with 3 replicas of each object", first_status)

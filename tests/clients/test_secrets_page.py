@@ -101,7 +101,7 @@ class ThreeMachines(SecretsTest):
                 {AWAIT_FAILOVER}; larder bucket objects --create --notify hook
                 mkdir $TOP/objects; for i in {{1..9}}; do seq $i >$TOP/objects/$i; done
                 larder put -r $TOP/objects objects/; await grep -F {WEBHOOK_TOKEN} $TOP/events
-                add_users; describe_users >$TOP/users
+                set_up_copy; add_users; describe_users >$TOP/users
                 copy_secrets old; derive_credentials old; try_credentials old >$TOP/before""")])
 
     def assert_verdicts(self, file, verdict):
@@ -132,7 +132,7 @@ class ThreeMachines(SecretsTest):
             follow(["store3"], INSTALL, 3), on("store1", AWAIT_FAILOVER), on("store1", OLD_SECRETS_FAIL),
             *(on(host, f"try_credentials old >$TOP/after-{host}") for host in HOSTS),
             on("store2", f"""
-                {SAME_USERS}; {VERIFY}
+                run_night; {SAME_USERS}; {VERIFY}
                 copy_secrets new; scp store1:/root/new-keys $TOP/new/credentials
                 derive_credentials new; try_credentials new >$TOP/renewed"""),
             *(on(host, "systemctl stop larder-server; sync -f /mnt/*") for host in HOSTS))
@@ -160,6 +160,7 @@ class ThreeMachines(SecretsTest):
             on("store3", f"""
                 plug both1 /mnt/disk1; plug both2 /mnt/disk2; says {FAILOVER} larder disk replace {dirs}"""),
             on("store5", f"ssh store3 larder token | says Done larder join {dirs}; {SAME_USERS}; {VERIFY}"),
+            on("store2", "run_night"),
             *(on(host, f"cp -r $SECURITY $TOP/{host}; sync -f /mnt/*") for host in hosts),
             on("store2", """
                 mkdir $TOP/images; cp $TOP/*.img $TOP/images
@@ -168,16 +169,17 @@ class ThreeMachines(SecretsTest):
                 sync -f /mnt/*"""))
         self.assert_verdicts("before", "works")
         self.assertEqual(self.found("images/*", "first-store1", "first-store3", *hosts), set())
+        copy_key = re.search(r"offsite-\w+", (self.home / "users").read_text())[0]
         self.assertEqual(self.found("boot2-1.img", "store2"), {
             "any private key", "any token", "cluster secret", "derived for store CA", "ca-key.pem",
             "server.pem", "etcd.pem", "webhook token", "client secret",
-            *(f"secret key of {name}" for name in ("owner", "app", "ann", "job"))})
+            *(f"secret key of {name}" for name in ("owner", "app", "ann", "job", copy_key))})
 
 
 class SmallStores(SecretsTest):
     def first_machine(self):
-        return (self.alone("store1", 2, "listen=0.0.0.0") + on("store1", "fill") + follow(["store1"], TURN_ON)
-                + on("store1", ONLY_THE_CA) + follow(["store1"], BACK_UP)
+        return (self.alone("store1", 2, "listen=0.0.0.0") + on("store1", "fill; set_up_copy")
+                + follow(["store1"], TURN_ON) + on("store1", ONLY_THE_CA) + follow(["store1"], BACK_UP)
                 + on("store1", "says var/lib/larder/secrets/security/token tar -tzf ~/larder-secrets.tgz")
                 + on("store1", "add_users; describe_users >$TOP/users; cp $CA ~"))
 
@@ -185,12 +187,12 @@ class SmallStores(SecretsTest):
         """The backup is older than the users."""
         self.check(
             self.first_machine(), on("store1", REINSTALL),
-            follow(["store1"], FROM_BACKUP), on("store1", READY),
+            follow(["store1"], FROM_BACKUP), on("store1", READY + "; run_night"),
             on("store1", f"{SAME_USERS}; cmp $CA ca.pem; {LOSE_SECRETS}; {REFUSES_TO_START}"),
             new_secret(["store1"]), follow(["store1"], WITHOUT), on("store1", """
                 says 'all is well' larder verify; intact; expect 1 differ cmp $CA ca.pem; add_users
                 says 200 status_of -u app:$(secret_key_of app) https://store1:9000/objects/1
-                says 403 status_of https://store1:9000/objects/1"""))
+                says 403 status_of https://store1:9000/objects/1; run_night"""))
 
     def test_two_machines_that_joined_with_a_token(self):
         """A backup of the index from before the leak brings back no secret key."""
@@ -204,7 +206,7 @@ class SmallStores(SecretsTest):
             follow(["store1"], FROM_MACHINE, OTHER="store2"), on("store1", "cmp $CA ca.pem"),
             on("store2", "mkdir /var/backups/larder; larder backup /var/backups/larder/index"),
             on("store1", KEEP_OLD_SECRETS), new_secret(hosts), rotate_all("store1"),
-            on("store1", "await larder status"),
+            on("store1", "await larder status; run_night --no-deletion"),
             restore_index("store1", "store2"), on("store1", """
                 await request -f -u app:$(secret_key_of app new-keys) https://store1:9000/objects/1"""),
             on("store1", OLD_SECRETS_FAIL), on("store2", f"""
