@@ -118,7 +118,7 @@ def all_rows(b):
             (reads, large.percent_read),
             (Row("night-growth", "time of " + what, "a tenth of the objects", 12, "s", "ratio most"),
              large.seconds, small.seconds),
-            (Row("night-history", f"time of a night after {OLD_NIGHTS} more nights, {small.objects:,} objects",
+            (Row("night-history", f"time after {OLD_NIGHTS} more nights, {small.objects:,} objects",
                  "after one night", 1.2, "s", "ratio most"), small.seconds_with_old_nights, small.seconds),
             (Row("night-memory", "larder's peak memory in " + what, "", 64, "MiB", "most"), large.memory),
             (Row("night-space", "a night's space per million objects", "", None, "MiB", "most"),

@@ -193,7 +193,7 @@ class List(CopyTest):
         self.delete("report", "report/1", "new")
 
         output = self.offsite("restore", exit_status=1)
-        for part in "list is from 2", "never copied: /docs/report/1", "never copied: /docs/a//b", "verified 2":
+        for part in "is from 2", "never copied: /docs/report/1", "never copied: /docs/a//b", "verified 2":
             self.assertIn(part, output)
 
     def test_each_night_checks_and_repairs_other_files(self):

@@ -63,9 +63,7 @@ static const char summary[] =
     "  # At a second site, copy each change of the store on store1.\n"
     "  ssh store1 larder offsite token | larder offsite setup vault:\n"
     "  # Bring back one file as it was three days ago.\n"
-    "  larder offsite restore photos/2030/cat.jpg --at 3d --overwrite\n"
-    "  # Bring back a folder as it was a day ago.\n"
-    "  larder offsite restore photos/2030/ --at 1d --overwrite";
+    "  larder offsite restore photos/2030/cat.jpg --at 3d --overwrite";
 
 /*
  * Returns the action that args[0] names. Prints an error and returns NULL if there is none, or if
