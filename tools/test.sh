@@ -282,7 +282,7 @@ first_tier()
     wanted quick-unit && step needed quick-unit-build tools/internal/make-with-progress.sh "$jobs" unit-build 3>&1
     start unit counted quick-unit nice -n 5 make unit
     CLUSTER_JOBS=${CLUSTER_JOBS:-$((8 * $(nproc)))} suite counted quick-cluster release cluster quick
-    start suite counted quick-faults release faults quick
+    FAULTS_SECURE=1 start suite counted quick-faults release faults quick
     start suite counted quick-clients release clients quick
     start step counted model nice -n 5 make model
     wait
