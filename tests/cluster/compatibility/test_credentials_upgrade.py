@@ -78,3 +78,10 @@ class HandWrittenLines(ServerTest):
         self.store.start("a", env=VARIABLES)
 
         self.assertEqual([self.read(ROOT[0], secret=secret) for secret in (ROOT[1], rotated)], [403, 200])
+
+    def test_a_start_says_that_it_lifts_the_limits_of_the_root_key(self):
+        self.begin(WITH_GUESSES)
+        self.store.larder("key", "add", ROOT[0], "--update", "--expires", "1d")
+        self.store.stop()
+
+        self.assertIn("the root access key had limits", self.store.start("a", env=VARIABLES))

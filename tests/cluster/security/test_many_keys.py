@@ -1,0 +1,62 @@
+"""Imports and edits take time in proportion to the number of access keys, whatever the buckets."""
+import pathlib
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from store_secrets import VARIABLES
+from supervised import ServerTest
+from timing import has_speed_limit, speed_limit
+
+
+def export(count):
+    """Most entries have permissions, because the store has no space for 5,000 users with policies."""
+    document = '{"Statement":{"Effect":"Allow","Action":"s3:GetObject","Resource":"arn:aws:s3:::*"}}'
+    lines = [f"policy#p{n} unused download #+iam document={document}" for n in range(count // 50)]
+    lines += [f"u{n} secret download #+iam policies=p{n // 5}" for n in range(count // 10)]
+    lines += [f"s{n} secret download #+iam parent=u{n}" for n in range(count // 10)]
+    lines += [f"k{n} secret read /b{n // 4}/" for n in range(count * 8 // 10)]
+    return "\n".join(["# Access keys, groups and policies, from 'larder key export'", *lines,
+                      "# end of the export\n"])
+
+
+def cpu_seconds(store):
+    tasks = pathlib.Path(f"/proc/{store.parts()['master']}/task")
+    return sum(int(path.read_text().split()[0]) for path in tasks.glob("*/schedstat")) / 1e9
+
+
+class ManyKeys(ServerTest):
+    def edit(self, store):
+        store.larder("key", "import", store / "export")
+        for command in ("add new --bucket b1", "add k1 --update --bucket b7", "remove k2",
+                        "group add staff --policy p1"):
+            store.larder("key", *command.split())
+
+    def measure(self, count):
+        """Returns the master's CPU time for the edits, and the longest wait of a reader meanwhile."""
+        store = self.local_machine()
+        store.start("a", env=VARIABLES)
+        self.fill(store, {f"/b{n}/a": b"a" for n in range(count // 5)})
+        (store / "export").write_text(export(count))
+
+        before, waits = cpu_seconds(store), [0]
+        with ThreadPoolExecutor() as pool:
+            edits = pool.submit(self.edit, store)
+            while not edits.done():
+                start = time.monotonic()
+                self.expect(store.request("HEAD", "/b0/a?relay"), 200)
+                waits.append(time.monotonic() - start)
+                time.sleep(0.02)
+            edits.result()
+        used = cpu_seconds(store) - before
+
+        self.assertEqual(len(store.admin("accounts")["accounts"]), count + 1)
+        store.stop()
+        return used, max(waits)
+
+    @has_speed_limit
+    def test_four_times_the_access_keys_and_buckets(self):
+        few, _ = self.measure(1250)
+        many, wait = self.measure(5000)
+
+        speed_limit("growth of the master's CPU time", many / few, 8)
+        speed_limit("longest read during the edits, in seconds", wait, 0.5)
