@@ -111,6 +111,7 @@ static int run(const struct config *config, const sigset_t *wanted)
     (void)signal(SIGINT, SIG_DFL);
     (void)pthread_sigmask(SIG_UNBLOCK, wanted, NULL);
 
+    server_announce_stop(server);
     unsigned drain_ms = DRAIN_MS + wake_hours_spin_up_ms(config->wake_hours);
     if (server_stop(server, drain_ms)) {
         server_free(server);

@@ -46,6 +46,7 @@
 #include "volume/masters/lookup.h"
 #include "volume/masters/register.h"
 #include "volume/masters/shard_list.h"
+#include "volume/masters/stop_notice.h"
 #include "volume/masters/store_name.h"
 #include "volume/objects/backfill.h"
 #include "volume/objects/deposits.h"
@@ -437,6 +438,11 @@ enum status server_start(struct server **server, const struct config *config,
 }
 
 /* --- Stopping --- */
+
+void server_announce_stop(struct server *server)
+{
+    stop_notice_give(&server->service);
+}
 
 static void stop_if_idle(void *arg)
 {

@@ -20,6 +20,9 @@ struct server;
 enum status server_start(struct server **server, const struct config *config,
                          const struct disk *disk) MUST_CHECK;
 
+/* Lets the masters send their clients elsewhere, and keeps serving. Blocks for up to a second. */
+void server_announce_stop(struct server *server);
+
 /* Stops accepting connections, waits up to `timeout_ms` for the requests in progress, and stops the
  * event loops. Returns true if everything has finished, and server_free() may then be called.
  * Otherwise, threads may be stuck in disk I/O, and the process should exit without freeing

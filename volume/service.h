@@ -1,6 +1,6 @@
 /*
  * The state that all requests of a volume server share. server.c creates it before the first event
- * loop runs, and it outlives every request. Of the struct's own members, only `counters` and
+ * loop runs, and it outlives every request. Of the struct's own members, only the atomic ones and
  * `fence` change afterwards. Request handlers use this struct instead of including server.h.
  */
 #ifndef LARDER_VOLUME_SERVICE_H
@@ -64,8 +64,9 @@ struct service {
     struct service_counters counters;
     /* The loop_coarse_ms() of the last health check with HEADER_SPIN_UP, or 0. */
     atomic_uint_least64_t spin_up_noted_ms;
-    struct fence fence;  /* refuses changes from former leaders */
-    uint64_t started_ms; /* Unix time in milliseconds */
+    atomic_bool has_given_notice; /* see stop_notice.h */
+    struct fence fence;           /* refuses changes from former leaders */
+    uint64_t started_ms;          /* Unix time in milliseconds */
 };
 
 #endif

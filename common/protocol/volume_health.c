@@ -139,6 +139,7 @@ static bool wire_health(struct wire *wire, struct volume_health *health)
     wire_flag(wire, "secret", &health->has_secret);
     wire_flag(wire, "encrypted", &health->encrypted);
     wire_flag(wire, "minio_auto_encryption", &health->minio_auto_encryption);
+    wire_flag(wire, "stopping", &health->is_stopping);
     if (wire_optional(wire, "batch_base", &health->takes_batches) || !wire->out)
         wire_text(wire, "batch_base", &health->batch_base);
 

@@ -74,6 +74,7 @@ struct volume_health {
     bool has_secret;            /* The server accepts only signed requests. */
     bool encrypted;             /* The server runs with --encrypted-disks. */
     bool minio_auto_encryption; /* It runs with --minio-auto-encryption. */
+    bool is_stopping;           /* It will close its port within a second. */
     bool takes_batches;
     /* With `takes_batches`, this is the part of the request's path that precedes ROUTE_HEALTH. It
      * reveals a proxy that rewrites paths, which would not rewrite the paths inside a batch. */
@@ -123,5 +124,8 @@ void volume_health_free(struct volume_health *health);
 
 /* Returns the disk with this name, or NULL. */
 const struct disk_health *volume_health_disk(const struct volume_health *health, const char *name);
+
+/* A volume server that is about to stop sends this parameter to its masters' ROUTE_HEALTH. */
+#define VOLUME_STOPPING "stopping"
 
 #endif

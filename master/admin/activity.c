@@ -8,6 +8,7 @@
 #include "common/http/server/http_request.h"
 #include "common/protocol/headers.h"
 #include "common/protocol/routes.h"
+#include "common/protocol/volume_health.h"
 #include "master/cluster/member.h"
 #include "master/cluster/self_check.h"
 #include "master/context.h"
@@ -28,7 +29,8 @@ struct activity {
 /* Returns true for a request that does not count as work, such as a health check or the
  * registration that a volume server renews once a minute. If a registration changes anything,
  * tick() sees the change in the index. The probe ?serving is work, because it decides whether a
- * machine may be stopped, and therefore needs recent checks. */
+ * machine may be stopped, and therefore needs recent checks. So does a volume server that is about
+ * to stop. */
 static bool is_routine(const struct http_head *head)
 {
     if (!key_is_admin(head->path, head->path_len))
@@ -40,7 +42,9 @@ static bool is_routine(const struct http_head *head)
         return !key_query_has(head->query, head->query_len, "serving");
     if (http_head_has_path(head, ROUTE_ADD_VOLUME))
         return http_head_header(head, HEADER_IDENTITY) != NULL;
-    return http_head_has_path(head, ROUTE_HEALTH) || http_head_has_path(head, ROUTE_METRICS);
+    if (http_head_has_path(head, ROUTE_HEALTH))
+        return !key_query_has(head->query, head->query_len, VOLUME_STOPPING);
+    return http_head_has_path(head, ROUTE_METRICS);
 }
 
 void activity_note_request(const struct http_head *head)

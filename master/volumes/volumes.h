@@ -85,6 +85,7 @@ enum { VOLUMES_WHY = 3 * VOLUME_NAME_MAX + 256, VOLUME_DIR_SIZE = 1024 };
 struct volume_report {
     const char *address; /* The address that was checked. The caller owns the string. */
     bool responded;
+    bool is_port_closed; /* There is no response because the connection was refused. */
     enum volume_kind kind;
     char id[IDENTITY_SIZE + 1];     /* The volume's identity, or "". */
     char name[VOLUME_NAME_MAX + 1]; /* The name that the volume has stored, or "". */
@@ -117,7 +118,7 @@ struct volume_report {
     char why[VOLUMES_WHY]; /* The problem, for operators, or "". */
     /* See struct volume_health. */
     uint64_t certificate_expires;
-    bool minio_auto_encryption;
+    bool minio_auto_encryption, is_stopping;
 };
 
 /* Creates an empty table, or returns NULL if memory runs out. A volume that has been down for
@@ -373,8 +374,8 @@ struct replica_status {
         len; /* The position of the replica's address in the `text` of volumes_lookup(). */
     enum volume_state state;
     bool unswept; /* The disk was replaced or rolled back, and the sweep has not ended (disks.h). */
-    /* The volume's current health check is taking unusually long. The volume does not count as slow
-     * yet, but readers should prefer another replica. */
+    /* The volume's current health check is taking unusually long, or the volume is about to stop.
+     * Readers should prefer another replica. */
     bool lagging;
     bool is_larder; /* The volume is a larder-volume, not a WebDAV server. */
 };
@@ -410,9 +411,9 @@ uint64_t volumes_stamp(struct volumes *volumes, const struct key *key, size_t wa
                        const char *const *locations, size_t count);
 
 /* Records the result of a health check of volume `i`, unless the volume's address has changed in
- * the meantime. The volume is marked as down if it misses two checks in a row, or the first one
- * after startup. Returns true if the volume's identity was seen for the first time, and should be
- * saved in the index. */
+ * the meantime. The volume is marked as down if it refuses the connection, or misses two checks in
+ * a row, or the first one after startup. Returns true if the volume's identity was seen for the
+ * first time, and should be saved in the index. */
 bool volumes_checked(struct volumes *volumes, size_t i, struct volume_report *report);
 
 /* Calls `fn` for each disk whose last owner is another epoch of this store. `fn` must not block. */

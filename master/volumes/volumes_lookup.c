@@ -18,6 +18,8 @@ enum { LAG_MS = 250 };
 
 static bool is_lagging(const struct volume *volume)
 {
+    if (volume->is_stopping)
+        return true;
     return volume->check_started_ms && loop_now_ms() - volume->check_started_ms >= LAG_MS;
 }
 

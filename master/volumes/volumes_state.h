@@ -57,7 +57,7 @@ struct volume {
     struct wake_hours wake_hours; /* From the last report, in UTC. */
     /* See struct volume_health. */
     uint64_t certificate_expires;
-    bool minio_auto_encryption;
+    bool minio_auto_encryption, is_stopping;
     unsigned missed_checks;   /* The number of consecutive checks without a response. */
     unsigned claims;          /* The number of disks that are about to be claimed. */
     uint64_t claims_since_ms; /* When `claims` last changed (loop_now_ms()). */

@@ -168,6 +168,8 @@ const struct subvolume_report *volumes_disk_report(const struct volume *volume,
 enum volume_state volumes_state_of(const struct volume *volume, const char *subvolume)
 {
     enum volume_state state = volume->facts.removed ? VOLUME_FOREIGN : volume->state;
+    if (volume->is_stopping && state == VOLUME_UP)
+        state = VOLUME_SLOW;
     if (volume->facts.draining && state < VOLUME_DRAINING)
         state = VOLUME_DRAINING;
     /* `waits` applies to all of the volume's disks, even those that do not exist yet. */
@@ -662,7 +664,7 @@ void volumes_check_completed(struct volumes *volumes, size_t i, uint64_t started
 
 /* Records a health check that got no response. `why` is empty unless TLS or the cluster secret is
  * the cause. Such a cause is shown to operators only for as long as it persists. */
-static void check_failed(struct volume *volume, const char *why)
+static void check_failed(struct volume *volume, const char *why, bool is_port_closed)
 {
     if (*why && strcmp(why, volume->why) != 0)
         log_event(LOG_WARN, "volumes", "volume=%s error=\"%s\"", volume->name, why);
@@ -675,6 +677,8 @@ static void check_failed(struct volume *volume, const char *why)
 
     if (volume->missed_checks >= 2 || !volume->checked)
         volumes_set_state(volume, VOLUME_DOWN, "health checks get no response");
+    else if (is_port_closed)
+        volumes_set_state(volume, VOLUME_DOWN, "its port is closed");
     else if (volume->state == VOLUME_UP)
         volumes_set_state(volume, VOLUME_SLOW, "a health check got no response");
 }
@@ -722,6 +726,7 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
 
     volume->certificate_expires = report->certificate_expires;
     volume->minio_auto_encryption = report->minio_auto_encryption;
+    volume->is_stopping = report->is_stopping;
 
     volume->waits = report->waits;
     if (report->claims != volume->claims)
@@ -807,7 +812,7 @@ bool volumes_checked(struct volumes *volumes, size_t i, struct volume_report *re
         if (report->responded)
             first = check_succeeded(volumes, volume, report);
         else
-            check_failed(volume, report->why);
+            check_failed(volume, report->why, report->is_port_closed);
         volume->checked = true;
         volumes_update_digest(volumes, volume);
     }

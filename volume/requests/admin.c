@@ -359,6 +359,7 @@ void admin_health_start(struct service *service, struct http_request *req)
                                    .has_secret = secret_is_set(),
                                    .encrypted = service->config->encrypted_disks,
                                    .minio_auto_encryption = service->config->minio_auto_encryption,
+                                   .is_stopping = atomic_load(&service->has_given_notice),
                                    .takes_batches = true,
                                    .batch_base = buf_text(&base),
                                    .features = FEATURES,

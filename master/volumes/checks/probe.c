@@ -140,6 +140,7 @@ void probe_parse(struct volume_report *report, const char *text, size_t len)
     report->has_secret = health.has_secret;
     report->encrypted = health.encrypted;
     report->minio_auto_encryption = health.minio_auto_encryption;
+    report->is_stopping = health.is_stopping;
     report->certificate_expires = health.certificate_expires;
 
     if (strlen(health.id) == IDENTITY_SIZE)
@@ -189,6 +190,7 @@ void probe_read(struct volume_report *report, struct http_call *call, enum statu
         return;
     }
 
+    report->is_port_closed = st && http_call_fault(call) == HTTP_FAULT_PORT_CLOSED;
     if (st == ST_UNAVAILABLE && http_fault_is_rejection(http_call_fault(call)))
         (void)snprintf(report->why, sizeof report->why, "%s", http_call_why(call));
     /* A 5xx response reveals neither the server's kind nor its identity. */

@@ -1,0 +1,83 @@
+"""No request fails while volume servers are restarted in turn, and a whole store stops at once."""
+import itertools
+import subprocess
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from harness import ClusterTest
+from timing import has_speed_limit, no_stalls, racing, speed_limit
+
+# A stopping volume waits only this long for a redirected client. A slower machine may thus lose a request.
+PROMPT_SECONDS = 0.3
+
+
+@no_stalls
+class PlannedStops(ClusterTest):
+    def setUp(self):
+        self.is_done, self.failures, self.waits = threading.Event(), [], []
+
+    def curl(self, urls, *options, output=""):
+        done = subprocess.run(["curl", "-q", "-sL", "--noproxy", "*", "-m", "60", *options, urls, "-w",
+                               "%{stderr}%{exitcode} %{http_code} %{time_total}\n"],
+                              capture_output=True, text=True, check=False)
+        for code, status, seconds in map(str.split, done.stderr.splitlines()):
+            self.waits.append(float(seconds))
+            if code != "0" or status not in ("200", "201"):
+                self.failures.append((urls, options, code, status))
+        if done.stdout != output:
+            self.failures.append((urls, done.stdout))
+
+    def use(self, prefix):
+        for number in itertools.takewhile(lambda _: not self.is_done.wait(0.02), itertools.count()):
+            self.curl(f"{prefix}/{number}/[1-10]", "-X", "PUT", "-d", str(number))
+            for older in number, number // 2:
+                self.curl(f"{prefix}/{older}/[1-10]", output=str(older) * 10)
+
+    def restart_in_turn(self, c):
+        with ThreadPoolExecutor() as pool, racing():
+            clients = [pool.submit(self.use, f"{c.url}/{name}") for name in "ab"]
+            try:
+                for volume in c.volumes:
+                    start = time.monotonic()
+                    volume.stop()
+                    speed_limit("stop of a volume, in seconds", time.monotonic() - start, 1.1)
+                    time.sleep(0.3)
+                    volume.start()
+            finally:
+                self.is_done.set()
+        for client in clients:
+            client.result()
+
+        speed_limit(f"failures in {len(self.waits)} requests", len(self.failures), 1)
+        if max(self.waits) < PROMPT_SECONDS:
+            self.assertEqual(self.failures, [])
+
+    @has_speed_limit
+    def test_three_replicas(self):
+        self.restart_in_turn(self.new_cluster(volumes=3))
+
+    @has_speed_limit
+    def test_two_replicas(self):
+        self.restart_in_turn(self.new_cluster(volumes=3, replicas=2))
+
+    @has_speed_limit
+    def test_the_volumes_do_not_wait_for_a_master_that_stops_too(self):
+        c = self.new_cluster(volumes=3)
+
+        start = time.monotonic()
+        for server in *c.volumes, c.master:
+            server.ask_to_end()
+        for volume in c.volumes:
+            volume.stop()
+
+        speed_limit("stop of all volumes, in seconds", time.monotonic() - start, 0.3)
+        self.assertEqual(c.check(), [])
+
+    def test_a_closed_port_means_down(self):
+        c = self.new_cluster(volumes=3)
+
+        c.volumes[0].kill()
+        c.catch_up()
+
+        self.assertIn(f"volume={c.volumes[0].address} from=up to=down", c.master.log_text())
