@@ -16,6 +16,8 @@
 #include "common/access/oidc_extra.h"
 #include "common/access/secret.h"
 #include "common/base/buf.h"
+#include "common/base/cores.h"
+#include "common/base/options_groups.h"
 #include "common/base/text.h"
 #include "common/format/erasure/code_option.h"
 #include "common/format/network/address.h"
@@ -55,7 +57,7 @@ static const struct option_spec specs[] = {
     {"max-watchers", 0, OPTION_UNSIGNED, &parsed.max_watchers, 0, 100000, NULL, "N",
      "maximum concurrent watches; more get 503 (default: 256)"},
     {"threads", 0, OPTION_UNSIGNED, &parsed.threads, 1, 256, NULL, "N",
-     "number of event loops (default: one per core)"},
+     "number of event loops (default: one per core, at most 64)"},
     {"pool-threads", 0, OPTION_UNSIGNED, &parsed.pool_threads, 1, 1024, NULL, "N",
      "threads for listings and scans of the index (default: 8)"},
     {"db", 'd', OPTION_TEXT, &parsed.db, 0, 0, NULL, "DIR",
@@ -204,6 +206,23 @@ static const struct option_program program = {
                "  larder-master --config /etc/larder/master.conf",
     .options = specs,
     .count = sizeof specs / sizeof specs[0],
+};
+
+static const struct option_group help_groups[] = {
+    {"Options", "db volumes replicas subvolumes port listen s3 credentials secret overwrite "
+                "protect log-level"},
+    {"Network and TLS", "advertise tls- relay fallback cors trusted-proxy socket-dir"},
+    {"Redundancy and repair", "min-replicas erasure md5sum voltimeout down-after repair-share "
+                              "audit-days wake-hours orphan-after grace"},
+    {"S3 and events", "s3- client-keys abandon-after webhooks webhook-"},
+    {"Access log", "access-log access-log-"},
+    {"Single sign-on", "oidc-"},
+    {"Several masters", "cluster cluster- session-ttl log-retain stale-reads join"},
+    {"Limits and tuning",
+     "max- upload-pause download-pause threads pool-threads cache reserve watch-log"},
+    {"Set by 'larder server'", "credentials-role unready-file founding"},
+    {"For tests and benchmarks", "sync erasure- lifecycle-day"},
+    {0},
 };
 
 static const struct config defaults = {
@@ -506,11 +525,11 @@ static bool finish_config(struct config *config)
 
 enum options_result config_read(struct config *config, int argc, char **argv, int *rest)
 {
-    long cores = sysconf(_SC_NPROCESSORS_ONLN);
     parsed = defaults;
     overwrite = OPTION_UNSET;
-    parsed.threads = cores > 0 ? (unsigned)cores : 1;
+    parsed.threads = cores_default_loops();
 
+    options_set_groups(help_groups);
     enum options_result result = options_parse(&program, argc, argv, rest);
     if (result == OPTIONS_OK && !finish_config(&parsed))
         result = OPTIONS_BAD;

@@ -14,10 +14,12 @@
 #include <unistd.h>
 
 #include "common/access/secret.h"
+#include "common/base/cores.h"
 #include "common/base/log.h"
+#include "common/base/options_groups.h"
 #include "common/format/network/address.h"
 
-/* MAX_THREADS limits both the default on very large machines and a mistyped --threads. */
+/* MAX_THREADS limits a mistyped --threads. */
 enum { MAX_THREADS = 64 };
 
 static const char name[] = "larder-volume";
@@ -100,6 +102,16 @@ static const struct option_program program = {
     .count = sizeof specs / sizeof specs[0],
 };
 
+static const struct option_group help_groups[] = {
+    {"Options", "dir master port listen base secret zone weight log-level"},
+    {"Network and TLS", "tls- socket-dir"},
+    {"Disks", "reserve scrub-days wake-hours encrypted-disks"},
+    {"Limits and tuning", "max- upload-pause download-pause threads pool-threads"},
+    {"Set by 'larder server'", "minio-auto-encryption"},
+    {"For tests and benchmarks", "sync"},
+    {0},
+};
+
 /*
  * Fills in the defaults, and returns false if memory runs out.
  *
@@ -108,18 +120,12 @@ static const struct option_program program = {
  */
 static bool set_defaults(struct config *c)
 {
-    long cores = sysconf(_SC_NPROCESSORS_ONLN);
-    if (cores < 1)
-        cores = 1;
-    else if (cores > MAX_THREADS)
-        cores = MAX_THREADS;
-
     *c = (struct config){
         .port = 3001,
         .listen = strdup("127.0.0.1"),
         .base_path = "",
         .sync = CONFIG_SYNC_FULL,
-        .threads = (unsigned)cores,
+        .threads = cores_default_loops(),
         .pool_threads = 32,
         .log_level = LOG_INFO,
         .max_connections = 4096,
@@ -246,6 +252,7 @@ enum options_result config_parse(struct config *config, int argc, char **argv)
         return OPTIONS_BAD;
     }
 
+    options_set_groups(help_groups);
     enum options_result result = options_parse(&program, argc, argv, &rest);
     *config = parsed;
 

@@ -24,6 +24,7 @@
 #include "common/base/buf.h"
 #include "common/base/durable.h"
 #include "common/base/file_advice.h"
+#include "common/base/options_groups.h"
 #include "common/base/options_trace.h"
 #include "common/base/quantity.h"
 #include "common/base/text.h"
@@ -637,12 +638,43 @@ static void print_option(const struct option_spec *option)
     } while (*text);
 }
 
+static const struct option_group *help_groups;
+
+void options_set_groups(const struct option_group *groups)
+{
+    help_groups = groups;
+}
+
+/* Prints the group's options, except those that `is_printed` marks, and marks them. */
+static void print_group(const struct option_program *program, const struct option_group *group,
+                        bool is_printed[OPTIONS_MAX])
+{
+    (void)printf("\n%s:\n", group->heading);
+    for (const char *word = group->names; *word;) {
+        size_t len = strcspn(word, " ");
+        for (size_t i = 0; i < count_listed(program); i++) {
+            const char *name = program->options[i].name;
+            bool matches = strncmp(name, word, len) == 0 && (!name[len] || word[len - 1] == '-');
+            if (matches && !is_printed[i])
+                print_option(&program->options[i]);
+            is_printed[i] |= matches;
+        }
+        word += len + strspn(word + len, " ");
+    }
+}
+
 static void print_help(const struct option_program *program)
 {
-    (void)printf("Usage: %s%s%s\n%s\n\nOptions:\n", program->name, *program->synopsis ? " " : "",
+    bool is_printed[OPTIONS_MAX] = {false};
+    (void)printf("Usage: %s%s%s\n%s\n", program->name, *program->synopsis ? " " : "",
                  program->synopsis, program->summary);
+    for (const struct option_group *group = help_groups; group && group->heading; group++)
+        print_group(program, group, is_printed);
+
+    (void)printf("\n%s:\n", help_groups ? "Other options" : "Options");
     for (size_t i = 0; i < count_listed(program); i++)
-        print_option(&program->options[i]);
+        if (!is_printed[i])
+            print_option(&program->options[i]);
     (void)printf("      --config FILE            read 'name = value' lines; the command line "
                  "overrides them\n"
                  "      --help                   print this help\n"

@@ -668,11 +668,13 @@ static void join_settle(struct join *join)
         join_finish(join, ST_OK, "the volume is added, but not used: %s", why);
     else if (http_request_has(join->req, "replace"))
         join_finish(join, ST_OK, "the replacement volume is accepted%s", caveat);
+    else if (join->responds)
+        join_finish(join, ST_OK, "the volume is added%s", caveat);
     else
-        join_finish(join, ST_OK, "the volume is added%s",
-                    join->responds ? caveat
-                                   : ", but does not respond yet. If the address is wrong, run "
-                                     "'larder remove-volume --lost HOST:PORT'");
+        join_finish(join, ST_OK,
+                    "the volume is added, but does not respond yet. If the address is wrong, run "
+                    "'larder remove-volume --lost %s'",
+                    name);
 }
 
 /* Sends the response and frees `join`. If `format` is NULL, the default text for `st` is sent. */

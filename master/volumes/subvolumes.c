@@ -20,8 +20,8 @@
 #include "master/volumes/volumes_state.h"
 
 /* The given number is accepted once SAMPLE_KEYS keys agree with it. DEFAULT_SUBVOLUMES is the
- * default of larder and minikeyvalue, and so the best guess if several numbers remain possible. */
-enum { SAMPLE_KEYS = 256, DEFAULT_SUBVOLUMES = 10 };
+ * default of larder and minikeyvalue. A message lists at most NUMBERS_SHOWN possible numbers. */
+enum { SAMPLE_KEYS = 256, DEFAULT_SUBVOLUMES = 10, NUMBERS_SHOWN = 12 };
 
 /* The values of --subvolumes that agree with all locations so far, and how many they are. */
 struct numbers {
@@ -67,15 +67,27 @@ static enum status check_record(struct numbers *numbers, const struct volumes *v
     return st;
 }
 
-/* Returns the default if that is still possible, and otherwise the highest possible number. There
- * must be one. */
-static unsigned likeliest(const struct numbers *numbers)
+/* Logs the number with which the store was made, or the candidates if it has too few objects. */
+static void log_mismatch(const struct numbers *numbers, unsigned given)
 {
-    unsigned number = DEFAULT_SUBVOLUMES;
-    if (!numbers->possible[number])
-        for (number = PLACEMENT_SUBVOLUMES_MAX; !numbers->possible[number];)
-            number--;
-    return number;
+    SCOPED_BUF list = BUF_INIT;
+    unsigned shown = 0;
+    for (unsigned n = 1; n <= PLACEMENT_SUBVOLUMES_MAX && shown < NUMBERS_SHOWN; n++)
+        if (numbers->possible[n])
+            buf_addf(&list, "%s%u", shown++ ? ", " : "", n);
+
+    if (numbers->left == 1)
+        log_event(LOG_ERROR, "master",
+                  "event=other-subvolumes given=%u made-with=%s advice=\"this store was made with "
+                  "--subvolumes %s: use that value, which cannot be changed\"",
+                  given, buf_text(&list), buf_text(&list));
+    else
+        log_event(LOG_ERROR, "master",
+                  "event=other-subvolumes given=%u advice=\"this store was made with another "
+                  "--subvolumes, and its few objects fit these values: %s%s. Use the value of its "
+                  "first start%s\"",
+                  given, buf_text(&list), numbers->left > shown ? " and more" : "",
+                  numbers->possible[DEFAULT_SUBVOLUMES] ? "; the default is --subvolumes 10" : "");
 }
 
 enum status subvolumes_check(struct index *index, struct volumes *volumes, unsigned subvolumes)
@@ -98,9 +110,6 @@ enum status subvolumes_check(struct index *index, struct volumes *volumes, unsig
     if (!numbers.left || numbers.possible[subvolumes])
         return ST_OK;
 
-    log_event(LOG_ERROR, "master",
-              "event=other-subvolumes given=%u made-with=%u advice=\"this store was made with "
-              "--subvolumes %u: use that value, which cannot be changed\"",
-              subvolumes, likeliest(&numbers), likeliest(&numbers));
+    log_mismatch(&numbers, subvolumes);
     return ST_BAD_REQUEST;
 }

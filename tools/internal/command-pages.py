@@ -7,7 +7,7 @@ import subprocess
 import sys
 from collections import Counter
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import groupby
 from pathlib import Path
 
@@ -36,6 +36,7 @@ MARKED = re.compile(
 class Options:
     rows: list[tuple[str, str]]  # Each has an option and its meaning.
     notes: list[str]  # The lines that follow the options.
+    headings: dict[str, str] = field(default_factory=dict)  # The heading of each option, or "".
 
 
 def run_help(bin_dir: Path, program: str, *arguments: str) -> list[str]:
@@ -94,17 +95,21 @@ def usage(lines: list[str]) -> Iterator[str]:
 
 def parse_options(help_lines: list[str]) -> Options:
     lines = help_lines[help_lines.index("Options:") + 1 :]
-    end = lines.index("") if "" in lines else len(lines)
+    end = max(n for n, line in enumerate(lines) if line.startswith(" ")) + 1
     rows: list[tuple[str, str]] = []
-    for line in lines[:end]:
+    heading, headings = "", {}
+    for line in filter(None, lines[:end]):
         # A description starts in a fixed column, on the next line if the option is too long.
         if line.startswith(" " * 8):
             rows[-1] = rows[-1][0], f"{rows[-1][1]} {line.strip()}".strip()
         elif match := OPTION.fullmatch(line):
             rows.append((match[1], match[2] or ""))
+            headings[match[1]] = heading
+        elif line.endswith(":"):
+            heading = line.removesuffix(":")
         else:
             raise ValueError(f"this line of a help text is not an option: {line}")
-    return Options(rows, list(filter(None, lines[end:])))
+    return Options(rows, list(filter(None, lines[end:])), headings)
 
 
 def find_common(commands: list[Options]) -> Options:
@@ -127,8 +132,11 @@ def option_table(rows: list[tuple[str, str]]) -> str:
 def options(own: Options, common: Options) -> Iterator[str]:
     """Explains a command's own options, and only names those that the index page explains."""
     yield "## Options"
-    if rows := [row for row in own.rows if row not in common.rows]:
-        yield option_table(rows)
+    rows = [row for row in own.rows if row not in common.rows]
+    for heading, group in groupby(rows, lambda row: own.headings[row[0]]):
+        if heading:
+            yield "### " + heading.replace("'", "")
+        yield option_table(list(group))
     yield from prose([note for note in own.notes if note not in common.notes])
     if names := [f"`{long_name(row)}`" for row in own.rows if row in common.rows]:
         yield f"The command has these [common options](README.md#common-options): {', '.join(names)}."

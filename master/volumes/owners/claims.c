@@ -26,6 +26,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/index.h"
+#include "master/index/index_cursor.h"
 #include "master/index/trust.h"
 #include "master/volumes/owners/ownership.h"
 #include "master/volumes/owners/plain_owner.h"
@@ -280,6 +281,14 @@ static void reset_disks(struct claims *claims, const struct volume_report *repor
     claims->count = report->subvolume_count;
 }
 
+static bool has_no_keys(struct index *index)
+{
+    struct index_cursor cursor;
+    index_cursor_begin(&cursor, index, "/", 1, NULL);
+    bool has_key = index_cursor_next(&cursor);
+    return !index_cursor_end(&cursor) && !has_key;
+}
+
 /* Fills in the members of `disk_case` that describe the disk's current owner. */
 static void describe_owner(struct ownership_case *disk_case, struct master *master,
                            const struct disk_owner *found)
@@ -295,7 +304,7 @@ static void describe_owner(struct ownership_case *disk_case, struct master *mast
         owned && strcmp(owner->epoch.id, disk_case->epoch.id) != 0 &&
         index_epoch_last(master->index, owner->epoch.id, &disk_case->last) == ST_OK;
     disk_case->blank =
-        owned && strcmp(owner->store, disk_case->store) != 0 && index_is_blank(master->index);
+        owned && strcmp(owner->store, disk_case->store) != 0 && has_no_keys(master->index);
 }
 
 /* Returns the state of a disk that this master does not own. It is foreign if it belongs to another

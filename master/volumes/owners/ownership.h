@@ -34,7 +34,7 @@ struct ownership_case {
     bool knows_epoch; /* The owner's epoch is one of this index's earlier epochs. */
     uint64_t last;    /* The last sequence number that this index reached in the owner's epoch. */
     bool fresh;       /* The volume was added to this store, but has never been claimed. */
-    bool blank;       /* This index has never had a key, so --db may be wrong. */
+    bool blank;       /* This index has no keys, so --db may be wrong. */
     bool restored;    /* The index was restored from a backup, and has not been repaired yet. */
 };
 

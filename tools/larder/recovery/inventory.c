@@ -720,6 +720,10 @@ static enum status probe_volume(struct inventory *inventory, size_t i, struct ht
 
     if (st && (fault == HTTP_FAULT_PROXY || http_fault_is_rejection(fault)))
         output_error("the volume %s cannot be read: %s", volume->name, why);
+    else if (st && *why && inventory_may_be_mistyped(volume))
+        output_error("the volume %s cannot be read: %s. Start it, or add '--without %s' if it is "
+                     "lost for good. " INVENTORY_IF_MISTYPED,
+                     volume->name, why, volume->name, volume->name);
     else if (st && *why)
         output_error("the volume %s cannot be read: %s. Start it, or add '--without %s' if it is "
                      "lost for good",
@@ -761,6 +765,11 @@ static enum status check_duplicates(const struct inventory *inventory)
     return ST_OK;
 }
 
+bool inventory_may_be_mistyped(const struct inventory_volume *volume)
+{
+    return volume->listed->now.state == VOLUME_DOWN && !*volume->listed->id;
+}
+
 /* Fails if a volume of the store is neither listed nor excluded. Users easily forget volumes that
  * were added while the master was running. This check comes last, because probing may change the
  * names of the volumes. */
@@ -772,8 +781,9 @@ static enum status check_unlisted(const struct inventory *inventory)
         if (is_listed(inventory, name) || inventory_excludes(inventory, name))
             continue;
         output_error("the store also has the volume %s. Add it to --volumes, or add '--without %s' "
-                     "if it is permanently lost",
-                     name, name);
+                     "if it is permanently lost or was added by mistake. While its master runs, "
+                     "'larder remove-volume --lost %s' removes such a volume",
+                     name, name, name);
         st = ST_BAD_REQUEST;
     }
     return st;

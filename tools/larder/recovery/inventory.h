@@ -53,6 +53,10 @@ struct inventory_volume {
     bool unswept;
 };
 
+/* Returns whether the master lists the volume as down, and has never learned its identity. */
+bool inventory_may_be_mistyped(const struct inventory_volume *volume) MUST_CHECK;
+#define INVENTORY_IF_MISTYPED "If it was added by mistake, run 'larder remove-volume --lost %s'"
+
 /* Creates an inventory from the values of --volumes and --without. Each volume's address starts out
  * equal to its name. `without` may name volumes or disks, even those that are not in `volumes`.
  * Prints an error and returns ST_BAD_REQUEST for an invalid or duplicate name. On failure,

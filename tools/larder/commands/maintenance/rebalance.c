@@ -44,6 +44,8 @@ enum {
     SETTLE_MS = 30 * 1000         /* The longest wait for old replicas to be deleted. */
 };
 
+#define VOLUME_IS_DOWN "the volume %s is down. Start it, and run the command again"
+
 /* These set the default of --jobs. */
 enum { JOBS_MIN = 16, JOBS_PER_VOLUME = 4, JOBS_MAX = 256 };
 
@@ -410,6 +412,25 @@ static void print_summary(const struct rebalance *rebalance)
         say("%s\n", buf_text(&text));
 }
 
+/* Names the volumes that are down, which are the usual reason why objects could not be moved. */
+static void report_down_volumes(struct client *client)
+{
+    struct inventory *volumes;
+    size_t count;
+    if (inventory_fetch(&volumes, client, NULL))
+        return;
+
+    (void)inventory_volumes(volumes, &count);
+    for (size_t i = 0; i < count; i++) {
+        const struct inventory_volume *volume = inventory_volume(volumes, i);
+        if (inventory_may_be_mistyped(volume))
+            output_error(VOLUME_IS_DOWN ". " INVENTORY_IF_MISTYPED, volume->name, volume->name);
+        else if (volume->listed->now.state == VOLUME_DOWN)
+            output_error(VOLUME_IS_DOWN, volume->name);
+    }
+    inventory_free(volumes);
+}
+
 /* Returns the exit status. An interruption counts as a failure, because some objects may still be
  * misplaced. */
 static int rebalance_result(const struct rebalance *rebalance, enum status st)
@@ -446,6 +467,9 @@ static int rebalance_all(void *arg, char *const *none UNUSED, int count UNUSED)
         st = move_keys(rebalance, client);
     if (counted)
         print_summary(rebalance);
+    bool has_unmoved = rebalance->counts[OUTCOME_FAILED] || rebalance->counts[OUTCOME_LEFT];
+    if (has_unmoved && !must_stop(rebalance))
+        report_down_volumes(client);
 
     /* Wait until the old replicas are deleted. The master keeps them for a while, because readers
      * may have been redirected to them. */

@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "common/base/options_groups.h"
 #include "common/base/options_trace.h"
 #include "common/base/text.h"
 #include "tools/larder/server/machine.h"
@@ -341,6 +342,19 @@ const char *setting_in_words(const struct setting_spec *setting, const char *val
 
 /* --- Parsing --- */
 
+static const struct option_group help_groups[] = {
+    {"Options", "dir listen advertise port s3 console root-user root-password-file buckets "
+                "replicas erasure token"},
+    {"Disks", "replace without forget allow-loss rebalance wake-hours state-file"},
+    {"Several machines", "machines zone failover sole-master"},
+    {"Network and TLS", "name s3-url volume-port trusted-proxy relay tls tls-"},
+    {"Secrets and encryption",
+     "credentials secret secrets-dir previous-secret encrypted-disks client-keys"},
+    {"Single sign-on", "oidc- minio-openid"},
+    {"Logs and events", "log-level access-log access-log- webhooks"},
+    {0},
+};
+
 /*
  * Adds an option to the list of given options. It refuses a URL in `fallback` that has a user or a
  * query, because the master gets that value as an argument.
@@ -378,5 +392,6 @@ enum options_result settings_parse(struct settings_parser *parser, struct server
         trace.file_only += row->scope == SCOPE_FILES;
     }
 
+    options_set_groups(help_groups);
     return options_trace_parse(program, argc, argv, rest, &trace);
 }
