@@ -15,11 +15,17 @@ class Advice(ClusterTest):
         c.master.stop()
         shutil.rmtree(c.path("index"))
 
+        # A volume that registers itself changes the new index, unlike one in --volumes.
+        c.volumes[0].stop()
+        c.volumes[0].argv += ["--master", c.master.address]
+        c.volumes[0].start()
+        c.master = c.new_master(volumes=[])
+
         for _ in range(2):
             with racing():
                 c.master.start()
-            why = poll("the volume is refused", 30 * SLOW,
-                       lambda: c.admin("/admin/volumes")["volumes"][0].get("why"))
+            why = poll("the volume is refused", 30 * SLOW, lambda: "".join(
+                volume.get("why", "") for volume in c.admin("/admin/volumes")["volumes"]))
             self.assertIn("'larder rebuild'", why)
             c.master.stop()
         self.assertNotIn("drain it", c.master.log_text())

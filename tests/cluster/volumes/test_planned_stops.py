@@ -5,6 +5,8 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+from access import Secret
+from certificates import Authority
 from harness import ClusterTest
 from timing import has_speed_limit, no_stalls, racing, speed_limit
 
@@ -16,8 +18,10 @@ PROMPT_SECONDS = 0.3
 class PlannedStops(ClusterTest):
     def setUp(self):
         self.is_done, self.failures, self.waits = threading.Event(), [], []
+        self.trust = ()
 
     def curl(self, urls, *options, output=""):
+        options += self.trust
         done = subprocess.run(["curl", "-q", "-sL", "--noproxy", "*", "-m", "60", *options, urls, "-w",
                                "%{stderr}%{exitcode} %{http_code} %{time_total}\n"],
                               capture_output=True, text=True, check=False)
@@ -58,8 +62,12 @@ class PlannedStops(ClusterTest):
         self.restart_in_turn(self.new_cluster(volumes=3))
 
     @has_speed_limit
-    def test_two_replicas(self):
-        self.restart_in_turn(self.new_cluster(volumes=3, replicas=2))
+    def test_two_replicas_with_tls(self):
+        options = [*Authority().options(), *Secret().options]
+        self.trust = "--cacert", options[options.index("--tls-ca") + 1]
+
+        self.restart_in_turn(self.new_cluster(volumes=3, replicas=2, master_options=options,
+                                              volume_options=options))
 
     @has_speed_limit
     def test_the_volumes_do_not_wait_for_a_master_that_stops_too(self):
@@ -77,7 +85,7 @@ class PlannedStops(ClusterTest):
     def test_a_closed_port_means_down(self):
         c = self.new_cluster(volumes=3)
 
-        c.volumes[0].kill()
+        c.volumes[0].stop()
         c.catch_up()
 
         self.assertIn(f"volume={c.volumes[0].address} from=up to=down", c.master.log_text())
