@@ -175,21 +175,11 @@ static unsigned count_slashes(const uint32_t *pattern)
 
 /* --- The filter --- */
 
-static bool is_pattern(const char *text)
-{
-    return strpbrk(text, "*?[") != NULL;
-}
-
 void name_filter_init(struct name_filter *filter, const char *text)
 {
-    filter->is_pattern = is_pattern(text);
+    filter->is_pattern = strpbrk(text, "*?[") != NULL;
     fold(text, filter->text);
     filter->slashes = count_slashes(filter->text);
-}
-
-bool name_filter_is_anchored(const char *text)
-{
-    return is_pattern(text) && *text != '*';
 }
 
 bool name_filter_matches(const struct name_filter *filter, const char *name)

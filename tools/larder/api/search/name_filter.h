@@ -23,8 +23,6 @@ struct name_filter {
 
 /* In these functions, `text` and `name` have at most KEY_CAPACITY bytes. */
 void name_filter_init(struct name_filter *filter, const char *text);
-/* Returns whether the text is a pattern that matches only from the start of a name. */
-bool name_filter_is_anchored(const char *text) MUST_CHECK;
 /* Returns whether the name contains the text literally, or matches it as a pattern. A pattern has
  * the syntax of the shell and must match the entire name, but its wildcards also match '/'. */
 bool name_filter_matches(const struct name_filter *filter, const char *name) MUST_CHECK;
