@@ -25,7 +25,10 @@
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
+
+enum { DEFAULT_PORT = 3080 };
 
 struct console_options {
     char *master;
@@ -142,6 +145,10 @@ static int serve(struct console *console, struct console_options *options, const
     if (!web) {
         (void)address_format(url, sizeof url, listen, options->port);
         output_error("could not listen at %s: %s", url, buf_text(&why));
+        if (local_config_disk() && options->port == DEFAULT_PORT &&
+            network_accepts(listen, options->port))
+            output_error("'larder server' normally serves the console on that port already, so try "
+                         "it in a browser");
         return EXIT_FAILED;
     }
 
@@ -247,7 +254,7 @@ static int run(void *arg, char *const *none UNUSED, int count UNUSED)
 
 int console_run(int argc, char **argv)
 {
-    struct console_options settings = {.port = 3080, .open = true};
+    struct console_options settings = {.port = DEFAULT_PORT, .open = true};
     const struct option_spec options[] = {
         MASTER_OPTION(settings.master),
         {"port", 'p', OPTION_UNSIGNED, &settings.port, 0, 65535, NULL, "PORT",
@@ -278,7 +285,7 @@ int console_run(int argc, char **argv)
         "console therefore uses a cluster secret only if --secret or LARDER_SECRET_FILE names it.\n"
         "Exit status: 0 if interrupted, 1 if it cannot listen, 2 for a usage error.\n\n"
         "Examples:\n"
-        "  # Open the console for yourself.\n"
+        "  # On your own computer, open the console for yourself.\n"
         "  larder console\n"
         "  # Serve the console to the network, where users log in with their access keys.\n"
         "  larder console --login --listen 0.0.0.0 --tls-cert console.pem",

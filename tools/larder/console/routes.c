@@ -26,6 +26,7 @@
 #include "tools/larder/console/handlers.h"
 #include "tools/larder/console/traffic_section.h"
 #include "tools/larder/console/visit.h"
+#include "tools/larder/terminal/access_key.h"
 
 /* The actions behind the buttons on the overview. */
 static const struct change {
@@ -54,10 +55,21 @@ static const char *const notices[][2] = {
 
 /* --- Pages --- */
 
+/* Hides the overview if the access key of a console without --login may not see it. */
+static void check_own_key(struct visit *visit)
+{
+    struct permissions may;
+    if (store_permissions(&visit->session, "/", &may))
+        visit->page.hides_overview = may.authenticated && !may.admin;
+    permissions_free(&may);
+}
+
 /* Shows the overview, or the list of objects if the user may not see the overview. */
 static void show_overview(struct visit *visit)
 {
     struct survey survey;
+    if (!visit->console->logins && access_key_is_set())
+        check_own_key(visit);
     if (visit->page.hides_overview) {
         route_folder(visit);
         return;

@@ -1,0 +1,203 @@
+"""The examples of every command work on three machines with TLS and access keys: for root on a follower,
+and for an ordinary user elsewhere, also while the first machine is down."""
+import contextlib
+import json
+import os
+import re
+import signal
+import subprocess
+
+from failover import FailoverTest, status
+from harness import BIN, COMPLAINTS, SLOW, patience, poll
+from offsite_drill import needs_rclone
+from test_help_examples import commands, example_lines
+from timing import no_stalls
+
+# Each of these commands uses what the earlier commands have stored.
+EVERYDAY = "put sync get ls du share cp mv unlink find watch rm undo bench".split()
+# These need a fourth machine.
+DEPARTURES = "add-volume drain retire remove-volume".split()
+
+# An example must work unless it is listed here, so a new command is tested without further ado.
+LEFT_OUT = {
+    "creates a store": r"larder server",
+    "controls the service, which the release tier does under systemd": r"larder (disk|token|join)",
+    "needs a volume server that was started by hand": r"add-volume --zone",
+    "needs a store with shards": r"shard|--join",
+    "needs MinIO": r"minio:",
+    "needs a lost disk, index or object": r"larder (recover|rebuild)|--replace|--acknowledge",
+    "needs an encrypted file, and contacts no store": r"larder decrypt",
+}
+
+# What an example assumes that its user has done.
+PREPARATIONS = {
+    "larder stat ": "larder put docs/report.pdf report.pdf",
+    "larder find .* rm ": "larder put docs/photos/5%25.tmp report.pdf",
+    "larder ls .* rm ": "larder put docs/tmp-5%25 report.pdf",
+    "larder undo docs": "larder put docs/report.pdf report.pdf; larder rm docs/report.pdf",
+    "larder undo -r": "larder rm docs/photos/cat.jpg",
+    "larder follow -m": "larder put photos/cat.jpg report.pdf; "
+                        "rclone config create vault alias remote=$PWD/vault",
+    "larder offsite setup /": "larder put photos/2030/cat.jpg report.pdf",
+    "larder offsite token": "mkdir site; rclone config create vault alias remote=$PWD/far",
+    "larder offsite restore": "larder rm photos/2030/cat.jpg",
+    "larder remove-volume vol4": "larder drain --wait vol4:3001",
+}
+
+# These examples keep running. Each has a script that succeeds once the example has done its job.
+ENDLESS = {
+    "larder watch": "larder put docs/news report.pdf; grep -q docs/news output",
+    "larder follow -m": "cmp report.pdf vault/photos/cat.jpg",
+    "larder console": "curl -fskL $(grep -Eom1 '^https?' output)://127.0.0.1:3080/",
+}
+
+# This runs the larder commands of `ssh HOST COMMAND` locally, and skips others, such as poweroff.
+PRELUDE = 'umask 077; ssh() { shift; [ "$1" != larder ] || "$@"; }\n'
+
+
+def examples_of(name):
+    return re.findall(r"(?m)(?:^  [^#].*\n?)+", "\n".join(example_lines(["larder", name])))
+
+
+def look_up(table, example):
+    return next((script for pattern, script in table.items() if re.search(pattern, example)), None)
+
+
+class Shell:
+    """Runs scripts on a machine. `names` maps the manual's hosts and paths to those of the test."""
+
+    def __init__(self, machine, names, **variables):
+        self.machine, self.names = machine, names
+        self.env = {**os.environ, "PATH": f"{BIN}:{os.environ['PATH']}", "HOME": str(machine.top),
+                    "RCLONE_CONFIG": str(machine / "rclone.conf"), "DISPLAY": "", "WAYLAND_DISPLAY": "",
+                    **variables}
+        self.check("mkdir photos usb; echo cat | tee report.pdf >photos/cat.jpg")
+
+    @contextlib.contextmanager
+    def start(self, script, log):
+        for pattern, replacement in self.names.items():
+            script = re.sub(pattern, replacement, script)
+        argv = [*self.machine.prefix, "bash", "-eo", "pipefail", "-c", PRELUDE + script]
+        with open(self.machine / log, "w") as output:
+            process = subprocess.Popen(argv, cwd=self.machine.top, env=self.env, stdin=subprocess.DEVNULL,
+                                       stdout=output, stderr=output, start_new_session=True)
+        try:
+            yield process
+        finally:
+            if process.poll() is None:
+                os.killpg(process.pid, signal.SIGKILL)
+            process.wait()
+        assert not COMPLAINTS.search(self.read(log)), self.read(log)
+
+    def read(self, log):
+        return (self.machine / log).read_text(errors="replace")
+
+    def run(self, script):
+        with self.start(script, "log") as process:
+            return process.wait(120 * SLOW * patience())
+
+    def check(self, script):
+        assert self.run(script) == 0, f"{script}\n{self.read('log')}"
+
+    def check_endless(self, script, probe):
+        with self.start(script, "output") as process:
+            def has_worked():
+                assert not process.poll(), "the example has failed"
+                return self.run(probe) == 0
+            try:
+                poll(script, 15 * SLOW, has_worked, every=0.3)
+            except AssertionError as error:
+                raise AssertionError(f"{error}\n{self.read('output')}") from error
+
+
+@needs_rclone
+@no_stalls  # A pause would make `larder status` fail.
+class Examples(FailoverTest):
+    def setUp(self):
+        super().setUp()
+        self.machines = self.start_cluster()
+        self.follower = next(m for m in self.machines[:0:-1] if status(m)["cluster"]["role"] == "follower")
+
+    def run_example(self, shell, example):
+        if preparation := look_up(PREPARATIONS, example):
+            shell.check(preparation)
+        if probe := look_up(ENDLESS, example):
+            shell.check_endless(example, probe)
+        else:
+            shell.check(example)
+
+    def run_examples(self, shell, names, situation):
+        for example in (example for name in names for example in examples_of(name)):
+            if not re.search("|".join(LEFT_OUT.values()), example):
+                with self.subTest(situation, example=example):
+                    self.run_example(shell, example)
+
+    def root_shell(self, machine, names=None):
+        """Returns a shell that finds the store through server.conf, as with the package."""
+        names = {**(names or {}), r"(?:store|vol)(\d):(?=\d)": r"10.9.0.\1:",
+                 "/etc/larder/|/mnt/": f"{machine.top}/", r"reload \d+": f"reload {machine.server.pid}"}
+        (machine / "server.conf").write_text(f"dir = {machine.home}\n")
+        return Shell(machine, names, LARDER_CONFIG_DIR=str(machine.top))
+
+    def user_shell(self):
+        """Returns a shell on a new machine, with the variables of larder(1)."""
+        user = json.loads(self.follower.larder("key", "add", "user", "--json", "--bucket=docs,archive,bench"))
+        reader = json.loads(self.follower.larder("key", "add", "reader", "--json", "--permissions=read"))
+
+        # The user's access key is limited to some buckets, but these examples read all buckets.
+        as_reader = {r"(?=larder (du$|find -))": "LARDER_ACCESS_KEY=reader LARDER_SECRET_KEY=$READER "}
+        return Shell(self.host("laptop"), as_reader, LARDER_CONFIG_DIR="", READER=reader["secret_key"],
+                     LARDER_MASTER=",".join(machine.url for machine in self.machines),
+                     LARDER_TLS_CA=self.follower.settings["tls-ca"],
+                     LARDER_ACCESS_KEY="user", LARDER_SECRET_KEY=user["secret_key"])
+
+    def test_as_root_on_a_follower(self):
+        second_site = {r"(?=larder offsite setup vault)": "LARDER_CONFIG_DIR=$PWD/site "}
+        root = self.root_shell(self.follower, {**second_site, r"--at \S+": "--at now"})
+        name, secret = self.follower.account()
+        root.check(f"""ln -s a data; cp a/security/ca.pem .; echo {name} {secret} >reader
+            rclone config create store s3 provider=Other endpoint={self.follower.settings["s3"]} \\
+                access_key_id={name} secret_access_key={secret}""")
+
+        others = [words[1] for words in commands() if words[1:] and words[1] not in (*DEPARTURES, "console")]
+        for command in dict.fromkeys(["bucket", *EVERYDAY, *others]):
+            self.run_examples(root, [command], "as root")
+            self.follower.catch_up()
+
+        # The examples of `larder console` are for other machines.
+        self.assertEqual(root.run("larder console"), 1)
+        self.assertIn("serves the console on that port already", root.read("log"))
+
+    def test_everyday_commands_of_a_user_and_with_a_machine_down(self):
+        root = self.root_shell(self.follower)
+        root.check("for name in docs archive bench; do larder bucket $name --create --versioning on; done")
+        user = self.user_shell()
+        user.check("openssl req -x509 -newkey ed25519 -nodes -subj /CN=console -keyout - >console.pem")
+        self.run_examples(user, [*EVERYDAY, "console"], "as a user")
+
+        self.machines[0].stop(signal.SIGKILL)
+        for machine in self.machines[1:]:
+            self.assert_serves(machine)
+        self.run_examples(user, [*EVERYDAY, "console"], "as a user, with the first machine down")
+
+        stopped = self.root_shell(self.machines[0])
+        self.run_examples(stopped, [*EVERYDAY, "key", "backup", "uploads"], "as root on that machine")
+        self.assertEqual(stopped.run("larder confirm-clock"), 1)
+
+    def test_departures(self):
+        """The fourth machine has three disks, and stands in for each machine that loses a disk."""
+        fourth = self.host("store4")
+        self.join(fourth, self.machines[0], "b", "c")
+        self.await_cluster(*self.machines, fourth)
+        root = self.root_shell(self.machines[1], {"store2:/mnt/disk1/larder": f"store4:{fourth / 'c'}",
+                                                  "vol4:3001": "vol4:3002"})
+        self.run_examples(root, ["add-volume", "drain"], "with four machines")
+
+        drained, lost = examples_of("remove-volume")
+        self.run_example(root, drained)
+        self.run_examples(root, ["retire"], "with four machines")
+
+        self.machines[2].stop(signal.SIGKILL)
+        self.assert_serves(self.machines[1])
+        self.machines[1].catch_up()
+        self.run_example(root, lost)
